@@ -49,6 +49,7 @@ class Catalog {
   std::vector<LayerId> children_of(LayerId layer) const;
   // Volumes that see what is in the layer.
   std::set<Id128> readers_of(LayerId layer) const;
+  bool has_writer(LayerId layer) const;
   uint32_t next_layer(uint64_t family) const;
   bool is_last_of_family(LayerId layer) const;
   // Layers that neither a volume nor a snapshot refers to.

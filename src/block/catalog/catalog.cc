@@ -213,6 +213,11 @@ std::set<Id128> Catalog::readers_of(LayerId layer) const {
   return found;
 }
 
+bool Catalog::has_writer(LayerId layer) const {
+  const auto use = uses_.find(layer);
+  return use != uses_.end() && !use->second.writers.empty();
+}
+
 uint32_t Catalog::next_layer(uint64_t family) const {
   const auto after = layers.lower_bound({family + 1, 0});
   return after == layers.begin() || std::prev(after)->first.family != family ? 1 : std::prev(after)->first.number + 1;

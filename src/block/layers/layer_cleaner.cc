@@ -5,16 +5,14 @@
 #include <set>
 
 #include "base/log.h"
-#include "block/catalog/pagers.h"
 #include "block/layers/pool_groups.h"
 #include "client/losses.h"
 #include "reactor/deadline.h"
+#include "reactor/turn.h"
 
 namespace cairn::block {
 namespace {
 
-constexpr size_t kChunksCleanedPerList = 1000;
-constexpr Duration kCleanerListTimeout = seconds(10);
 constexpr Duration kPauseAfterFailedCleaning = seconds(10);
 // Each try pauses the layer's readers, whose requests may be waiting for an unavailable group.
 constexpr Duration kPauseAfterPartialEmptying = seconds(600);
@@ -38,12 +36,23 @@ client::CallContext LayerCleaner::call(CancelToken token) const {
   return {.deadline = loop_.now() + seconds(60), .cancel = token};
 }
 
+std::vector<LayerId> LayerCleaner::pending_layers() const {
+  std::vector<LayerId> pending;
+  for (const LayerId layer : changer_.catalog().unwanted_layers()) {
+    const auto retained = retained_.find(layer);
+    if (retained == retained_.end() || retained->second != LayerSurvey::subtree_of(changer_.catalog(), layer)) {
+      pending.push_back(layer);
+    }
+  }
+  return pending;
+}
+
 Task<void> LayerCleaner::run(CancelToken token) {
   kept_.clear();
+  retained_.clear();
   while (co_await work_.wait(token)) {
     work_.reset();
-    const std::set<LayerId>& layers = changer_.catalog().unwanted_layers();
-    if (layers.empty() && !backup_.any_exist()) continue;
+    if (pending_layers().empty() && !backup_.any_exist()) continue;
     work_.set();  // until none is left
     if (!changer_.settled()) {
       if (!co_await loop_.sleep(kPauseAfterFailedCleaning, token)) co_return;
@@ -54,7 +63,8 @@ Task<void> LayerCleaner::run(CancelToken token) {
       LOG(warn, "can't free the space of a deleted volume or snapshot; retrying in 10 s: {}",
           cleaned.error().to_string());
       (void)co_await loop_.sleep(kPauseAfterFailedCleaning, token);
-    } else if (std::ranges::all_of(layers, [this](LayerId layer) { return kept_.contains(layer); }) &&
+    } else if (const auto layers = pending_layers();
+               std::ranges::all_of(layers, [this](LayerId layer) { return kept_.contains(layer); }) &&
                (!layers.empty() || backup_.any_exist())) {
       // The rest waits for replicas. New work does not.
       work_.reset();
@@ -72,7 +82,7 @@ Task<Result<void>> LayerCleaner::clean_all(CancelToken token) {
   if (backup_.is_outdated()) CO_TRY(co_await changer_.change([](CatalogEdit&) { return Result<void>(); }, call(token)));
   Result<void> first_error;
   std::set<control::PoolId> lagging;
-  const std::set<LayerId> layers = changer_.catalog().unwanted_layers();
+  const std::vector<LayerId> layers = pending_layers();
   // The youngest first: those without children need no clones.
   for (const LayerId layer : std::views::reverse(layers)) {
     if (token.cancelled()) co_return Error(token.reason());
@@ -84,6 +94,7 @@ Task<Result<void>> LayerCleaner::clean_all(CancelToken token) {
       }
     }
     kept_.erase(layer);
+    retained_.erase(layer);
     Result<void> cleaned = co_await clean(layer, token);
     if (first_error) first_error = std::move(cleaned);
   }
@@ -108,6 +119,8 @@ bool LayerCleaner::is_visible(LayerId layer) const {
 Task<Result<void>> LayerCleaner::clean(LayerId layer, CancelToken token) {
   CO_TRY(co_await require_pool(client_, layer, call(token)));
   if (is_visible(layer)) {
+    CO_TRY(const bool retained, co_await try_to_retain(layer, token));
+    if (retained) co_return Result<void>{};
     CO_TRY(const bool unlinked, co_await hand_down(layer, token));
     if (!unlinked) co_return Result<void>{};
   }
@@ -126,19 +139,50 @@ Task<bool> LayerCleaner::has_all_copies(LayerId layer, CancelToken token) {
   co_return true;
 }
 
-template <typename F>
-Task<Result<void>> LayerCleaner::for_each_chunk_in(engine::GroupId group, LayerId first, LayerId last,
-                                                   CancelToken token, F what) {
-  CO_TRY(outages_.check(group));
-  const engine::ChunkId after = LayerId{first.family, first.number - 1}.chunk(UINT32_MAX);
-  for (ChunkPager pages(client_, group, after, kChunksCleanedPerList); pages.more();) {
-    const client::CallContext listing{.deadline = loop_.now() + kCleanerListTimeout, .cancel = token};
-    CO_TRY(const auto chunks, co_await pages.next(listing));
-    for (const engine::ChunkId& chunk : chunks) {
-      if (chunk > last.chunk(UINT32_MAX)) co_return Result<void>{};
-      CO_TRY(co_await what(chunk));
-    }
+Task<Result<bool>> LayerCleaner::try_to_retain(LayerId layer, CancelToken token) {
+  const auto subtree = LayerSurvey::subtree_of(changer_.catalog(), layer);
+  // The gateways of earlier releases don't expect a layer in their chain to lose chunks.
+  if (!subtree || client_.map().format < control::kRecoveryFormat) co_return false;
+  const uint64_t loss = client::last_loss(client_, layer.pool());
+  LayerSurvey survey(walker_, *subtree);
+  Result<void> surveyed = co_await survey.run(token);
+  // Without any response there is nothing to decide on.
+  if (!surveyed && !survey.found_chunks()) co_return surveyed.error();
+  if (!survey.favors_retaining()) co_return false;
+  if (!surveyed) kept_[layer] = loop_.now() + kPauseAfterPartialEmptying;
+  if (!survey.hidden().empty()) {
+    CO_TRY(co_await pause_readers(layer, loss, false, token));
+    const auto is_hidden = [&](engine::GroupId /*group*/, engine::ChunkId chunk) {
+      return survey.hidden().contains(LayerId::number_of_chunk(chunk));
+    };
+    CO_TRY(co_await delete_chunks(layer, is_hidden, loss, token));
   }
+  CO_TRY(std::move(surveyed));
+  retained_[layer] = *subtree;
+  co_return true;
+}
+
+Task<Result<void>> LayerCleaner::pause_readers(LayerId layer, uint64_t loss, bool unlinks, CancelToken token) {
+  co_return co_await changer_.change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        if (loss != client::last_loss(client_, layer.pool())) return Error(Errc::busy, "a group has gone back");
+        if (edit.next().layers.contains(layer)) edit.pauses = edit.next().readers_of(layer);
+        return unlinks ? unlink_layer(edit, layer) : Result<void>();
+      },
+      call(token));
+}
+
+Task<Result<void>> LayerCleaner::clone_group(engine::GroupId group, LayerId layer, const std::vector<LayerId>* to,
+                                             Groups* cloned, CancelToken token) {
+  CO_TRY(auto chunks, co_await walker_.list(group, layer, layer, token));
+  if (chunks.empty()) co_return Result<void>{};
+  for (const LayerId child : *to) {
+    kept_.erase(child);
+    retained_.erase(child);
+  }
+  CO_TRY(co_await walker_.for_each_chunk(std::move(chunks),
+                                         [&](engine::ChunkId chunk) { return give(chunk, to, token); }));
+  cloned->insert(group);
   co_return Result<void>{};
 }
 
@@ -153,39 +197,20 @@ Task<Result<void>> LayerCleaner::give(engine::ChunkId chunk, const std::vector<L
 Task<Result<bool>> LayerCleaner::hand_down(LayerId layer, CancelToken token) {
   const std::vector<LayerId> children = changer_.catalog().children_of(layer);
   const uint64_t loss = client::last_loss(client_, layer.pool());
-  bool has_chunks = false;
-  const auto clone = [&](engine::ChunkId chunk) {
-    has_chunks = true;
-    return give(chunk, &children, token);
-  };
   Groups cloned;
-  Result<void> first_error;
-  for (engine::GroupId group; group.value < client_.group_count(); ++group) {
-    if (token.cancelled()) co_return Error(token.reason());
-    if (!may_hold(client_, group, layer)) continue;
-    Result<void> done = co_await for_each_chunk_in(group, layer, layer, token, clone);
-    co_await outages_.note(group, done.code(), token);
-    if (done) cloned.insert(group);
-    if (first_error) first_error = std::move(done);
-  }
-  if (has_chunks) {
-    for (const LayerId child : children) kept_.erase(child);
-  }
+  Result<void> first_error = co_await walker_.for_each_group(
+      layer, [&](engine::GroupId group) { return clone_group(group, layer, &children, &cloned, token); }, token);
+  if (token.cancelled()) co_return Error(token.reason());
+  const bool has_chunks = !cloned.empty();
   // The gateways of earlier releases don't expect a layer to be emptied.
   const bool may_keep = client_.map().format >= control::kRecoveryFormat;
   if (!first_error && (!may_keep || !has_chunks)) co_return first_error.error();
   const bool unlinks = first_error && (co_await has_all_copies(layer, token) || !may_keep);
   if (!first_error) kept_[layer] = loop_.now() + kPauseAfterPartialEmptying;
-  CO_TRY(co_await changer_.change(
-      [&](CatalogEdit& edit) -> Result<void> {
-        if (loss != client::last_loss(client_, layer.pool())) return Error(Errc::busy, "a group has gone back");
-        // Those who read through this layer must have ended before its chunks go.
-        if (edit.next().layers.contains(layer)) edit.pauses = edit.next().readers_of(layer);
-        return unlinks ? unlink_layer(edit, layer) : Result<void>();
-      },
-      call(token)));
+  CO_TRY(co_await pause_readers(layer, loss, unlinks, token));
   if (unlinks) co_return true;
-  if (has_chunks) CO_TRY(co_await delete_chunks(layer, &cloned, loss, token));
+  const auto is_cloned = [&](engine::GroupId group, engine::ChunkId /*chunk*/) { return cloned.contains(group); };
+  if (has_chunks) CO_TRY(co_await delete_chunks(layer, is_cloned, loss, token));
   CO_TRY(std::move(first_error));
   kept_[layer] = Time::never();
   co_return false;
@@ -198,37 +223,46 @@ Task<Result<void>> LayerCleaner::delete_chunk(engine::ChunkId chunk, uint64_t lo
   co_return co_await client_.chunk_delete(chunk, call(token));
 }
 
-Task<Result<void>> LayerCleaner::delete_chunks(LayerId layer, const Groups* only, uint64_t loss, CancelToken token) {
-  const auto remove = [this, loss, token](engine::ChunkId chunk) { return delete_chunk(chunk, loss, token); };
+Task<Result<void>> LayerCleaner::delete_chunks(LayerId layer, ChunkFilter filter, uint64_t loss, CancelToken token) {
   // A catalog that went back to this layer would take its missing chunks for zeroes.
   const bool needs_backup = !co_await client_.await_copies(client_.system_group(), loop_.now(), token);
-  std::optional<CatalogBackup::Family> backup;
   // The last layer takes along the chunks of those that the catalog has lost.
   const bool all = changer_.catalog().is_last_of_family(layer);
-  const LayerId first = all ? LayerId{layer.family, 1} : layer;
-  const LayerId last = all ? LayerId{layer.family, UINT32_MAX} : layer;
-  Result<void> first_error;
-  for (engine::GroupId group; group.value < client_.group_count(); ++group) {
-    if (token.cancelled()) co_return Error(token.reason());
-    if (!may_hold(client_, group, layer) || (only != nullptr && !only->contains(group))) continue;
-    Result<void> done = outages_.check(group);
-    if (done && needs_backup) {
-      const auto next = co_await client_.chunk_list(group, LayerId{first.family, first.number - 1}.chunk(UINT32_MAX), 1,
-                                                    {.deadline = loop_.now() + kCleanerListTimeout, .cancel = token});
-      if (next && (next->empty() || next->front() > last.chunk(UINT32_MAX))) continue;
-      if (!next) done = next.error();
-    }
-    if (done && needs_backup) {
-      if (!backup) {
-        CO_TRY(backup, co_await changer_.take_backup(layer.family, call(token)));
-      }
-      done = co_await backup_.write(*backup, group, call(token));
-    }
-    if (done) done = co_await for_each_chunk_in(group, first, last, token, remove);
-    co_await outages_.note(group, done.code(), token);
-    if (first_error) first_error = std::move(done);
+  Deletion deletion{.first = all ? LayerId{layer.family, 1} : layer,
+                    .last = all ? LayerId{layer.family, UINT32_MAX} : layer,
+                    .filter = std::move(filter),
+                    .loss = loss,
+                    .needs_backup = needs_backup};
+  co_return co_await walker_.for_each_group(
+      layer, [&](engine::GroupId group) { return delete_in_group(group, &deletion, token); }, token);
+}
+
+Task<Result<void>> LayerCleaner::delete_in_group(engine::GroupId group, Deletion* deletion, CancelToken token) {
+  CO_TRY(auto chunks, co_await walker_.list(group, deletion->first, deletion->last, token));
+  if (deletion->filter) std::erase_if(chunks, [&](engine::ChunkId chunk) { return !deletion->filter(group, chunk); });
+  if (chunks.empty()) co_return Result<void>{};
+  if (deletion->needs_backup) {
+    // The failure is not this group's, which must not be taken for unavailable.
+    const Result<void> taken = co_await take_backup_once(deletion, token);
+    if (!taken) co_return Error(Errc::busy, "can't back up the volume catalog: " + taken.error().to_string());
+    CO_TRY(co_await backup_.write(deletion->backup, group, call(token)));
   }
-  co_return first_error;
+  co_return co_await walker_.for_each_chunk(
+      std::move(chunks), [&](engine::ChunkId chunk) { return delete_chunk(chunk, deletion->loss, token); });
+}
+
+Task<Result<void>> LayerCleaner::take_backup_once(Deletion* deletion, CancelToken token) {
+  CO_TRY(co_await backup_lock_.take(1, token));
+  const Turn turn(backup_lock_);
+  if (deletion->backup.version == 0 && deletion->backup_status) {
+    auto taken = co_await changer_.take_backup(deletion->first.family, call(token));
+    if (taken) {
+      deletion->backup = *std::move(taken);
+    } else {
+      deletion->backup_status = taken.error();
+    }
+  }
+  co_return deletion->backup_status;
 }
 
 Task<Result<void>> LayerCleaner::erase(LayerId layer, CancelToken token) {

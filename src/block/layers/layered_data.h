@@ -31,6 +31,8 @@ class LayeredData {
   struct Shared {
     PlaceCache places;
     std::weak_ptr<mem::Buf> zeroes;
+    // How many calls the requests that span many chunks may have in flight, beyond one each.
+    size_t spare_calls = 256;
   };
 
   LayeredData(client::Client& client, mem::Pool& pool, std::shared_ptr<Shared> shared)

@@ -16,6 +16,14 @@ constexpr size_t kMaxName = 64;
 
 // Each lengthens the way to what was written before them all.
 constexpr size_t kMaxLayers = 1000;
+// So many layers of removed snapshots, which the cleaner may retain, don't count.
+constexpr size_t kUncountedLayers = 100;
+
+size_t counted_layers(const Catalog& catalog, LayerId top) {
+  const std::vector<LayerRecord> chain = catalog.chain(top);
+  const auto is_unwanted = [&](const LayerRecord& layer) { return catalog.unwanted_layers().contains(layer.id); };
+  return chain.size() - std::min(kUncountedLayers, static_cast<size_t>(std::ranges::count_if(chain, is_unwanted)));
+}
 
 // It becomes part of an NQN and an IQN, which are compared without regard to case.
 Result<void> check_target_name(std::string_view name) {
@@ -89,7 +97,7 @@ Result<void> check_size(uint64_t bytes, uint32_t block_bytes) {
 }
 
 Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
-  if (parent != 0 && edit.next().chain({family, parent}).size() >= kMaxLayers) {
+  if (parent != 0 && counted_layers(edit.next(), {family, parent}) >= kMaxLayers) {
     return Error(Errc::too_large, fmt::format("a volume can have at most {} snapshots: remove some first", kMaxLayers));
   }
   const LayerId id{family, std::max(edit.next().next_layer(family), edit.used_layers[family] + 1)};

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "block/layers/mapped_chunks.h"
+#include "block/layers/parallel_calls.h"
 #include "control/cluster_map.h"
 
 namespace cairn::block {
@@ -272,6 +273,31 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
 }
 
 template <typename F>
+Task<Result<void>> StoredVolume::run_piece(Piece piece, F* what) {
+  Result<void> done = co_await (*what)(piece);
+  note_outcome(piece.chunk, done.code());
+  co_return done;
+}
+
+template <typename ChunkAt, typename F>
+Task<Result<void>> StoredVolume::in_batches(Range range, size_t count, ChunkAt chunk_at, F what) {
+  const auto call = [&](Piece piece) { return run_piece(piece, &what); };
+  for (size_t at = 0; at < count;) {
+    const size_t borrowed = std::min(count - at - 1, context_.shared->spare_calls);
+    context_.shared->spare_calls -= borrowed;
+    ParallelCalls calls(context_.loop);
+    for (const size_t last = at + borrowed; at <= last; ++at) {
+      const uint64_t begin = std::max(range.offset, uint64_t{chunk_at(at)} * kChunkBytes);
+      calls.start(call, first_piece({begin, range.end() - begin}));
+    }
+    Result<void> done = co_await calls.join();
+    context_.shared->spare_calls += borrowed;
+    CO_TRY(std::move(done));
+  }
+  co_return Result<void>{};
+}
+
+template <typename F>
 Task<Result<void>> StoredVolume::for_each_piece(Range range, F what, CallContext context) {
   while (range.length > 0) {
     const Range part{range.offset, std::min(range.length, kPart - range.offset % kPart)};
@@ -279,12 +305,7 @@ Task<Result<void>> StoredVolume::for_each_piece(Range range, F what, CallContext
     const auto first = static_cast<uint32_t>(part.offset / kChunkBytes);
     const auto last = static_cast<uint32_t>((part.end() - 1) / kChunkBytes);
     CO_TRY(const std::vector<uint32_t> chunks, co_await data_.present(first, last, context));
-    for (const uint32_t chunk : chunks) {
-      const uint64_t begin = std::max(part.offset, uint64_t{chunk} * kChunkBytes);
-      Result<void> done = co_await what(first_piece({begin, part.end() - begin}));
-      note_outcome(chunk, done.code());
-      if (!done) co_return done;
-    }
+    CO_TRY(co_await in_batches(part, chunks.size(), [&chunks](size_t i) { return chunks[i]; }, what));
   }
   co_return Result<void>{};
 }
@@ -361,12 +382,12 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   CO_TRY(other->check(range, UINT64_MAX));
-  while (range.length > 0) {
-    const Piece piece = first_piece(range);
-    skip(range, piece.extent.length);
-    Result<void> cloned = co_await clone_piece(&other->data_, piece, context);
-    note_outcome(piece.chunk, cloned.code());
-    if (cloned) continue;
+  const uint64_t first = range.offset / kChunkBytes;
+  const size_t chunks = range.length == 0 ? 0 : (range.end() - 1) / kChunkBytes - first + 1;
+  Result<void> cloned = co_await in_batches(
+      range, chunks, [first](size_t i) { return first + i; },
+      [&](Piece piece) { return clone_piece(&other->data_, piece, context); });
+  if (!cloned) {
     source_pass.leave();
     co_return co_await answer(std::move(cloned).error(), &pass);
   }

@@ -125,6 +125,11 @@ class StoredVolume final : public Volume {
   // Of what is present in the range.
   template <typename F>
   Task<Result<void>> for_each_piece(Range range, F what, CallContext context);
+  // Of the range in `count` chunks, whose numbers `chunk_at` gives. The calls begin in that order, many at a time.
+  template <typename ChunkAt, typename F>
+  Task<Result<void>> in_batches(Range range, size_t count, ChunkAt chunk_at, F what);
+  template <typename F>
+  Task<Result<void>> run_piece(Piece piece, F* what);
   Task<Result<void>> zero_piece(Piece piece, CallContext context);
   Task<Result<void>> discard_piece(Piece piece, CallContext context);
   uint64_t family() const { return data_.layers().front().id.family; }

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "block/testing/block_world.h"
+#include "control/pools.h"
 
 namespace cairn::block {
 namespace {
@@ -17,7 +18,13 @@ using Content = std::map<uint64_t, char>;
 
 class Model {
  public:
-  explicit Model(uint64_t seed) : world_(seed), rng_(seed) {}
+  explicit Model(uint64_t seed) : world_(seed), rng_(seed) {
+    if (seed <= 12) return;
+    // From format 3 on, the layers of removed snapshots may be retained.
+    control::ClusterMap map = world_.client.map();
+    control::upgrade_format(map);
+    world_.client.set_map(std::move(map));
+  }
 
   void run(int steps) {
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) {
@@ -131,7 +138,7 @@ class Model {
 };
 
 TEST(VolumeModel, SnapshotsAndClonesInAnyOrder) {
-  for (uint64_t seed = 1; seed <= 12 && !::testing::Test::HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= 24 && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Model(seed).run(300);
   }
