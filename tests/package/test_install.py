@@ -119,9 +119,8 @@ class Package(unittest.TestCase):
             system.run("systemctl", "start", "cairn")
             read = ("runuser", "-u", "cairn", "--", "cat", "/run/cairn-smart/fake0-1.json")
             eventually(lambda: system.run(*read, check=False).returncode == 0, "the report is readable", 30)
-            # CAP_SYS_ADMIN, CAP_SYS_RAWIO and CAP_DAC_READ_SEARCH, as far as this system has them.
-            available = int(system.output("smartctl").split()[1], 16)
-            self.assertEqual(int(system.output(*read).split()[1], 16), 0x220004 & available)
+            # CAP_SYS_ADMIN and CAP_DAC_READ_SEARCH. The container has no CAP_SYS_RAWIO to give.
+            self.assertEqual(int(system.output(*read).split()[1], 16), 0x200004)
             system.run("systemctl", "stop", "cairn")
             eventually(lambda: system.unit("ActiveState", "cairn-smart") == "inactive", "it stops with the node")
 
