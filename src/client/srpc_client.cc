@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "client/srpc_client_call.h"
 #include "reactor/deadline.h"
+#include "replica/copy_rate.h"
 #include "replica/hint_text.h"
 #include "replica/kv_frames.h"
 #include "replica/methods.h"
@@ -62,7 +63,9 @@ Task<void> SrpcClient::close() {
 }
 
 SrpcClient::OwnCall::OwnCall(SrpcClient& client, const CallContext& context)
-    : client_(client), deadline_(client.context_.loop, client.deadline_of(context), context.cancel) {
+    : client_(client),
+      deadline_(client.context_.loop, client.deadline_of(context), context.cancel),
+      timer_(client.context_.own_groups->client_load()) {
   ++client.own_calls_;
   client.context_.own_groups->client_load().count_request();
   client.metrics_.own_chunks.add();
@@ -72,6 +75,11 @@ replica::Group* SrpcClient::own_group(engine::GroupId group, const CallContext& 
   if (context_.own_groups == nullptr || closing_ || context.trace.is_set()) return nullptr;
   replica::Group* own = context_.own_groups->own(group);
   return own != nullptr && own->serves_here() ? own : nullptr;
+}
+
+void SrpcClient::note_source_clients(replica::ClientState state) {
+  replica::GroupHost* host = context_.own_groups;
+  if (host != nullptr && host->peers() != nullptr) host->copy_rate().note(state);
 }
 
 void SrpcClient::set_map(control::ClusterMap map) {

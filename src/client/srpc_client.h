@@ -18,6 +18,7 @@
 #include "control/cluster_map.h"
 #include "reactor/deadline.h"
 #include "reactor/sync.h"
+#include "replica/client_load.h"
 #include "replica/connectors.h"
 #include "replica/group.h"
 #include "replica/group_host.h"
@@ -133,6 +134,8 @@ class SrpcClient final : public Client {
     Result<void> health;
   };
   Task<Result<GroupReport>> group_status(engine::GroupId group, CallContext context);
+  // Paces the copies to this reactor by the clients of one that they read from.
+  void note_source_clients(replica::ClientState state);
 
  private:
   // What is done when a call's connection is lost: nothing; send it again; send it again if the group has a single
@@ -168,6 +171,7 @@ class SrpcClient final : public Client {
    private:
     SrpcClient& client_;
     Deadline deadline_;
+    replica::ClientLoad::Timer timer_;
   };
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;

@@ -109,6 +109,7 @@ Result<replica::Group*> Service::find_for_fragment(srpc::CallContext& context, c
 }
 
 Service::Reply Service::write(srpc::CallContext& context, Request request) {
+  const replica::ClientLoad::Timer timer(context_.host.client_load(), request.meta.use == Use::client);
   CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
   // It would hold memory that the other devices need.
   if (stalled_for(request.meta.device) >= replica::kDeviceStalledAfter)
@@ -123,6 +124,7 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
 }
 
 Service::Reply Service::read(srpc::CallContext& context, Request request) {
+  const replica::ClientLoad::Timer timer(context_.host.client_load(), request.meta.use == Use::client);
   const methods::FragmentRequest& meta = request.meta;
   CO_TRY(replica::Group * group, find_for_fragment(context, meta, Role::any_holder));
   // Reading it would start its repair, which reads the caller's corrupt page, and so on without end.
@@ -137,6 +139,8 @@ Service::Reply Service::read(srpc::CallContext& context, Request request) {
   std::erase(for_repairs_, own_token.token());
   Empty reply;
   CO_TRY(reply.data, std::move(bytes));
+  if (meta.use == Use::rebuild && context_.host.map().format >= control::kScaleFormat)
+    reply.tail.push_back(static_cast<char>(context_.host.client_load().state()));
   co_return reply;
 }
 

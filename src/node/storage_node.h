@@ -70,6 +70,7 @@ class StorageNode {
     raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
     std::optional<uid_t> owner{};                   // see srpc::ServerOptions
     uint32_t fragment_bytes = erasure::kFragmentBytes;
+    std::optional<uint64_t> change_log_bytes{};  // see replica::Peers::Context
   };
   // A shard of this reactor with its own part of a store. Both outlive the node.
   struct Seat {

@@ -117,6 +117,12 @@ class Raft {
   void persisted(Index last, Term term);
   // What came before this life says that entries up to here were committed.
   void know_committed(Index index) { commit_ = std::max(commit_, std::min(index, log_.last())); }
+  // All members had this committed entry before the restart. One that must copy the state applies it first.
+  void know_settled(Index index, Term term) {
+    if (index <= settled_ || index > log_.last()) return;
+    settled_ = index;
+    settled_term_ = term;
+  }
   // Entries up to here have taken effect here.
   void applied(Index index) { applied_ = std::max(applied_, index); }
   // Entries up to here, which are applied, can't be sent to others any more.
@@ -176,6 +182,7 @@ class Raft {
   Index term_begin() const { return term_begin_; }  // of a leader: its first entry
   Index commit() const { return commit_; }
   Index settled() const { return settled_; }
+  Term settled_term() const { return settled_term_; }  // 0: not known
   const Outline& log() const { return log_; }
   // The leader says that the log can't bring this replica up to date.
   bool must_copy() const { return must_copy_ && leader_ != MemberId(); }

@@ -46,7 +46,6 @@ class CatchUps {
   CopyStatus status() const;
   // What all of them may copy in a second, from now on. 0: they yield to clients by themselves.
   void set_rate(uint64_t bytes) { rate_.set(bytes); }
-  void note_clients() { rate_.note_clients(); }
   CopyRate& rate() { return rate_; }
 
  private:

@@ -1,6 +1,6 @@
 // CopyRate: how fast the copies of one reactor may go. An operator's limit may change while they wait. Without one,
-// they yield while clients are active: chunks move in small pieces with gaps between them, so that a client's request
-// queues behind one small piece at most.
+// they run at full speed while no clients are active. Otherwise they move small pieces, at a rate that rises until the
+// clients here or at a source are delayed (client_load.h), and then falls as far as a floor.
 #pragma once
 
 #include <algorithm>
@@ -8,6 +8,7 @@
 
 #include "reactor/loop.h"
 #include "reactor/task.h"
+#include "replica/client_load.h"
 
 namespace cairn::replica {
 
@@ -33,25 +34,21 @@ class CopyRate {
     co_return Result<void>{};
   }
 
-  // Clients are active on this reactor, or on one that a copy reads from.
-  void note_clients() { yield_until_ = loop_.now() + kYieldTime; }
-  void note_read_latency(Duration latency) { gap_ = std::min(latency * kGapPerLatency, kLongestGap); }
-  bool yields() const { return !is_limited() && loop_.now() < yield_until_; }
+  // Clients that saturate a node must not starve its rebuild.
+  static constexpr double kFloorBytesPerSecond = 32 << 20;
   static constexpr uint32_t kYieldingPieceBytes = 128 << 10;
+
+  // The state of the clients on this reactor, or on one that a copy reads from.
+  void note(ClientState state);
+  void note_read(uint32_t bytes, Duration latency);
+  bool yields() const { return !is_limited() && loop_.now() < yield_until_; }
+  // Whether the next piece should have kYieldingPieceBytes, so that a client's request queues behind little.
+  bool next_piece_is_small();
   // Waits for the next piece's turn. Errors: the token's reason.
-  Task<Result<void>> wait_for_gap(CancelToken cancel) {
-    const Time turn = std::max(loop_.now(), next_turn_);
-    next_turn_ = turn + gap_;
-    if (turn > loop_.now()) CO_TRY(co_await loop_.sleep(turn - loop_.now(), cancel));
-    co_return Result<void>{};
-  }
+  Task<Result<void>> wait_for_gap(CancelToken cancel, uint64_t bytes = kYieldingPieceBytes);
 
  private:
-  static constexpr Duration kYieldTime = milliseconds(150);
-  static constexpr int64_t kGapPerLatency = 16;
-  // 32 MiB/s: clients that saturate a node must not starve its rebuild.
-  static constexpr Duration kLongestGap = microseconds(3900);
-
+  void adjust();
   void pay_off() {
     owed_ = is_limited() ? std::max(0.0, owed_ - rate_ * (loop_.now() - paid_).seconds()) : 0;
     paid_ = loop_.now();
@@ -63,7 +60,14 @@ class CopyRate {
   Time paid_{};
   Time yield_until_{};
   Time next_turn_{};
-  Duration gap_ = kLongestGap;
+  Time measuring_until_{};
+  Time delayed_until_{};
+  Time adjusted_{};
+  double yielding_rate_ = kFloorBytesPerSecond;
+  uint64_t bytes_since_adjusted_ = 0;
+  bool has_delayed_clients_ = false;
+  Duration small_read_latency_{};  // a moving average
+  uint32_t pieces_ = 0;
 };
 
 }  // namespace cairn::replica

@@ -57,6 +57,13 @@ struct GroupStatus {
   engine::SpaceUsage usage;  // of the shard, which other groups share
 };
 
+// No chunk has a greater id.
+inline constexpr engine::ChunkId kLastChunk = [] {
+  engine::ChunkId id;
+  id.bytes.fill(0xff);
+  return id;
+}();
+
 struct KeyWatch {
   size_t most_bytes = 0;
   std::set<std::string> changed;
@@ -143,7 +150,12 @@ class Group final : private StateMachine {
   Task<Result<mem::BufChain>> read_applied(engine::ChunkId chunk, engine::Extent range, CancelToken cancel,
                                            mem::Purpose purpose);
   // Of the shard's chunks those of this group.
-  Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel);
+  Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
+    return chunk_list_until(after, kLastChunk, limit, cancel);
+  }
+  // It looks at no chunk behind `until`.
+  Task<Result<std::vector<engine::ChunkId>>> chunk_list_until(engine::ChunkId after, engine::ChunkId until,
+                                                              size_t limit, CancelToken cancel);
 
   // The ordered map. condition_failed: the message is the number of the first condition that doesn't hold.
   Task<Result<std::optional<std::string>>> kv_get(std::string key, CancelToken cancel);
@@ -168,6 +180,8 @@ class Group final : private StateMachine {
   // The same for a copy that does without corrupt keys. These become suspect here, since the copy has other values.
   Task<Result<std::optional<std::string>>> salvage_key(std::string key, CancelToken cancel);
   Task<Result<kv::ScanResult>> salvage_keys(kv::ScanOptions options, CancelToken cancel);
+  // See ChangeLog::read(). None: the change log does not reach back to `after`. Only on a leader.
+  Task<std::optional<ChangeLog::Batch>> copy_changes(raft::Index after, raft::Index upto, uint64_t most);
   // If the store can read all suspect keys again, the replica compares them with the leader's. At any rate of calls.
   Task<void> recheck_suspect_keys();
   // About: all keys, and the chunks behind `after` that changed after `since`.
@@ -293,7 +307,8 @@ class Group final : private StateMachine {
   Task<Result<void>> before_read(CancelToken cancel);
   Task<Result<void>> before_key_read(CancelToken cancel);
   Task<Result<void>> before_copy(CancelToken cancel);
-  Task<Result<std::vector<engine::ChunkId>>> list_chunks(engine::ChunkId after, size_t limit, CancelToken cancel);
+  Task<Result<std::vector<engine::ChunkId>>> list_chunks(engine::ChunkId after, engine::ChunkId until, size_t limit,
+                                                         CancelToken cancel);
   Task<Result<void>> propose(engine::Entry&& entry, mem::Purpose purpose, const WriteContext& write);
   // An entry that changes pages without having looked at them.
   Task<Result<void>> change(engine::Entry entry, WriteContext write);

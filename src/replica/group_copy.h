@@ -10,6 +10,7 @@
 #include "kv/batch.h"
 #include "kv/ordered_store.h"
 #include "reactor/cancel.h"
+#include "reactor/sync.h"
 #include "replica/catch_up/copy_pace.h"
 #include "replica/group_host.h"
 
@@ -21,13 +22,6 @@ struct ListedChunk {
   engine::Index last_change{};
   uint32_t parent = 0;  // see Group::find_parent; only of those that changed
 };
-
-// No chunk has a greater id.
-inline constexpr engine::ChunkId kLastChunk = [] {
-  engine::ChunkId id;
-  id.bytes.fill(0xff);
-  return id;
-}();
 
 // Part of a group's chunks, in order: all that it has in (after, until].
 struct ChunkList {
@@ -70,8 +64,14 @@ class ChunkReader {
   virtual ~ChunkReader() = default;
   virtual Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                            CancelToken cancel) = 0;
-  // Waits until the next piece of a whole chunk may be read, and says how large it may be.
-  virtual Task<Result<uint32_t>> next_piece(CancelToken /*cancel*/) { co_return kChunkPieceBytes; }
+  // How large the next piece of a whole chunk may be.
+  virtual uint32_t next_piece_bytes() { return kChunkPieceBytes; }
+  // The unit_digests() of a range. Within a node, reading the bytes costs less.
+  virtual bool has_digests() const { return false; }
+  virtual Task<Result<std::string>> digests(engine::ChunkId /*chunk*/, engine::Extent /*range*/,
+                                            CancelToken /*cancel*/) {
+    co_return Error(Errc::unsupported);
+  }
 
  protected:
   static constexpr uint32_t kChunkPieceBytes = 1 << 20;
@@ -87,7 +87,7 @@ class CopyTarget {
     ChunkReader& source;
     CancelToken stopping;
   };
-  CopyTarget(const Context& context, Group& copy) : context_(context), copy_(copy) {}
+  CopyTarget(const Context& context, Group& copy);
 
   // Makes this part of the chunks as the source has it; what didn't change after `since` is here. Bytes copied.
   Task<Result<uint64_t>> take(const ChunkList& list, engine::Index since, CopyPace* pace);
@@ -111,11 +111,20 @@ class CopyTarget {
   Task<Result<void>> take_chunk(ListedChunk chunk);
   // True: the chunk is here with mostly the same data, kept or cloned from its parent. False: it isn't here.
   Task<Result<bool>> begin_chunk(ListedChunk chunk);
+  // These two fail with not_found if the source has deleted the chunk.
+  Task<Result<void>> fill_chunk(ListedChunk chunk);
+  Task<Result<void>> update_chunk(ListedChunk chunk);
+  Task<void> fill_piece(Piece piece, Result<void>* result);
+  Task<Result<void>> take_what_differs(Piece piece);
   Task<Result<void>> write_what_differs(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
   Task<Result<void>> write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
 
   const Context context_;
   Group& copy_;
+  // For the pieces of new chunks.
+  Semaphore filling_;  // one chunk at a time starts its reads
+  Semaphore reads_;
+  Semaphore pieces_;  // being read or written
 };
 
 // Of the keys and values that are copied at a time.

@@ -16,9 +16,9 @@
 #include "control/cluster_map.h"
 #include "engine/group_table.h"
 #include "reactor/scope.h"
+#include "replica/client_load.h"
 #include "replica/fitness.h"
 #include "replica/group.h"
-#include "replica/host/client_load.h"
 #include "replica/host/leftovers.h"
 #include "replica/late_writes.h"
 #include "replica/map_transfer.h"
@@ -174,7 +174,7 @@ class GroupHost {
   Loop& loop_;
   const Clock* clock_;
   GroupMetrics metrics_;
-  ClientLoad client_load_;
+  ClientLoad client_load_{loop_};
   Fitness fitness_;
   LateWrites late_writes_;
   control::ClusterMap map_;

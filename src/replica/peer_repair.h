@@ -24,14 +24,19 @@ struct ReplicaReadRequest {
   Le64 term;  // for a copy of the state: see copy_methods.h
 };
 struct ReplicaReadReply {
-  Le64 applied;      // the group's log
-  Le64 has_clients;  // 1: clients are active on this reactor
+  Le64 applied;  // the group's log
+  Le64 clients;  // the ClientState of this reactor
 };
 struct ReplicaRead {
   static constexpr srpc::MethodId kId{0x0521};
   static constexpr std::string_view kName = "replica_read";
   using Request = ReplicaReadRequest;
   using Reply = ReplicaReadReply;
+};
+// For a copy of the state, from cluster format 4 on: the reply's tail has the unit_digests() of those bytes.
+struct CopyDigests : ReplicaRead {
+  static constexpr srpc::MethodId kId{0x0522};
+  static constexpr std::string_view kName = "copy_digests";
 };
 
 }  // namespace methods

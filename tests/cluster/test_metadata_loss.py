@@ -78,7 +78,7 @@ class WithAStaleReplica(unittest.TestCase):
     """One node has missed changes and must compare all keys, and the third is down."""
 
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(3, "256MiB", {"cluster.groups": 4}))
+        self.cluster = self.enterContext(Cluster(3, "256MiB", {"cluster.groups": 4, "store.change_log": 0}))
         self.stale, self.dead, self.current = self.cluster.nodes
         fill(self.current)
         self.current.s3().put("bucket", "deleted", b"old")

@@ -38,6 +38,7 @@ struct NodeSettings {
   std::string engine_discard;
   std::optional<uint64_t> store_cache;
   uint64_t store_write_buffer = 0;
+  std::optional<uint64_t> store_change_log;
 
   std::string listen_default;
   std::string listen_s3;     // empty: listen_default

@@ -31,7 +31,8 @@ StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index,
                     .discard = shared.settings.engine_discard == "auto",
                     .scrub_interval = shared.settings.engine_scrub_interval},
           .keys = keys,
-          .owner = shared.settings.srpc_keys == "auto" ? std::optional(::geteuid()) : std::nullopt};
+          .owner = shared.settings.srpc_keys == "auto" ? std::optional(::geteuid()) : std::nullopt,
+          .change_log_bytes = shared.settings.store_change_log};
 }
 
 }  // namespace

@@ -19,40 +19,50 @@ CatchUp::CatchUp(const Context& context)
     : context_(context),
       group_(context.copy.id()),
       progress_(context.log.state().progress),
-      target_({context.loop, context.peers.pool(), *this, context.stopping}, context.copy) {}
+      target_({context.loop, context.peers.pool(), *this, context.stopping}, context.copy) {
+  pace_.set_rests(false);
+}
 
-Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel) {
-  if (paced_) CO_TRY(co_await context_.rate.take(length, cancel));
+template <srpc::Method M>
+Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkId chunk, engine::Extent range,
+                                                                  CancelToken cancel) {
+  CopyRate& rate = context_.rate;
+  if (paced_) CO_TRY(co_await rate.take(range.length, cancel));
+  // A change log that is only in memory would overflow if changed pages yielded.
+  const bool may_yield = !copies_pages_ || context_.peers.cluster_format() >= control::kScaleFormat;
+  if (paced_ && may_yield && rate.yields()) CO_TRY(co_await rate.wait_for_gap(cancel, range.length));
   srpc::Message<methods::ReplicaReadRequest> request;
   request.meta.chunk = chunk;
-  request.meta.offset = offset;
-  request.meta.length = length;
+  request.meta.offset = range.offset;
+  request.meta.length = range.length;
   const Time began = context_.loop.now();
-  CO_TRY(auto reply, co_await ask<methods::ReplicaRead>(std::move(request)));
-  context_.rate.note_read_latency(context_.loop.now() - began);
-  if (reply.meta.has_clients != 0) context_.rate.note_clients();
+  CO_TRY(auto reply, co_await ask<M>(std::move(request)));
+  rate.note_read(range.length, context_.loop.now() - began);
+  rate.note(static_cast<ClientState>(reply.meta.clients.get()));
+  note_seen(reply.meta.applied);
+  co_return reply;
+}
+
+Task<Result<mem::BufChain>> CatchUp::read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel) {
+  CO_TRY(auto reply, co_await ask_about<methods::ReplicaRead>(chunk, {offset, length}, cancel));
   if (reply.data.size() > length)
     co_return Error(Errc::protocol_error, "replica_read: the response has more bytes than requested");
-  note_seen(reply.meta.applied);
+  context_.peers.fetched_bytes().add(reply.data.size());
   co_return std::move(reply.data);
 }
 
-// Changed pages don't yield like this: the leader's change log would overflow, and whole chunks would be copied.
-Task<Result<uint32_t>> CatchUp::next_piece(CancelToken cancel) {
-  if (!paced_ || !context_.rate.yields()) co_return kChunkPieceBytes;
-  pace_.set_rests(false);
-  CO_TRY(co_await context_.rate.wait_for_gap(cancel));
-  co_return CopyRate::kYieldingPieceBytes;
+Task<Result<std::string>> CatchUp::digests(engine::ChunkId chunk, engine::Extent range, CancelToken cancel) {
+  CO_TRY(auto reply, co_await ask_about<methods::CopyDigests>(chunk, range, cancel));
+  co_return std::move(reply.tail);
+}
+
+uint32_t CatchUp::next_piece_bytes() {
+  return paced_ && context_.rate.next_piece_is_small() ? CopyRate::kYieldingPieceBytes : kChunkPieceBytes;
 }
 
 // Also before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied
 // for one that is as it should be.
 Task<Result<void>> CatchUp::save_progress() { return context_.log.installer().note_progress(progress_); }
-
-void CatchUp::set_paced(bool paced) {
-  paced_ = paced;
-  for (CopyPace* pace : {&pace_, &piece_pace_}) pace->set_rests(paced && !context_.rate.is_limited());
-}
 
 Task<Result<CopiedState>> CatchUp::run() {
   if (const auto& members = context_.log.installer().members_after_recovery())
@@ -126,7 +136,7 @@ Task<Result<void>> CatchUp::scan_chunks() {
     if (progress_.done.is_zero()) progress_.round = applied;
     if (live_from_ == raft::Index()) live_from_ = applied;
     CO_TRY(co_await begin_chunks());
-    set_paced(true);
+    paced_ = true;
     CO_TRY(co_await target_.take(list, engine::Index(0), &pace_));
     unfinished_.erase(unfinished_.upper_bound(list.after), unfinished_.upper_bound(list.until));
     end_chunks();

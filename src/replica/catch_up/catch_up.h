@@ -2,7 +2,7 @@
 // for too long.
 //
 //   leader                     replica
-//   ◄── chunks, whole, that changed since the replica knew the state     only if the leader's change log doesn't reach
+//   ◄── what differs in chunks that changed since the replica left       only if the leader's change log doesn't reach
 //   ◄── keys: what differs                                               back that far; changes are followed meanwhile
 //   ◄── the pages and keys that the entries since then changed, until few are left
 //      no clones for a moment
@@ -70,12 +70,16 @@ class CatchUp final : private ChunkReader {
   Task<Result<srpc::Message<typename M::Reply>>> ask(srpc::Message<typename M::Request> request);
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                    CancelToken cancel) override;
-  Task<Result<uint32_t>> next_piece(CancelToken cancel) override;
+  uint32_t next_piece_bytes() override;
+  bool has_digests() const override { return context_.peers.cluster_format() >= control::kScaleFormat; }
+  Task<Result<std::string>> digests(engine::ChunkId chunk, engine::Extent range, CancelToken cancel) override;
+  // A paced call that makes the leader read the range.
+  template <srpc::Method M>
+  Task<Result<srpc::Message<typename M::Reply>>> ask_about(engine::ChunkId chunk, engine::Extent range,
+                                                           CancelToken cancel);
 
   void note_seen(uint64_t applied) { progress_.seen = std::max(progress_.seen, raft::Index(applied)); }
   Task<Result<void>> save_progress();
-  // Whether the rate limit and the automatic pacing apply to what is copied next.
-  void set_paced(bool paced);
   Task<Result<CopiedState>> copy();
   Task<Result<srpc::Message<methods::CopyListReply>>> ask_for_list(methods::CopyListRequest request);
   Task<Result<ChunkList>> list(engine::ChunkId after, raft::Index since, raft::Index* applied);
@@ -123,11 +127,12 @@ class CatchUp final : private ChunkReader {
   raft::Index live_from_;  // what the leader had applied when this attempt began: later changes are not paced
   bool step_open_ = true;  // a restart may have interrupted one
   std::set<engine::ChunkId> unfinished_;  // left by interrupted steps
-  bool paced_ = true;
+  bool paced_ = true;                     // the rate limit and the automatic pacing apply to what is copied next
+  bool copies_pages_ = false;
   bool throttles_ = false;  // writes came faster than they were copied, the last time that changes were followed
   Duration clone_hold_ = seconds(1);
   CopyTarget target_;
-  CopyPace pace_;        // of whole chunks
+  CopyPace pace_;        // counts whole chunks
   CopyPace piece_pace_;  // of changed pages, which cost more for each byte
 };
 

@@ -35,7 +35,7 @@ Task<Result<void>> CatchUp::follow_changes(Reach reach, raft::Index* cursor, raf
     const bool live = *cursor >= live_from_;
     const bool gains = 4 * (reply.meta.applied - applied_before) < 3 * copied_entries;
     if (live && copied_entries > 0 && !gains && upto == raft::Index()) request.meta.throttle = 1;
-    set_paced(!live);
+    paced_ = !live;
 
     CO_TRY(Changes changes, decode_changes(metadata_bytes(std::exchange(reply.data, {}))));
     std::erase_if(changes.chunks, [&](const ChangedChunk& chunk) { return chunk.id > reach.last_chunk; });
@@ -104,7 +104,11 @@ Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>*
 
 Task<Result<void>> CatchUp::copy_pieces(std::vector<CopyTarget::Piece> pieces) {
   const Time began = context_.loop.now();
-  CO_TRY(const uint64_t bytes, co_await target_.take_pieces(std::move(pieces)));
+  copies_pages_ = true;
+  Result<uint64_t> taken = co_await target_.take_pieces(std::move(pieces));
+  copies_pages_ = false;
+  CO_TRY(const uint64_t bytes, std::move(taken));
+  piece_pace_.set_rests(paced_ && context_.rate.yields());
   if (bytes > 0) {
     const Duration rest = piece_pace_.after(bytes, context_.loop.now() - began);
     if (rest.ns > 0) CO_TRY(co_await context_.loop.sleep(rest, context_.stopping));

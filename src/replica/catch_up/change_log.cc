@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "base/assert.h"
@@ -28,6 +27,24 @@ void merge_ranges(std::vector<engine::Extent>& ranges) {
 }
 
 }  // namespace
+
+void normalize(Changes& changes) {
+  std::map<engine::ChunkId, ChangedChunk> chunks;
+  for (const ChangedChunk& part : changes.chunks) {
+    ChangedChunk& chunk = chunks[part.id];
+    chunk.whole |= part.whole;
+    chunk.ranges.insert(chunk.ranges.end(), part.ranges.begin(), part.ranges.end());
+  }
+  changes.chunks.clear();
+  for (auto& [id, chunk] : chunks) {
+    chunk.id = id;
+    if (chunk.whole) chunk.ranges.clear();
+    merge_ranges(chunk.ranges);
+    changes.chunks.push_back(std::move(chunk));
+  }
+  std::ranges::sort(changes.keys);
+  changes.keys.erase(std::ranges::unique(changes.keys).begin(), changes.keys.end());
+}
 
 void ChangeLog::count(int64_t bytes) {
   bytes_ += static_cast<uint64_t>(bytes);
@@ -58,7 +75,10 @@ void ChangeLog::append(const engine::Entry& entry) {
     // A whole clone has no length.
     add(entry.chunk, {entry.offset, entry.kind == engine::EntryKind::chunk_delete ? 0 : entry.length});
   }
-  while (shared_bytes_ > kSharedBytes && bytes_ > kOwnBytes) forget(base_ + 1);
+}
+
+void ChangeLog::halve() {
+  for (const uint64_t half = bytes_ / 2; bytes_ > half;) forget(base_ + 1);
 }
 
 void ChangeLog::forget(raft::Index upto) {
@@ -80,30 +100,20 @@ ChangeLog::Batch ChangeLog::read(raft::Index after, raft::Index upto, uint64_t m
   ASSERT(base_ <= after && after <= upto && upto <= last_);
   auto pages = std::ranges::upper_bound(pages_, after, {}, &Pages::index);
   auto key = std::ranges::upper_bound(keys_, after, {}, &Key::index);
-  std::map<engine::ChunkId, ChangedChunk> chunks;
-  std::set<std::string> keys;
   Batch batch{.changes = {}, .until = after};
   while (batch.until < upto && batch.cost < most) {
     ++batch.until;
     for (; pages != pages_.end() && pages->index == batch.until; ++pages) {
-      ChangedChunk& chunk = chunks[pages->chunk];
       const engine::Extent range{pages->first * engine::kPageBytes, pages->count * engine::kPageBytes};
-      chunk.whole |= range.length == 0;
-      chunk.ranges.push_back(range);
+      batch.changes.chunks.push_back({.id = pages->chunk, .whole = range.length == 0, .ranges = {range}});
       batch.cost += 1 + range.length / kBytesPerCost;
     }
     for (; key != keys_.end() && key->index == batch.until; ++key) {
-      keys.insert(key->key);
+      batch.changes.keys.push_back(key->key);
       batch.cost += 1 + key->value_bytes / kBytesPerCost;
     }
   }
-  for (auto& [id, chunk] : chunks) {
-    chunk.id = id;
-    if (chunk.whole) chunk.ranges.clear();
-    merge_ranges(chunk.ranges);
-    batch.changes.chunks.push_back(std::move(chunk));
-  }
-  batch.changes.keys.assign(keys.begin(), keys.end());
+  normalize(batch.changes);
   return batch;
 }
 

@@ -1,7 +1,7 @@
 // ChangeLog: a group's log without its payload: which pages and keys each entry changed. Kept for a replica that is
 // behind, from where the entries themselves are forgotten; with it the replica copies what changed, and nothing else.
 //
-// In memory, and bounded by a budget that all groups of a reactor share. Empty while every replica keeps up.
+// In memory, and bounded by the reactor's LogBudget. Empty while every replica keeps up.
 //
 // Invariant: it has a record of every change by the entries (base, last], in their order.
 #pragma once
@@ -32,11 +32,11 @@ struct Changes {
   std::vector<std::string> keys;     // ascending
 };
 
+// Restores the order of a list to which others were appended, and joins its duplicates.
+void normalize(Changes& changes);
+
 class ChangeLog {
  public:
-  static constexpr uint64_t kSharedBytes = uint64_t{32} << 20;  // of all groups of a reactor
-  static constexpr uint64_t kOwnBytes = uint64_t{256} << 10;    // that a group may keep, whatever the others take
-
   // `shared_bytes` counts for all groups of the reactor, and outlives the log.
   explicit ChangeLog(uint64_t& shared_bytes) : shared_bytes_(shared_bytes) {}
   ChangeLog(const ChangeLog&) = delete;
@@ -45,10 +45,12 @@ class ChangeLog {
 
   raft::Index base() const { return base_; }
   raft::Index last() const { return last_; }
-  // The entry behind last(). Over the budget, the oldest ones are forgotten.
+  // The entry behind last().
   void append(const engine::Entry& entry);
   // Nobody will ask for entries up to here, which may be beyond last().
   void forget(raft::Index upto);
+  // Forgets the oldest entries that take half of its memory.
+  void halve();
   void reset(raft::Index base);
 
   struct Batch {

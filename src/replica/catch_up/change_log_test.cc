@@ -58,12 +58,13 @@ TEST_F(ChangeLogTest, ABatchEndsAtItsCost) {
 }
 
 TEST_F(ChangeLogTest, ForgetsItsOldestEntriesWhenTheReactorKeepsTooMuch) {
-  shared = ChangeLog::kSharedBytes;
   for (int i = 0; i < 20'000; ++i) change(engine::EntryKind::chunk_write, 1, 0, 4096);
-  EXPECT_GT(log.base(), raft::Index(0));
-  EXPECT_LE(shared, ChangeLog::kSharedBytes + ChangeLog::kOwnBytes);
+  const uint64_t before = shared;
+  log.halve();
+  EXPECT_EQ(log.base(), raft::Index(10'000));
+  EXPECT_EQ(shared, before / 2);
   log.forget(log.last());
-  EXPECT_EQ(shared, ChangeLog::kSharedBytes);
+  EXPECT_EQ(shared, 0U);
 }
 
 TEST_F(ChangeLogTest, ChangesSurviveTheWireAndNothingShorterIsTaken) {

@@ -6,6 +6,7 @@
 #include "base/sha256.h"
 #include "kv/batch.h"
 #include "replica/catch_up/change_frames.h"
+#include "replica/catch_up/unit_digests.h"
 #include "replica/group_copy.h"
 #include "replica/kv_frames.h"
 #include "replica/methods.h"
@@ -31,11 +32,21 @@ constexpr srpc::MethodOptions kWithRange{
 
 raft::Index applied_by(const RaftLog& log) { return log.state().of_group(log.applied_index()); }
 
+uint64_t estimated_bytes(const Changes& changes) {
+  uint64_t bytes = 0;
+  for (const ChangedChunk& chunk : changes.chunks) {
+    for (const engine::Extent& range : chunk.ranges) bytes += range.length;
+  }
+  for (const std::string& key : changes.keys) bytes += key.size();
+  return bytes;
+}
+
 }  // namespace
 
 void CopyService::register_with(srpc::Server& server) {
   server.register_method<methods::CopyList>(*this, &CopyService::list, kFew);
   server.register_method<methods::CopyValues>(*this, &CopyService::values<&Group::copy_key>, kWithKeys);
+  server.register_method<methods::CopyDigests>(*this, &CopyService::digests, kFew);
   server.register_method<methods::CopyDone>(*this, &CopyService::done, kFew);
   server.register_method<methods::CopyChanges>(*this, &CopyService::changes, kFew);
   server.register_method<methods::CopyHold>(*this, &CopyService::hold, kFew);
@@ -71,6 +82,15 @@ CopyService::Reply<methods::CopyList> CopyService::list(srpc::CallContext& conte
     reply.meta.bytes = group->raft()->changes().bytes_after(raft::Index(request.meta.since));
     co_return reply;
   }
+  if (request.meta.only_changes != 0) {
+    const raft::Index after(request.meta.since);
+    const raft::Index last = group->raft()->changes().last();
+    if (const auto first = co_await group->copy_changes(after, last, kBatchCost)) {
+      reply.meta.bytes = estimated_bytes(first->changes) / (first->until - after) * (last - after);
+      co_return reply;
+    }
+    CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
+  }
   if (request.meta.count_bytes != 0) {
     reply.meta.bytes = co_await group->bytes_to_copy(request.meta.after, since);
     CO_TRY(group, leading(request.meta.group, request.meta.term, {}));
@@ -103,18 +123,19 @@ CopyService::Reply<methods::CopyChanges> CopyService::changes(srpc::CallContext&
   const auto& meta = request.meta;
   const raft::Index after(meta.after);
   CO_TRY(Group * group, leading(meta.group, meta.term, std::max(raft::Index(meta.seen), after)));
-  RaftLog& log = *group->raft();
-  const ChangeLog& changes = log.changes();
+  const ChangeLog& changes = group->raft()->changes();
   const raft::Index upto = meta.upto == 0 ? changes.last() : raft::Index(meta.upto);
   if (upto < after || upto > changes.last())
     co_return Error(Errc::invalid_argument, "the log does not contain this range");
   srpc::Message<methods::CopyChangesReply> reply;
   reply.meta.applied = changes.last().value;
-  if (after < changes.base()) co_return reply;
-  ChangeLog::Batch batch = changes.read(after, upto, meta.throttle != 0 ? kThrottledBatchCost : kBatchCost);
+  auto known = co_await group->copy_changes(after, upto, meta.throttle != 0 ? kThrottledBatchCost : kBatchCost);
+  CO_TRY(group, leading(meta.group, meta.term, {}));
+  if (!known) co_return reply;
+  ChangeLog::Batch& batch = *known;
   const bool near_end =
       meta.scanning != 0 ? upto - batch.until <= kScanningLag : batch.until == upto && batch.cost <= kSmallBatchCost;
-  if (meta.throttle != 0) log.limit_writes(near_end ? UINT64_MAX : (batch.until - after) / 2, UINT64_MAX);
+  if (meta.throttle != 0) group->raft()->limit_writes(near_end ? UINT64_MAX : (batch.until - after) / 2, UINT64_MAX);
   reply.meta.known = 1;
   reply.meta.until = batch.until.value;
   reply.meta.near_end = near_end ? 1 : 0;
@@ -152,6 +173,22 @@ CopyService::Reply<methods::CopyValues> CopyService::values(srpc::CallContext& c
   CO_TRY(const std::string encoded, kv::encode_batch(batch));
   srpc::Message<srpc::None> reply;
   CO_TRY(reply.data, co_await metadata_chain(&context.pool, encoded, mem::Purpose::request, context.cancel));
+  co_return reply;
+}
+
+CopyService::Reply<methods::CopyDigests> CopyService::digests(srpc::CallContext& context,
+                                                              Request<methods::CopyDigests> request) {
+  const auto& meta = request.meta;
+  CO_TRY(Group * group, leading(meta.group, meta.term, raft::Index(meta.seen)));
+  if (host_.map().group_of_chunk(meta.chunk) != group->id())
+    co_return Error(Errc::unavailable, "the chunk belongs to another group");
+  const uint32_t length = std::min<uint32_t>(meta.length, engine::kChunkBytes);
+  CO_TRY(mem::BufChain data, co_await group->copy_read(meta.chunk, meta.offset, length, context.cancel));
+  srpc::Message<methods::ReplicaReadReply> reply;
+  reply.tail = co_await unit_digests(&context.loop, std::move(data));
+  CO_TRY(group, leading(meta.group, meta.term, {}));
+  reply.meta.applied = applied_by(*group->raft()).value;
+  reply.meta.clients = std::to_underlying(host_.client_load().state());
   co_return reply;
 }
 

@@ -3,6 +3,7 @@
 
 #include "replica/catch_up/copy_methods.h"
 #include "replica/group_host.h"
+#include "replica/peer_repair.h"
 #include "srpc/server.h"
 
 namespace cairn::replica {
@@ -23,6 +24,7 @@ class CopyService {
   // `kRead` is the method of Group that reads them.
   template <auto kRead>
   Reply<methods::CopyValues> values(srpc::CallContext& context, Request<methods::CopyValues> request);
+  Reply<methods::CopyDigests> digests(srpc::CallContext& context, Request<methods::CopyDigests> request);
   Reply<methods::CopyDone> done(srpc::CallContext& context, Request<methods::CopyDone> request);
   Reply<methods::CopyChanges> changes(srpc::CallContext& context, Request<methods::CopyChanges> request);
   Reply<methods::CopyHold> hold(srpc::CallContext& context, Request<methods::CopyHold> request);

@@ -10,13 +10,17 @@
 #include "mem/copy.h"
 #include "reactor/scope.h"
 #include "reactor/sync.h"
+#include "replica/catch_up/unit_digests.h"
 
 namespace cairn::replica {
 namespace {
 
 constexpr size_t kListed = 1000;
+constexpr size_t kFirstListStep = 8;
 constexpr uint64_t kBytesPerList = uint64_t{16} << 20;  // to copy before the source is asked again
 constexpr size_t kChunksAtOnce = 4;
+constexpr uint64_t kReadsAtOnce = 4;
+constexpr uint64_t kPoolBytesPerPiece = uint64_t{16} << 20;
 constexpr size_t kPiecesAtOnce = 32;
 constexpr uint64_t kPieceBytesAtOnce = uint64_t{4} << 20;
 
@@ -51,25 +55,27 @@ Result<engine::Index> CopySource::position() {
 }
 
 Task<Result<ChunkList>> CopySource::list(engine::ChunkId after, engine::Index since) {
-  CO_TRY(Group * source, group());
-  ChunkList list{.after = after, .until = kLastChunk, .chunks = {}, .more = false};
-  CO_TRY(const auto ids, co_await source->copy_list(after, kListed, stopping_));
-  // Chunks may be deleted meanwhile, the last one, too.
-  list.more = ids.size() == kListed;
-  if (list.more) list.until = ids.back();
+  ChunkList list{.after = after, .until = after, .chunks = {}, .more = true};
   uint64_t to_copy = 0;
-  for (const engine::ChunkId& id : ids) {
-    const auto stat = source->chunk_stat(id);
-    if (!stat) continue;
-    list.chunks.push_back({.id = id, .size = stat->size, .last_change = stat->last_change});
-    if (stat->last_change > since) {
+  // In growing steps, since a few large chunks end the list, and each id costs a walk past those of other groups.
+  for (size_t step = kFirstListStep; list.chunks.size() < kListed;
+       step = std::min(2 * step, kListed - list.chunks.size())) {
+    CO_TRY(Group * source, group());
+    CO_TRY(const auto ids, co_await source->copy_list(list.until, step, stopping_));
+    for (const engine::ChunkId& id : ids) {
+      if (to_copy >= kBytesPerList) co_return list;
+      list.until = id;
+      const auto stat = source->chunk_stat(id);
+      if (!stat) continue;
+      list.chunks.push_back({.id = id, .size = stat->size, .last_change = stat->last_change});
+      if (stat->last_change <= since) continue;
       to_copy += stat->size;
       list.chunks.back().parent = co_await source->find_parent(id);
       CO_TRY(source, group());
     }
-    if (to_copy < kBytesPerList || id == ids.back()) continue;
-    list.more = true;
-    list.until = id;
+    if (ids.size() == step) continue;
+    list.until = kLastChunk;
+    list.more = false;
     break;
   }
   co_return list;
@@ -115,6 +121,14 @@ Task<Result<void>> CopySource::freeze() {
 void CopySource::thaw() {
   if (const auto source = group()) (*source)->thaw();
 }
+
+CopyTarget::CopyTarget(const Context& context, Group& copy)
+    : context_(context),
+      copy_(copy),
+      filling_(context.loop, 1),
+      reads_(context.loop, kReadsAtOnce),
+      pieces_(context.loop,
+              std::clamp<uint64_t>(context.pool.total_bytes() / kPoolBytesPerPiece, kReadsAtOnce, 3 * kReadsAtOnce)) {}
 
 // Several chunks at a time, because a small one takes little but its turn at the journal. One that begins as a clone
 // waits for its parent, which comes before it.
@@ -222,9 +236,8 @@ Task<Result<uint64_t>> CopyTarget::take_piece(Piece piece) {
 
 Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {
   for (engine::ChunkId after = list.after;;) {
-    CO_TRY(const auto ids, co_await copy_.chunk_list(after, kListed, context_.stopping));
+    CO_TRY(const auto ids, co_await copy_.chunk_list_until(after, list.until, kListed, context_.stopping));
     for (const engine::ChunkId& id : ids) {
-      if (id > list.until) co_return Result<void>{};
       const bool listed = std::ranges::binary_search(list.chunks, id, {}, &ListedChunk::id);
       if (!listed) CO_TRY(co_await copy_.chunk_delete(id, context_.stopping));
     }
@@ -235,16 +248,10 @@ Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {
 
 Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   CO_TRY(const bool is_there, co_await begin_chunk(chunk));
-  const auto put = is_there ? &CopyTarget::write_what_differs : &CopyTarget::write;
-  for (uint32_t at = 0, length = 0; at < chunk.size; at += length) {
-    CO_TRY(length, co_await context_.source.next_piece(context_.stopping));
-    length = std::min(length, chunk.size - at);
-    auto data = co_await context_.source.read(chunk.id, at, length, context_.stopping);
-    // Deleted since it was listed: the next round will see that.
-    if (data.code() == Errc::not_found) co_return Result<void>{};
-    if (!data) co_return std::move(data).error().with_context("reading chunk " + chunk.id.to_string());
-    CO_TRY(co_await (this->*put)(chunk.id, at, *std::move(data)));
-  }
+  Result<void> taken = co_await (this->*(is_there ? &CopyTarget::update_chunk : &CopyTarget::fill_chunk))(chunk);
+  // Deleted since it was listed: the next round will see that.
+  if (taken.code() == Errc::not_found) co_return Result<void>{};
+  CO_TRY(std::move(taken));
   // A chunk may end in a hole, which takes nothing but says how long it is.
   const auto copied = copy_.chunk_stat(chunk.id);
   // One without bytes still hides what an earlier layer of its volume has.
@@ -255,12 +262,58 @@ Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   co_return co_await copy_.chunk_zero(chunk.id, {end, chunk.size - end}, context_.stopping);
 }
 
+// The pieces in flight are neighbours, so that neither disk seeks between them.
+Task<Result<void>> CopyTarget::fill_chunk(ListedChunk chunk) {
+  Result<void> result;
+  Scope scope(context_.loop);
+  (void)co_await filling_.take(1);
+  for (uint32_t at = 0, length = 0; at < chunk.size && result; at += length) {
+    (void)co_await pieces_.take(1);
+    (void)co_await reads_.take(1);
+    length = std::min(context_.source.next_piece_bytes(), chunk.size - at);
+    scope.spawn(&CopyTarget::fill_piece, this, Piece{chunk.id, {at, length}}, &result);
+  }
+  filling_.give(1);
+  co_await scope.join();
+  co_return result;
+}
+
+Task<void> CopyTarget::fill_piece(Piece piece, Result<void>* result) {
+  auto data = co_await context_.source.read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping);
+  reads_.give(1);
+  Result<void> done;
+  if (data) {
+    done = co_await write(piece.chunk, piece.range.offset, *std::move(data));
+  } else {
+    done = std::move(data).error().with_context("reading chunk " + piece.chunk.to_string());
+  }
+  if (*result) *result = std::move(done);
+  pieces_.give(1);
+}
+
+Task<Result<void>> CopyTarget::update_chunk(ListedChunk chunk) {
+  for (uint32_t at = 0, length = 0; at < chunk.size; at += length) {
+    length = std::min(context_.source.next_piece_bytes(), chunk.size - at);
+    if (context_.source.has_digests()) {
+      CO_TRY(co_await take_what_differs({chunk.id, {at, length}}));
+      continue;
+    }
+    auto data = co_await context_.source.read(chunk.id, at, length, context_.stopping);
+    if (!data) co_return std::move(data).error().with_context("reading chunk " + chunk.id.to_string());
+    CO_TRY(co_await write_what_differs(chunk.id, at, *std::move(data)));
+  }
+  co_return Result<void>{};
+}
+
 // Without this, snapshots and copies would share nothing any more after a move, and a device might not hold them. A
 // chunk can't be made shorter.
 Task<Result<bool>> CopyTarget::begin_chunk(ListedChunk chunk) {
   if (const auto left = copy_.chunk_stat(chunk.id)) {
     // By an earlier round: others may be clones of it by now. One that has a parent follows that.
     if (control::VersionedChunk::is(chunk.id) && chunk.parent == 0 && left->size <= chunk.size) co_return true;
+    if (context_.source.has_digests() && left->size <= chunk.size) {
+      if (co_await copy_.find_parent(chunk.id) == chunk.parent) co_return true;
+    }
     CO_TRY(co_await copy_.chunk_delete(chunk.id, context_.stopping));
   }
   // Versions are copied in their order, so the parent is here, if anything is.
@@ -275,6 +328,19 @@ Task<Result<bool>> CopyTarget::begin_chunk(ListedChunk chunk) {
   if (whole_units == 0) co_return false;
   CO_TRY(co_await copy_.chunk_clone_range(parent, {0, whole_units}, chunk.id, 0, context_.stopping));
   co_return true;
+}
+
+Task<Result<void>> CopyTarget::take_what_differs(Piece piece) {
+  auto theirs = co_await context_.source.digests(piece.chunk, piece.range, context_.stopping);
+  if (!theirs) co_return std::move(theirs).error().with_context("reading chunk " + piece.chunk.to_string());
+  auto here = co_await copy_.chunk_read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping,
+                                        mem::Purpose::request);
+  // What this replica can't read is replaced.
+  std::string ours;
+  if (here) ours = co_await unit_digests(&context_.loop, *std::move(here));
+  for (const engine::Extent& range : differing_ranges(piece.range, ours, *theirs))
+    CO_TRY(co_await take_piece({piece.chunk, range}));
+  co_return Result<void>{};
 }
 
 Task<Result<void>> CopyTarget::write_what_differs(engine::ChunkId chunk, uint32_t offset, mem::BufChain data) {

@@ -71,7 +71,8 @@ Task<Result<void>> Group::recover() {
   CO_TRY(health);
   auto& machine = static_cast<StateMachine&>(*this);
   if (replicated()) {
-    const RaftLog::Context to_raft{context_.loop, *context_.clock, context_.shard, *context_.peers, machine};
+    const RaftLog::Context to_raft{context_.loop, *context_.clock, context_.shard,   *context_.peers,
+                                   machine,       context_.store,  store_prefix(id_)};
     auto log = std::make_unique<RaftLog>(to_raft, id_, context_.raft);
     CO_TRY(co_await log->recover());
     raft_ = log.get();
@@ -268,22 +269,25 @@ Task<Result<mem::BufChain>> Group::read_applied(engine::ChunkId chunk, engine::E
   co_return co_await context_.shard.read(chunk, range.offset, range.length, cancel, purpose);
 }
 
-Task<Result<std::vector<engine::ChunkId>>> Group::chunk_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
+Task<Result<std::vector<engine::ChunkId>>> Group::chunk_list_until(engine::ChunkId after, engine::ChunkId until,
+                                                                   size_t limit, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_read(cancel));
   const uint64_t began = tenure();
-  co_return checked(co_await list_chunks(after, limit, cancel), began);
+  co_return checked(co_await list_chunks(after, until, limit, cancel), began);
 }
 
-Task<Result<std::vector<engine::ChunkId>>> Group::list_chunks(engine::ChunkId after, size_t limit, CancelToken cancel) {
+Task<Result<std::vector<engine::ChunkId>>> Group::list_chunks(engine::ChunkId after, engine::ChunkId until,
+                                                              size_t limit, CancelToken cancel) {
   // The shard lists the chunks of all its groups: a bounded number at a time, others in between.
   constexpr size_t kStep = 1000;
   std::vector<engine::ChunkId> out;
   while (out.size() < limit) {
     const std::vector<engine::ChunkId> step = context_.shard.list(after, kStep);
     for (const engine::ChunkId& chunk : step) {
+      if (chunk > until || out.size() == limit) co_return out;
       const auto stat = context_.shard.stat(chunk);
-      if (stat && stat->group == id_ && out.size() < limit) out.push_back(chunk);
+      if (stat && stat->group == id_) out.push_back(chunk);
     }
     if (step.size() < kStep) break;
     after = step.back();

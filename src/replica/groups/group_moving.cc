@@ -36,7 +36,7 @@ Task<Result<mem::BufChain>> Group::copy_read(engine::ChunkId chunk, uint32_t off
 Task<Result<std::vector<engine::ChunkId>>> Group::copy_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return co_await list_chunks(after, limit, cancel);
+  co_return co_await list_chunks(after, kLastChunk, limit, cancel);
 }
 
 Task<Result<std::optional<std::string>>> Group::copy_key(std::string key, CancelToken cancel) {
@@ -54,6 +54,13 @@ Task<Result<kv::ScanResult>> Group::copy_keys(kv::ScanOptions options, CancelTok
   auto page = co_await scan_readable_keys(std::move(options));
   if (page.code() == Errc::corrupt) (void)on_corrupt_keys(page.error());
   co_return page;
+}
+
+Task<std::optional<ChangeLog::Batch>> Group::copy_changes(raft::Index after, raft::Index upto, uint64_t most) {
+  if (const ChangeLog& recent = raft_->changes(); after >= recent.base()) co_return recent.read(after, upto, most);
+  if (closing_) co_return std::nullopt;
+  const UnderWay under_way(*this);
+  co_return co_await raft_->stored_changes().read(after, upto, most);
 }
 
 Task<void> Group::watch_keys(size_t most_bytes) {
@@ -172,6 +179,8 @@ Task<uint64_t> Group::bytes_to_copy(engine::ChunkId after, engine::Index since) 
 
 Task<Result<void>> Group::clear(CancelToken cancel) {
   CO_TRY(co_await clear_chunks(0, cancel));
+  // Records that stay are never read, so they must not keep the place from being reused.
+  (void)co_await StoredChanges::erase_all(&context_.store, store_prefix(id_), cancel);
   co_return co_await clear_keys(cancel);
 }
 

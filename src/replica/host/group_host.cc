@@ -134,8 +134,8 @@ void GroupHost::tick(void* self) {
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
   if (host.peers_ != nullptr) host.peers_->count_quiet_groups(quiet);
-  host.client_load_.sample(host.loop_.now());
-  if (replicated && host.client_load_.is_busy(host.loop_.now())) host.catch_ups_->note_clients();
+  host.client_load_.sample();
+  if (replicated) host.copy_rate().note(host.client_load_.state());
   if (replicated || host.settle_at_ != Time::never()) host.loop_.arm_in(host.ticker_, kTick);
   if (host.settle_at_ <= host.loop_.now()) {
     host.settle_at_ = Time::never();
@@ -343,6 +343,15 @@ Task<void> GroupHost::close() {
   co_await leftovers_.close();
   for (auto& [id, copy] : received_) co_await copy.group->close();
   for (auto& [id, copy] : groups_) co_await copy.group->close();
+  // An idle shard closes without a flush, which would lose the end of its groups' change logs.
+  std::set<std::pair<Id128, uint32_t>> with_changes;
+  for (auto& [id, copy] : groups_) {
+    RaftLog* log = copy.group->raft();
+    if (log != nullptr && log->stored_changes().bytes() > 0) with_changes.emplace(copy.place.device, copy.place.shard);
+  }
+  for (const ShardRef& ref : std::vector(shards_)) {
+    if (with_changes.contains({ref.device, ref.number}) && ref.shard->health()) (void)co_await ref.store->flush();
+  }
 }
 
 Task<void> GroupHost::leave(Id128 device) {

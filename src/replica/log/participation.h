@@ -20,7 +20,9 @@ class Participation {
   // It responds to votes and heartbeats, also while its state is being copied.
   bool is_running() const { return started_ && !failure_ && !stopping_ && !diverged_; }
   // Its state is complete, so it applies entries.
-  bool has_state() const { return started_ && !failure_ && !stopping_ && !state_.copying && !restoring_; }
+  bool has_state() const { return has_complete_state() && !stopping_; }
+  // The same, also while it stops.
+  bool has_complete_state() const { return started_ && !failure_ && !state_.copying && !restoring_; }
   // It also accepts entries, and may lead.
   bool takes_part() const { return has_state() && !diverged_; }
   // Errors: unavailable, or the failure.

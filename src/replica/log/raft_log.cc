@@ -26,7 +26,8 @@ RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)
       peers_(context.peers),
       machine_(context.machine),
       group_(group),
-      options_(std::move(options)) {}
+      options_(std::move(options)),
+      stored_changes_(context.store, context.store_prefix, *state_) {}
 
 RaftLog::~RaftLog() = default;
 
@@ -35,9 +36,11 @@ RaftLog::~RaftLog() = default;
 Task<Result<void>> RaftLog::recover() {
   CO_TRY(ReplicaState loaded, load_replica_state(shard_, group_, options_, peers_.cluster_format()));
   state_.load(std::move(loaded));
+  const StoredChanges::EntryId settled = co_await stored_changes_.open();
   CO_TRY(co_await replay_copy(shard_, group_, *state_, machine_));
   CO_TRY(raft::Outline outline, log_.load(group_));
   start_raft(std::move(outline));
+  raft_->know_settled(settled.index, settled.term);
   co_return Result<void>{};
 }
 
@@ -54,7 +57,7 @@ void RaftLog::start_raft(raft::Outline outline) {
   options.append_bytes = static_cast<uint32_t>(std::min<uint64_t>(options.append_bytes, peers_.full_credit()));
   raft_.emplace(options, rng_, state_->ballot, std::move(outline), now());
   status_.start();
-  shard_.pool().add_reclaimer(retention_);
+  retention_.start();
   raft_->set_vote_floor(state_->floor_term, state_->floor);
   if (state_->copying) raft_->begin_copy();
   if (!state_->copying) (void)state_.note_term(*raft_, base, peers_.cluster_format());
@@ -76,8 +79,8 @@ Task<void> RaftLog::close() {
   co_await requests_.drain();
   co_await scope_.close();
   co_await writer_.close();
+  retention_.close();  // not later: the shard may go before the log does
   log_.clear_window({});
-  shard_.pool().remove_reclaimer(retention_);  // not later: the shard may go before the log does
 }
 
 Task<Result<void>> RaftLog::leave() {
@@ -122,6 +125,7 @@ void RaftLog::tick() {
   if (takes_part()) {
     if (guard_.must_save_commit(log_.applied(), state_->committed)) applier_.save_commit_index();
     guard_.check_leader();
+    retention_.tick();
   }
   if (raft_->role() != raft::Role::leader) asked_.set();  // who waits to read needn't any more
   proposals_.abandon_hopeless();

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -70,6 +71,8 @@ class RaftLog final : public Log,
     engine::Shard& shard;
     Peers& peers;
     StateMachine& machine;
+    kv::OrderedStore& store;
+    std::string store_prefix;
   };
   using Options = RaftOptions;
 
@@ -139,6 +142,7 @@ class RaftLog final : public Log,
     ASSERT(!state_->copying);
     return retention_.changes();
   }
+  StoredChanges& stored_changes() { return stored_changes_; }
   // See WriteThrottle.
   void limit_writes(uint64_t entries, uint64_t bytes) { throttle_.limit(entries, bytes, loop_.now()); }
   void note_copier() { throttle_.note_copier(loop_.now()); }
@@ -250,7 +254,8 @@ class RaftLog final : public Log,
   StateStore state_{loop_, writer_};
   Participation status_{*state_};
   LocalLog log_{loop_, shard_, peers_, writer_, state_};
-  LogRetention retention_{loop_, shard_, peers_, options_, raft_, log_};
+  StoredChanges stored_changes_;
+  LogRetention retention_{loop_, shard_, peers_, group_, options_, raft_, status_, log_, stored_changes_, scope_};
   Proposals proposals_{loop_, raft_};
   WriteAttempts attempts_{raft_, log_};
   FollowerSpace space_{options_.heartbeat * 2};

@@ -142,7 +142,7 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   }
   if (request.meta.term != 0) group->raft()->note_copier();
   reply.meta.applied = applied(*group->raft()).value;
-  reply.meta.has_clients = host_.client_load().is_busy(host_.loop().now()) ? 1 : 0;
+  reply.meta.clients = std::to_underlying(host_.client_load().state());
   co_return reply;
 }
 

@@ -10,6 +10,7 @@
 #include <coroutine>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -26,6 +27,7 @@
 #include "replica/peers/entry_frames.h"
 #include "replica/peers/quiet_session.h"
 #include "replica/peers/raft_methods.h"
+#include "replica/storage/log_budget.h"
 #include "srpc/channel.h"
 #include "srpc/key_ring.h"
 
@@ -59,6 +61,7 @@ class Peers {
     const srpc::KeyRing* keys = nullptr;  // of the cluster
     const Clock* clock = nullptr;         // that never stands still (RaftLog::Context); null: the loop's
     raft::PlantedBug bug = raft::PlantedBug::none;
+    std::optional<uint64_t> change_log_bytes{};  // the limit of each group's StoredChanges; none: by its size
   };
   explicit Peers(const Context& context);
   Peers(const Peers&) = delete;
@@ -97,12 +100,9 @@ class Peers {
 
   mem::Pool& pool() { return context_.pool; }
   raft::PlantedBug bug() const { return context_.bug; }
-  // What all groups of the reactor keep for replicas that are behind, in bytes.
-  struct Kept {
-    uint64_t changes = 0;   // ChangeLog
-    uint64_t borrowed = 0;  // EntryWindow
-  };
-  Kept& kept() { return kept_; }
+  Counter& fetched_bytes() { return fetched_bytes_; }
+  std::optional<uint64_t> change_log_bytes() const { return context_.change_log_bytes; }
+  LogBudget& log_budget() { return log_budget_; }
 
  private:
   struct Question {
@@ -146,7 +146,9 @@ class Peers {
   std::map<std::pair<Id128, uint16_t>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
   tsl::robin_map<uint64_t, Link*> members_;  // by member and group: saves a search of the map for each message
-  Kept kept_;
+  Counter& fetched_bytes_ =
+      context_.registry.counter("replica_fetched_bytes_total", "Bytes of chunks that state copies have fetched");
+  LogBudget log_budget_{context_.pool.total_bytes()};
   PeerGate gate_;
   bool closing_ = false;
   Scope scope_;

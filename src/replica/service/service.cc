@@ -141,6 +141,7 @@ Result<void> Service::admit_write(srpc::CallContext& context, const Group& group
 
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
                                                          Request<methods::ChunkWrite> request) {
+  const ClientLoad::Timer timer(host_.client_load());
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
   CO_TRY(hinted(request.meta.group, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
@@ -150,6 +151,7 @@ Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& cont
 
 Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& context,
                                                        Request<methods::ChunkRead> request) {
+  const ClientLoad::Timer timer(host_.client_load());
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   const uint32_t length = std::min<uint32_t>(request.meta.length, engine::kChunkBytes);
   srpc::Message<srpc::None> reply;
@@ -252,6 +254,7 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
 }
 
 Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Request<methods::KvGet> request) {
+  const ClientLoad::Timer timer(host_.client_load());
   CO_TRY(Group * group, find(context, request.meta.group));
   CO_TRY(auto value, hinted(request.meta.group, co_await group->kv_get(std::move(request.tail), context.cancel)));
   srpc::Message<methods::KvValueReply> reply;
@@ -288,6 +291,7 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
 
 Task<Result<void>> Service::run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
                                       WriteTag tag) {
+  const ClientLoad::Timer timer(host_.client_load());
   if (meta.purpose > 1 || meta.brings_data > 1 ||
       !std::ranges::all_of(meta.reserved, [](uint8_t b) { return b == 0; })) {
     co_return reserved_not_zero();
@@ -312,6 +316,7 @@ Service::Reply<methods::KvChange> Service::kv_change(srpc::CallContext& context,
 
 Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& context,
                                                            Request<methods::ChunkChange> request) {
+  const ClientLoad::Timer timer(host_.client_load());
   using Kind = methods::ChunkChangeRequest::Kind;
   const auto& meta = request.meta;
   if (meta.kind < Kind::write || meta.kind > Kind::remove) co_return Error(Errc::unsupported, "unknown change type");

@@ -12,6 +12,7 @@
 #include "engine/types.h"
 #include "mem/buf_chain.h"
 #include "raft/types.h"
+#include "replica/storage/log_budget.h"
 #include "replica/write_tag.h"
 
 namespace cairn::replica {
@@ -23,17 +24,19 @@ struct KeptEntry {
   WriteId id = {};
   bool id_lost = false;   // the entry came from a journal, which doesn't store ids
   bool borrowed = false;  // the pages belong to another reactor's pool, which can't reclaim them from here
+  uint64_t position = 0;  // LogBudget::Usage::position when it entered the window
 
-  uint64_t memory() const { return pages.size() + entry.body.size() + sizeof(KeptEntry); }
+  uint64_t heap_bytes() const { return entry.body.size() + sizeof(KeptEntry); }
+  uint64_t memory() const { return pages.size() + heap_bytes(); }
 };
 
 class EntryWindow {
  public:
-  // `shared_borrowed` counts the borrowed bytes of all windows of the reactor, and outlives this one.
-  explicit EntryWindow(uint64_t& shared_borrowed) : shared_borrowed_(shared_borrowed) {}
+  // `shared` counts for all windows of the reactor, and outlives this one.
+  explicit EntryWindow(LogBudget::Usage& shared) : shared_(shared) {}
   EntryWindow(const EntryWindow&) = delete;
   EntryWindow& operator=(const EntryWindow&) = delete;
-  ~EntryWindow() { shared_borrowed_ -= borrowed_; }
+  ~EntryWindow() { reset({}); }
 
   raft::Index base() const { return base_; }
   raft::Index last() const { return base_ + entries_.size(); }
@@ -57,10 +60,13 @@ class EntryWindow {
 
   void push(KeptEntry&& entry) {
     memory_ += entry.memory();
+    entry.position = shared_.position;
+    shared_.position += entry.heap_bytes();
+    shared_.entries += entry.heap_bytes();
     on_device_ += entry.on_device ? 1 : 0;
     if (entry.borrowed) {
       borrowed_ += entry.pages.size();
-      shared_borrowed_ += entry.pages.size();
+      shared_.borrowed += entry.pages.size();
     }
     entries_.push_back(std::move(entry));
   }
@@ -86,6 +92,7 @@ class EntryWindow {
     while (last() >= from) {
       memory_ -= entries_.back().memory();
       on_device_ -= entries_.back().on_device ? 1 : 0;
+      shared_.entries -= entries_.back().heap_bytes();
       give_back(entries_.back());
       entries_.pop_back();
     }
@@ -94,14 +101,16 @@ class EntryWindow {
     while (base_ < upto) {
       memory_ -= entries_.front().memory();
       on_device_ -= entries_.front().on_device ? 1 : 0;
+      shared_.entries -= entries_.front().heap_bytes();
       give_back(entries_.front());
       entries_.pop_front();
       base_ = base_ + 1;
     }
   }
   void reset(raft::Index base) {
+    for (const KeptEntry& kept : entries_) shared_.entries -= kept.heap_bytes();
     entries_.clear();
-    shared_borrowed_ -= std::exchange(borrowed_, 0);
+    shared_.borrowed -= std::exchange(borrowed_, 0);
     memory_ = on_device_ = 0;
     base_ = base;
   }
@@ -110,10 +119,10 @@ class EntryWindow {
   void give_back(KeptEntry& kept) {
     if (!std::exchange(kept.borrowed, false)) return;
     borrowed_ -= kept.pages.size();
-    shared_borrowed_ -= kept.pages.size();
+    shared_.borrowed -= kept.pages.size();
   }
 
-  uint64_t& shared_borrowed_;
+  LogBudget::Usage& shared_;
   uint64_t borrowed_ = 0;
   raft::Index base_{};
   std::deque<KeptEntry> entries_;

@@ -20,7 +20,12 @@ Result<raft::EntryInfo> info_of(const engine::Entry& entry) {
 }
 
 LocalLog::LocalLog(Loop& loop, engine::Shard& shard, Peers& peers, LogWriter& writer, const StateStore& state)
-    : shard_(shard), writer_(writer), state_(state), window_(peers.kept().borrowed), persisted_(loop), applied_(loop) {}
+    : shard_(shard),
+      writer_(writer),
+      state_(state),
+      window_(peers.log_budget().usage()),
+      persisted_(loop),
+      applied_(loop) {}
 
 Result<raft::Outline> LocalLog::load(engine::GroupId group) {
   const engine::Index applied = shard_.applied_index(group);

@@ -2,20 +2,91 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
+#include "base/units.h"
 #include "raft/members.h"
 
 namespace cairn::replica {
+namespace {
 
-LogRetention::LogRetention(Loop& loop, engine::Shard& shard, Peers& peers, const RaftOptions& options,
-                           std::optional<raft::Raft>& raft, LocalLog& log)
+constexpr Duration kChangeSaveInterval = milliseconds(500);
+// A group's stored changes may take this share of its data, or this much. Beyond that, a scan costs less.
+constexpr uint64_t kDataPerStoredChangeByte = 1024;
+constexpr uint64_t kLeastStoredChangeBytes = 16 * kMiB;
+
+}  // namespace
+
+LogRetention::LogRetention(Loop& loop, engine::Shard& shard, Peers& peers, engine::GroupId group,
+                           const RaftOptions& options, std::optional<raft::Raft>& raft, const Participation& status,
+                           LocalLog& log, StoredChanges& stored, Scope& scope)
     : loop_(loop),
       shard_(shard),
       peers_(peers),
+      group_(group),
       options_(options),
       raft_(raft),
+      status_(status),
       log_(log),
-      changes_(peers.kept().changes) {}
+      stored_(stored),
+      scope_(scope),
+      changes_(peers.log_budget().usage().changes) {}
+
+LogRetention::~LogRetention() { peers_.log_budget().remove(*this); }
+
+void LogRetention::start() {
+  is_open_ = true;
+  shard_.pool().add_reclaimer(*this);
+  peers_.log_budget().add(*this);
+}
+
+void LogRetention::close() {
+  if (!std::exchange(is_open_, false)) return;
+  save_changes();
+  changes_.forget(changes_.last());
+  shard_.pool().remove_reclaimer(*this);
+  peers_.log_budget().remove(*this);
+}
+
+void LogRetention::tick() {
+  if (loop_.now() < next_save_) return;
+  next_save_ = loop_.now() + kChangeSaveInterval;
+  if (raft_->settled() < std::exchange(applied_before_, log_.applied())) save_changes();
+  if (stored_.bytes() == 0 || is_erasing_) return;
+  const uint64_t limit = peers_.change_log_bytes().value_or(
+      std::max(kLeastStoredChangeBytes, shard_.stored_bytes(group_) / kDataPerStoredChangeByte));
+  const raft::Index upto = stored_.bytes() > limit || stored_.is_short_of_space() ? log_.applied() : raft_->settled();
+  if (upto <= erased_) return;
+  is_erasing_ = true;
+  scope_.spawn(&LogRetention::erase_changes, this, upto);
+}
+
+void LogRetention::save_changes() {
+  if (!status_.has_complete_state() || !shard_.health() || peers_.cluster_format() < control::kScaleFormat) return;
+  if (peers_.change_log_bytes() == 0U) return;
+  changes_.forget(std::min(raft_->settled(), log_.applied()));
+  const auto term = raft_->log().term_at(log_.applied());
+  if (term) stored_.save(changes(), *term, {raft_->settled(), raft_->settled_term()});
+}
+
+Task<void> LogRetention::erase_changes(raft::Index upto) {
+  const Result<void> erased = co_await stored_.erase(upto, scope_.token());
+  if (erased.code() != Errc::busy) erased_ = upto;
+  is_erasing_ = false;
+}
+
+void LogRetention::forget_entries_before(uint64_t position, bool is_urgent) {
+  if (!is_urgent && loop_.now() < keep_until_) return;
+  raft::Index upto = log_.window().base();
+  while (upto < log_.applied() && log_.at(upto + 1).position < position) ++upto;
+  if (upto > log_.window().base()) forget(upto);
+}
+
+void LogRetention::halve_change_log() {
+  if (changes_.base() == changes_.last()) return;
+  save_changes();
+  changes_.halve();
+}
 
 void LogRetention::forget(raft::Index upto) {
   const raft::Index applied = log_.applied();
@@ -34,7 +105,7 @@ const ChangeLog& LogRetention::changes() {
 // Borrowed memory is kept for followers that keep up, and not for those that are away.
 raft::Index LogRetention::needless_borrowed() const {
   raft::Index upto = log_.applied();
-  if (peers_.kept().borrowed > shard_.pool().total_bytes() / 4) return upto;
+  if (peers_.log_budget().usage().borrowed > shard_.pool().total_bytes() / 4) return upto;
   if (loop_.now() < keep_until_) return {};
   const raft::Members& members = raft_->log().members();
   for (const auto* list : {&members.voters, &members.leaving, &members.learners}) {
@@ -55,6 +126,7 @@ void LogRetention::trim() {
   const uint64_t most = loop_.now() < keep_until_ ? 4 * options_.window_bytes : options_.window_bytes;
   forget(upto);
   while (log_.window().memory() > most && log_.window().base() < applied) forget(log_.window().base() + 1);
+  peers_.log_budget().enforce();
   // What a deposed leader has left may wait for a quorum for long.
   if (log_.window().borrowed() == 0 || raft_->role() == raft::Role::leader) return;
   for (raft::Index at = applied + 1; at <= log_.persisted(); ++at) {

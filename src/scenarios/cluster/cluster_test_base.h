@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "scenarios/cluster/cluster_world.h"
 
@@ -65,6 +66,19 @@ struct ClusterTestBase : ::testing::Test {
   Result<void> put(const std::string& key, const std::string& value) {
     return call(&client::Client::kv_batch, kGroup, kv::Batch{.conditions = {}, .mutations = {{key, value}}},
                 mem::Purpose::client);
+  }
+
+  // The records of replica::StoredChanges.
+  static std::vector<std::string> stored_change_keys(ClusterMachine& one) {
+    std::vector<std::string> keys;
+    for (const auto& [key, value] : one.store().contents()) {
+      if (key.starts_with(replica::Group::store_prefix(kGroup) + 'l')) keys.push_back(key);
+    }
+    return keys;
+  }
+  static void lose_stored_changes(ClusterMachine& one) {
+    for (const std::string& key : stored_change_keys(one))
+      EXPECT_TRUE(one.store().write(std::vector<kv::Mutation>{{key, std::nullopt}}));
   }
 
   // A call that goes on in the background.

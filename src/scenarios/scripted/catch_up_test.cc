@@ -1,8 +1,10 @@
 // How a replica catches up while clients go on, what that copies, and what happens when its disk is full.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/units.h"
 #include "replica/catch_ups.h"
 #include "scenarios/cluster/cluster_test_base.h"
@@ -223,6 +225,108 @@ TEST_F(TrackedCatchUpTest, EndsOnASlowDiskWhileChunksAreCreatedAndUpdated) {
   (void)wait_for_copy(machine(3), seconds(30));
   slow_down(machine(3), microseconds(50));
   expect_equal_replicas();
+}
+
+// The third replica misses writes, and the others forget the entries.
+struct LongAbsenceTest : CatchUpTest {
+  LongAbsenceTest() : CatchUpTest(control::kScaleFormat) {}
+
+  void stop_third() {
+    world.sim.run_for(milliseconds(500));
+    machine(2).stop(End::kill);
+  }
+  void restart_others() {
+    for (const size_t number : {0, 1}) machine(number).stop(End::stop);
+    for (const size_t number : {0, 1}) machine(number).start();
+    ASSERT_TRUE(world.wait_for_leaders(seconds(10)));
+  }
+  // Starts the third replica, and returns the bytes of chunks that it fetches.
+  uint64_t fetched_bytes() {
+    machine(2).start();
+    expect_equal_replicas();
+    return machine(2).node().groups().peers()->fetched_bytes().value();
+  }
+  // All such pages have the same CRC32C.
+  mem::BufChain page_with_own_crc(char fill) {
+    mem::BufChain page = bytes(4096, fill);
+    mem::Buf buf = page.slices().front();
+    const Le32 crc(crc32c(buf.bytes().first(4092)));
+    std::ranges::copy(std::as_bytes(std::span(&crc, 1)), buf.writable_bytes().begin() + 4092);
+    return page;
+  }
+};
+
+TEST_F(LongAbsenceTest, OnlyChangedPagesMoveAfterTheOthersHaveRestarted) {
+  fill_chunks(8);
+  stop_third();
+  EXPECT_TRUE(stored_change_keys(machine(0)).empty());
+  for (uint32_t i = 0; i < 8; ++i) {
+    ASSERT_TRUE(write(i, 'b', i * 8192));
+    if (i % 4 == 3) restart_others();
+  }
+  EXPECT_EQ(fetched_bytes(), 8U * 4096);
+  world.sim.run_for(seconds(3));
+  for (const size_t number : {0, 1}) EXPECT_TRUE(stored_change_keys(machine(number)).empty());
+}
+
+TEST_F(LongAbsenceTest, MemoryStaysInTheBudgetAndOnlyChangedPagesMove) {
+  fill_chunks(2);
+  stop_third();
+  ASSERT_TRUE(write(0, 'b'));
+  const raft::Index missed = machine(0).log(kGroup)->raft().commit();
+  for (uint64_t i = 0; i < 50; ++i) {
+    ASSERT_TRUE(call(&client::Client::kv_batch, kGroup, keys(0, 100, 1500, "v"), mem::Purpose::client));
+    replica::LogBudget& budget = machine(0).node().groups().peers()->log_budget();
+    ASSERT_LE(budget.usage().entries + budget.usage().changes, budget.limit_bytes());
+  }
+  EXPECT_GT(machine(0).log(kGroup)->changes().base(), missed);
+  world.sim.run_for(seconds(4));
+  EXPECT_EQ(fetched_bytes(), 4096U);
+}
+
+TEST_F(LongAbsenceTest, DigestsFindTheChangedUnitsBehindACorruptRecord) {
+  fill_chunks(4);
+  ASSERT_TRUE(call(&client::Client::chunk_write, chunk(0), 0U, page_with_own_crc('x')));
+  stop_third();
+  ASSERT_TRUE(call(&client::Client::chunk_write, chunk(0), 0U, page_with_own_crc('y')));
+  restart_others();
+  ASSERT_TRUE(write(1, 'b', kChunkSize, 100));
+  ASSERT_TRUE(call(&client::Client::chunk_discard, chunk(2), engine::Extent{0, engine::kUnitBytes}));
+  restart_others();
+  for (const size_t number : {0, 1}) {
+    const std::string key = stored_change_keys(machine(number)).at(0);
+    std::string value = machine(number).store().contents().at(key);
+    value.back() ^= 1;
+    ASSERT_TRUE(machine(number).store().write(std::vector<kv::Mutation>{{key, value}}));
+  }
+  EXPECT_EQ(fetched_bytes(), 2 * engine::kUnitBytes + 100);
+}
+
+TEST_F(LongAbsenceTest, ACloneFetchesOnlyWhatItDoesNotShare) {
+  const auto version = [](uint32_t number) {
+    control::VersionedChunk id{};
+    id.version = number;
+    return id.id();
+  };
+  ASSERT_TRUE(call(&client::Client::chunk_write, version(1), 0U, bytes(kChunkSize, 'a')));
+  stop_third();
+  ASSERT_TRUE(call(&client::Client::chunk_clone, version(1), version(2)));
+  ASSERT_TRUE(call(&client::Client::chunk_write, version(2), 0U, bytes(4096, 'b')));
+  restart_others();
+  EXPECT_EQ(fetched_bytes(), engine::kUnitBytes);
+  EXPECT_EQ(machine(2).shard().stored_bytes(kGroup), kChunkSize + engine::kUnitBytes);
+}
+
+TEST_F(LongAbsenceTest, TwoReplicasThatLostTheSameKeyDoNotBlockTheThird) {
+  ASSERT_TRUE(put("~lost", "old"));
+  stop_third();
+  ASSERT_TRUE(put("~missed", "new"));
+  restart_others();
+  for (const size_t number : {0, 1})
+    machine(number).store().corrupt_key(replica::Group::store_prefix(kGroup) + "d~lost");
+  machine(2).start();
+  ASSERT_TRUE(world.wait_until([&] { return world.replicas_are_level(); }, seconds(20))) << world.describe();
+  EXPECT_EQ(call(&client::Client::kv_get, kGroup, std::string("~lost")).value(), "old");
 }
 
 struct TwoCopiesTest : ClusterTestBase {

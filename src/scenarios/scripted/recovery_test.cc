@@ -255,7 +255,7 @@ TEST_F(RecoveryTest, AnUncommittedTailRaisesNoAlarmAfterARollbackThatWasNoticed)
   EXPECT_EQ(read(1), "n");
 }
 
-// A leads and has restarted, so B must compare all keys. C has everything, and is off.
+// A leads and has lost its change log, so B must compare all keys. C has everything, and is off.
 struct StaleReplicaTest : RecoveryTest {
   StaleReplicaTest() {
     make_leader(a);
@@ -269,6 +269,7 @@ struct StaleReplicaTest : RecoveryTest {
     for (const uint32_t offset : {0U, 1U << 20}) EXPECT_TRUE(write(2, 'n', offset, 512 * kKiB));
     wait();
     for (ClusterMachine* one : {&c, &a}) one->stop(End::stop);
+    for (ClusterMachine* one : {&c, &a}) lose_stored_changes(*one);
     a.start();
   }
   static std::string stored(const std::string& key) { return replica::Group::store_prefix(kGroup) + 'd' + key; }

@@ -1,0 +1,100 @@
+#include "replica/copy_rate.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "base/units.h"
+#include "reactor/scope.h"
+#include "replica/testing/test_loop.h"
+
+namespace cairn::replica {
+namespace {
+
+// A copy and a client share a device that serves one request at a time, in simulated time.
+struct CopyRateTest : ::testing::Test {
+  Task<void> use_device(uint32_t bytes) {
+    free_at = std::max(free_at, loop.now()) + seek + microseconds(bytes / bytes_per_us);
+    (void)co_await loop.sleep(free_at - loop.now());
+  }
+  Task<void> copy() {
+    while (loop.now() < end) {
+      const uint32_t bytes = rate.next_piece_is_small() ? CopyRate::kYieldingPieceBytes : uint32_t{kMiB};
+      (void)co_await rate.take(bytes, {});
+      if (rate.yields()) (void)co_await rate.wait_for_gap({}, bytes);
+      const Time began = loop.now();
+      co_await use_device(bytes);
+      rate.note_read(bytes, loop.now() - began);
+      copied_bytes += bytes;
+    }
+  }
+  Task<void> client() {
+    for (; loop.now() < end; ++requests) {
+      load.count_request();
+      const ClientLoad::Timer timer(load);
+      co_await use_device(4096);
+      (void)co_await loop.sleep(elsewhere);
+    }
+  }
+  Task<void> run(int clients) {
+    Scope scope(loop);
+    for (int i = 0; i < 4; ++i) scope.spawn(&CopyRateTest::copy, this);
+    for (int i = 0; i < clients; ++i) scope.spawn(&CopyRateTest::client, this);
+    while (loop.now() < end) {
+      load.sample();
+      rate.note(load.state());
+      rate.note(at_source);
+      (void)co_await loop.sleep(milliseconds(100));
+    }
+    co_await scope.join();
+  }
+  uint64_t mib_per_second(int clients, uint32_t duration_s) {
+    end = loop.now() + seconds(duration_s);
+    copied_bytes = requests = 0;
+    loop.run(&CopyRateTest::run, this, clients);
+    return copied_bytes / kMiB / duration_s;
+  }
+
+  TestLoop loop{1};
+  ClientLoad load{loop};
+  CopyRate rate{loop};
+  Duration seek = microseconds(10);
+  uint32_t bytes_per_us = 1000;
+  Duration elsewhere = milliseconds(1);  // the part of a client's latency that the device does not cause
+  ClientState at_source = ClientState::idle;
+  Time end{};
+  Time free_at{};
+  uint64_t copied_bytes = 0;
+  uint64_t requests = 0;
+};
+
+TEST_F(CopyRateTest, AnIdleDeviceIsUsedInFull) { EXPECT_GE(mib_per_second(0, 2), 930U); }
+
+TEST_F(CopyRateTest, ALightLoadLeavesMostOfTheDeviceToTheCopy) {
+  EXPECT_GE(mib_per_second(1, 10), 500U);
+  EXPECT_GE(requests, 7000U);
+}
+
+TEST_F(CopyRateTest, TheClientOfAHardDiskKeepsHalfOfItsRate) {
+  seek = milliseconds(6);
+  bytes_per_us = 250;
+  EXPECT_GE(mib_per_second(1, 100), 32U);
+  EXPECT_GE(requests, 100U * 1000 / 7 / 2);
+}
+
+TEST_F(CopyRateTest, DelayedClientsAtTheSourceLowerTheRateToItsFloor) {
+  at_source = ClientState::unaffected;
+  EXPECT_GE(mib_per_second(0, 4), 300U);
+  at_source = ClientState::delayed;
+  (void)mib_per_second(0, 5);
+  EXPECT_EQ(mib_per_second(0, 2), 32U);
+}
+
+TEST_F(CopyRateTest, AnOperatorsLimitOverridesTheClients) {
+  at_source = ClientState::delayed;
+  rate.set(200 * kMiB);
+  EXPECT_NEAR(static_cast<double>(mib_per_second(1, 2)), 200, 5);
+}
+
+}  // namespace
+}  // namespace cairn::replica
