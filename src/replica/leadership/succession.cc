@@ -56,6 +56,15 @@ bool Succession::shed(const control::GroupEntry& entry) {
   shedding_.last = clock_.now();
 
   // A transfer needs a follower with the whole log, which a link that drops only large packets never lets it get.
+  if (shedding_.since + kResignAfter <= clock_.now() && resign()) return true;
+
+  if (clock_.now() < transferred_at_ + kShedInterval) return false;
+  std::vector<uint32_t> except = entry.leaving;
+  for (const raft::MemberId member : demoted_members_) except.push_back(member.value);
+  return hand_over(except);
+}
+
+bool Succession::resign() {
   const raft::Members& members = raft_->log().members();
   const auto responds = [this](raft::MemberId member) {
     const raft::Progress* progress = raft_->progress(member);
@@ -66,17 +75,19 @@ bool Succession::shed(const control::GroupEntry& entry) {
     return responds(member) && raft_->progress(member)->may_lead && !is_demoted(member);
   };
   const bool others_suffice = members.agreed<int>([&](raft::MemberId member) { return responds(member) ? 1 : 0; }) == 1;
-  if (others_suffice && std::ranges::any_of(members.voters, is_successor) &&
-      shedding_.since + kResignAfter <= clock_.now() && abstains_until_ + kResignInterval <= clock_.now()) {
-    raft_->resign(clock_.now());
-    abstains_until_ = clock_.now() + kAbstainTime;
-    return true;
-  }
+  if (!others_suffice || std::ranges::none_of(members.voters, is_successor)) return false;
+  if (clock_.now() < abstains_until_ + kResignInterval) return false;
+  raft_->resign(clock_.now());
+  abstains_until_ = clock_.now() + kAbstainTime;
+  return true;
+}
 
-  if (clock_.now() < transferred_at_ + kShedInterval) return false;
-  std::vector<uint32_t> except = entry.leaving;
-  for (const raft::MemberId member : demoted_members_) except.push_back(member.value);
-  return hand_over(except);
+// The election among the others decides safely: its winner has the entry if that can have been committed.
+void Succession::note_unreadable(raft::Index index) {
+  if (!status_.takes_part() || raft_->role() != raft::Role::leader || index <= raft_->commit()) return;
+  if (stuck_.term != raft_->term() || stuck_.commit != raft_->commit())
+    stuck_ = {raft_->term(), raft_->commit(), clock_.now()};
+  if (stuck_.since + kResignAfter <= clock_.now()) (void)resign();
 }
 
 void Succession::note_fitness(raft::MemberId member, bool demoted) {

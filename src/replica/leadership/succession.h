@@ -32,6 +32,8 @@ class Succession {
   [[nodiscard]] bool hand_over_if_lagging(raft::Index persisted, Time now);
   // At each tick of a leader on a demoted node.
   [[nodiscard]] bool shed(const control::GroupEntry& entry);
+  // The leader can't read this entry for a follower. It resigns if that keeps the group from committing.
+  void note_unreadable(raft::Index index);
 
   // False for a while after a resignation.
   bool may_campaign(Time now) const { return now >= abstains_until_; }
@@ -40,6 +42,9 @@ class Succession {
   bool is_demoted(raft::MemberId member) const { return demoted_members_.contains(member); }
 
  private:
+  // Only if the others can elect a leader without this replica.
+  bool resign();
+
   const Clock& clock_;
   const RaftOptions& options_;
   std::optional<raft::Raft>& raft_;
@@ -51,6 +56,11 @@ class Succession {
     Time since{};
     Time last{INT64_MIN};
   } shedding_;
+  struct {
+    raft::Term term{};
+    raft::Index commit{};
+    Time since{};
+  } stuck_;                            // behind an unreadable entry
   Time abstains_until_{INT64_MIN};     // it has resigned, and does not campaign
   Time behind_since_ = Time::never();  // the group has committed more than this disk has
 };

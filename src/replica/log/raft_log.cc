@@ -372,6 +372,7 @@ Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append& request,
     asked_.set();
   } else if (unreadable != raft::Index()) {
     raft_->on_unreadable(to, request, unreadable);
+    succession_.note_unreadable(unreadable);
   } else {
     LOG(debug, "group {}: member {} did not accept the entries starting at {}: {}", group_.value, to.value,
         request.prev.value + 1, response.error().to_string());

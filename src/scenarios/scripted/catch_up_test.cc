@@ -126,6 +126,22 @@ TEST_F(CatchUpTest, ALeaderThatIsShortOfMemorySendsEntriesFromItsDisk) {
   EXPECT_TRUE(write(0, 'c'));
 }
 
+TEST_F(CatchUpTest, ALeaderThatCannotReadAnUncommittedEntryResigns) {
+  fill_chunks(1);
+  machine(1).stop(End::kill);
+  machine(2).stop(End::kill);
+  background.spawn(&CatchUpTest::propose_write, this, 1U);
+  world.sim.run_for(seconds(4));
+  forget_entries(machine(0));
+  machine(0).disk().faults().read_error_ppm = 1'000'000;
+  machine(1).start();
+  EXPECT_FALSE(write(2, 'c')) << "the absent replica may have acknowledged the entry";
+  machine(2).start();
+  EXPECT_TRUE(write(0, 'c'));
+  machine(0).disk().faults().read_error_ppm = 0;
+  expect_equal_replicas();
+}
+
 TEST_F(CatchUpTest, AReturningLeaderCopiesOnlyWhatChanged) {
   fill_chunks(16);
   for (uint32_t i = 0; i < 16; ++i) ASSERT_TRUE(write(i, 'b'));
