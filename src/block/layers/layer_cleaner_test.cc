@@ -107,6 +107,19 @@ TEST_F(LargeVolume, MergingIntoTheVolumeTakesFewRoundTrips) {
   EXPECT_EQ(content("v", kChunks), std::string(kChunks, 'a'));
 }
 
+TEST_F(LargeVolume, ALongChainIsSearchedInFewRoundTrips) {
+  constexpr uint64_t kSnapshots = 300;
+  for (uint64_t i = 1; i < kSnapshots; ++i) {
+    if (i == 10 || i == 11) write("v", 1, i == 10 ? 'b' : 'c');
+    snapshot("v", std::to_string(i));
+  }
+  const Time began = world_.loop.now();
+  EXPECT_EQ(content("v", 2), "ac");
+  ASSERT_TRUE(world_.write("v", kChunk + 512, std::string(512, 'd')));
+  EXPECT_LT(round_trips_since(began), kSnapshots);
+  EXPECT_EQ(content("v", 2), "ac");
+}
+
 TEST_F(LargeVolume, DiscardingTakesFewRoundTrips) {
   const Time began = world_.loop.now();
   ASSERT_TRUE(

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "block/layers/mapped_chunks.h"
+#include "block/layers/parallel_calls.h"
 
 namespace cairn::block {
 
@@ -15,6 +16,8 @@ namespace {
 
 // More are asked for together.
 constexpr uint32_t kFewChunks = 16;
+// A search asks so many layers one by one, and then batches that double in size.
+constexpr size_t kLayersAskedInTurn = 8;
 
 Error lost(client::Client& client) {
   client.note_lost_data();
@@ -40,6 +43,26 @@ bool LayeredData::may_be_lost(Place place, uint32_t chunk) const {
   return client_.lost_chunks(client_.group_of_chunk(layer.id.chunk(chunk))) > layer.since;
 }
 
+Task<Result<void>> LayeredData::probe(uint32_t chunk, Place place, Place* nearest, CallContext context) {
+  const auto read = co_await client_.chunk_read(layers_[place].id.chunk(chunk), 0, 0, context);
+  if (read.code() != Errc::not_found || may_be_lost(place, chunk)) *nearest = std::min(*nearest, place);
+  co_return Result<void>{};
+}
+
+Task<LayeredData::Place> LayeredData::skip_absent(uint32_t chunk, Place from, CallContext context) {
+  auto nearest = static_cast<Place>(layers_.size() - 1);
+  const auto call = [&](Place place) { return probe(chunk, place, &nearest, context); };
+  while (from < nearest) {
+    const size_t borrowed = std::min({size_t{from}, size_t{nearest} - from - 1, shared_->spare_calls});
+    shared_->spare_calls -= borrowed;
+    ParallelCalls calls(loop_);
+    for (size_t i = 0; i <= borrowed; ++i) calls.start(call, from++);
+    (void)co_await calls.join();
+    shared_->spare_calls += borrowed;
+  }
+  co_return nearest;
+}
+
 Task<Result<LayeredData::Found>> LayeredData::find(uint32_t chunk, Extent range, CallContext context) {
   const Place before = known(chunk);
   Found found;
@@ -47,6 +70,8 @@ Task<Result<LayeredData::Found>> LayeredData::find(uint32_t chunk, Extent range,
     // Between the own layer and the one that had it last time, there is nothing.
     if (found.place == 1 && before != kUnknown && before > 0) found.place = before;
     if (found.place == layers_.size()) break;
+    if (found.place == kLayersAskedInTurn && before == kUnknown)
+      found.place = co_await skip_absent(chunk, found.place, context);
     auto data = co_await client_.chunk_read(layers_[found.place].id.chunk(chunk), range.offset, range.length, context);
     if (data) {
       found.data = *std::move(data);
@@ -123,6 +148,7 @@ Task<Result<ChunkId>> LayeredData::own_chunk(uint32_t chunk, CallContext context
   if (is_settled(chunk)) co_return own;
   const Place before = known(chunk);
   for (Place below = before == kUnknown ? 1 : before; below < layers_.size(); ++below) {
+    if (below == kLayersAskedInTurn && before == kUnknown) below = co_await skip_absent(chunk, below, context);
     auto cloned = co_await client_.chunk_clone(layers_[below].id.chunk(chunk), own, context);
     if (cloned || cloned.code() == Errc::already_exists) {
       note(chunk, 0);

@@ -19,6 +19,7 @@
 #include "client/client.h"
 #include "mem/buf_chain.h"
 #include "mem/pool.h"
+#include "reactor/loop.h"
 #include "reactor/task.h"
 
 namespace cairn::block {
@@ -31,12 +32,12 @@ class LayeredData {
   struct Shared {
     PlaceCache places;
     std::weak_ptr<mem::Buf> zeroes;
-    // How many calls the requests that span many chunks may have in flight, beyond one each.
+    // How many calls the requests that span many chunks or layers may have in flight, beyond one each.
     size_t spare_calls = 256;
   };
 
-  LayeredData(client::Client& client, mem::Pool& pool, std::shared_ptr<Shared> shared)
-      : client_(client), pool_(pool), shared_(std::move(shared)) {}
+  LayeredData(Loop& loop, client::Client& client, mem::Pool& pool, std::shared_ptr<Shared> shared)
+      : loop_(loop), client_(client), pool_(pool), shared_(std::move(shared)) {}
 
   // The volume's own first, then its ancestors, nearest first. While no call is under way.
   void set_layers(std::vector<LayerRecord> layers);
@@ -70,6 +71,10 @@ class LayeredData {
     mem::BufChain data;
   };
   Task<Result<Found>> find(uint32_t chunk, engine::Extent range, CallContext context);
+  // The first layer from `from` on that may have the chunk, or the last layer. It asks many layers at a time.
+  Task<Place> skip_absent(uint32_t chunk, Place from, CallContext context);
+  // Lowers `nearest` to `place` unless that layer certainly lacks the chunk.
+  Task<Result<void>> probe(uint32_t chunk, Place place, Place* nearest, CallContext context);
   Place known(uint32_t chunk) const { return shared_->places.find(view_, chunk); }
   void note(uint32_t chunk, Place place);
   bool may_be_lost(Place place, uint32_t chunk) const;
@@ -77,6 +82,7 @@ class LayeredData {
   bool single() const { return layers_.size() == 1; }
   Result<void> fill_with_zeroes(mem::BufChain& data, size_t size);
 
+  Loop& loop_;
   client::Client& client_;
   mem::Pool& pool_;
   std::vector<LayerRecord> layers_;

@@ -61,7 +61,7 @@ Result<void> commit_to(client::CallContext& context) {
 
 StoredVolume::StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers)
     : context_(context),
-      data_(context.client, context.pool, context.shared),
+      data_(context.loop, context.client, context.pool, context.shared),
       gate_(context.loop),
       throttle_(context.loop) {
   set(std::move(info), std::move(layers));
