@@ -14,6 +14,14 @@ namespace {
 // than the search.
 constexpr int kRunsToTry = 32;
 constexpr std::array<uint32_t, 8> kFreeUnitClasses = {64, 48, 32, 24, 16, 8, 4, 1};
+// By the number of a region's free units, the first class that it belongs to.
+constexpr auto kFirstClassOf = [] {
+  std::array<uint8_t, kRegionUnits + 1> first{};
+  for (const uint32_t least : kFreeUnitClasses) {
+    for (uint32_t free = 0; free < least; ++free) ++first[free];
+  }
+  return first;
+}();
 
 }  // namespace
 
@@ -32,10 +40,8 @@ void UnitAllocator::set_word(uint32_t region, uint64_t word) {
   const auto after = static_cast<uint32_t>(std::popcount(~word));
   words_[region] = word;
   free_ = free_ - before + after;
-  for (size_t i = 0; i < kFreeUnitClasses.size(); ++i) {
-    const uint32_t least = kFreeUnitClasses[i];
-    if ((before >= least) != (after >= least)) regions_[i].set(region, after >= least);
-  }
+  const auto [from, to] = std::minmax(kFirstClassOf[before], kFirstClassOf[after]);
+  for (size_t i = from; i < to; ++i) regions_[i].set(region, after > before);
 }
 
 uint32_t UnitAllocator::emptiest_region(uint32_t from) const {
