@@ -276,6 +276,7 @@ Task<Result<raft::HeartbeatReply>> RaftLog::on_request(raft::Heartbeat request) 
                                          : raft_->on_request(request, now());
   act();
   if (takes_part()) retention_.trim();
+  if (takes_part() && raft_->is_quiet()) retention_.tick();  // no further tick comes
   CO_TRY(co_await state_.saved());
   co_return reply;
 }

@@ -49,9 +49,10 @@ void LogRetention::close() {
 }
 
 void LogRetention::tick() {
-  if (loop_.now() < next_save_) return;
-  next_save_ = loop_.now() + kChangeSaveInterval;
-  if (raft_->settled() < std::exchange(applied_before_, log_.applied())) save_changes();
+  if (loop_.now() >= next_save_) {
+    next_save_ = loop_.now() + kChangeSaveInterval;
+    if (raft_->settled() < std::exchange(applied_before_, log_.applied())) save_changes();
+  }
   if (stored_.bytes() == 0 || is_erasing_) return;
   const uint64_t limit = peers_.change_log_bytes().value_or(
       std::max(kLeastStoredChangeBytes, shard_.stored_bytes(group_) / kDataPerStoredChangeByte));
