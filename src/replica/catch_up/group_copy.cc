@@ -337,7 +337,10 @@ Task<Result<void>> CopyTarget::take_what_differs(Piece piece) {
                                         mem::Purpose::request);
   // What this replica can't read is replaced.
   std::string ours;
-  if (here) ours = co_await unit_digests(&context_.loop, *std::move(here));
+  if (here) {
+    ours = co_await unit_digests(&context_.loop, *std::move(here));
+    pad_with_zero_units(ours, piece.range.length);
+  }
   for (const engine::Extent& range : differing_ranges(piece.range, ours, *theirs))
     CO_TRY(co_await take_piece({piece.chunk, range}));
   co_return Result<void>{};

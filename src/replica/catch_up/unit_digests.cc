@@ -31,6 +31,16 @@ Task<std::string> unit_digests(Loop* loop, mem::BufChain data) {
   co_return digests;
 }
 
+void pad_with_zero_units(std::string& digests, uint32_t length) {
+  static const std::string kOfZeroPages = [] {
+    std::string of_pages;
+    for (uint32_t at = 0; at < engine::kUnitBytes; at += engine::kPageBytes)
+      append_digest(of_pages, std::string(engine::kPageBytes, '\0'));
+    return of_pages;
+  }();
+  while (digests.size() / sizeof(Sha256) < length / engine::kUnitBytes) append_digest(digests, kOfZeroPages);
+}
+
 std::vector<engine::Extent> differing_ranges(engine::Extent range, std::string_view ours, std::string_view theirs) {
   std::vector<engine::Extent> ranges;
   size_t at = 0;

@@ -16,6 +16,9 @@ namespace cairn::replica {
 // For each unit of `data`, the SHA-256 of the SHA-256s of its pages. It yields to the loop between units.
 Task<std::string> unit_digests(Loop* loop, mem::BufChain data);
 
+// Extends the digests of a range of `length` bytes in which the chunk ends, as if zeroes followed.
+void pad_with_zero_units(std::string& digests, uint32_t length);
+
 // The parts of `range` whose digests differ, or are missing on either side.
 std::vector<engine::Extent> differing_ranges(engine::Extent range, std::string_view ours, std::string_view theirs);
 

@@ -306,7 +306,7 @@ TEST_F(LongAbsenceTest, DigestsFindTheChangedUnitsBehindACorruptRecord) {
   stop_third();
   ASSERT_TRUE(call(&client::Client::chunk_write, chunk(0), 0U, page_with_own_crc('y')));
   restart_others();
-  ASSERT_TRUE(write(1, 'b', kChunkSize, 100));
+  ASSERT_TRUE(write(1, 'b', 5 * kChunkSize, 100));
   ASSERT_TRUE(call(&client::Client::chunk_discard, chunk(2), engine::Extent{0, engine::kUnitBytes}));
   restart_others();
   for (const size_t number : {0, 1}) {
