@@ -40,11 +40,13 @@ struct FormatOptions {
   // Overwrite whatever is there. Without it, only a blank device (zeroes at its head) is formatted, or one whose
   // formatting was interrupted, which never held anything.
   bool force = false;
+  // For files, in which the first write to a block also costs a commit of the file system.
+  bool zero_journals = true;
 };
 
-// Writes the header as "formatting", zero-fills the journals, so that journal writes are overwrites from the first one,
-// writes the superblocks, and only then the header as "ready". Errors: already_exists (something is there, or another
-// Cairn device), unsupported (a newer Cairn device), invalid_argument (too small, with the minimum), io_error.
+// Writes the header as "formatting", formats the shards, and only then the header as "ready". Errors: already_exists
+// (something is there, or another Cairn device), unsupported (a newer Cairn device), invalid_argument (too small, with
+// the minimum), io_error.
 Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions options, Rng& rng);
 
 // Errors: not_found (blank), already_exists (holds something that isn't Cairn's), unsupported (written by a newer

@@ -14,7 +14,8 @@ namespace cairn::engine {
 // the first time when a device has been in use for a month.
 Lsn first_lsn(const ShardExtent& extent);
 
-// Zero-fills superblocks and journal, then writes the first superblock. Durable when it returns ok.
-Task<Result<void>> format_shard(BlockDevice& device, mem::Pool& pool, ShardExtent extent);
+// Zero-fills the superblocks and, on request, the journal, then writes the first superblock. Durable when it returns
+// ok. The journal must be zeroed unless the device's id is new, because its old batches would be valid.
+Task<Result<void>> format_shard(BlockDevice& device, mem::Pool& pool, ShardExtent extent, bool zero_journal = true);
 
 }  // namespace cairn::engine

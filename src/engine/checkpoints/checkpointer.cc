@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "engine/maps/chunk_record.h"
+#include "reactor/turn.h"
 
 namespace cairn::engine {
 namespace {
@@ -109,6 +110,19 @@ Task<Result<void>> Checkpointer::write_all(const Cut& cut) {
 }
 
 Task<Result<void>> Checkpointer::write_superblock(Lsn tail, uint64_t checkpoint, bool clean) {
+  CO_TRY(co_await superblock_lock_.take());
+  const Turn turn(superblock_lock_);
+  co_return co_await write_superblock_locked(tail, checkpoint, clean);
+}
+
+Task<void> Checkpointer::renew_superblock() {
+  (void)co_await superblock_lock_.take();
+  const Turn turn(superblock_lock_);
+  // A failure fences the journal, which ends the entries that wait for the limit.
+  (void)co_await write_superblock_locked(state_.superblock.tail, state_.superblock.checkpoint, false);
+}
+
+Task<Result<void>> Checkpointer::write_superblock_locked(Lsn tail, uint64_t checkpoint, bool clean) {
   Superblock next = state_.superblock;
   ++next.generation;
   next.epoch = journal_.epoch();
@@ -117,6 +131,7 @@ Task<Result<void>> Checkpointer::write_superblock(Lsn tail, uint64_t checkpoint,
   next.checkpoint = checkpoint;
   next.clean = clean;
   next.fenced = false;
+  next.write_limit = journal_.write_limit().propose();
   state_.superblock.generation = next.generation;  // a failed write may have reached the device
   if (journal_.fenced()) co_return *journal_.fenced();
   state_.metrics.flushes.add();
@@ -128,12 +143,15 @@ Task<Result<void>> Checkpointer::write_superblock(Lsn tail, uint64_t checkpoint,
   }
   state_.superblock = next;
   durable_generation_ = next.generation;
+  journal_.confirm_write_limit(next.write_limit);
   co_return Result<void>{};
 }
 
 Task<void> Checkpointer::leave_word() {
   ASSERT(!running_ && has_word_to_leave());
   left_word_ = true;
+  (void)co_await superblock_lock_.take();
+  const Turn turn(superblock_lock_);
   Superblock last = state_.superblock;
   // In the place of one that failed, if there was one: the pair that is durable stays.
   last.generation = durable_generation_ + 1;

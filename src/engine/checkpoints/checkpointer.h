@@ -71,6 +71,8 @@ class Checkpointer {
   bool is_idle() const;
   // The next superblock, with what changed since the last one.
   Task<Result<void>> write_superblock(Lsn tail, uint64_t checkpoint, bool clean);
+  // The same with the current tail, for the journal's write limit. It may run beside a checkpoint.
+  Task<void> renew_superblock();
   // Once the journal is fenced: a superblock that says so, for an opening that finds the device as it is now, without a
   // loss of power in between. As well as it can: a device that takes no more writes has nothing to forget either.
   Task<void> leave_word();
@@ -86,6 +88,7 @@ class Checkpointer {
     std::vector<std::pair<GroupId, std::string>> states;
   };
 
+  Task<Result<void>> write_superblock_locked(Lsn tail, uint64_t checkpoint, bool clean);
   Cut begin();
   uint64_t grant(uint64_t gain) const;
   Task<Result<void>> write_all(const Cut& cut);
@@ -111,6 +114,7 @@ class Checkpointer {
   ShardState& state_;
   Journal& journal_;
   Listener& listener_;
+  Semaphore superblock_lock_{state_.context.loop, 1};
   WriteBackCredit credit_;
   Home* home_ = nullptr;  // while pages are being written back
   bool running_ = false;

@@ -147,7 +147,7 @@ Task<Result<DeviceInfo>> format_device(DeviceContext context, FormatOptions opti
   header.unit_bytes = kUnitBytes;
   CO_TRY(co_await write_header(context, header));
   for (uint32_t shard = 0; shard < geometry.shard_count; ++shard) {
-    CO_TRY(co_await format_shard(context.device, context.pool, info.extent(shard)));
+    CO_TRY(co_await format_shard(context.device, context.pool, info.extent(shard), options.zero_journals));
   }
   header.state = DeviceHeader::ready;
   CO_TRY(co_await write_header(context, header));

@@ -53,7 +53,8 @@ Journal::Journal(Loop& loop, mem::Pool& pool, BlockDevice& device, ShardMetrics&
             static_cast<Journal*>(self)->mark_due_ = true;
             static_cast<Journal*>(self)->changed_.set();
           },
-          this) {}
+          this),
+      write_limit_(loop, config.layout.journal_bytes, [&listener] { listener.on_write_limit_due(); }) {}
 
 Journal::~Journal() {
   loop_.disarm(mark_timer_);
@@ -65,11 +66,13 @@ void Journal::start(Lsn tail, Lsn next, uint64_t epoch) {
   tail_ = tail;
   next_ = durable_ = marked_ = started_at_ = next;
   epoch_ = epoch;
+  write_limit_.advance(next);
   metrics_.journal_used.set(static_cast<int64_t>(used_bytes()));
 }
 
 void Journal::stop() {
   stopping_ = true;
+  write_limit_.stop();
   loop_.disarm(mark_timer_);
   try_flush();
   changed_.set();
@@ -79,6 +82,11 @@ void Journal::set_tail(Lsn tail) {
   ASSERT(tail_ <= tail && tail <= first_unapplied());
   tail_ = tail;
   metrics_.journal_used.set(static_cast<int64_t>(used_bytes()));
+}
+
+void Journal::confirm_write_limit(Lsn limit) {
+  write_limit_.confirm(limit);
+  changed_.set();
 }
 
 void Journal::take_back(uint64_t bytes) {
@@ -114,6 +122,7 @@ void Journal::fence(Error why) {
       why.message());
   fenced_ = Error(Errc::device_fenced, why.message());
   metrics_.fenced.set(1);
+  write_limit_.stop();
   loop_.disarm(mark_timer_);
   end_failed();
   listener_.on_fenced(*fenced_);
@@ -121,7 +130,7 @@ void Journal::fence(Error why) {
 
 Task<void> Journal::run() {
   while (!stopping_ || !queue_.empty() || !batches_.empty()) {
-    const bool can_write = !fenced_ && writing_ < kMaxWritesInFlight && !gathers();
+    const bool can_write = !fenced_ && writing_ < kMaxWritesInFlight && !gathers() && write_limit_.allows_batch();
     const bool has_work = !queue_.empty() || (mark_due_ && wants_mark());
     if (!can_write || !has_work) {
       changed_.reset();
@@ -133,6 +142,7 @@ Task<void> Journal::run() {
     Batch& batch = *batches_.emplace_back(take_batch());
     batch.own_writes = 1;
     ++writing_;
+    write_limit_.advance(next_);
     batch.meta = pool_.try_alloc_blocks(batch.header.meta_bytes, mem::kMaxBlock, mem::Purpose::internal);
     if (batch.meta.empty()) co_await wait_for_memory(&batch);
     write(batch);

@@ -30,6 +30,7 @@
 #include "engine/block_device.h"
 #include "engine/journal/journal_format.h"
 #include "engine/journal/pending_entry.h"
+#include "engine/journal/write_limit.h"
 #include "engine/shard/metrics.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
@@ -46,6 +47,8 @@ class Journal {
     virtual void on_fenced(const Error& why) = 0;
     // The entry's batch has gone to the device.
     virtual void on_writing(const Record& record) = 0;
+    // The journal needs a new superblock; see write_limit.h.
+    virtual void on_write_limit_due() = 0;
 
    protected:
     ~Listener() = default;
@@ -86,6 +89,10 @@ class Journal {
   }
   void promise(uint64_t bytes) { promised_ += bytes; }
   void take_back(uint64_t bytes);
+
+  WriteLimit& write_limit() { return write_limit_; }
+  // A superblock with this limit is durable.
+  void confirm_write_limit(Lsn limit);
 
   void fence(Error why);
   const std::optional<Error>& fenced() const { return fenced_; }
@@ -165,6 +172,7 @@ class Journal {
   std::map<Lsn, uint32_t> unapplied_;  // entries of each batch; none is 0
   Event changed_;                      // for run()
   Timer mark_timer_;
+  WriteLimit write_limit_;
 };
 
 // One entry on its way. Payload writes to units are begun before submit() and may end at any time.

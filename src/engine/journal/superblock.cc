@@ -26,6 +26,7 @@ void encode(const Superblock& superblock, const ShardExtent& extent, std::span<s
   disk.shard_offset = extent.offset;
   disk.shard_bytes = extent.length;
   disk.journal_bytes = extent.journal_bytes;
+  disk.write_limit = superblock.write_limit.value;
   disk.crc = crc_without_field(std::as_bytes(std::span(&disk, 1)), offsetof(SuperblockOnDisk, crc));
   store(out, disk);
 }
@@ -52,8 +53,9 @@ Result<Superblock> decode(std::span<const std::byte, kPageBytes> block, const Sh
                               .durable = Lsn(disk.durable),
                               .checkpoint = disk.checkpoint,
                               .clean = (disk.flags & SuperblockOnDisk::kClean) != 0,
-                              .fenced = (disk.flags & SuperblockOnDisk::kFenced) != 0};
-  for (const Lsn lsn : {superblock.tail, superblock.life_begin, superblock.durable}) {
+                              .fenced = (disk.flags & SuperblockOnDisk::kFenced) != 0,
+                              .write_limit = Lsn(disk.write_limit)};
+  for (const Lsn lsn : {superblock.tail, superblock.life_begin, superblock.durable, superblock.write_limit}) {
     // A bound far above anything that can be written keeps sums of positions from wrapping.
     if (lsn.value % kPageBytes != 0 || lsn.value > uint64_t{1} << 62) return Errc::corrupt;
   }
@@ -84,6 +86,7 @@ Task<Result<Superblock>> load_superblock(BlockDevice& device, mem::Pool& pool, S
   CO_TRY(auto memory, co_await pool.alloc(kSuperblockRegionBytes, mem::Purpose::internal));
   CO_TRY(const auto readable, co_await read_slots(device, layout, memory));
   std::optional<Superblock> newest;
+  std::array<bool, 2> pair_is_valid{};
   for (uint32_t slot = 0; slot < kSuperblockSlots; ++slot) {
     if (!readable[slot]) continue;
     const auto block = memory.bytes().subspan(slot * kSuperblockSpacing).first<kPageBytes>();
@@ -95,11 +98,14 @@ Task<Result<Superblock>> load_superblock(BlockDevice& device, mem::Pool& pool, S
                       fmt::format("shard {}: one copy of a superblock is corrupt, and the device can't read the other",
                                   extent.shard));
     }
+    if (superblock) pair_is_valid[slot / 2] = true;
     if (superblock && (!newest || superblock->generation > newest->generation)) newest = *superblock;
   }
   if (!newest) {
     co_return Error(Errc::corrupt, fmt::format("shard {}: none of the four superblocks is readable", extent.shard));
   }
+  // A pair without a valid copy may have been the newer one, with a higher limit.
+  if (!pair_is_valid[0] || !pair_is_valid[1]) newest->write_limit = Lsn{};
   co_return *newest;
 }
 

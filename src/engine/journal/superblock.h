@@ -34,6 +34,8 @@ struct Superblock {
   // Nothing at or after `durable` was acknowledged, and what can be read there may be in the device's cache alone,
   // where no flush finds it any more: the one that should have taken it along has failed.
   bool fenced = false;
+  // No batch of this epoch begins at or after it (write_limit.h). Zero: there is no limit.
+  Lsn write_limit{};
 };
 
 struct SuperblockOnDisk {
@@ -57,11 +59,12 @@ struct SuperblockOnDisk {
   Le64 shard_offset;
   Le64 shard_bytes;
   Le64 journal_bytes;
-  std::array<uint8_t, kPageBytes - 112> reserved;
+  Le64 write_limit;
+  std::array<uint8_t, kPageBytes - 120> reserved;
 };
 static_assert(sizeof(SuperblockOnDisk) == kPageBytes);
 static_assert(offsetof(SuperblockOnDisk, generation) == 40 && offsetof(SuperblockOnDisk, shard_offset) == 88);
-static_assert(offsetof(SuperblockOnDisk, reserved) == 112);
+static_assert(offsetof(SuperblockOnDisk, write_limit) == 112);
 
 constexpr uint32_t superblock_slot(uint64_t generation, uint32_t copy) {
   return static_cast<uint32_t>(generation % 2) * 2 + copy;

@@ -410,6 +410,7 @@ Task<Result<void>> Recovery::load(const Superblock& superblock) {
   const Lsn end = replay.end;
   const size_t entries = replay.entries.size();
   shard_.journal_.start(superblock.tail, end, superblock.epoch + 1);
+  if (superblock.write_limit != Lsn{}) shard_.journal_.write_limit().enable();
   take_over(std::move(replay));
   if (!state_.damage) {
     const auto held = co_await hold_slots();

@@ -52,6 +52,7 @@ class Replayer {
 
   // Behind it there is nothing to look at.
   Lsn limit() const { return superblock_.fenced ? superblock_.durable : superblock_.tail + layout_.journal_bytes; }
+  Lsn search_end() const;
   Task<Result<Parsed>> parse_at(Lsn lsn);
   bool fits_chain(const BatchHeader& header, uint64_t previous_epoch) const;
   Task<Result<ChainEnd>> read_chain();
@@ -180,10 +181,19 @@ Task<Result<void>> Replayer::add_batch(const BatchHeader& header, std::vector<Re
   co_return Result<void>{};
 }
 
+// No batch of the last incarnation begins at or after this position.
+Lsn Replayer::search_end() const {
+  const Lsn write_limit = superblock_.write_limit;
+  // A batch beyond the limit shows that the device has lost a newer superblock.
+  const bool is_exceeded = !batches_.empty() && batches_.back().header.lsn >= write_limit;
+  return write_limit == Lsn{} || is_exceeded ? limit() : std::min(write_limit, limit());
+}
+
 // The position of a whole batch behind `bad` that says that `bad` was durable when it was written. Those that say less
 // still move the mark.
 Task<Result<std::optional<Lsn>>> Replayer::find_proof(Lsn bad) {
-  for (Lsn at = bad + kPageBytes; at < limit(); at = at + kPageBytes) {
+  const Lsn end = search_end();
+  for (Lsn at = bad + kPageBytes; at < end; at = at + kPageBytes) {
     // Most pages are no header: they cost one comparison.
     if (!ring_.has(at)) CO_TRY(co_await ring_.load(at));
     if (ring_.page(at).empty() || !parse_batch_header(ring_.page(at), identity_, at)) continue;

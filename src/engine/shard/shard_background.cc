@@ -15,6 +15,13 @@ void ShardImpl::on_fenced(const Error& /*why*/) {
   checkpoint_wanted_.set();
 }
 
+void ShardImpl::allow_scale_formats() {
+  state_.has_scale_formats = true;
+  if (journal_.write_limit().is_enabled() || closing_ || !health()) return;
+  journal_.write_limit().enable();
+  on_write_limit_due();
+}
+
 void ShardImpl::on_read_done() {
   if (state_.space.has_released()) recycler_.wake();
 }

@@ -14,16 +14,17 @@ Lsn first_lsn(const ShardExtent& extent) {
   return Lsn(extent.journal_bytes + page * kPageBytes);
 }
 
-Task<Result<void>> format_shard(BlockDevice& device, mem::Pool& pool, ShardExtent extent) {
+Task<Result<void>> format_shard(BlockDevice& device, mem::Pool& pool, ShardExtent extent, bool zero_journal) {
   CO_TRY(const auto layout, ShardLayout::of(extent));
   CO_TRY(auto zeroes, co_await pool.alloc(mem::kMaxBlock, mem::Purpose::internal));
   std::memset(zeroes.writable(), 0, zeroes.size());
-  const uint64_t end = layout.data_offset;
+  const uint64_t end = zero_journal ? layout.data_offset : layout.journal_offset;
   for (uint64_t at = layout.superblocks_offset; at < end;) {
     const uint64_t n = std::min<uint64_t>(zeroes.size(), end - at);
     CO_TRY(co_await write(device, at, zeroes.slice(0, n)));
     at += n;
   }
+  zeroes = {};  // Concurrent formats must not hold the whole pool while each waits for one more page.
   // Zeroes are on the device before the superblock that vouches for them.
   CO_TRY(co_await flush(device));
   const Lsn begin = first_lsn(extent);

@@ -83,7 +83,7 @@ class ShardImpl final : public Shard,
   Task<Result<void>> split(Split split) override;
   const std::set<GroupId>& split_children() const override { return state_.splits.children(); }
   void allow_map_deltas(bool has_planted_bug) override { state_.image.allow_deltas(has_planted_bug); }
-  void allow_scale_formats() override { state_.has_scale_formats = true; }
+  void allow_scale_formats() override;
   Task<Result<void>> checkpoint() override;
   Task<void> close() override;
 
@@ -97,6 +97,7 @@ class ShardImpl final : public Shard,
     if (record.plan.head_pages > 0) applier_.prefetch_dirty(record.chunk, record.offset);
     checkpointer_.on_entry_written(record);
   }
+  void on_write_limit_due() override { scope_.spawn(&Checkpointer::renew_superblock, &checkpointer_); }
   void on_read_done() override;
   void on_damage(ChunkId chunk, uint32_t page) override {
     if (state_.options.repair != nullptr) scrubber_.look_after(chunk, page);
