@@ -31,6 +31,8 @@
 
 namespace cairn::engine {
 
+class MemoryBudget;
+
 // Where a shard lies on its device; from the device header (device.h).
 struct ShardExtent {
   Id128 device;
@@ -66,6 +68,9 @@ struct ShardOptions {
   uint32_t max_chunk_seeks = 8;
   RepairSource* repair = nullptr;  // outlives the shard
   UnitSigner* signer = nullptr;    // likewise
+  // Shared with other shards, which it outlives. Its limits replace those above, and `cache_bytes` only sizes
+  // read-ahead.
+  MemoryBudget* budget = nullptr;
 };
 
 struct ChunkStat {

@@ -24,6 +24,7 @@
 #include "client/srpc_client.h"
 #include "control/cluster_map.h"
 #include "engine/block_device.h"
+#include "engine/memory_budget.h"
 #include "engine/shard.h"
 #include "engine/unit_loan.h"
 #include "erasure/service.h"
@@ -64,7 +65,7 @@ class StorageNode {
     Id128 life;  // of this process
     uint16_t poll_group = 0;
     control::ClusterMap map;
-    engine::ShardOptions shard;
+    engine::ShardOptions shard;  // its memory limits are for all shards of the reactor together
     // What its server asks clients for, and its client proves. null: nothing. Outlives the node.
     const srpc::KeyRing* keys = nullptr;
     raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
@@ -185,6 +186,7 @@ class StorageNode {
   Options options_;
   Alarms alarms_{context_.loop};
   CancelSource stopping_;
+  engine::MemoryBudget budget_{{options_.shard.cache_bytes, options_.shard.dirty_bytes, options_.shard.map_bytes}};
   std::vector<OwnShard> shards_;
   Routes routes_;
   replica::GroupHost host_;

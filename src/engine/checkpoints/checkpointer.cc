@@ -96,7 +96,9 @@ Checkpointer::Cut Checkpointer::begin() {
 uint64_t Checkpointer::grant(uint64_t gain) const {
   const uint64_t limit = state_.dirty.memory_limit();
   const uint64_t memory = limit - std::min(limit, state_.dirty.memory_bytes());
-  return std::min(std::max(gain, journal_.capacity() / 4), std::max(memory, journal_.capacity() / 8));
+  // Other shards count on the same free memory, so under pressure writers only replace what is written back.
+  const uint64_t least = journal_.capacity() / (state_.budget.is_under_pressure() ? 64 : 4);
+  return std::min(std::max(gain, least), std::max(memory, journal_.capacity() / 8));
 }
 
 Task<Result<void>> Checkpointer::write_all(const Cut& cut) {

@@ -67,6 +67,8 @@ class SlotCache final : public ChunkPinOwner {
   // After a checkpoint.
   void on_saved() { try_above_ = 0; }
   uint64_t memory_bytes() const;
+  // shrink() enforces it.
+  void set_limit(uint64_t limit) { limit_ = limit; }
 
   // For tests: loads everything, and nothing is unloaded until release_all().
   Task<Result<void>> hold_all();
@@ -81,7 +83,7 @@ class SlotCache final : public ChunkPinOwner {
 
   kv::OrderedStore& store_;
   const Map map_;
-  const uint64_t limit_;
+  uint64_t limit_;
   const Metrics metrics_;
   tsl::robin_map<ChunkId, uint32_t, ChunkHash> pins_;  // never walked through
   std::set<ChunkId> loading_;

@@ -38,13 +38,14 @@ void ShardImpl::on_loan_changed(UnitRun repaid) {
 
 void ShardImpl::on_checkpoint(bool /*succeeded*/) {
   state_.slots.on_saved();
+  state_.share_memory();
   recycler_.wake();
   state_.update_space_metrics();
   admission_.changed();
 }
 
 bool ShardImpl::reclaim(size_t bytes) noexcept {
-  return state_.cache.evict(bytes) || state_.dirty.shed(bytes) > 0 || shed_pending(bytes);
+  return state_.budget.evict_cached(bytes) || state_.dirty.shed(bytes) > 0 || shed_pending(bytes);
 }
 
 // What is durable can be read back when it is applied. A group that is behind with that, for want of a majority or
@@ -79,8 +80,6 @@ void ShardImpl::note_change() {
 bool ShardImpl::checkpoint_frees_something() const {
   const uint64_t gain = journal_.first_unapplied() - journal_.tail();
   if (journal_.used_bytes() > journal_.capacity() / 2 && gain > journal_.capacity() / 4) return true;
-  // Another half gathers while this one is written home, and no page has to be read back from the journal for that.
-  if (state_.dirty.memory_bytes() > state_.dirty.memory_limit() / 2 && gain > journal_.capacity() / 8) return true;
   // Changed maps stay in memory until they are saved.
   if (state_.slots.is_crowded() && state_.image.changes() > kWorthSaving) return true;
   const Space& space = state_.space;
@@ -158,6 +157,7 @@ Task<Result<void>> ShardImpl::checkpoint() {
 Task<void> ShardImpl::close() {
   ASSERT(!closing_);
   admission_.close();
+  share_.stop();
   gatherer_.stop();
   defragmenter_.stop();
   if (appending_ > 0) (void)co_await appended_.wait();

@@ -99,6 +99,7 @@ ShardImpl::~ShardImpl() {
 
 Task<Result<void>> ShardImpl::start() {
   CO_TRY(co_await reader_.start());
+  share_.start(scope_);
   scope_.spawn(&Journal::run, &journal_);
   scope_.spawn(&ShardImpl::checkpoint_loop, this);
   scope_.spawn(&Defragmenter::run, &defragmenter_, scope_.token());

@@ -8,6 +8,7 @@
 #include "engine/reads/reader.h"
 #include "engine/scrub/scrubber.h"
 #include "engine/shard.h"
+#include "engine/shard/budget_share.h"
 #include "engine/shard/shard_state.h"
 #include "engine/space/admission.h"
 #include "engine/space/defragmenter.h"
@@ -28,6 +29,7 @@ class ShardImpl final : public Shard,
                         private Checkpointer::Listener,
                         private Recycler::Listener,
                         private Scrubber::Listener,
+                        private BudgetShare::Listener,
                         private mem::Reclaimer {
  public:
   ShardImpl(const Context& context, const ShardExtent& extent, const ShardLayout& layout, const ShardOptions& options);
@@ -103,6 +105,7 @@ class ShardImpl final : public Shard,
     if (state_.options.repair != nullptr) scrubber_.look_after(chunk, page);
   }
   void want_checkpoint() override;
+  bool has_checkpoint_pending() const override { return checkpoints_wanted_ > checkpoints_done_; }
   void on_checkpoint(bool succeeded) override;
   void on_checkpoint_progress() override { admission_.changed(); }
   bool is_checkpoint_urgent() const override;
@@ -155,6 +158,7 @@ class ShardImpl final : public Shard,
   Event appended_;  // set while nothing is being appended
   bool closing_ = false;
   Scope scope_;
+  BudgetShare share_{state_, journal_, *this};
 };
 
 }  // namespace cairn::engine

@@ -7,6 +7,7 @@
 
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "base/log.h"
 #include "base/units.h"
@@ -18,6 +19,7 @@
 #include "engine/maps/chunk_map.h"
 #include "engine/maps/map_image.h"
 #include "engine/maps/slot_cache.h"
+#include "engine/memory_budget.h"
 #include "engine/reads/page_cache.h"
 #include "engine/recovery/replay_cases.h"
 #include "engine/scrub/damaged_pages.h"
@@ -46,7 +48,7 @@ struct ShardState {
         space(its_layout.unit_count, reserve_units(its_layout.unit_count)),
         fragmented(its_context.loop, its_options.max_chunk_seeks, its_layout.unit_count / 16),
         placer(space.allocator(), fragmented),
-        dirty(its_options.dirty_bytes),
+        dirty(budget.limits().dirty_bytes),
         cache(its_options.cache_bytes, metrics.cache_bytes),
         damaged(chunks, dirty),
         slots(its_context.loop, its_context.store,
@@ -68,7 +70,8 @@ struct ShardState {
   // After a change of what is dirty.
   void share_memory() {
     const uint64_t dirty_now = dirty.memory_bytes();
-    cache.set_limit(options.cache_bytes > dirty_now ? options.cache_bytes - dirty_now : 0);
+    const uint64_t before = std::exchange(reported_dirty_bytes, dirty_now);
+    budget.note_dirty_change(std::max(before, dirty_now) - std::min(before, dirty_now));
   }
   void update_space_metrics() {
     metrics.free_bytes.set(static_cast<int64_t>(space.free() * kUnitBytes));
@@ -94,6 +97,9 @@ struct ShardState {
   const ShardLayout layout;
   const ShardOptions options;
   ShardMetrics metrics;
+  MemoryBudget own_budget{{options.cache_bytes, options.dirty_bytes, options.map_bytes}};
+  MemoryBudget& budget = options.budget != nullptr ? *options.budget : own_budget;
+  uint64_t reported_dirty_bytes = 0;  // to the budget
 
   ChunkMap chunks;
   std::set<ChunkId> scattered;  // all chunks with slots in several units, and some that had them

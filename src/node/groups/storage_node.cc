@@ -68,13 +68,11 @@ uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {
   return shards;
 }
 
-// The memory budgets were divided among the shards that the node had at its start.
+// Read-ahead is sized for the part of the cache that a shard has when all devices are open.
 engine::ShardOptions shard_options(const StorageNode::Options& options, const control::ClusterMap& map) {
   engine::ShardOptions shard = options.shard;
-  const uint64_t at_start = shards_of_node(options.map, options.node);
-  const uint64_t now = shards_of_node(map, options.node);
-  if (at_start == 0 || now <= at_start) return shard;
-  for (uint64_t* bytes : {&shard.cache_bytes, &shard.dirty_bytes, &shard.map_bytes}) *bytes = *bytes / now * at_start;
+  const uint64_t reactors = options.map.find_node(options.node)->poll_groups;
+  shard.cache_bytes /= std::max<uint64_t>(1, shards_of_node(map, options.node) / reactors);
   return shard;
 }
 
@@ -121,6 +119,7 @@ StorageNode::StorageNode(const Context& context, Options options)
   repair_.register_with(server_);
   file_service_.register_with(server_);
   fragments_.register_with(server_);
+  options_.shard.budget = &budget_;
   options_.shard.repair = &fragments_;
   options_.shard.signer = &fragments_;
   if (options_.poll_group == 0) {

@@ -208,7 +208,6 @@ Result<void> Process::make_parts() {
                                .resources = resources_,
                                .directory = *directory_,
                                .map = map_,
-                               .shards = std::max(shard_count(), count),
                                .store = *store_,
                                .helpers = *helpers_,
                                .arena = *arena_,

@@ -19,14 +19,14 @@ srpc::KeyRing keys_of(const Part::Shared& shared) {
 }
 
 StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index, const srpc::KeyRing* keys) {
-  const uint64_t cache = shared.resources.engine_cache_bytes / shared.shards;
+  const uint64_t cache = shared.resources.engine_cache_bytes / shared.resources.reactors;
   return {.node = shared.directory.identity().node_id,
           .life = shared.life,
           .poll_group = static_cast<uint16_t>(index),
           .map = shared.map,
           .shard = {.cache_bytes = cache,
                     .dirty_bytes = cache / 4 * 3,
-                    .map_bytes = shared.resources.engine_map_bytes / shared.shards,
+                    .map_bytes = shared.resources.engine_map_bytes / shared.resources.reactors,
                     .checkpoint_interval = shared.settings.engine_checkpoint_interval,
                     .discard = shared.settings.engine_discard == "auto",
                     .scrub_interval = shared.settings.engine_scrub_interval},

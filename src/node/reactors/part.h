@@ -34,7 +34,6 @@ class Part {
     const Resources& resources;
     const DataDirectory& directory;
     const control::ClusterMap& map;
-    uint32_t shards;  // of all devices at the start
     const kv::RocksStore& store;
     OffloadPool& helpers;
     const mem::Arena& arena;

@@ -136,7 +136,7 @@ void ClusterMachine::start(Disk disk) {
   options.map = map_;
   options.bug = world_.input.bug;
   options.fragment_bytes = world_.shape.fragment_bytes;
-  options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8 / drives_.size();
+  options.shard.cache_bytes = options.shard.dirty_bytes = pool_.total_bytes() / 8;
   options.shard.checkpoint_interval = world_.shape.checkpoint_interval;
   // A node keeps it in its data directory.
   const auto last_time = calendar_ ? std::optional(calendar_->state()) : std::nullopt;
