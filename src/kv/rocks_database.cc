@@ -43,6 +43,7 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   // All of them. Asked for what is in memory only, RocksDB 7.8 answers for a file that isn't open as if nothing were in
   // it: a key is there with an empty value, and a scan passes by, both without an error.
   db.max_open_files = -1;
+  db.max_file_opening_threads = 4;  // the stores of all devices open at once
 
   db.max_background_jobs = std::max(2, options.background_threads);
   db.max_subcompactions = 1;

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/uring_device.h"
+#include "node/devices/concurrently.h"
 #include "node/devices/device_file.h"
 #include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
@@ -40,9 +41,11 @@ Task<void> open_shards_of(Part* part, const OwnDevice* device, Result<DeviceSeat
 
 }  // namespace
 
-DeviceSet::DeviceSet(const NodeContext& node, NodeMap& map, OwnDevices& found, std::vector<MissingDevice> missing)
+DeviceSet::DeviceSet(const NodeContext& node, NodeMap& map, OwnDevices& found, std::vector<MissingDevice> missing,
+                     StartProgress& progress)
     : node_(node),
       map_(map),
+      progress_(progress),
       open_(found),
       missing_(missing.begin(), missing.end()),
       changing_(node.home(), 1),
@@ -77,8 +80,13 @@ Task<Result<void>> DeviceSet::start() {
 
 // A device whose shards can't be opened counts as missing, unless there is no other one.
 Task<Result<void>> DeviceSet::open_found_devices() {
-  for (size_t i = 0; i < open_.size();) {
-    Result<void> opened = co_await open_on_parts(open_[i].get());
+  progress_.begin("recovering shards", paths_of(open_));
+  // Each replay holds one block of its reactor's pool while it asks for smaller ones.
+  const size_t limit = node_.parts.first().pool().total_bytes() / (2 * mem::kMaxBlock);
+  StepResults results = co_await run_concurrently(
+      node_.home(), open_.size(), [this](size_t index) { return open_found_device(open_[index].get()); }, limit);
+  size_t i = 0;
+  for (Result<void>& opened : results) {
     if (opened) {
       ++i;
     } else if (open_.size() > 1 && means_missing(opened.code())) {
@@ -90,17 +98,30 @@ Task<Result<void>> DeviceSet::open_found_devices() {
   co_return Result<void>();
 }
 
-Task<void> DeviceSet::close() {
+Task<Result<void>> DeviceSet::open_found_device(const OwnDevice* device) {
+  Result<void> opened = co_await open_on_parts(device);
+  progress_.finish(device->disk.path());
+  co_return opened;
+}
+
+Task<Result<void>> DeviceSet::prepare_close(const OwnDevice* device) {
   // If a device's first MiB has been zeroed unnoticed, only memory has the root of its file table.
-  for (const auto& own : open_) {
-    if (!started_ || !own->is_self_contained() || !own->store->files().health()) continue;
-    DeviceStore& store = *own->store;
+  if (device->is_self_contained() && device->store->files().health()) {
+    DeviceStore& store = *device->store;
     co_await offload(store.helpers(), node_.home(), [&store] { store.files().scrub_table(); });
   }
-  if (!started_ || count() < 2) co_return;  // without its only device no node starts
+  if (count() < 2 || co_await stores_.directory_has_all_keys(device)) co_return Result<void>();
+  co_return Error(Errc::unavailable);
+}
+
+Task<void> DeviceSet::close() {
+  if (!started_) co_return;
+  const StepResults has_all_keys =
+      co_await run_concurrently(node_.home(), open_.size(), [this](size_t i) { return prepare_close(open_[i].get()); });
+  if (count() < 2) co_return;  // without its only device no node starts
   std::vector<Id128> all;
-  for (const auto& own : open_) {
-    if (co_await stores_.directory_has_all_keys(own.get())) all.push_back(own->info.device);
+  for (size_t i = 0; i < open_.size(); ++i) {
+    if (has_all_keys[i]) all.push_back(open_[i]->info.device);
   }
   const Result<void> recorded = co_await CompleteKeys(map_.control_store()).enter(std::move(all));
   if (!recorded) LOG(error, "while stopping: {}", recorded.error().message());

@@ -38,7 +38,8 @@ class DeviceSet final : public NodeService {
   };
 
   // The process owns `found`, because devices must outlive the reactors.
-  DeviceSet(const NodeContext& node, NodeMap& map, OwnDevices& found, std::vector<MissingDevice> missing);
+  DeviceSet(const NodeContext& node, NodeMap& map, OwnDevices& found, std::vector<MissingDevice> missing,
+            StartProgress& progress);
 
   // Opens the devices, and recovers their groups.
   Task<Result<void>> start() override;
@@ -82,6 +83,9 @@ class DeviceSet final : public NodeService {
 
  private:
   Task<Result<void>> open_found_devices();
+  Task<Result<void>> open_found_device(const OwnDevice* device);
+  // Fails if the data directory lacks some of the device's keys.
+  Task<Result<void>> prepare_close(const OwnDevice* device);
   Task<Result<void>> open_on_parts(const OwnDevice* device);
   Task<void> close_on_parts(Id128 device);
   Task<void> add_placeholders(MissingDevice device);
@@ -90,6 +94,7 @@ class DeviceSet final : public NodeService {
 
   const NodeContext& node_;
   NodeMap& map_;
+  StartProgress& progress_;
   OwnDevices& open_;
   std::list<MissingDevice> missing_;
   DeviceMetrics metrics_;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "base/log.h"
@@ -11,10 +10,11 @@
 #include "engine/shard_format.h"
 #include "engine/uring_device.h"
 #include "node/cluster/cluster_file.h"
+#include "node/devices/concurrently.h"
 #include "node/devices/device_file.h"
+#include "node/devices/device_search.h"
 #include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
-#include "node/store/directory_recovery.h"
 #include "node/store/header_check.h"
 
 namespace cairn::node {
@@ -34,13 +34,6 @@ Error nothing_there() { return {Errc::not_found, "the path does not exist"}; }
 
 Error another_one() { return {Errc::not_found, "the path now holds a blank, partly formatted or different device"}; }
 
-Error unwanted_device(const DeviceSetup& setup, const std::optional<engine::DeviceInfo>& info) {
-  const control::DeviceEntry* entry = info ? setup.map->find_device(info->device) : nullptr;
-  if (entry == nullptr || entry->node == setup.directory.identity().node_id) return another_one();
-  return Error(Errc::not_found, fmt::format("the path now holds a different device, {} of node {}",
-                                            entry->id.to_string().substr(0, 8), entry->node.to_string().substr(0, 8)));
-}
-
 // Why a start can't go on: what is at `path` is no device of ours, and `missing` is needed.
 Error instead_of(const DeviceSetup& setup, const std::string& path, const Error& error, Id128 missing) {
   if (error.code() != Errc::not_found) return error;
@@ -54,28 +47,6 @@ Error twice(const std::string& path, const std::string& other) {
   return Error(Errc::invalid_argument, fmt::format("{} and {} are the same device: list it only once", path, other));
 }
 
-// Blocks.
-Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
-  if (!device.info.has_store) {
-    // A store's scrubber does this for the others.
-    kv::PosixDevice raw(device.disk.fd());
-    if (repair_header(raw, device.info.device).repaired_pages > 0) {
-      LOG(warn, "device {}: repaired a corrupt copy of its header", device.disk.path());
-    }
-    return {};
-  }
-  auto store = DeviceStore::open(device.disk, device.info, setup.store_options());
-  if (!store) return in_words(std::move(store).error(), device.disk.path());
-  // An older record of another node is that of a move to this one that a crash has interrupted.
-  const std::optional<NodeRecord>& record = (*store)->found_record();
-  if (record && record->node != setup.directory.identity().node_id && record->map_epoch > setup.map_epoch) {
-    return Error(Errc::already_exists, fmt::format("device {} belongs to node {}", device.disk.path(),
-                                                   record->node.to_string().substr(0, 8)));
-  }
-  device.store = *std::move(store);
-  return {};
-}
-
 // A header has more shards than the map while the device is growing.
 engine::DeviceInfo with_shards(engine::DeviceInfo info, uint32_t shards) {
   info.geometry.shard_count = std::min(info.geometry.shard_count, shards);
@@ -85,22 +56,6 @@ engine::DeviceInfo with_shards(engine::DeviceInfo info, uint32_t shards) {
 bool is_among(const OwnDevices& devices, const std::string& path) {
   return std::ranges::any_of(devices,
                              [&](const auto& device) { return engine::same_device(device->disk.path(), path); });
-}
-
-// Fails if the node has since used a copy of the device that is at one of `paths`. Blocks.
-Result<void> check_not_superseded(const DeviceSetup& setup, const OwnDevice& device, std::span<const std::string> paths,
-                                  const OwnDevices& open) {
-  if (!device.is_self_contained()) return {};
-  const uint64_t used = device.store->found_record()->incarnation;
-  if (used >= setup.incarnation) return {};
-  for (const std::string& path : paths) {
-    if (engine::same_device(device.disk.path(), path) || is_among(open, path)) continue;
-    // One that is ahead of the data directory has been used with another directory.
-    const uint64_t other = last_incarnation_at(path, device.info.device);
-    if (other > used && other <= setup.incarnation)
-      return Error(Errc::not_found, fmt::format("it is an outdated copy of {}", path));
-  }
-  return {};
 }
 
 // A start would erase the replicas that a recovery has dropped. Without the system group the node could serve nothing
@@ -129,7 +84,71 @@ void log_device(const OwnDevice& device) {
       device.disk.is_rotational() ? ", a hard disk" : "");
 }
 
+Task<Result<void>> format_blank(const DeviceSetup& setup, OwnDevice& device) {
+  auto info = co_await format_device(setup, device.disk, false);
+  setup.progress->finish(device.disk.path());
+  CO_TRY(device.info, std::move(info));
+  co_return Result<void>{};
+}
+
+// Two paths may lead to one disk unnoticed, as a loop device and its file do. Both formats have then written to it.
+Task<Result<void>> check_formatted_once(const DeviceSetup& setup, const OwnDevice& device,
+                                        const std::vector<OwnDevice*>& formatted) {
+  CO_TRY(const auto info, co_await recognise_device(setup, device.disk));
+  for (const OwnDevice* other : formatted) {
+    if (!info || other == &device || other->info.device != info->device) continue;
+    Registry registry;
+    engine::UringDevice ring(setup.reactor, device.disk, registry);
+    CO_TRY(co_await engine::blank_device({ring, setup.pool}));
+    co_return twice(other->disk.path(), device.disk.path());
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> warn_if_slow(const DeviceSetup& setup, const engine::DiskFile& disk) {
+  CO_TRY(const DeviceProbe measured, co_await probe_device(setup, disk));
+  if (const auto warning = warning_of(measured)) LOG(warn, "device {}: {}", disk.path(), *warning);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> format_all(const DeviceSetup& setup, std::vector<OwnDevice*> blank) {
+  const auto for_all = [&](DeviceStep step) { return run_concurrently(setup.reactor, blank.size(), std::move(step)); };
+  setup.progress->begin("formatting", paths_of(blank));
+  const StepResults formatted = co_await for_all([&](size_t i) { return format_blank(setup, *blank[i]); });
+  CO_TRY(first_failure(co_await for_all([&](size_t i) { return check_formatted_once(setup, *blank[i], blank); })));
+  CO_TRY(first_failure(formatted));
+  co_return first_failure(co_await for_all([&](size_t i) { return warn_if_slow(setup, blank[i]->disk); }));
+}
+
 }  // namespace
+
+Error unwanted_device(const DeviceSetup& setup, Id128 device) {
+  const control::DeviceEntry* entry = setup.map->find_device(device);
+  if (entry == nullptr || entry->node == setup.directory.identity().node_id) return another_one();
+  return Error(Errc::not_found, fmt::format("the path now holds a different device, {} of node {}",
+                                            entry->id.to_string().substr(0, 8), entry->node.to_string().substr(0, 8)));
+}
+
+Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
+  if (!device.info.has_store) {
+    // A store's scrubber does this for the others.
+    kv::PosixDevice raw(device.disk.fd());
+    if (repair_header(raw, device.info.device).repaired_pages > 0) {
+      LOG(warn, "device {}: repaired a corrupt copy of its header", device.disk.path());
+    }
+    return {};
+  }
+  auto store = DeviceStore::open(device.disk, device.info, setup.store_options());
+  if (!store) return in_words(std::move(store).error(), device.disk.path());
+  // An older record of another node is that of a move to this one that a crash has interrupted.
+  const std::optional<NodeRecord>& record = (*store)->found_record();
+  if (record && record->node != setup.directory.identity().node_id && record->map_epoch > setup.map_epoch) {
+    return Error(Errc::already_exists, fmt::format("device {} belongs to node {}", device.disk.path(),
+                                                   record->node.to_string().substr(0, 8)));
+  }
+  device.store = *std::move(store);
+  return {};
+}
 
 std::vector<std::string> DeviceSetup::paths() const {
   if (!settings.device_paths.empty()) return settings.device_paths;
@@ -162,7 +181,8 @@ Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const e
   const engine::FormatOptions options{
       .cluster = setup.directory.identity().cluster_id,
       .shards = resolve_shards(setup.settings, setup.machine, disk.size_bytes(), disk.is_rotational()),
-      .force = again};
+      .force = again,
+      .zero_journals = !disk.is_block_device()};
   auto formatted = co_await engine::format_device({device, setup.pool}, options, setup.rng);
   if (!formatted) co_return in_words(std::move(formatted).error(), disk.path());
   co_return *std::move(formatted);
@@ -203,6 +223,7 @@ Task<Result<DeviceProbe>> probe_device(const DeviceSetup& setup, const engine::D
 
 Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
   OwnDevices devices;
+  std::vector<OwnDevice*> blank;
   for (const std::string& path : setup.paths()) {
     for (const auto& other : devices) {
       if (engine::same_device(other->disk.path(), path)) co_return twice(other->disk.path(), path);
@@ -217,19 +238,18 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
               "its first MiB to discard that data, use another device, or start without --join to recover that node",
               path));
     }
-    if (!info) {
-      CO_TRY(info, co_await format_device(setup, disk, false));
-      CO_TRY(const DeviceProbe measured, co_await probe_device(setup, disk));
-      if (const auto warning = warning_of(measured)) LOG(warn, "device {}: {}", path, *warning);
-    }
     // A loop device and the file behind it, say.
     for (const auto& other : devices) {
-      if (other->info.device == info->device) co_return twice(other->disk.path(), path);
+      if (info && other->info.device == info->device) co_return twice(other->disk.path(), path);
     }
-    devices.push_back(std::make_unique<OwnDevice>(std::move(disk), *info));
-    CO_TRY(open_store(setup, *devices.back()));
-    log_device(*devices.back());
+    devices.push_back(std::make_unique<OwnDevice>(std::move(disk), info.value_or(engine::DeviceInfo{})));
+    if (!info) blank.push_back(devices.back().get());
   }
+  CO_TRY(co_await format_all(setup, std::move(blank)));
+  StepResults opened(devices.size());
+  run_on_threads(devices.size(), [&](size_t i) { opened[i] = open_store(setup, *devices[i]); });
+  CO_TRY(first_failure(opened));
+  for (const auto& device : devices) log_device(*device);
   co_return devices;
 }
 
@@ -255,51 +275,14 @@ Task<Result<FoundDevices>> find_devices(const DeviceSetup& setup, std::vector<co
     co_return Error(Errc::condition_failed,
                     "all devices of this node have moved to other nodes: remove it with cairn node remove --dead");
   }
-  FoundDevices found;
+  DeviceSearch search(setup, wanted);
+  DeviceSearch::Outcome outcome = co_await search.run();
+  FoundDevices found{.devices = std::move(outcome.devices), .missing = {}};
+  for (const auto& device : found.devices) log_device(*device);
+  wanted = std::move(outcome.missing);
+  const auto& obstacles = outcome.obstacles;
   const bool clustered = exists(ClusterFile::path_in(setup.directory.path()));
-  bool can_rebuild = false;
-  std::vector<std::pair<std::string, Error>> obstacles;  // by path: what is there instead of a device of ours
-  std::vector<std::string> paths = setup.paths();
-  const size_t configured = paths.size();
-  for (const KnownDevice& known : setup.directory.devices()) {
-    if (std::ranges::find(paths, known.path) == paths.end()) paths.push_back(known.path);
-  }
-  for (size_t i = 0; i < paths.size(); ++i) {
-    // Names move: what was ours may be somebody else's by now, and is nobody's business once all have been found.
-    if (i >= configured && wanted.empty()) break;
-    const std::string& path = paths[i];
-    if (is_among(found.devices, path) || !exists(path)) continue;
-    auto disk = find_or_create_device(path, setup.settings);
-    if (!disk) {
-      obstacles.emplace_back(path, std::move(disk).error());
-      continue;
-    }
-    restore_lost_header(setup, *disk, wanted);
-    auto info = co_await recognise_device(setup, *disk);
-    if (!info) {
-      obstacles.emplace_back(path, std::move(info).error());
-      continue;
-    }
-    const auto entry = *info ? std::ranges::find(wanted, (*info)->device, &control::DeviceEntry::id) : wanted.end();
-    if (entry == wanted.end()) {
-      obstacles.emplace_back(path, unwanted_device(setup, *info));
-      continue;
-    }
-    auto own = std::make_unique<OwnDevice>(*std::move(disk), **info, entry->first_shard);
-    Result<void> opened =
-        co_await check_not_outdated(setup, own->disk, own->info, stored_journal_position(setup.directory, entry->id));
-    if (opened) opened = open_store(setup, *own);
-    if (opened) opened = check_not_superseded(setup, *own, std::span(paths).subspan(i + 1), found.devices);
-    if (!opened) {
-      can_rebuild |= clustered && opened.code() == Errc::corrupt;
-      obstacles.emplace_back(path, std::move(opened).error());
-      continue;
-    }
-    own->info = with_shards(own->info, entry->shards);
-    found.devices.push_back(std::move(own));
-    log_device(*found.devices.back());
-    wanted.erase(entry);
-  }
+  const bool can_rebuild = clustered && outcome.has_corrupt_store;
   for (const auto& [path, error] : obstacles) {
     if (!wanted.empty() && ((found.devices.empty() && !can_rebuild) || !means_missing(error.code()))) {
       co_return instead_of(setup, path, error, wanted.front().id);

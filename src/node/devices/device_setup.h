@@ -28,6 +28,7 @@
 #include "node/devices/own_device.h"
 #include "node/directory/data_directory.h"
 #include "node/machine/resources.h"
+#include "node/process/start_progress.h"
 #include "reactor/offload.h"
 #include "reactor/reactor.h"
 #include "reactor/task.h"
@@ -47,6 +48,7 @@ struct DeviceSetup {
   uint64_t incarnation = 0;  // the last start that the data directory knows; for find_devices()
   bool blank_only = false;   // a node that joins must not take over what another node of the cluster has left
   const control::ClusterMap* map = nullptr;  // for find_devices() and find_again()
+  StartProgress* progress = nullptr;         // for make_devices() and find_devices()
 
   // Those of device.path, or DATA/device0.
   std::vector<std::string> paths() const;
@@ -66,6 +68,10 @@ Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const e
 Task<Result<void>> format_shards(const DeviceSetup& setup, const engine::DiskFile& disk, engine::DeviceInfo info,
                                  uint32_t first);
 
+// Why a path with this device is not used. The id of a blank one is zero.
+Error unwanted_device(const DeviceSetup& setup, Id128 device);
+// Opens the device's metadata store, if it has one. Blocks.
+Result<void> open_store(const DeviceSetup& setup, OwnDevice& device);
 // Gives the device's store its database, and marks the header. May be repeated.
 Task<Result<void>> create_store_database(const DeviceSetup& setup, OwnDevice& device);
 // For a device whose shards have never been used: a store that lacks only the node's record.

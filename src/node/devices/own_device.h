@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "engine/device.h"
@@ -24,5 +25,13 @@ struct OwnDevice {
 };
 
 using OwnDevices = std::vector<std::unique_ptr<OwnDevice>>;
+
+template <typename DevicePointer>
+std::vector<std::string> paths_of(const std::vector<DevicePointer>& devices) {
+  std::vector<std::string> paths;
+  paths.reserve(devices.size());
+  for (const DevicePointer& device : devices) paths.push_back(device->disk.path());
+  return paths;
+}
 
 }  // namespace cairn::node

@@ -236,7 +236,9 @@ Task<void> StorageNode::close_clients() {
 Task<void> StorageNode::close(Time deadline) {
   co_await server_.drain(deadline);
   co_await host_.close();
-  for (const auto& own : shards_) co_await own.shard->close();
+  Scope closing(context_.loop);
+  for (const auto& own : shards_) closing.spawn(&engine::Shard::close, own.shard.get());
+  co_await closing.join();
   shards_.clear();
 }
 

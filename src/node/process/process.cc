@@ -6,6 +6,7 @@
 #include "base/units.h"
 #include "control/map_store.h"
 #include "node/cluster/cluster_setup.h"
+#include "node/devices/concurrently.h"
 #include "node/devices/device_setup.h"
 #include "node/devices/hardware/first_disks.h"
 #include "node/directory/files.h"
@@ -42,7 +43,7 @@ Process::~Process() { ASSERT(parts_ == nullptr); }
 
 template <typename T>
 T Process::wait_for(std::future<T> future) {
-  return wait_while_starting(signals_, std::move(future));
+  return wait_while_starting(signals_, std::move(future), [this] { progress_.report(clock_.now()); });
 }
 
 Result<void> Process::prepare() {
@@ -131,7 +132,8 @@ DeviceSetup Process::device_setup(SetupReactor& setup, uint64_t map_epoch) {
           .directory_store = *store_,
           .map_epoch = map_epoch,
           .incarnation = incarnation_,
-          .blank_only = enrolment_.has_token()};
+          .blank_only = enrolment_.has_token(),
+          .progress = &progress_};
 }
 
 Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& maps, kv::OrderedStore& control) {
@@ -231,12 +233,14 @@ Result<void> Process::announce(bool access_key_valid) {
   }
   store_->finish_start();
   serving_.store(true);
+  progress_.notify("serving");
   LOG(info, "cairnd {} is up, cluster {}", build_version(), directory_->identity().cluster_id.to_string());
   return {};
 }
 
 void Process::stop() {
   serving_.store(false);
+  progress_.notify("stopping");
   if (!line_.ready_file.empty()) remove_file(line_.ready_file);
   if (directory_) remove_file(endpoints_path(directory_->path()));
   if (parts_ == nullptr) return;
@@ -245,6 +249,7 @@ void Process::stop() {
   parts_->stop_threads();
   services_.reset();
   parts_.reset();
+  run_on_threads(devices_.size(), [this](size_t i) { devices_[i]->store.reset(); });
 }
 
 }  // namespace cairn::node

@@ -23,6 +23,7 @@
 #include "node/devices/device_setup.h"
 #include "node/network/node_ports.h"
 #include "node/process/setup_reactor.h"
+#include "node/process/start_progress.h"
 #include "node/services/node_context.h"
 #include "node/services/service_list.h"
 #include "node/store/directory_recovery.h"
@@ -82,6 +83,7 @@ class Process {
   cluster::QuorumClock wall_clock_{system_clock_, boot_clock_};
   SystemClock clock_;
   Time started_;
+  StartProgress progress_{take_notify_socket(), started_};
 
   // In the order in which they come up; destroyed in the opposite one.
   std::optional<DataDirectory> directory_;

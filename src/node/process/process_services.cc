@@ -18,7 +18,7 @@ namespace cairn::node {
 
 void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& map = services.add<NodeMap>(node, map_, node_record(), devices_);
-  auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_));
+  auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_), progress_);
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/cluster/cluster_setup.h"
+#include "node/devices/concurrently.h"
 #include "node/groups/complete_keys.h"
 #include "node/process/process.h"
 #include "node/process/waiting.h"
@@ -12,6 +13,15 @@
 #include "node/store/node_records.h"
 
 namespace cairn::node {
+namespace {
+
+Task<Result<void>> create_first_stores(const DeviceSetup* setup, const OwnDevices* devices) {
+  OffloadPool helpers("cairn-format", devices->size());
+  const DeviceStep create = [&](size_t i) { return create_first_store(*setup, helpers, *(*devices)[i]); };
+  co_return first_failure(co_await run_concurrently(setup->reactor, devices->size(), create));
+}
+
+}  // namespace
 
 Result<std::optional<FoundNode>> Process::find_on_devices() const {
   std::vector<std::string> paths = line_.settings.values().device_paths;
@@ -81,15 +91,19 @@ Result<void> Process::set_up_device_stores(SetupReactor& setup, kv::OrderedStore
   }
   TRY(wait(setup.worker().call(&save_incarnation, &control, ++incarnation_)));
   const DeviceSetup with = device_setup(setup, map_.epoch);
-  for (const auto& device : devices_) {
-    if (creates) {
-      TRY(wait(setup.worker().call(&create_first_store, std::cref(with), std::ref(*helpers_), std::ref(*device))));
-    } else if (!device->is_self_contained()) {
-      continue;
-    }
-    Result<void> written = write_node_record(*device->store, node_record(), directory_->path());
-    if (written) continue;
-    Error why = std::move(written).error().with_context(fmt::format("device {}", device->disk.path()));
+  if (creates) TRY(wait(setup.worker().call(&create_first_stores, &with, &devices_)));
+  const NodeRecord record = node_record();
+  StepResults written(devices_.size());
+  progress_.begin("storing the cluster map", paths_of(devices_));
+  run_on_threads(devices_.size(), [&](size_t i) {
+    const OwnDevice& device = *devices_[i];
+    if (creates || device.is_self_contained())
+      written[i] = write_node_record(*device.store, record, directory_->path());
+    progress_.finish(device.disk.path());
+  });
+  for (size_t i = 0; i < devices_.size(); ++i) {
+    if (written[i]) continue;
+    Error why = std::move(written[i]).error().with_context(fmt::format("device {}", devices_[i]->disk.path()));
     if (creates) return why;
     LOG(error, "can't store the cluster map: {}", why.message());
   }

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdlib>
+#include <functional>
 #include <future>
 
 #include "base/log.h"
@@ -11,10 +12,11 @@
 namespace cairn::node {
 
 // Ends the process when a stop signal comes before: nothing is served yet, and a start may be cut off anywhere, as by a
-// crash.
+// crash. `meanwhile` is called every few milliseconds.
 template <typename T>
-T wait_while_starting(StopSignals& signals, std::future<T> future) {
+T wait_while_starting(StopSignals& signals, std::future<T> future, const std::function<void()>& meanwhile = {}) {
   while (future.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready) {
+    if (meanwhile) meanwhile();
     if (signals.wait(Duration{})) {
       LOG(info, "stopped while starting");
       std::_Exit(0);

@@ -10,6 +10,7 @@
 #include "engine/device_header.h"
 #include "engine/sealed_block.h"
 #include "node/cluster/cluster_file.h"
+#include "node/devices/concurrently.h"
 #include "node/directory/files.h"
 #include "node/process/patience.h"
 #include "node/store/device_store.h"
@@ -44,6 +45,12 @@ Result<std::optional<RecordOnDevice>> look_for_record(const std::string& path) {
     return std::optional(RecordOnDevice{header.device, **std::move(record)});
   }
   return Found();
+}
+
+std::vector<Result<std::optional<RecordOnDevice>>> look_for_records(const std::vector<std::string>& paths) {
+  std::vector<Result<std::optional<RecordOnDevice>>> records(paths.size(), std::optional<RecordOnDevice>());
+  run_on_threads(paths.size(), [&](size_t i) { records[i] = look_for_record(paths[i]); });
+  return records;
 }
 
 // None: it isn't a valid node.json.
@@ -94,12 +101,18 @@ void add_found(std::optional<FoundNode>& found, RecordOnDevice one, const std::s
 Result<std::vector<KnownDevice>> look_at_last_paths(std::optional<FoundNode>& found, std::vector<std::string> tried) {
   for (;;) {
     TRY(std::vector<KnownDevice> missing, not_found_yet(*found));
-    const auto next = std::ranges::find_if(
-        missing, [&](const KnownDevice& device) { return std::ranges::find(tried, device.path) == tried.end(); });
-    if (next == missing.end()) return missing;
-    tried.push_back(next->path);
-    auto one = look_for_record(next->path);
-    if (one && *one && (*one)->record.node == found->record.node) add_found(found, **std::move(one), next->path);
+    std::vector<std::string> paths;
+    for (const KnownDevice& device : missing) {
+      if (std::ranges::find(tried, device.path) != tried.end()) continue;
+      tried.push_back(device.path);
+      paths.push_back(device.path);
+    }
+    if (paths.empty()) return missing;
+    auto records = look_for_records(paths);
+    for (size_t i = 0; i < paths.size(); ++i) {
+      auto& one = records[i];
+      if (one && *one && (*one)->record.node == found->record.node) add_found(found, **std::move(one), paths[i]);
+    }
   }
 }
 
@@ -130,8 +143,10 @@ Result<void> repair_data_directory(const std::string& directory, std::vector<std
 Result<std::optional<FoundNode>> find_node(std::vector<std::string> paths, Id128 node, bool allow_missing) {
   std::optional<FoundNode> found;
   std::optional<Error> obstacle;
-  for (const std::string& path : paths) {
-    auto one = look_for_record(path);
+  auto records = look_for_records(paths);
+  for (size_t i = 0; i < paths.size(); ++i) {
+    const std::string& path = paths[i];
+    auto& one = records[i];
     if (!one && !obstacle) obstacle = one.error();
     if (!one || !*one || (!node.is_zero() && (*one)->record.node != node)) continue;
     if (found && found->record.node != (*one)->record.node) {
