@@ -35,8 +35,8 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 32 * kMiB,
      .max = 1 * kTiB,
-     .help = "total memory for payload buffers and caches of all reactors; auto: 256 MiB per reactor, at most a "
-             "quarter of the memory"},
+     .help = "total memory for payload buffers and caches of all reactors; auto: 256 MiB to 1 GiB per reactor, "
+             "by the size of the devices, and at most a quarter of the memory"},
 
     {.name = "device.path",
      .member = &S::device_paths,
@@ -92,8 +92,9 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 0,
      .max = 1 * kTiB,
-     .help = "memory that caches chunk maps (the locations of data), in total for all shards; other maps are read from "
-             "the metadata store. auto: an eighth of the memory. At most 1 GiB per TiB of device"},
+     .help =
+         "memory that caches chunk maps (the locations of data), in total for all shards; other maps are read from "
+         "the metadata store. auto: an eighth of the memory that chunk indexes leave. At most 1 GiB per TiB of device"},
     {.name = "engine.checkpoint_interval",
      .member = &S::engine_checkpoint_interval,
      .unit = Unit::duration,
@@ -129,7 +130,7 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 1 * kMiB,
      .max = 1 * kTiB,
-     .help = "block cache of the metadata store; auto: a sixteenth of the memory, 8 MiB to 1 GiB"},
+     .help = "block cache of the metadata store; auto: a sixteenth of the memory, at least 8 MiB"},
     {.name = "store.write_buffer",
      .member = &S::store_write_buffer,
      .unit = Unit::bytes,

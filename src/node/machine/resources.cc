@@ -17,6 +17,10 @@ constexpr uint64_t kHugePage = 2 * kMiB;
 constexpr uint64_t kMaxAutoReactors = 16;
 constexpr uint64_t kLargestAutoShard = 128 * kTiB;
 constexpr uint64_t kArenaPerReactor = 256 * kMiB;
+// The most that io_uring registers as one buffer.
+constexpr uint64_t kMaxAutoArenaPerReactor = kGiB;
+// Chunk indexes and allocation bitmaps take about 32 MiB for each TiB.
+constexpr uint64_t kCapacityPerIndexByte = kTiB / (32 * kMiB);
 // Below this a reactor can't hold a few 4 MiB objects in flight and its reserves.
 constexpr uint64_t kMinArenaPerReactor = 32 * kMiB;
 // Connections, requests in flight and the catalog.
@@ -41,6 +45,12 @@ uint64_t wanted_reactors(const NodeSettings& settings, const Machine& machine) {
 
 uint64_t round_down(uint64_t value, uint64_t unit) { return value - value % unit; }
 
+// The arena is pinned, so it grows only on a node that has both the memory and the data for it.
+uint64_t auto_arena_bytes(uint64_t reactors, uint64_t memory_bytes, uint64_t capacity_bytes) {
+  const uint64_t grown = std::min({reactors * kMaxAutoArenaPerReactor, memory_bytes / 8, capacity_bytes / 1024});
+  return std::max(grown, std::min(reactors * kArenaPerReactor, memory_bytes / 4));
+}
+
 }  // namespace
 
 Machine Machine::probe() {
@@ -57,10 +67,11 @@ uint32_t resolve_shards(const NodeSettings& settings, const Machine& machine, ui
 }
 
 uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machine) {
-  return settings.store_cache.value_or(std::clamp(machine.memory_bytes / 16, 8 * kMiB, kGiB));
+  return settings.store_cache.value_or(std::max(machine.memory_bytes / 16, 8 * kMiB));
 }
 
-Result<Resources> resolve_resources(const NodeSettings& settings, const Machine& machine, uint32_t shards) {
+Result<Resources> resolve_resources(const NodeSettings& settings, const Machine& machine, uint32_t shards,
+                                    uint64_t capacity_bytes) {
   Resources r;
   if (shards == 0) shards = resolve_shards(settings, machine, 0);
   r.reactors = static_cast<uint32_t>(wanted_reactors(settings, machine));
@@ -74,6 +85,9 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
     }
     r.reactors = shards;
   }
+
+  r.index_bytes = std::min(capacity_bytes / kCapacityPerIndexByte, machine.memory_bytes / 8 * 3);
+  const uint64_t spare_bytes = machine.memory_bytes - r.index_bytes;
 
   const uint64_t least = r.reactors * kMinArenaPerReactor;
   if (settings.memory_arena) {
@@ -89,7 +103,7 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
                                format_size_exact(r.arena_bytes), format_size(machine.memory_bytes)));
     }
   } else {
-    r.arena_bytes = std::max(least, std::min(r.reactors * kArenaPerReactor, machine.memory_bytes / 4));
+    r.arena_bytes = std::max(least, auto_arena_bytes(r.reactors, spare_bytes, capacity_bytes));
   }
   r.arena_bytes = round_down(r.arena_bytes, kHugePage);
 
@@ -99,7 +113,7 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
                  fmt::format("engine.cache={} is more than three quarters of memory.arena ({}): requests need the rest",
                              format_size_exact(r.engine_cache_bytes), format_size_exact(r.arena_bytes)));
   }
-  r.engine_map_bytes = settings.engine_map.value_or(machine.memory_bytes / 8);
+  r.engine_map_bytes = settings.engine_map.value_or(spare_bytes / 8);
   r.store_cache_bytes = resolve_store_cache(settings, machine);
   // Caches fill slowly: a node that is over its limit would start, and abort hours later. The size of the
   // devices bounds the maps, too, so a large engine.map need not be reached.

@@ -24,11 +24,13 @@ struct Resources {
   uint64_t engine_map_bytes = 0;
   uint64_t store_cache_bytes = 0;
   uint64_t file_cache_bytes = 0;
+  uint64_t index_bytes = 0;  // left free for the chunk indexes and allocation bitmaps of full devices
 };
 
 // `shards` of the device, or 0 while they aren't known; no reactor goes without one. Errors: invalid_argument when
 // explicit settings contradict each other or the device, or can't fit the machine.
-Result<Resources> resolve_resources(const NodeSettings& settings, const Machine& machine, uint32_t shards = 0);
+Result<Resources> resolve_resources(const NodeSettings& settings, const Machine& machine, uint32_t shards = 0,
+                                    uint64_t capacity_bytes = 0);
 
 // store.cache, which is needed before the devices are known.
 uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machine);

@@ -34,6 +34,13 @@ Task<Result<control::ClusterMap>> enter_cluster(Enrolment* enrolment, Reactor* r
                              [&] { return enrolment->enter(std::move(stored), std::move(self), devices, *keys); });
 }
 
+// A missing device counts as one of average size.
+uint64_t capacity_of(const OwnDevices& devices, size_t missing) {
+  uint64_t bytes = 0;
+  for (const auto& device : devices) bytes += device->info.geometry.end();
+  return devices.empty() ? 0 : bytes + bytes / devices.size() * missing;
+}
+
 }  // namespace
 
 Process::Process(CommandLine line, StopSignals& signals)
@@ -150,7 +157,8 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   // Hard disks have one shard each. The remaining reactors serve gateways, and the disks that are added later.
   const bool has_hard_disk = std::ranges::any_of(devices_, [](const auto& own) { return own->disk.is_rotational(); });
   TRY(resources_,
-      resolve_resources(line_.settings.values(), machine_, has_hard_disk ? engine::kMaxShards : shard_count()));
+      resolve_resources(line_.settings.values(), machine_, has_hard_disk ? engine::kMaxShards : shard_count(),
+                        capacity_of(devices_, missing_devices_.size())));
   TRY(set_up_map(worker, maps, std::move(stored)));
   for (const auto& device : devices_) {
     const control::DeviceEntry* entry = map_.find_device(device->info.device);
@@ -221,6 +229,9 @@ Result<void> Process::make_parts() {
   TRY(parts_, Parts::create(*shared_, numa));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");
+  LOG(info, "caches: {} for chunk maps, {} for metadata stores; {} is left for chunk indexes",
+      format_size(resources_.engine_map_bytes), format_size(resources_.store_cache_bytes),
+      format_size(resources_.index_bytes));
   return {};
 }
 
