@@ -9,6 +9,7 @@ import sys
 import time
 import unittest
 import urllib.parse
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
@@ -54,6 +55,19 @@ class SlowStart(unittest.TestCase):
                 time.sleep(slow_start.STALL_SECONDS)
                 holder.close()
             self.assertTrue(node.alive())
+
+    def test_systemd_hears_of_each_phase(self):
+        node = Member("256MiB")
+        self.addCleanup(node.close)
+        node.settings["device.path"] = f"{node.folder}/a,{node.folder}/b"
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+            manager.bind(f"\0{node.folder.name}")
+            manager.settimeout(60)
+            with mock.patch.dict(os.environ, NOTIFY_SOCKET=f"@{node.folder.name}"), \
+                    slow_start.in_background(node.start):
+                heard = list(iter(lambda: manager.recv(4096).decode(), "STATUS=serving"))
+        for phase in ("formatting", "recovering shards"):
+            self.assertIn(f"STATUS={phase}: 0 of 2 devices done, waiting for {node.folder}/a, {node.folder}/b", heard)
 
     def test_a_stop_signal_ends_a_step_that_blocks(self):
         with Member("512MiB") as node:
