@@ -92,9 +92,8 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 0,
      .max = 1 * kTiB,
-     .help =
-         "memory that caches chunk maps (the locations of data), in total for all shards; other maps are read from "
-         "the metadata store. auto: an eighth of the memory that chunk indexes leave. At most 1 GiB per TiB of device"},
+     .help = "memory that caches chunk maps (the locations of data), in total for all shards; other maps are read from "
+             "the metadata store. auto: an eighth of the memory. At most 1 GiB per TiB of device"},
     {.name = "engine.checkpoint_interval",
      .member = &S::engine_checkpoint_interval,
      .unit = Unit::duration,

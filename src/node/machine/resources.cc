@@ -113,7 +113,7 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
                  fmt::format("engine.cache={} is more than three quarters of memory.arena ({}): requests need the rest",
                              format_size_exact(r.engine_cache_bytes), format_size_exact(r.arena_bytes)));
   }
-  r.engine_map_bytes = settings.engine_map.value_or(spare_bytes / 8);
+  r.engine_map_bytes = settings.engine_map.value_or(machine.memory_bytes / 8);
   r.store_cache_bytes = resolve_store_cache(settings, machine);
   // Caches fill slowly: a node that is over its limit would start, and abort hours later. The size of the
   // devices bounds the maps, too, so a large engine.map need not be reached.

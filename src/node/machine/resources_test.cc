@@ -37,7 +37,7 @@ TEST(Budgets, GrowWithAServer) {
   const Resources server = default_budgets({64, 256 * kGiB}, 720 * kTerabyte);
   EXPECT_EQ(server.arena_bytes, 16 * kGiB);
   EXPECT_EQ(server.store_cache_bytes, 16 * kGiB);
-  EXPECT_GE(server.engine_map_bytes, 29 * kGiB);
+  EXPECT_EQ(server.engine_map_bytes, 32 * kGiB);
   EXPECT_TRUE(has_whole_write_buffers(server, 24));
 }
 
