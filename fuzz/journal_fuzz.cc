@@ -14,8 +14,10 @@
 #include "engine/journal/journal_format.h"
 #include "engine/journal/superblock.h"
 #include "engine/maps/chunk_record.h"
+#include "engine/maps/index_page.h"
 #include "engine/scrub/damage_record.h"
 #include "engine/sealed_block.h"
+#include "engine/space/unit_counts.h"
 #include "engine/writes/write_plan.h"
 
 namespace {
@@ -96,6 +98,12 @@ void fuzz_value(std::string value, bool seal_it) {
   (void)decode_identity(value);
   (void)decode_chunk_count(value);
   (void)decode_damage(value);
+  (void)decode_index_record(value);
+  if (std::vector<IndexEntry> entries; decode_index_page({}, value, entries)) {
+    std::vector<IndexEntry> same;
+    ASSERT(decode_index_page({}, encode_index_page(entries), same) && same == entries);
+  }
+  if (UnitCounts counts(1000); counts.load_block(0, value)) ASSERT(counts.encode_block(0).size() <= value.size());
   Chunk empty;
   (void)apply_delta(empty, value, 1000);
   const auto chunk = decode_chunk(value, 1000);

@@ -22,6 +22,8 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   table.format_version = 5;
+  // A long scan, as at a start, should cost a hard disk few seeks. Short ones never reach this size.
+  table.max_auto_readahead_size = 1 << 20;
   // On a device there is no page cache that would still have what was just written.
   if (options.files != nullptr) {
     table.prepopulate_block_cache = rocksdb::BlockBasedTableOptions::PrepopulateBlockCache::kFlushOnly;

@@ -15,12 +15,10 @@ namespace {
 constexpr size_t kMaxRunPages = 128;
 // Small, since reads and writes wait while the store takes them into its memory.
 constexpr size_t kStoreWriteBytes = 32 * 1024;
+// 32 MiB of a new index in each checkpoint, so that writers who need the journal don't wait long for it.
+constexpr int kConversionWrites = 1024;
 constexpr int kStoreTries = 8;
 constexpr int kUnreadableTries = 32;  // half a second apart, when they come by themselves
-
-kv::Mutation count_record(uint64_t checkpoint, uint64_t chunks) {
-  return {key_prefix(KeySpace::chunk_count), encode_chunk_count({.checkpoint = checkpoint, .chunks = chunks})};
-}
 
 kv::Mutation damage_record(const DamagedPages& damaged) {
   if (damaged.pages() == 0) return {key_prefix(KeySpace::damage), std::nullopt};
@@ -29,7 +27,7 @@ kv::Mutation damage_record(const DamagedPages& damaged) {
 
 // A dirty page doesn't know its chunk, but that is among those whose maps have changed.
 void note_lost_page(ShardState& state, HomePage home, uint32_t crc) {
-  for (const auto& [id, chunk] : state.chunks) {
+  for (const auto& [id, chunk] : state.chunks.resident()) {
     if (!chunk.slots.loaded() || !state.image.holds(id)) continue;
     for (uint32_t index = 0; index < chunk.slots.size(); ++index) {
       if (chunk.slots[index].unit != unit_of(home)) continue;
@@ -46,7 +44,14 @@ bool Checkpointer::covers_all_applied() const {
   return !state_.image.has_changes() && !state_.dirty.has_new() && state_.applies == state_.saved_applies;
 }
 
-bool Checkpointer::is_idle() const { return covers_all_applied() && journal_.first_unapplied() == journal_.tail(); }
+bool Checkpointer::is_idle() const {
+  return covers_all_applied() && journal_.first_unapplied() == journal_.tail() && !has_index_to_convert();
+}
+
+bool Checkpointer::has_index_to_convert() const {
+  return state_.has_scale_formats && !state_.damage && state_.stored_index.can_convert() &&
+         state_.chunks.index().size() > 0;
+}
 
 Task<Result<void>> Checkpointer::run() {
   ASSERT(!running_);
@@ -290,14 +295,23 @@ Task<Result<mem::Buf>> Checkpointer::load_from_journal(const DirtyLayer::Arrival
   co_return Error(Errc::corrupt);
 }
 
+Task<Result<void>> Checkpointer::convert_index() {
+  for (int i = 0; i < kConversionWrites && state_.has_scale_formats && state_.stored_index.can_convert(); ++i) {
+    // A store that can't be scanned still takes checkpoints, and the next one tries again.
+    if (!co_await state_.stored_index.convert(kStoreWriteBytes)) break;
+    CO_TRY(co_await store_write({}));
+    co_await state_.context.loop.yield();
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
+  CO_TRY(co_await convert_index());
   for (;;) {
-    auto part = state_.image.next(kStoreWriteBytes);
+    MapImage::Part part = state_.image.next(kStoreWriteBytes);
     if (part.empty()) break;
-    const size_t records = part.size();
-    part.push_back(count_record(state_.superblock.checkpoint, state_.image.stored_chunks_after(part)));
-    CO_TRY(co_await store_write(part));
-    state_.image.stored(std::span(part).first(records));
+    CO_TRY(co_await store_write(std::exchange(part.records, {}), std::exchange(part.updates, {})));
+    state_.image.stored(std::move(part));
     co_await state_.context.loop.yield();
   }
   std::vector<kv::Mutation> last;
@@ -320,10 +334,9 @@ Task<Result<void>> Checkpointer::write_maps(const Cut& cut) {
                                .shard = state_.extent.shard,
                                .checkpoint = cut.checkpoint,
                                .shares_units = cut.shares_units,
-                               .has_deltas = state_.image.deltas() > 0};
+                               .has_deltas = state_.chunks.index().deltas() > 0};
   last.push_back({key_prefix(KeySpace::identity), encode_identity(identity)});
-  last.push_back(count_record(cut.checkpoint, state_.image.stored_chunks_after({})));
-  CO_TRY(co_await store_write(last));
+  CO_TRY(co_await store_write(std::move(last), {}, cut.checkpoint));
   co_return co_await state_.context.store.flush();
 }
 
@@ -337,13 +350,14 @@ Task<Result<void>> Checkpointer::note_effective(const Cut& cut) {
     marks.push_back({mark_key(KeySpace::effective_mark, group), encode_mark({.index = mark->second.index})});
   }
   if (marks.empty()) co_return Result<void>{};
-  CO_TRY(co_await store_write(marks));
+  CO_TRY(co_await store_write(std::move(marks)));
   co_return co_await state_.context.store.flush();
 }
 
-Task<Result<void>> Checkpointer::store_write(std::span<const kv::Mutation> mutations) {
+Task<Result<void>> Checkpointer::store_write(std::vector<kv::Mutation> records, std::vector<MapUpdate> updates,
+                                             std::optional<uint64_t> checkpoint) {
   for (int tries = 0; tries < kStoreTries; ++tries) {
-    auto written = state_.context.store.write(mutations);
+    auto written = state_.stored_index.write(records, updates, checkpoint);
     if (written.code() != Errc::busy) co_return written;
     CO_TRY(co_await state_.context.store.flush());
   }

@@ -5,7 +5,7 @@
 //      become this checkpoint's, new ones gather for the next
 //   2  superblock with the old tail and the durable position (only when there are pages to write home, see below)
 //   3  pages home, neighbours in one write; each then gives its memory to the cache or back to the pool; flush
-//   4  map records into the store, last the groups' marks and the checkpoint's number; flush of the store
+//   4  map records and their index into the store, last the groups' marks and the checkpoint's number; flush
 //   5  superblock with the new tail (its write flushes)
 //   6  the pages aren't dirty any more
 //   7  the journal before the tail is free, and so are the units superseded by entries before it
@@ -27,7 +27,7 @@
 #pragma once
 
 #include <boost/container/small_vector.hpp>
-#include <span>
+#include <optional>
 #include <vector>
 
 #include "base/status.h"
@@ -69,6 +69,8 @@ class Checkpointer {
   bool covers_all_applied() const;
   // Nothing changed since the last one: it would have nothing to do.
   bool is_idle() const;
+  // The store has chunk maps but no index, and may get one.
+  bool has_index_to_convert() const;
   // The next superblock, with what changed since the last one.
   Task<Result<void>> write_superblock(Lsn tail, uint64_t checkpoint, bool clean);
   // The same with the current tail, for the journal's write limit. It may run beside a checkpoint.
@@ -108,7 +110,10 @@ class Checkpointer {
   void settle(DirtyLayer::Arrival& arrival);
   Task<Result<void>> write_maps(const Cut& cut);
   Task<Result<void>> note_effective(const Cut& cut);
-  Task<Result<void>> store_write(std::span<const kv::Mutation> mutations);
+  Task<Result<void>> convert_index();
+  // StoredIndex::write(), repeated while the store is busy.
+  Task<Result<void>> store_write(std::vector<kv::Mutation> records, std::vector<MapUpdate> updates = {},
+                                 std::optional<uint64_t> checkpoint = {});
   void finish(const Cut& cut);
 
   ShardState& state_;

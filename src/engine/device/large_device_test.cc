@@ -136,7 +136,7 @@ TEST_F(LargeDeviceTest, AMillionChunksStartSoonAndTakeLittleMemory) {
   close(open(0).shard);
   fill_map();
 
-  constexpr uint64_t kPinnedLimit = 160 * kMiB;
+  constexpr uint64_t kPinnedLimit = 40 * kMiB;
   constexpr uint64_t kLimit = 1024 * kMiB;
   for (const uint64_t map_bytes : {uint64_t{0}, kLimit}) {
     Opened opened = open(map_bytes);

@@ -1,5 +1,7 @@
 #include "engine/maps/chunk_map.h"
 
+#include "engine/shard/splits.h"
+
 namespace cairn::engine {
 
 const Slots::Body Slots::none_;
@@ -12,6 +14,73 @@ uint32_t Slots::memory_bytes() const {
   constexpr size_t kBlocks = 48;  // what malloc and the count of owners add
   return static_cast<uint32_t>(sizeof(Body) + kBlocks + body_->units.capacity() * sizeof(UnitSlot) +
                                body_->inherited.capacity() * sizeof(Inherited));
+}
+
+std::vector<Unit> Chunk::units() const {
+  std::vector<Unit> all;
+  all.reserve(slots.size() + slots.inherited().size());
+  for (const UnitSlot& one : slots) {
+    if (one.mapped()) all.push_back(one.unit);
+  }
+  for (const Inherited& one : slots.inherited()) all.push_back(one.unit);
+  return all;
+}
+
+std::optional<ChunkStat> ChunkMap::stat_in_index(const ChunkId& id) const {
+  const auto entry = index_.find(id);
+  if (!entry || erased_.contains(id)) return std::nullopt;
+  return ChunkStat{.size = entry->size,
+                   .last_change = entry->last_change,
+                   .group = splits_ != nullptr ? splits_->owner(entry->group, id) : entry->group};
+}
+
+std::optional<ChunkStat> ChunkMap::stat(const ChunkId& id) const {
+  Iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
+  if (recent == end() || recent->first != id) recent = const_cast<Resident&>(resident_).find(id);
+  if (recent == end()) return stat_in_index(id);
+  const Chunk& chunk = recent->second;
+  return ChunkStat{.size = chunk.size, .last_change = chunk.last_change, .group = chunk.group};
+}
+
+ChunkMap::Iterator ChunkMap::look_up(const ChunkId& id) {
+  const auto at = resident_.lower_bound(id);
+  if (at != end() && at->first == id) return at;
+  const auto stored = stat_in_index(id);
+  if (!stored) return end();
+  Chunk chunk{.group = stored->group, .size = stored->size, .last_change = stored->last_change, .slots = {}};
+  chunk.slots.unload();
+  return resident_.emplace_hint(at, id, std::move(chunk));
+}
+
+Chunk& ChunkMap::operator[](const ChunkId& id) {
+  if (const auto found = find(id); found != end()) return found->second;
+  erased_.erase(id);
+  return resident_[id];
+}
+
+void ChunkMap::erase(Iterator chunk) {
+  erased_.insert(chunk->first);
+  evict(chunk);
+}
+
+ChunkMap::Iterator ChunkMap::evict(Iterator chunk) {
+  recent_[ChunkHash()(chunk->first) % recent_.size()] = end();
+  return resident_.erase(chunk);
+}
+
+std::optional<ChunkId> ChunkMap::next_after(std::optional<ChunkId> after) const {
+  const auto resident = after ? resident_.upper_bound(*after) : resident_.begin();
+  for (auto stored = index_.next_after(after); stored; stored = index_.next_after(stored->id)) {
+    if (resident != end() && resident->first < stored->id) break;
+    if (!erased_.contains(stored->id)) return stored->id;
+  }
+  return resident == end() ? std::nullopt : std::optional(resident->first);
+}
+
+std::optional<ChunkId> ChunkMap::next_scattered(std::optional<ChunkId> after) const {
+  const auto stored = index_.next_scattered(after);
+  const auto changed = after ? scattered_.upper_bound(*after) : scattered_.begin();
+  return changed != scattered_.end() && (!stored || *changed < *stored) ? *changed : stored;
 }
 
 }  // namespace cairn::engine

@@ -1,5 +1,5 @@
 // The chunk map: what every chunk of the shard consists of. Checkpoints carry it to the store as one record a chunk
-// (chunk_record.h). All chunks are in memory (96 bytes each), their slots only as far as there is room (slot_cache.h).
+// (chunk_record.h). Only an index of the chunks is always in memory; their maps are cached (slot_cache.h).
 #pragma once
 
 #include <array>
@@ -7,13 +7,18 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <vector>
 
 #include "base/assert.h"
 #include "engine/geometry.h"
+#include "engine/maps/chunk_index.h"
 #include "engine/types.h"
 
 namespace cairn::engine {
+
+class Splits;
 
 // A bit for each unit of a chunk.
 using SlotMask = uint64_t;
@@ -94,6 +99,7 @@ struct Chunk {
   uint32_t size = 0;
   Index last_change{};
   Slots slots;
+  SlotMask delta_slots = 0;  // those in its stored delta; known once the slots are loaded
   // The slot cache's:
   uint32_t counted_bytes = 0;
   bool used_lately = false;
@@ -105,6 +111,9 @@ struct Chunk {
     return units[index];
   }
   const UnitSlot* find_slot(uint32_t index) const { return index < slots.size() ? &slots[index] : nullptr; }
+
+  // The units that it references, once for each reference.
+  std::vector<Unit> units() const;
 
   // Where a page lies that is present.
   HomePage home(uint32_t page) const {
@@ -125,7 +134,7 @@ struct Chunk {
   }
 };
 
-static_assert(sizeof(Chunk) == 40);
+static_assert(sizeof(Chunk) == 48);
 
 // For tables that go by the low bits: ids count in their last bytes.
 struct ChunkHash {
@@ -136,53 +145,71 @@ struct ChunkHash {
   }
 };
 
-// Ordered, because chunks are listed in order and nothing may depend on a hash's order. A request looks its chunk up
-// several times, at twenty steps each in a terabyte: so where the last ones were found is remembered.
-class ChunkMap : private std::map<ChunkId, Chunk> {
+// The shard's chunks: the index of the stored ones, overlaid by the resident ones, which are in use or have changed.
+//
+// Invariant: a chunk that differs from its entry in the index is resident, or noted as erased.
+class ChunkMap {
  public:
-  ChunkMap() = default;
-  ChunkMap(ChunkMap&& other) noexcept { *this = std::move(other); }
-  ChunkMap& operator=(ChunkMap&& other) noexcept {
-    clear();
-    swap(other);
-    other.clear();
-    return *this;
-  }
+  using Resident = std::map<ChunkId, Chunk>;
+  using Iterator = Resident::iterator;
 
-  using map::at, map::begin, map::contains, map::emplace, map::emplace_hint, map::empty, map::end, map::size,
-      map::upper_bound;
+  // `splits` corrects the groups that the index names.
+  explicit ChunkMap(const Splits* splits = nullptr) : splits_(splits) { recent_.fill(resident_.end()); }
+  ChunkMap(const ChunkMap&) = delete;
+  ChunkMap& operator=(const ChunkMap&) = delete;
 
-  iterator find(const ChunkId& id) {
-    iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
-    if (recent == end() || recent->first != id) recent = map::find(id);
+  // Makes the chunk resident, without loading its slots. Unless it is pinned or changed, the result is valid only until
+  // the slot cache shrinks.
+  Iterator find(const ChunkId& id) {
+    // A request looks its chunk up several times, so recent results are remembered.
+    Iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
+    if (recent == end() || recent->first != id) recent = look_up(id);
     return recent;
   }
-  const_iterator find(const ChunkId& id) const { return const_cast<ChunkMap&>(*this).find(id); }
-  Chunk& operator[](const ChunkId& id) {
-    const auto found = find(id);
-    return found != end() ? found->second : map::operator[](id);
-  }
-  void erase(iterator chunk) {
-    recent_[ChunkHash()(chunk->first) % recent_.size()] = end();
-    map::erase(chunk);
-  }
+  Resident::const_iterator find(const ChunkId& id) const { return const_cast<ChunkMap&>(*this).find(id); }
+  Iterator end() { return resident_.end(); }
+  Resident::const_iterator end() const { return resident_.end(); }
+  // Creates the chunk if there is none.
+  Chunk& operator[](const ChunkId& id);
+  void erase(Iterator chunk);
   void erase(const ChunkId& id) {
     if (const auto found = find(id); found != end()) erase(found);
   }
-  void clear() {
-    recent_ = none_recent();
-    map::clear();
+
+  // These make no chunk resident, so they suit a walk over all chunks.
+  std::optional<ChunkStat> stat(const ChunkId& id) const;
+  bool contains(const ChunkId& id) const { return stat(id).has_value(); }
+  // Returns the first chunk if `after` is empty.
+  std::optional<ChunkId> next_after(std::optional<ChunkId> after) const;
+  // The same among the chunks with a slot in several units, and some that had one or were deleted.
+  std::optional<ChunkId> next_scattered(std::optional<ChunkId> after) const;
+  // The resident chunk has such a slot.
+  void note_scattered(const ChunkId& id) { scattered_.insert(id); }
+
+  ChunkIndex& index() { return index_; }
+  const ChunkIndex& index() const { return index_; }
+  // Only evict() and erase() may remove from it.
+  Resident& resident() { return resident_; }
+  const Resident& resident() const { return resident_; }
+  // The index has the chunk as it is. Returns the next resident one.
+  Iterator evict(Iterator chunk);
+  // The same, but the chunk stays resident if it exists.
+  void on_saved(const ChunkId& id) {
+    erased_.erase(id);
+    scattered_.erase(id);
   }
 
  private:
-  using Recent = std::array<iterator, 512>;
-  Recent none_recent() {
-    Recent none;
-    none.fill(end());
-    return none;
-  }
+  Iterator look_up(const ChunkId& id);
+  std::optional<ChunkStat> stat_in_index(const ChunkId& id) const;
 
-  mutable Recent recent_ = none_recent();
+  const Splits* splits_;
+  ChunkIndex index_;
+  Resident resident_;
+  // Both only until the chunk is saved.
+  std::set<ChunkId> erased_;
+  std::set<ChunkId> scattered_;
+  mutable std::array<Iterator, 512> recent_;
 };
 
 }  // namespace cairn::engine

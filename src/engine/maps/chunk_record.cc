@@ -219,6 +219,7 @@ Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_cou
   std::vector<Inherited>& inherited = chunk.slots.change().inherited;
   std::erase_if(inherited, [&](const Inherited& one) { return is_replaced(one.slot); });
   inherited.insert(inherited.end(), changed.slots.inherited().begin(), changed.slots.inherited().end());
+  chunk.delta_slots = slots;
   chunk.group = changed.group;
   chunk.size = changed.size;
   chunk.last_change = changed.last_change;
@@ -262,6 +263,22 @@ Result<std::string> decode_group_state(std::string_view value) {
   return std::string(value.substr(sizeof disk));
 }
 
+std::string encode_index_record(std::string_view body) {
+  static_assert(offsetof(IndexRecordOnDisk, crc) == kCrcOffset);
+  std::string value;
+  IndexRecordOnDisk disk{};
+  disk.version = IndexRecordOnDisk::kVersion;
+  append(value, disk);
+  value += body;
+  seal(value);
+  return value;
+}
+
+Result<std::string_view> decode_index_record(std::string_view value) {
+  TRY(const auto disk, open<IndexRecordOnDisk>(value));
+  return value.substr(sizeof disk);
+}
+
 std::string encode_identity(const StoreIdentity& identity) {
   std::string value;
   IdentityOnDisk disk{};
@@ -302,7 +319,7 @@ Result<SplitRecord> decode_split(std::string_view value) {
 std::string encode_chunk_count(ChunkCount count) {
   std::string value;
   ChunkCountOnDisk disk{};
-  disk.version = ChunkCountOnDisk::kVersion;
+  disk.version = count.has_index ? 2 : 1;
   disk.checkpoint = count.checkpoint;
   disk.chunks = count.chunks;
   append(value, disk);
@@ -312,7 +329,7 @@ std::string encode_chunk_count(ChunkCount count) {
 
 Result<ChunkCount> decode_chunk_count(std::string_view value) {
   TRY(const auto disk, open<ChunkCountOnDisk>(value));
-  return ChunkCount{.checkpoint = disk.checkpoint, .chunks = disk.chunks};
+  return ChunkCount{.checkpoint = disk.checkpoint, .chunks = disk.chunks, .has_index = disk.version > 1};
 }
 
 Result<bool> check_chunk_count(const std::optional<std::string>& stored, uint64_t checkpoint, uint64_t found) {

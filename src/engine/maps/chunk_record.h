@@ -6,6 +6,7 @@
 //   00 'd'                the pages that are known to be damaged (damage_record.h)
 //   00 'e' group(4, BE)   of a group with a state: an index that was applied when pages were last written home
 //   00 'g' group(4, BE)   the group's last index whose effects on chunks are in the map records
+//   00 'i' ...            the chunk index and the reference counts (stored_index.h)
 //   00 'k' group(4, BE)   the group's last index whose effects on keys are in the store
 //   00 'n'                how many maps and deltas the store holds
 //   00 'p'                how far the scrub is (scrub_mark.h)
@@ -92,8 +93,18 @@ struct IdentityOnDisk {
 };
 static_assert(sizeof(IdentityOnDisk) == 40);
 
-struct ChunkCountOnDisk {
+// Followed by a page of the chunk index, a block of reference counts, or a group's extra references.
+struct IndexRecordOnDisk {
   static constexpr uint16_t kVersion = 1;
+  Le16 version;
+  Le16 reserved;
+  Le32 crc;
+};
+static_assert(sizeof(IndexRecordOnDisk) == 8);
+
+struct ChunkCountOnDisk {
+  // 2 when the store has a valid index, which an older release would not keep up to date.
+  static constexpr uint16_t kVersion = 2;
   Le16 version;
   Le16 reserved;
   Le32 crc;
@@ -117,6 +128,7 @@ enum class KeySpace : char {
   damage = 'd',
   effective_mark = 'e',
   group_mark = 'g',
+  index = 'i',
   kv_mark = 'k',
   chunk_count = 'n',
   scrub = 'p',
@@ -153,6 +165,10 @@ Result<LogMark> decode_mark(std::string_view value);
 std::string encode_group_state(std::string_view state);
 Result<std::string> decode_group_state(std::string_view value);
 
+std::string encode_index_record(std::string_view body);
+// The result points into `value`.
+Result<std::string_view> decode_index_record(std::string_view value);
+
 struct SplitRecord {
   GroupId parent;
   uint32_t first_hash = 0;
@@ -175,6 +191,7 @@ struct ChunkCount {
   // The store's last complete checkpoint. A release that keeps no count moves the identity's on, and not this one.
   uint64_t checkpoint = 0;
   uint64_t chunks = 0;
+  bool has_index = false;
 };
 std::string encode_chunk_count(ChunkCount count);
 Result<ChunkCount> decode_chunk_count(std::string_view value);

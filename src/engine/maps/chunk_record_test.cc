@@ -143,7 +143,7 @@ TEST(MapImageTest, IsTheMapAsItWas) {
   set(6, 6);
   std::map<std::string, std::optional<std::string>> store;
   for (;;) {
-    const auto part = image.next(1);
+    const auto part = image.next(1).records;
     if (part.empty()) break;
     for (const auto& mutation : part) store[mutation.key] = mutation.value;
     set(5, 555);
@@ -158,7 +158,7 @@ TEST(MapImageTest, IsTheMapAsItWas) {
   // The next image holds exactly what changed since.
   image.begin();
   std::vector<std::string> keys;
-  for (auto part = image.next(1 << 20); !part.empty(); part = image.next(1 << 20)) {
+  for (auto part = image.next(1 << 20).records; !part.empty(); part = image.next(1 << 20).records) {
     for (const auto& mutation : part) {
       keys.push_back(mutation.key);
       if (mutation.key == chunk_key(id(3))) {
@@ -194,14 +194,14 @@ TEST(MapImageTest, ASourceIsWrittenTogetherWithItsClones) {
   const std::set<std::string> family = {chunk_key(id(2)), chunk_key(id(7)), chunk_key(id(4))};
   for (int round = 0; round < 2; ++round) {  // the second time after a checkpoint that failed
     image.begin();
-    EXPECT_EQ(keys_of(image.next(1)), std::set{chunk_key(id(1))});
+    EXPECT_EQ(keys_of(image.next(1).records), std::set{chunk_key(id(1))});
     if (round == 0) {
-      EXPECT_EQ(keys_of(image.next(1)), family);
+      EXPECT_EQ(keys_of(image.next(1).records), family);
       image.abort();
       continue;
     }
     set(2);  // is encoded early, and they are with it
-    EXPECT_EQ(keys_of(image.next(1)), family);
+    EXPECT_EQ(keys_of(image.next(1).records), family);
   }
   while (!image.next(1).empty()) continue;
   image.end();
@@ -223,8 +223,8 @@ TEST(MapImageTest, WhatWasEncodedEarlyComesInPartsToo) {
   change_all();
   size_t found = 0;
   for (auto part = image.next(1); !part.empty(); part = image.next(1)) {
-    EXPECT_EQ(part.size(), 1u);
-    found += part.size();
+    EXPECT_EQ(part.records.size(), 1u);
+    found += part.records.size();
   }
   EXPECT_EQ(found, 100u);
   image.end();

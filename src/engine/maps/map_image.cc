@@ -18,19 +18,50 @@ bool is_worth_a_delta(const Chunk& chunk, SlotMask slots) {
   return changed < mapped && changed * changed <= 2 * mapped;
 }
 
+// Leaves out the references that the stored map has already, and lists those that only it has.
+void subtract_stored_units(MapUpdate& update, std::vector<Unit> stored) {
+  std::vector<Unit> current = std::exchange(update.added, {});
+  if (current == stored) return;
+  std::ranges::sort(current);
+  std::ranges::sort(stored);
+  std::ranges::set_difference(current, stored, std::back_inserter(update.added));
+  std::ranges::set_difference(stored, current, std::back_inserter(update.removed));
+}
+
+// About what the blocks with the reference counts of these units take.
+size_t count_block_bytes(const std::vector<Unit>& ascending) {
+  size_t blocks = 0;
+  uint32_t last = UINT32_MAX;
+  for (const Unit unit : ascending) {
+    const uint32_t block = unit.value / UnitCounts::kBlockUnits;
+    if (std::exchange(last, block) != block) ++blocks;
+  }
+  return blocks * UnitCounts::kBlockUnits / 8;
+}
+
 }  // namespace
 
-void MapImage::encode(ChunkId chunk, SlotMask changed, std::vector<kv::Mutation>& out) const {
-  const auto found = chunks_.find(chunk);
-  const auto delta = deltas_.find(chunk);
-  if (delta != deltas_.end() && !has_planted_bug_) changed |= delta->second;
-  const bool exists = found != chunks_.end();
-  if (writes_deltas_ && exists && !without_record_.contains(chunk) && is_worth_a_delta(found->second, changed)) {
-    out.push_back({delta_key(chunk), encode_delta(found->second, changed)});
-    return;
+void MapImage::encode(ChunkId id, SlotMask changed, Part& out) const {
+  const auto found = chunks_.find(id);
+  const Chunk* chunk = found != chunks_.end() ? &found->second : nullptr;
+  const std::optional<IndexEntry> stored = chunks_.index().find(id);
+  if (chunk != nullptr && !has_planted_bug_) changed |= chunk->delta_slots;
+  const bool as_delta = writes_deltas_ && chunk != nullptr && stored && is_worth_a_delta(*chunk, changed);
+  const auto put = [&out](std::string key, std::optional<std::string> value) {
+    out.bytes += key.size() + (value ? value->size() : 0);
+    out.records.push_back({std::move(key), std::move(value)});
+  };
+  if (as_delta) {
+    put(delta_key(id), encode_delta(*chunk, changed));
+  } else {
+    put(chunk_key(id), chunk != nullptr ? std::optional(encode_chunk(*chunk)) : std::nullopt);
+    if (stored && stored->has_delta) put(delta_key(id), std::nullopt);
   }
-  out.push_back({chunk_key(chunk), exists ? std::optional(encode_chunk(found->second)) : std::nullopt});
-  if (delta != deltas_.end()) out.push_back({delta_key(chunk), std::nullopt});
+  MapUpdate update = chunk != nullptr ? MapUpdate::of(id, *chunk, as_delta) : MapUpdate{.id = id};
+  out.chunks.push_back({.id = id, .units = update.added, .delta_slots = as_delta ? changed : 0});
+  subtract_stored_units(update, stored_units_.at(id));
+  out.bytes += count_block_bytes(update.added) + count_block_bytes(update.removed);
+  out.updates.push_back(std::move(update));
 }
 
 void MapImage::before_change(ChunkId chunk, SlotMask slots) {
@@ -39,7 +70,10 @@ void MapImage::before_change(ChunkId chunk, SlotMask slots) {
     return;
   }
   if (active_ && waiting_.contains(chunk)) take(chunk, preserved_.emplace_back());
-  if (!holds(chunk) && !chunks_.contains(chunk)) without_record_.insert(chunk);
+  if (!holds(chunk)) {
+    const auto found = chunks_.find(chunk);
+    stored_units_.emplace(chunk, found != chunks_.end() ? found->second.units() : std::vector<Unit>());
+  }
   changed_.emplace(chunk, slots);
 }
 
@@ -49,7 +83,7 @@ void MapImage::before_clone(ChunkId source, ChunkId clone) {
 }
 
 // The chunk, and what was cloned from it, and from that.
-void MapImage::take(ChunkId first, std::vector<kv::Mutation>& out) {
+void MapImage::take(ChunkId first, Part& out) {
   std::vector<ChunkId> todo{first};
   while (!todo.empty()) {
     const ChunkId chunk = todo.back();
@@ -71,57 +105,37 @@ void MapImage::begin() {
   image_clones_ = std::exchange(clones_, {});
 }
 
-std::vector<kv::Mutation> MapImage::next(size_t bytes) {
+MapImage::Part MapImage::next(size_t bytes) {
   ASSERT(active_);
-  std::vector<kv::Mutation> part;
-  size_t size = 0;
-  while (size < bytes && (!preserved_.empty() || !waiting_.empty())) {
-    const size_t before = part.size();
-    if (preserved_.empty()) {
-      take(waiting_.begin()->first, part);
-    } else {
-      std::ranges::move(preserved_.front(), std::back_inserter(part));
-      preserved_.pop_front();
-    }
-    for (size_t i = before; i < part.size(); ++i)
-      size += part[i].key.size() + (part[i].value ? part[i].value->size() : 0);
+  Part part;
+  for (; part.bytes < bytes && !preserved_.empty(); preserved_.pop_front()) {
+    Part& early = preserved_.front();
+    std::ranges::move(early.records, std::back_inserter(part.records));
+    std::ranges::move(early.updates, std::back_inserter(part.updates));
+    std::ranges::move(early.chunks, std::back_inserter(part.chunks));
+    part.bytes += early.bytes;
   }
+  while (part.bytes < bytes && !waiting_.empty()) take(waiting_.begin()->first, part);
   return part;
 }
 
-uint64_t MapImage::stored_chunks_after(std::span<const kv::Mutation> part) const {
-  uint64_t count = stored_chunks_;
-  for (const kv::Mutation& mutation : part) {
-    if (mutation.value) ++count;
-    const auto chunk = parse_chunk_key(mutation.key);
-    if (chunk ? without_record_.contains(*chunk) : !has_delta(*parse_delta_key(mutation.key))) continue;
-    ASSERT(count > 0);
-    --count;
-  }
-  return count;
-}
-
-void MapImage::stored(std::span<const kv::Mutation> part) {
-  stored_chunks_ = stored_chunks_after(part);
-  for (const kv::Mutation& mutation : part) {
-    if (const auto chunk = parse_delta_key(mutation.key)) {
-      deltas_.erase(*chunk);
-      if (mutation.value) deltas_.emplace(*chunk, *slots_of_delta(*mutation.value));
-      continue;
-    }
-    const ChunkId chunk = *parse_chunk_key(mutation.key);
-    if (mutation.value) {
-      without_record_.erase(chunk);
-    } else {
-      without_record_.insert(chunk);
-    }
+void MapImage::stored(Part part) {
+  for (Part::Saved& saved : part.chunks) {
+    stored_units_.at(saved.id) = std::move(saved.units);
+    if (const auto found = chunks_.find(saved.id); found != chunks_.end())
+      found->second.delta_slots = saved.delta_slots;
   }
 }
 
 void MapImage::end() {
   ASSERT(active_ && waiting_.empty() && preserved_.empty());
   active_ = false;
-  std::erase_if(without_record_, [this](ChunkId chunk) { return !changed_.contains(chunk); });
+  for (const ChunkId& chunk : done_) {
+    if (changed_.contains(chunk)) continue;
+    stored_units_.erase(chunk);
+    chunks_.on_saved(chunk);
+  }
+  stored_units_.rehash(0);  // frees the room that a burst of changes took
   done_.clear();
   image_clones_.clear();
 }

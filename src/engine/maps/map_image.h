@@ -16,26 +16,25 @@
 #include <deque>
 #include <map>
 #include <set>
-#include <span>
 #include <vector>
 
 #include "engine/maps/chunk_map.h"
+#include "engine/maps/stored_index.h"
 #include "kv/ordered_store.h"
 
 namespace cairn::engine {
 
 class MapImage {
  public:
-  explicit MapImage(const ChunkMap& chunks) : chunks_(chunks) {}
+  explicit MapImage(ChunkMap& chunks) : chunks_(chunks) {}
 
-  // Before each change of a chunk, its creation and removal included.
+  // Before each change of a chunk, its creation and removal included. Its slots are loaded.
   void before_change(ChunkId chunk, SlotMask slots = kAllSlots);
   // Before `clone` takes over anything from `source`; before_change(clone) follows.
   void before_clone(ChunkId source, ChunkId clone);
   // The store doesn't have the chunk yet as it is.
-  bool holds(ChunkId chunk) const {
-    return changed_.contains(chunk) || waiting_.contains(chunk) || done_.contains(chunk);
-  }
+  bool holds(ChunkId chunk) const { return stored_units_.contains(chunk); }
+  size_t held() const { return stored_units_.size(); }
   bool has_changes() const { return !changed_.empty(); }
   size_t changes() const { return changed_.size(); }
 
@@ -44,48 +43,53 @@ class MapImage {
     writes_deltas_ = true;
     has_planted_bug_ = has_planted_bug;
   }
-  bool has_delta(ChunkId chunk) const { return deltas_.contains(chunk); }
-  size_t deltas() const { return deltas_.size(); }
+
+  // What one write to the store carries.
+  struct Part {
+    std::vector<kv::Mutation> records;
+    std::vector<MapUpdate> updates;
+    struct Saved {
+      ChunkId id;
+      std::vector<Unit> units;
+      SlotMask delta_slots = 0;
+    };
+    std::vector<Saved> chunks;
+    size_t bytes = 0;  // with an estimate for the index
+
+    bool empty() const { return records.empty(); }
+  };
 
   // What the map is now becomes the image.
   void begin();
   bool active() const { return active_; }
   // The next part, `bytes` of it and little more unless a source has many clones; empty when that was all.
-  std::vector<kv::Mutation> next(size_t bytes);
+  Part next(size_t bytes);
+  // The store has taken it.
+  void stored(Part part);
   void end();
   // Not everything reached the store: its chunks count as changed again.
   void abort();
-
-  void loaded_delta(ChunkId chunk, SlotMask slots) { deltas_[chunk] = slots; }
-  // After recovery has loaded the map: the store has a record of each chunk in it.
-  void loaded() { stored_chunks_ = chunks_.size() + deltas_.size(); }
-  // How many chunk records and deltas the store has once it has taken `part`, a result of next().
-  uint64_t stored_chunks_after(std::span<const kv::Mutation> part) const;
-  // The store has taken `part`.
-  void stored(std::span<const kv::Mutation> part);
 
  private:
   using Clones = std::map<ChunkId, std::vector<ChunkId>>;  // by source
 
   using SlotMasks = tsl::robin_map<ChunkId, SlotMask, ChunkHash>;
 
-  void encode(ChunkId chunk, SlotMask changed, std::vector<kv::Mutation>& out) const;
-  void take(ChunkId chunk, std::vector<kv::Mutation>& out);
+  void encode(ChunkId chunk, SlotMask changed, Part& out) const;
+  void take(ChunkId chunk, Part& out);
 
-  const ChunkMap& chunks_;
+  ChunkMap& chunks_;
   SlotMasks changed_;  // since begin()
   Clones clones_;      // since begin()
   bool active_ = false;
   std::map<ChunkId, SlotMask> waiting_;  // of the image, not encoded yet
   // Encoded early; what must be written together.
-  std::deque<std::vector<kv::Mutation>> preserved_;
+  std::deque<Part> preserved_;
   std::set<ChunkId> done_;  // handed out
   Clones image_clones_;
-  // Invariant: of the chunks that holds() is true for, those without a record in the store. Any other chunk has a
-  // record exactly if it is in the map.
-  std::set<ChunkId> without_record_;
-  uint64_t stored_chunks_ = 0;
-  SlotMasks deltas_;  // Invariant: exactly those in the store
+  // The units that each chunk's map in the store references.
+  // Invariant: it has exactly the chunks in changed_, waiting_ and done_.
+  tsl::robin_map<ChunkId, std::vector<Unit>, ChunkHash> stored_units_;
   bool writes_deltas_ = false;
   bool has_planted_bug_ = false;
 };

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -10,9 +11,11 @@
 namespace cairn::engine {
 namespace {
 
-constexpr uint64_t kChunkNodeBytes = 96;  // a chunk in the map, without its slots
-constexpr uint64_t kDeltaNoteBytes = 96;  // in MapImage's table, which is a third full on average
-constexpr int kLookAtOnce = 64;
+constexpr uint64_t kChunkNodeBytes = 112;   // a resident chunk, without its slots
+constexpr uint64_t kChangeNoteBytes = 384;  // what MapImage keeps of a changed chunk
+constexpr size_t kLookAtOnce = 64;
+// However small the cache is, fewer changed maps don't justify a checkpoint.
+constexpr size_t kMapsWorthSaving = 64;
 
 }  // namespace
 
@@ -33,19 +36,27 @@ bool SlotCache::has(ChunkId chunk) const {
 }
 
 uint64_t SlotCache::memory_bytes() const {
-  return map_.chunks.size() * kChunkNodeBytes + map_.image.deltas() * kDeltaNoteBytes + slot_bytes_;
+  return map_.chunks.resident().size() * kChunkNodeBytes + map_.image.held() * kChangeNoteBytes + slot_bytes_;
 }
 
-void SlotCache::offer(Chunk& chunk) {
-  if (memory_bytes() + chunk.slots.memory_bytes() > limit_) {
-    chunk.slots.unload();
-  } else {
-    count(chunk);
-  }
+uint64_t SlotCache::budget() const { return limit_ - std::min(map_.index.memory_bytes(), limit_ / 4 * 3); }
+
+bool SlotCache::is_crowded() const {
+  const size_t changes = map_.image.changes();
+  return changes > kMapsWorthSaving && changes > map_.chunks.resident().size() / 2 && memory_bytes() > budget() / 8 * 7;
+}
+
+bool SlotCache::is_overfull() const {
+  return map_.image.held() > 2 * kMapsWorthSaving && memory_bytes() > budget() + budget() / 8;
+}
+
+void SlotCache::offer(ChunkId id, Chunk chunk) {
+  if (memory_bytes() + kChunkNodeBytes + chunk.slots.memory_bytes() > budget()) return;
+  count(map_.chunks.resident().emplace_hint(map_.chunks.end(), id, std::move(chunk))->second);
 }
 
 void SlotCache::done_with(ChunkId chunk) {
-  const auto found = map_.chunks.find(chunk);
+  const auto found = map_.chunks.resident().find(chunk);
   if (found != map_.chunks.end()) found->second.used_lately = false;
 }
 
@@ -76,60 +87,89 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
   co_return Result<void>{};
 }
 
-Task<Result<void>> SlotCache::fetch(ChunkId id) {
-  const auto values = co_await read_map(&store_, id, map_.image.has_delta(id));
-  if (values.code() == Errc::not_found) co_return Error(Errc::corrupt, "it is missing from the metadata store");
-  if (!values) co_return values.error();
-  CO_TRY(Chunk stored, values->decode(map_.unit_count));
-  Chunk& chunk = map_.chunks.at(id);
-  ASSERT(!chunk.slots.loaded());
-  if (stored.last_change != chunk.last_change || stored.group > chunk.group) {  // a split raises the number
-    co_return Error(Errc::corrupt, "the metadata store has a different version of it");
+// The scrub loads every map, so this also verifies the whole index in each pass.
+Result<Chunk> SlotCache::decode_and_verify(const Result<StoredMap>& values, const IndexEntry& entry) {
+  if (!values || values->delta.has_value() != entry.has_delta) {
+    return Error(Errc::corrupt, "it is missing from the metadata store");
   }
-  (void)shrink();
-  chunk.slots = std::move(stored.slots);
+  TRY(Chunk stored, values->decode(map_.unit_count));
+  if (UnitDigest::of(stored.units()) != entry.units) {
+    on_wrong_units_(Error(
+        Errc::corrupt, fmt::format("the map of chunk {} does not match the reference counts", entry.id.to_string())));
+    return Error(Errc::corrupt, "it does not match the reference counts");
+  }
+  // A split raises the group's number.
+  if (stored.last_change != entry.last_change || stored.size != entry.size || stored.group > entry.group) {
+    return Error(Errc::corrupt, "the metadata store has a different version of it");
+  }
+  return stored;
+}
+
+Task<Result<void>> SlotCache::fetch(ChunkId id) {
+  const IndexEntry entry = map_.chunks.index().find(id).value_or(IndexEntry{});
+  ASSERT(entry.id == id);
+  const auto values = co_await read_map(&store_, id, entry.has_delta);
+  shrink();
+  // The store reports its own unreadable blocks, and they say nothing against the index.
+  if (!values && values.code() != Errc::not_found) co_return values.error();
+  Result<Chunk> stored = decode_and_verify(values, entry);
+  if (!stored) {
+    co_await map_.index.invalidate();
+    co_return std::move(stored).error();
+  }
+  Chunk& chunk = map_.chunks[id];
+  ASSERT(!chunk.slots.loaded());
+  chunk.slots = std::move(stored->slots);
+  chunk.delta_slots = stored->delta_slots;
   count(chunk);
   metrics_.loads.add();
   co_return Result<void>{};
 }
 
-bool SlotCache::may_go(ChunkId id, const Chunk& chunk) const {
-  return chunk.counted_bytes > 0 && !pins_.contains(id) && !map_.image.holds(id) && !map_.damaged.has_pages_of(id);
+bool SlotCache::may_go(ChunkId id) const {
+  return !pins_.contains(id) && !map_.image.holds(id) && !map_.damaged.has_pages_of(id);
 }
 
 // By the clock: a chunk that was used since the hand came by last stays once more.
-bool SlotCache::shrink() {
-  metrics_.map_bytes.set(static_cast<int64_t>(memory_bytes()));
-  if (memory_bytes() <= std::max(limit_, try_above_) || holding_all_) return false;
-  bool progress = false;
-  auto at = map_.chunks.upper_bound(hand_);
-  for (int i = 0; i < kLookAtOnce && memory_bytes() > limit_; ++i) {
-    if (at == map_.chunks.end()) at = map_.chunks.begin();
-    if (at == map_.chunks.end()) return false;
-    auto& [id, chunk] = *at;
-    if (std::exchange(chunk.used_lately, false)) {
-      progress = true;
-    } else if (may_go(id, chunk)) {
-      chunk.slots.unload();
-      forget(chunk);
-      progress = true;
+void SlotCache::shrink() {
+  if (memory_bytes() > std::max(budget(), try_above_) && !holding_all_) {
+    ChunkMap::Resident& resident = map_.chunks.resident();
+    auto at = resident.upper_bound(hand_);
+    for (size_t i = 0; i < kLookAtOnce && !resident.empty() && memory_bytes() > budget(); ++i) {
+      if (at == resident.end()) at = resident.begin();
+      hand_ = at->first;
+      if (std::exchange(at->second.used_lately, false) || !may_go(hand_)) {
+        ++at;
+        ++passed_;
+        continue;
+      }
+      forget(at->second);
+      at = map_.chunks.evict(at);
+      passed_ = try_above_ = 0;
     }
-    hand_ = id;
-    ++at;
+    if (passed_ > 2 * resident.size()) {
+      passed_ = 0;
+      try_above_ = memory_bytes() + budget() / 64;
+    }
   }
   metrics_.map_bytes.set(static_cast<int64_t>(memory_bytes()));
-  if (!progress) try_above_ = memory_bytes() + limit_ / 64;
-  return progress && memory_bytes() > limit_;
+}
+
+// Two rounds at most, because readers may load maps as fast as they are evicted.
+Task<void> SlotCache::trim() {
+  passed_ = try_above_ = 0;
+  shrink();
+  for (size_t steps = 2 * map_.chunks.resident().size() / kLookAtOnce + 1; steps > 0 && memory_bytes() > budget();
+       --steps) {
+    co_await loop_.yield();
+    shrink();
+  }
 }
 
 Task<Result<void>> SlotCache::hold_all() {
   holding_all_ = true;
-  for (ChunkId at{};;) {
-    const auto next = map_.chunks.upper_bound(at);
-    if (next == map_.chunks.end()) co_return Result<void>{};
-    at = next->first;
-    CO_TRY(co_await load(at));
-  }
+  for (auto id = map_.chunks.next_after(std::nullopt); id; id = map_.chunks.next_after(id)) CO_TRY(co_await load(*id));
+  co_return Result<void>{};
 }
 
 Task<void> SlotCache::stop() {

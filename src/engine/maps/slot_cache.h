@@ -14,12 +14,16 @@
 #include <tsl/robin_map.h>
 
 #include <cstdint>
+#include <functional>
 #include <set>
+#include <utility>
 
 #include "base/metrics.h"
 #include "engine/maps/chunk_map.h"
 #include "engine/maps/chunk_pin.h"
 #include "engine/maps/map_image.h"
+#include "engine/maps/stored_index.h"
+#include "engine/maps/stored_maps.h"
 #include "engine/scrub/damaged_pages.h"
 #include "kv/ordered_store.h"
 #include "reactor/sync.h"
@@ -32,6 +36,7 @@ class SlotCache final : public ChunkPinOwner {
   struct Map {
     ChunkMap& chunks;
     const MapImage& image;
+    StoredIndex& index;
     const DamagedPages& damaged;
     uint32_t unit_count = 0;
   };
@@ -40,9 +45,13 @@ class SlotCache final : public ChunkPinOwner {
     Counter& loads;
   };
 
-  // `limit`: bytes of the whole map. What has to be there stays even beyond it.
+  // `limit`: bytes of the cache and the index together, but the cache gets at least a quarter. Pinned and changed maps
+  // stay even beyond it.
   SlotCache(Loop& loop, kv::OrderedStore& store, const Map& map, uint64_t limit, const Metrics& metrics)
-      : store_(store), map_(map), limit_(limit), metrics_(metrics), arrived_(loop) {}
+      : loop_(loop), store_(store), map_(map), limit_(limit), metrics_(metrics), arrived_(loop) {}
+
+  // Called when a map references other units than the index counts, so that units in use may seem free.
+  void set_on_wrong_units(std::function<void(Error)> handler) { on_wrong_units_ = std::move(handler); }
 
   // From load() on, the chunk keeps its slots as long as the pin lives, also one that doesn't exist yet.
   ChunkPin pin(ChunkId chunk);
@@ -53,21 +62,22 @@ class SlotCache final : public ChunkPinOwner {
   Task<Result<void>> load(ChunkId chunk);
 
   // At opening: keeps the slots of a chunk that was just read if there is room.
-  void offer(Chunk& chunk);
+  void offer(ChunkId id, Chunk chunk);
   // After each change of a chunk's slots, and before it is erased.
   void count(Chunk& chunk);
   void forget(Chunk& chunk);
   // Whoever looked at it won't come back soon.
   void done_with(ChunkId chunk);
-  // Unloads some if the map takes too much; true when there is more to unload. Not within a caller's use of slots that
-  // it hasn't pinned.
-  bool shrink();
-  // A checkpoint would let more of them go.
-  bool is_crowded() const { return memory_bytes() > limit_ + limit_ / 8; }
-  // After a checkpoint.
-  void on_saved() { try_above_ = 0; }
+  // Evicts a few maps if the cache takes too much. Not within a caller's use of a chunk that it hasn't pinned.
+  void shrink();
+  // Evicts as many as it takes, for example after a checkpoint.
+  Task<void> trim();
+  // The cache is full, and a checkpoint would let much of it go.
+  bool is_crowded() const;
+  // Changed maps exceed the limit, so further changes must wait for a checkpoint.
+  bool is_overfull() const;
   uint64_t memory_bytes() const;
-  // shrink() enforces it.
+  // trim() enforces it.
   void set_limit(uint64_t limit) { limit_ = limit; }
 
   // For tests: loads everything, and nothing is unloaded until release_all().
@@ -79,8 +89,11 @@ class SlotCache final : public ChunkPinOwner {
 
  private:
   Task<Result<void>> fetch(ChunkId chunk);
-  bool may_go(ChunkId id, const Chunk& chunk) const;
+  Result<Chunk> decode_and_verify(const Result<StoredMap>& values, const IndexEntry& entry);
+  bool may_go(ChunkId id) const;
+  uint64_t budget() const;
 
+  Loop& loop_;
   kv::OrderedStore& store_;
   const Map map_;
   uint64_t limit_;
@@ -88,7 +101,9 @@ class SlotCache final : public ChunkPinOwner {
   tsl::robin_map<ChunkId, uint32_t, ChunkHash> pins_;  // never walked through
   std::set<ChunkId> loading_;
   Event arrived_;  // one of them is there, or can't be
+  std::function<void(Error)> on_wrong_units_;
   uint64_t slot_bytes_ = 0;
+  uint64_t passed_ = 0;     // chunks that the hand has passed since the last eviction
   uint64_t try_above_ = 0;  // nothing could go when it was this much
   ChunkId hand_{};          // of the clock
   bool holding_all_ = false;

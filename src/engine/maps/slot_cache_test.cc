@@ -89,5 +89,34 @@ TEST_F(SlotCacheTest, SaysWhenTheStoreCantGiveThem) {
   check_all();
 }
 
+TEST(SlotCacheLimit, HoldsWhileMapsChangeAndWhileMostAreCold) {
+  constexpr uint64_t kLimit = 256 * 1024;
+  constexpr uint64_t kClones = 1200;
+  Rig rig({.shard = {.map_bytes = kLimit}, .has_scale_formats = true});
+  rig.start();
+  ASSERT_TRUE(rig.write(chunk_id(0), 0, pattern(size_t{16} * kUnitBytes, 1)));
+  for (uint64_t i = 1; i <= kClones; ++i) {
+    Entry clone = Rig::simple_entry(EntryKind::chunk_clone, chunk_id(i));
+    clone.source = chunk_id(0);
+    ASSERT_TRUE(rig.run(std::move(clone)));
+    if (i % 16 == 0) ASSERT_LE(rig.counter("engine_map_bytes"), kLimit + kLimit / 8);
+  }
+  rig.reopen();
+  for (uint64_t i = kClones; i > kClones / 2; --i) {
+    ASSERT_TRUE(rig.read(chunk_id(i), 0, 1));
+    if (i % 16 == 0) ASSERT_LE(rig.counter("engine_map_bytes"), kLimit);
+  }
+}
+
+TEST(SlotCacheLimit, ChangesWaitForASlowCheckpoint) {
+  Rig rig({.shard = {.map_bytes = 0}});
+  rig.store = std::make_unique<kv::MemoryStore>(rig.loop, kv::MemoryStore::Latency{microseconds(50), seconds(20)});
+  rig.start();
+  for (uint64_t i = 1; i <= 600; ++i) {
+    ASSERT_TRUE(rig.run(Rig::simple_entry(EntryKind::chunk_zero, chunk_id(i), 0, kPageBytes)));
+    if (i % 16 == 0) ASSERT_LE(rig.counter("engine_map_bytes"), 80'000U);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::engine

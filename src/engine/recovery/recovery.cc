@@ -4,14 +4,14 @@
 
 #include <map>
 #include <optional>
+#include <set>
 
 #include "base/log.h"
 #include "engine/maps/chunk_record.h"
-#include "engine/maps/stored_maps.h"
+#include "engine/recovery/map_loader.h"
 #include "engine/recovery/replay.h"
 #include "engine/scrub/damage_record.h"
 #include "engine/shard/shard_impl.h"
-#include "engine/space/group_units.h"
 
 namespace cairn::engine {
 
@@ -36,15 +36,8 @@ class Recovery final : private ReplayFilter {
   Task<Result<void>> load_identity(const Superblock& superblock);
   Task<Result<void>> load_marks(KeySpace space, Marks& marks);
   Task<Result<void>> load_states();
-  Task<Result<void>> load_chunks();
-  uint64_t loaded_records() const { return state_.chunks.size() + state_.image.deltas(); }
-  Task<Result<void>> verify_chunk_count();
-  Task<Result<void>> recount_chunks();
   Task<Result<void>> load_maps();
   Task<Result<void>> load(const Superblock& superblock);
-  Result<void> add_chunk(const StoredMap& stored);
-  Result<void> add_chunks(const StoredMaps& page);
-  Task<void> scan(std::optional<ChunkId> after, Result<StoredMaps>* page);
   void take_over(Replay replay);
   Task<Result<void>> hold_slots();
   Task<void> load_damage();
@@ -63,6 +56,7 @@ class Recovery final : private ReplayFilter {
   Marks effective_marks_;
   std::vector<std::pair<Unit, Lsn>> superseded_;  // units of covered entries, unless the map has them
   Marks furthest_;                                // of chunks that are ahead of their group's mark
+  std::vector<ChunkPin> pins_ahead_;              // of those chunks, for clone_has()
   // Units of chunks that are ahead of their group's mark, and how far the furthest is. Made when it is asked for.
   std::optional<std::map<std::pair<Unit, GroupId>, Index>> units_ahead_;
 };
@@ -132,95 +126,15 @@ Task<Result<void>> Recovery::load_states() {
   co_return Result<void>{};
 }
 
-Result<void> Recovery::add_chunk(const StoredMap& stored) {
-  const ChunkId id = stored.id;
-  TRY(Chunk chunk, stored.decode(state_.layout.unit_count));
-  if (stored.delta) state_.image.loaded_delta(id, *slots_of_delta(*stored.delta));
-  chunk.group = state_.splits.owner(chunk.group, id);
-  // Several may have one; if two disagree about what is in it, the checksums tell when it is read.
-  const GroupUnits counted(state_, chunk.group);
-  bool possible = true;
-  for (const UnitSlot& slot : chunk.slots)
-    possible = possible && (!slot.mapped() || state_.space.claim_used(slot.unit));
-  for (const Inherited& one : chunk.slots.inherited()) possible = possible && state_.space.claim_used(one.unit);
-  if (!possible) return Error(Errc::corrupt, fmt::format("chunk {} refers to units that don't exist", id.to_string()));
-  if (!chunk.slots.inherited().empty()) state_.scattered.insert(id);
-  const bool ahead = chunk.last_change > mark_of(group_marks_, chunk.group);
-  Chunk& kept = state_.chunks.emplace_hint(state_.chunks.end(), id, std::move(chunk))->second;
-  if (ahead) {
-    Index& furthest = furthest_[kept.group];
-    furthest = std::max(furthest, kept.last_change);
-    state_.slots.count(kept);  // clone_has() looks at them
-  } else {
-    state_.slots.offer(kept);
-  }
-  return {};
-}
-
-Result<void> Recovery::add_chunks(const StoredMaps& page) {
-  for (const StoredMap& stored : page.maps) TRY(add_chunk(stored));
-  return {};
-}
-
-Task<void> Recovery::scan(std::optional<ChunkId> after, Result<StoredMaps>* page) {
-  *page = co_await scan_maps(&state_.context.store, after);
-}
-
-// A page is read, on another thread, while the one before is taken in: that takes about as long.
-Task<Result<void>> Recovery::load_chunks() {
-  Scope scope(state_.context.loop);
-  Result<StoredMaps> next = StoredMaps{};
-  scope.spawn(&Recovery::scan, this, std::nullopt, &next);
-  for (;;) {
-    co_await scope.join();
-    CO_TRY(const StoredMaps page, std::move(next));
-    if (page.more) scope.spawn(&Recovery::scan, this, page.maps.back().id, &next);
-    const auto added = add_chunks(page);
-    if (added && page.more) continue;
-    co_await scope.join();
-    co_return added;
-  }
-}
-
-// Every unit that no loaded map names is free from now on, so a scan alone isn't trusted: a point read confirms it.
-Task<Result<void>> Recovery::verify_chunk_count() {
-  CO_TRY(const auto stored, co_await state_.context.store.get(key_prefix(KeySpace::chunk_count)));
-  CO_TRY(const bool counted, check_chunk_count(stored, checkpoint_, loaded_records()));
-  if (!counted) CO_TRY(co_await recount_chunks());
-  state_.image.loaded();
-  co_return Result<void>{};
-}
-
-// For a checkpoint without a count. The pages begin at other keys than those of load_chunks(), and only an empty one
-// ends the pass.
-Task<Result<void>> Recovery::recount_chunks() {
-  kv::ScanOptions options{.begin = key_prefix(KeySpace::chunk),
-                          .end = key_prefix(static_cast<KeySpace>('c' + 1)),
-                          .max_items = 617,
-                          .keys_only = true};
-  uint64_t found = 0;
-  for (;;) {
-    CO_TRY(const auto page, co_await state_.context.store.scan(options));
-    if (page.items.empty()) break;
-    found += page.items.size();
-    options.begin = page.items.back().key + '\0';
-  }
-  if (found == loaded_records()) co_return Result<void>{};
-  co_return Error(Errc::corrupt,
-                  fmt::format("the metadata store returned {} chunk maps, and {} when it was read again. Nothing was "
-                              "changed. Check the disk of the data directory and restart",
-                              loaded_records(), found));
-}
-
 // A checkpoint that was cut off leaves some chunks ahead of their group's mark.
 bool Recovery::is_covered(const Record& record) const {
   if (record.kind == EntryKind::kv_batch) return record.index <= mark_of(kv_marks_, record.group);
   if (record.kind == EntryKind::noop) return false;
-  const auto found = state_.chunks.find(record.chunk);
-  if (found == state_.chunks.end()) return false;
+  const auto found = state_.chunks.stat(record.chunk);
+  if (!found) return false;
   // A chunk passes only to a child, which has a higher number, and only after the parent's last entry for it.
-  if (found->second.group != record.group) return found->second.group > record.group;
-  return record.index <= found->second.last_change;
+  if (found->group != record.group) return found->group > record.group;
+  return record.index <= found->last_change;
 }
 
 // A checkpoint that was cut off may have saved a clone, and not the chunk that the clone has this unit from: the entry
@@ -228,7 +142,7 @@ bool Recovery::is_covered(const Record& record) const {
 bool Recovery::clone_has(Unit unit, const Record& record) {
   if (!units_ahead_) {
     units_ahead_.emplace();
-    for (const auto& [id, chunk] : state_.chunks) {
+    for (const auto& [id, chunk] : state_.chunks.resident()) {
       if (chunk.last_change <= mark_of(group_marks_, chunk.group)) continue;
       const auto add = [&](Unit one) {
         Index& latest = units_ahead_->try_emplace({one, chunk.group}).first->second;
@@ -353,16 +267,19 @@ void Recovery::take_over(Replay replay) {
 
 // Of the chunks that entries are about to change.
 Task<Result<void>> Recovery::hold_slots() {
+  std::set<ChunkId> wanted;
   for (auto& [group, log] : state_.groups) {
     for (PendingEntry& entry : log.pending) {
       if (entry.covered || !is_of_chunk(entry.record.kind)) continue;
       entry.pins[0] = state_.slots.pin(entry.record.chunk);
-      CO_TRY(co_await state_.slots.load(entry.record.chunk));
+      wanted.insert(entry.record.chunk);
       if (entry.record.kind != EntryKind::chunk_clone) continue;
       entry.pins[1] = state_.slots.pin(entry.record.source);
-      CO_TRY(co_await state_.slots.load(entry.record.source));
+      wanted.insert(entry.record.source);
     }
   }
+  // In the order of their keys, which spares a hard disk most seeks.
+  for (const ChunkId id : wanted) CO_TRY(co_await state_.slots.load(id));
   co_return Result<void>{};
 }
 
@@ -390,8 +307,14 @@ Task<Result<void>> Recovery::load_maps() {
   CO_TRY(co_await load_marks(KeySpace::effective_mark, effective_marks_));
   CO_TRY(co_await load_states());
   CO_TRY(co_await state_.splits.load(state_.context.store));
-  CO_TRY(co_await load_chunks());
-  co_return co_await verify_chunk_count();
+  CO_TRY(const auto ahead, co_await load_chunks(&state_, checkpoint_, group_marks_));
+  for (const ChunkId id : ahead) {
+    pins_ahead_.push_back(state_.slots.pin(id));
+    CO_TRY(co_await state_.slots.load(id));
+    const Chunk& chunk = state_.chunks[id];
+    furthest_[chunk.group] = std::max(furthest_[chunk.group], chunk.last_change);
+  }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> Recovery::load(const Superblock& superblock) {
@@ -419,8 +342,8 @@ Task<Result<void>> Recovery::load(const Superblock& superblock) {
   }
   if (state_.damage) co_return Result<void>{};
   co_await load_damage();
-  LOG(info, "shard {}: loaded {} chunks and replayed {} journal entries", state_.extent.shard, state_.chunks.size(),
-      entries);
+  LOG(info, "shard {}: loaded {} chunks and replayed {} journal entries", state_.extent.shard,
+      state_.chunks.index().size(), entries);
 
   // After a crash of the process alone, what was read may be in the device's cache and nowhere else. It must be on
   // stable storage before a superblock says that it was durable.

@@ -118,14 +118,14 @@ Task<void> Scrubber::make_way(CancelToken token) {
 Task<void> Scrubber::step(CancelToken token) {
   ScrubMark& mark = state_.scrub;
   if (mark.after.is_zero() && mark.checked_units == 0) co_await check_journal(token);
-  const auto next = state_.chunks.upper_bound(mark.after);
-  if (next == state_.chunks.end()) {
+  const auto next = state_.chunks.next_after(mark.after);
+  if (!next) {
     const uint64_t ending = begun_;
     co_await state_.signatures.finish_pass(token);
     if (begun_ == ending) finish_pass();
     co_return;
   }
-  const ChunkId chunk = next->first;
+  const ChunkId chunk = *next;
   const uint64_t pass = begun_;
   co_await check_chunk(chunk, token);
   if (token.cancelled() || begun_ != pass) co_return;  // somebody has asked for a new one meanwhile

@@ -75,12 +75,12 @@ void SignatureTable::Record::merge(const Record& other) {
 std::optional<SignatureTable::Record> SignatureTable::blank_record(ChunkId chunk) const {
   const UnitSigner* signer = state_.options.signer;
   if (!state_.has_scale_formats || signer == nullptr || !signer->signs(chunk)) return std::nullopt;
-  const auto found = state_.chunks.find(chunk);
-  if (found == state_.chunks.end() || found->second.size > kMaxSignedUnits * kUnitBytes) return std::nullopt;
-  const uint32_t unit_count = (found->second.size + kUnitBytes - 1) / kUnitBytes;
+  const auto found = state_.chunks.stat(chunk);
+  if (!found || found->size > kMaxSignedUnits * kUnitBytes) return std::nullopt;
+  const uint32_t unit_count = (found->size + kUnitBytes - 1) / kUnitBytes;
   return Record{.chunk = chunk,
-                .group = found->second.group,
-                .version = found->second.last_change,
+                .group = found->group,
+                .version = found->last_change,
                 .units = static_cast<uint16_t>(uint32_t{kAllSignedUnits} << unit_count)};
 }
 

@@ -24,11 +24,7 @@ uint64_t BudgetShare::shed_dirty(uint64_t bytes) {
 
 void BudgetShare::set_map_limit(uint64_t bytes) {
   state_.slots.set_limit(ShardState::map_limit({.map_bytes = bytes}, state_.extent));
-  if (scope_ != nullptr) scope_->spawn(&BudgetShare::trim_maps, this);
-}
-
-Task<void> BudgetShare::trim_maps() {
-  while (scope_ != nullptr && state_.slots.shrink()) co_await state_.context.loop.yield();
+  if (scope_ != nullptr) scope_->spawn(&SlotCache::trim, &state_.slots);
 }
 
 }  // namespace cairn::engine

@@ -39,7 +39,6 @@ class BudgetShare final : private MemoryBudget::Member {
   bool evict_cached(uint64_t bytes) override { return state_.cache.evict(bytes); }
   void set_cache_limit(uint64_t bytes) override { state_.cache.set_limit(bytes); }
   void set_map_limit(uint64_t bytes) override;
-  Task<void> trim_maps();
 
   ShardState& state_;
   const Journal& journal_;

@@ -66,6 +66,8 @@ ShardMetrics::ShardMetrics(Registry& registry, Id128 device, uint32_t shard)
                         .registry.histogram("engine_checkpoint_seconds", "Duration of checkpoints",
                                             labelled(registry, device, shard).labels)),
       cache_bytes(labelled(registry, device, shard).gauge("engine_cache_bytes", "Bytes in the page cache")),
+      index_bytes(labelled(registry, device, shard)
+                      .gauge("engine_index_bytes", "Memory used by the chunk index and the allocation tables")),
       map_bytes(labelled(registry, device, shard).gauge("engine_map_bytes", "Memory used by chunk maps")),
       map_loads(labelled(registry, device, shard)
                     .counter("engine_map_loads_total", "Chunk maps loaded from the metadata store")),

@@ -34,7 +34,8 @@ struct ShardMetrics {
   Counter& checkpoint_failures;
   Histogram& checkpoint_us;
   Gauge& cache_bytes;
-  Gauge& map_bytes;     // the chunk map
+  Gauge& index_bytes;
+  Gauge& map_bytes;     // the cached chunk maps
   Counter& map_loads;   // chunks whose maps were read from the store
   Gauge& dirty_bytes;   // applied small writes held in memory
   Gauge& journal_used;  // bytes

@@ -5,7 +5,6 @@ namespace cairn::engine {
 namespace {
 
 constexpr Duration kRetryAfter = milliseconds(500);
-constexpr size_t kWorthSaving = 1000;  // chunks
 
 }  // namespace
 
@@ -17,6 +16,7 @@ void ShardImpl::on_fenced(const Error& /*why*/) {
 
 void ShardImpl::allow_scale_formats() {
   state_.has_scale_formats = true;
+  if (checkpointer_.has_index_to_convert()) note_change();
   if (journal_.write_limit().is_enabled() || closing_ || !health()) return;
   journal_.write_limit().enable();
   on_write_limit_due();
@@ -37,7 +37,6 @@ void ShardImpl::on_loan_changed(UnitRun repaid) {
 }
 
 void ShardImpl::on_checkpoint(bool /*succeeded*/) {
-  state_.slots.on_saved();
   state_.share_memory();
   recycler_.wake();
   state_.update_space_metrics();
@@ -81,7 +80,7 @@ bool ShardImpl::checkpoint_frees_something() const {
   const uint64_t gain = journal_.first_unapplied() - journal_.tail();
   if (journal_.used_bytes() > journal_.capacity() / 2 && gain > journal_.capacity() / 4) return true;
   // Changed maps stay in memory until they are saved.
-  if (state_.slots.is_crowded() && state_.image.changes() > kWorthSaving) return true;
+  if (state_.slots.is_crowded()) return true;
   const Space& space = state_.space;
   return is_space_low() && space.freeing() > space.total() / 32 && space.would_release(journal_.first_unapplied());
 }
@@ -127,7 +126,7 @@ Task<void> ShardImpl::checkpoint_loop() {
         for (const uint32_t page : chunk.pages) scrubber_.look_after(chunk.chunk, page);
       }
     }
-    while (state_.slots.shrink()) co_await state_.context.loop.yield();
+    co_await state_.slots.trim();
     checkpoints_done_ = checkpoints_begun_;
     checkpoint_done_.set();
     if (last_checkpoint_) gatherer_.on_checkpoint();
@@ -152,6 +151,20 @@ Task<Result<void>> ShardImpl::checkpoint() {
   }
   --checkpoint_waiters_;
   co_return last_checkpoint_;
+}
+
+// Waits for the checkpoint in progress and one more at most, so a store that fails delays writes and doesn't stop them.
+Task<Result<void>> ShardImpl::wait_for_saved_maps(CancelToken token) {
+  const uint64_t last = checkpoints_begun_ + 1;
+  while (checkpoints_done_ < last && state_.slots.is_overfull() && !closing_ && health()) {
+    if (checkpoints_done_ == checkpoints_begun_) want_checkpoint();
+    checkpoint_done_.reset();
+    ++checkpoint_waiters_;
+    (void)co_await checkpoint_done_.wait(token);
+    --checkpoint_waiters_;
+    if (token.cancelled()) co_return Error(token.reason());
+  }
+  co_return Result<void>{};
 }
 
 Task<void> ShardImpl::close() {

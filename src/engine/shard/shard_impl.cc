@@ -88,6 +88,7 @@ ShardImpl::ShardImpl(const Context& context, const ShardExtent& extent, const Sh
       appended_(context.loop),
       scope_(context.loop) {
   appended_.set();
+  state_.slots.set_on_wrong_units([this](Error why) { journal_.fence(std::move(why)); });
   context.pool.add_reclaimer(*this);
 }
 
@@ -123,6 +124,7 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
   CO_TRY(check(entry));
   ChunkPins pins;
   if (is_of_chunk(entry.kind)) {
+    if (state_.slots.is_overfull()) CO_TRY(co_await wait_for_saved_maps(token));
     pins[0] = state_.slots.pin(entry.chunk);
     if (!state_.slots.has(entry.chunk)) CO_TRY(co_await state_.slots.load(entry.chunk));
   }
@@ -145,6 +147,7 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
 
 Permit ShardImpl::try_admit(const Entry& entry) {
   if (entry.kind != EntryKind::chunk_write || !check(entry) || !state_.slots.has(entry.chunk)) return {};
+  if (state_.slots.is_overfull()) return {};
   Permit permit = admission_.try_admit(Admission::need_of(entry));
   if (!permit) return {};
   permit.hold({state_.slots.pin(entry.chunk)});
@@ -266,7 +269,7 @@ void ShardImpl::apply(GroupId group, Index index) {
     log.pop();
     // After a replay, what the checkpoint has already follows by itself: it isn't in recovered().
   } while (!log.pending.empty() && log.pending.front().covered);
-  (void)state_.slots.shrink();
+  state_.slots.shrink();
   state_.share_memory();
   state_.update_space_metrics();
   admission_.changed();
@@ -278,11 +281,7 @@ kv::Mutation ShardImpl::applied_mark(GroupId group, Index index) const {
   return {.key = mark_key(KeySpace::kv_mark, group), .value = encode_mark({.index = index})};
 }
 
-std::optional<ChunkStat> ShardImpl::stat(ChunkId chunk) const {
-  const auto found = state_.chunks.find(chunk);
-  if (found == state_.chunks.end()) return std::nullopt;
-  return ChunkStat{.size = found->second.size, .last_change = found->second.last_change, .group = found->second.group};
-}
+std::optional<ChunkStat> ShardImpl::stat(ChunkId chunk) const { return state_.chunks.stat(chunk); }
 
 Task<std::vector<uint32_t>> ShardImpl::units(ChunkId chunk) {
   std::vector<uint32_t> units;
@@ -290,10 +289,7 @@ Task<std::vector<uint32_t>> ShardImpl::units(ChunkId chunk) {
   if (!co_await state_.slots.load(chunk)) co_return units;
   const auto found = state_.chunks.find(chunk);
   if (found == state_.chunks.end()) co_return units;
-  for (const UnitSlot& slot : found->second.slots) {
-    if (slot.mapped()) units.push_back(slot.unit.value);
-  }
-  for (const Inherited& one : found->second.slots.inherited()) units.push_back(one.unit.value);
+  for (const Unit unit : found->second.units()) units.push_back(unit.value);
   if (!in_use) state_.slots.done_with(chunk);
   std::ranges::sort(units);
   co_return units;
@@ -301,8 +297,8 @@ Task<std::vector<uint32_t>> ShardImpl::units(ChunkId chunk) {
 
 std::vector<ChunkId> ShardImpl::list(ChunkId after, size_t limit) const {
   std::vector<ChunkId> ids;
-  for (auto at = state_.chunks.upper_bound(after); at != state_.chunks.end() && ids.size() < limit; ++at) {
-    ids.push_back(at->first);
+  for (auto id = state_.chunks.next_after(after); id && ids.size() < limit; id = state_.chunks.next_after(id)) {
+    ids.push_back(*id);
   }
   return ids;
 }
@@ -329,7 +325,7 @@ Task<Result<void>> ShardImpl::check_space() {
   auto checked = co_await state_.slots.hold_all();
   if (checked) checked = walk_space(state_);
   state_.slots.release_all();
-  while (state_.slots.shrink()) co_await state_.context.loop.yield();
+  co_await state_.slots.trim();
   co_return checked;
 }
 

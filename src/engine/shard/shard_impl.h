@@ -123,8 +123,9 @@ class ShardImpl final : public Shard,
   Task<Result<void>> append_state(Entry entry, Permit permit);
   Task<Result<void>> rewrite(GroupLog& log);
   uint32_t furthest_end(const GroupLog& log, ChunkId chunk) const;
-  Result<void> record_split(const Split& split);
+  Result<void> record_split(const Split& split, uint64_t references, uint64_t extra_references);
   Task<void> relabel_chunks(const Split& split);
+  Task<Result<void>> wait_for_saved_maps(CancelToken token);
   void note_change();
   void maybe_checkpoint();
   bool checkpoint_frees_something() const;

@@ -10,47 +10,43 @@ namespace cairn::engine {
 namespace {
 
 constexpr size_t kChunksPerTurn = 2048;
+// The parent's writes wait meanwhile.
+constexpr size_t kMaxMapsForExactSplit = 128;
 
-// How many of the parent's units go with the chunks that it gives away. Exact if their maps are in memory. The others
-// are not loaded, since the parent's writes wait; they count by their size until the next start.
-class UnitTally {
- public:
-  explicit UnitTally(const Space& space) : space_(space) {}
-
-  void add(const Chunk& chunk, bool moves) {
-    Side& side = moves ? moved_ : kept_;
-    if (!chunk.slots.loaded()) {
-      side.unloaded_bytes += chunk.size;
-      return;
-    }
-    const auto count = [&](Unit unit) {
-      if (!space_.is_shared(unit) || shared_.insert(unit).second) ++side.units;
-    };
-    for (const UnitSlot& slot : chunk.slots) {
-      if (slot.mapped()) count(slot.unit);
-    }
-    for (const Inherited& one : chunk.slots.inherited()) count(one.unit);
-  }
-
-  uint64_t moved_units(uint64_t total) const {
-    if (moved_.unloaded_bytes == 0) return moved_.units;
-    const uint64_t rest = total - std::min(total, moved_.units + kept_.units);
-    const double share =
-        static_cast<double>(moved_.unloaded_bytes) / static_cast<double>(moved_.unloaded_bytes + kept_.unloaded_bytes);
-    return moved_.units + static_cast<uint64_t>(static_cast<double>(rest) * share);
-  }
-
- private:
-  struct Side {
-    uint64_t units = 0;
-    uint64_t unloaded_bytes = 0;
-  };
-
-  const Space& space_;
-  Side moved_;
-  Side kept_;
-  std::set<Unit> shared_;
+// The references to units that go to the child, and how many of them are not the first to their unit.
+struct MovedReferences {
+  uint64_t all = 0;
+  uint64_t extra = 0;
 };
+
+// The chunks that move are saved, so the index has them. `extra` is an estimate for a large group that shares units.
+Task<MovedReferences> count_moved_references(ShardState* state, GroupId parent, uint32_t first_hash) {
+  const ChunkIndex& index = state->chunks.index();
+  MovedReferences moved;
+  uint64_t of_parent = 0;
+  std::vector<ChunkId> chunks;
+  size_t seen = 0;
+  for (auto entry = index.next_after(std::nullopt); entry; entry = index.next_after(entry->id)) {
+    if (++seen % kChunksPerTurn == 0) co_await state->context.loop.yield();
+    if (state->splits.owner(entry->group, entry->id) != parent) continue;
+    of_parent += entry->units.references;
+    if (chunk_hash(entry->id) < first_hash) continue;
+    moved.all += entry->units.references;
+    if (chunks.size() <= kMaxMapsForExactSplit) chunks.push_back(entry->id);
+  }
+  const int64_t extra = state->stored_index.extra_references(parent);
+  if (extra <= 0 || moved.all == 0) co_return moved;
+  const double share = std::min(1.0, static_cast<double>(extra) / static_cast<double>(of_parent));
+  moved.extra = static_cast<uint64_t>(share * static_cast<double>(moved.all));
+  if (chunks.size() > kMaxMapsForExactSplit) co_return moved;
+  std::set<Unit> units;
+  for (const ChunkId id : chunks) {
+    if (!co_await state->slots.load(id) || !state->chunks.contains(id)) co_return moved;
+    for (const Unit unit : state->chunks[id].units()) units.insert(unit);
+  }
+  moved.extra = moved.all - std::min<uint64_t>(moved.all, units.size());
+  co_return moved;
+}
 
 }  // namespace
 
@@ -59,14 +55,15 @@ Task<Result<void>> ShardImpl::split(Split split) {
   if (!state_.splits.children().contains(split.child)) {
     // A replay must never apply an entry of the parent to a chunk that the child has changed since.
     CO_TRY(co_await checkpoint());
-    CO_TRY(record_split(split));
+    const MovedReferences moved = co_await count_moved_references(&state_, split.parent, split.first_hash);
+    CO_TRY(record_split(split, moved.all, moved.extra));
     co_await relabel_chunks(split);
   }
   co_return co_await state_.context.store.flush();
 }
 
 // The child's indexes go on from the parent's, so each chunk's last change keeps its meaning.
-Result<void> ShardImpl::record_split(const Split& split) {
+Result<void> ShardImpl::record_split(const Split& split, uint64_t references, uint64_t extra_references) {
   if (last_index(split.child) != Index()) {
     return Error(Errc::corrupt, "the shard has entries of a group that has not been split off yet");
   }
@@ -76,32 +73,28 @@ Result<void> ShardImpl::record_split(const Split& split) {
       {mark_key(KeySpace::split, split.child), encode_split({.parent = split.parent, .first_hash = split.first_hash})},
       {mark_key(KeySpace::group_mark, split.child), encode_mark({.index = first})}};
   if (!state.empty()) records.push_back({mark_key(KeySpace::group_state, split.child), encode_group_state(state)});
-  TRY(state_.context.store.write(records));
+  TRY(state_.stored_index.write_split(records, split.parent, split.child, static_cast<int64_t>(extra_references)));
   state_.splits.add(split.parent, split.child, split.first_hash);
+  state_.groups[split.parent].used_units -= references - extra_references;
   GroupLog& log = state_.groups[split.child];
+  log.used_units += references - extra_references;
   log.last = log.applied = first;
   log.state = std::move(state);
   return {};
 }
 
+// Chunks that are not resident get their group when they are looked up.
 Task<void> ShardImpl::relabel_chunks(const Split& split) {
-  UnitTally tally(state_.space);
+  ChunkMap::Resident& resident = state_.chunks.resident();
   size_t seen = 0;
-  for (auto at = state_.chunks.begin(); at != state_.chunks.end();) {
+  for (auto at = resident.begin(); at != resident.end();) {
     const ChunkId id = at->first;
-    if (Chunk& chunk = at->second; chunk.group == split.parent) {
-      const bool moves = chunk_hash(id) >= split.first_hash;
-      tally.add(chunk, moves);
-      if (moves) chunk.group = split.child;
-    }
+    if (at->second.group == split.parent && chunk_hash(id) >= split.first_hash) at->second.group = split.child;
     ++at;
     if (++seen % kChunksPerTurn != 0) continue;
     co_await state_.context.loop.yield();
-    at = state_.chunks.upper_bound(id);
+    at = resident.upper_bound(id);
   }
-  const uint64_t moved = tally.moved_units(stored_bytes(split.parent) / kUnitBytes);
-  state_.groups[split.parent].used_units -= moved;
-  state_.groups[split.child].used_units += moved;
 }
 
 }  // namespace cairn::engine

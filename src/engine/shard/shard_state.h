@@ -6,7 +6,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "base/log.h"
@@ -19,6 +18,7 @@
 #include "engine/maps/chunk_map.h"
 #include "engine/maps/map_image.h"
 #include "engine/maps/slot_cache.h"
+#include "engine/maps/stored_index.h"
 #include "engine/memory_budget.h"
 #include "engine/reads/page_cache.h"
 #include "engine/recovery/replay_cases.h"
@@ -44,6 +44,8 @@ struct ShardState {
         layout(its_layout),
         options(its_options),
         metrics(its_context.registry, its_extent.device, its_extent.shard),
+        chunks(&splits),
+        stored_index(its_context.store, chunks.index(), splits, its_layout.unit_count),
         image(chunks),
         space(its_layout.unit_count, reserve_units(its_layout.unit_count)),
         fragmented(its_context.loop, its_options.max_chunk_seeks, its_layout.unit_count / 16),
@@ -52,7 +54,11 @@ struct ShardState {
         cache(its_options.cache_bytes, metrics.cache_bytes),
         damaged(chunks, dirty),
         slots(its_context.loop, its_context.store,
-              {.chunks = chunks, .image = image, .damaged = damaged, .unit_count = its_layout.unit_count},
+              {.chunks = chunks,
+               .image = image,
+               .index = stored_index,
+               .damaged = damaged,
+               .unit_count = its_layout.unit_count},
               map_limit(its_options, its_extent), {.map_bytes = metrics.map_bytes, .loads = metrics.map_loads}) {}
   ShardState(const ShardState&) = delete;
   ShardState& operator=(const ShardState&) = delete;
@@ -78,6 +84,7 @@ struct ShardState {
     metrics.used_bytes.set(static_cast<int64_t>((space.used() - space.shared() + space.pending()) * kUnitBytes));
     metrics.shared_bytes.set(static_cast<int64_t>(space.shared() * kUnitBytes));
     metrics.freeing_bytes.set(static_cast<int64_t>(space.freeing() * kUnitBytes));
+    metrics.index_bytes.set(static_cast<int64_t>(stored_index.memory_bytes() + space.memory_bytes()));
     metrics.store_bytes.set(static_cast<int64_t>(space.in_store() * kUnitBytes));
     metrics.dirty_bytes.set(static_cast<int64_t>(dirty.memory_bytes()));
     if (space_alarm.update(space.used() + space.pending() + space.in_store(), space.total() - space.reserve_units())) {
@@ -101,8 +108,9 @@ struct ShardState {
   MemoryBudget& budget = options.budget != nullptr ? *options.budget : own_budget;
   uint64_t reported_dirty_bytes = 0;  // to the budget
 
+  Splits splits;
   ChunkMap chunks;
-  std::set<ChunkId> scattered;  // all chunks with slots in several units, and some that had them
+  StoredIndex stored_index;
   MapImage image;
   Space space;
   FragmentedChunks fragmented;
@@ -115,7 +123,6 @@ struct ShardState {
   SlotCache slots;
   CheckpointPace pace;
   GroupLogs groups;
-  Splits splits;
   Superblock superblock;       // the last one written
   uint32_t units_in_hand = 0;  // taken for a unit that is being repaired, and in no map yet
   uint64_t applies = 0;        // entries applied in this life, or found applied when it began

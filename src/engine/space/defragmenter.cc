@@ -41,8 +41,7 @@ Task<void> Defragmenter::run(CancelToken token) {
     state_.fragmented.end_watch();
     if (rewritten) {
       // Its neighbor probably has the same history, so one report leads through a whole volume.
-      const auto next = state_.chunks.upper_bound(*id);
-      if (next != state_.chunks.end()) state_.fragmented.add_neighbor(next->first);
+      if (const auto next = state_.chunks.next_after(*id)) state_.fragmented.add_neighbor(*next);
     }
     (void)co_await loop.sleep(Duration{(loop.now() - began).ns * kPausePerRewriteTime}, token);
   }

@@ -21,13 +21,12 @@ void Gatherer::on_checkpoint() {
   seen_ = state_.space.came_to_one_name();
   in_pass_ = true;
   postponed_ = false;
-  next_ = {};
+  after_.reset();
   next_slot_ = 0;
 }
 
 Task<void> Gatherer::load_next() {
-  const auto next = state_.scattered.lower_bound(next_);
-  if (next != state_.scattered.end()) (void)co_await state_.slots.load(*next);
+  if (const auto next = state_.chunks.next_scattered(after_)) (void)co_await state_.slots.load(*next);
 }
 
 Task<void> Gatherer::work() {
@@ -39,19 +38,15 @@ Task<void> Gatherer::work() {
 
 Gatherer::Moves Gatherer::next_moves() {
   Moves moves;
-  auto at = state_.scattered.lower_bound(next_);
-  for (size_t i = 0; i < kChunksAtOnce && at != state_.scattered.end(); ++i) {
+  auto at = state_.chunks.next_scattered(after_);
+  for (size_t i = 0; i < kChunksAtOnce && at; ++i, after_ = at, at = state_.chunks.next_scattered(at)) {
     const auto found = state_.chunks.find(*at);
     if (found != state_.chunks.end() && !found->second.slots.loaded()) {
       if (i > 0) break;   // the next time begins with it
       postponed_ = true;  // the store couldn't give it
-      ++at;
       continue;
     }
-    if (found == state_.chunks.end() || found->second.slots.inherited().empty()) {
-      at = state_.scattered.erase(at);
-      continue;
-    }
+    if (found == state_.chunks.end() || found->second.slots.inherited().empty()) continue;
     if (next_ != *at) next_slot_ = 0;
     next_ = *at;
     const Chunk& chunk = found->second;
@@ -59,10 +54,8 @@ Gatherer::Moves Gatherer::next_moves() {
       if (moves.size() + kPagesPerUnit > kMovesAtOnce) return moves;
       add_moves(*at, chunk, next_slot_, moves);
     }
-    ++at;
   }
-  in_pass_ = at != state_.scattered.end();
-  if (in_pass_) next_ = *at;
+  in_pass_ = at.has_value();
   next_slot_ = 0;
   return moves;
 }

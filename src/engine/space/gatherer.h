@@ -10,6 +10,7 @@
 #pragma once
 
 #include <array>
+#include <optional>
 #include <vector>
 
 #include "engine/checkpoints/checkpointer.h"
@@ -66,6 +67,7 @@ class Gatherer {
   bool in_pass_ = false;
   bool postponed_ = true;
   uint64_t seen_ = 0;
+  std::optional<ChunkId> after_;  // the last chunk that this pass has finished
   ChunkId next_{};
   uint32_t next_slot_ = 0;
 };

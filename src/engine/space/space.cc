@@ -37,14 +37,14 @@ Unit Space::take_home(Unit at) {
   return at;
 }
 
-bool Space::claim_used(Unit unit) {
+bool Space::claim_used(Unit unit, uint32_t references) {
   if (unit.value >= total()) return false;
-  if (allocator_.in_use(unit)) {
-    share(unit);
-    return true;
+  if (!allocator_.in_use(unit)) {
+    allocator_.mark_used(unit);
+    ++used_;
+    --references;
   }
-  allocator_.mark_used(unit);
-  ++used_;
+  if (references > 0) shares_.set(unit, shares_.get(unit) + references);
   return true;
 }
 
@@ -79,7 +79,7 @@ void Space::adopt(Unit unit) {
 
 void Space::share(Unit unit) {
   ASSERT(used_ > 0 && allocator_.in_use(unit));
-  shares_.add(unit);
+  shares_.set(unit, shares_.get(unit) + 1);
 }
 
 void Space::write_protect(Unit unit, Lsn by) {
@@ -90,9 +90,9 @@ void Space::write_protect(Unit unit, Lsn by) {
 
 bool Space::drop(Unit unit, Lsn by) {
   ASSERT(used_ > 0 && allocator_.in_use(unit));
-  if (shares_.more(unit) > 0) {
-    shares_.remove(unit);
-    if (shares_.more(unit) == 0) ++came_to_one_name_;
+  if (const uint32_t others = shares_.get(unit); others > 0) {
+    shares_.set(unit, others - 1);
+    if (others == 1) ++came_to_one_name_;
     return false;
   }
   write_protected_.erase(unit);

@@ -8,8 +8,7 @@
 // reserved: they stay free, but nobody else is promised them.
 //
 // Clones name the units of their source (share), so a used unit has as many names as there are slots with it. It is
-// superseded with the last of them (drop). The number is never stored: it follows from the maps, and is counted again
-// at each opening.
+// superseded with the last of them (drop). At an opening the numbers come from StoredIndex.
 //
 // When a unit may be used again (rule 4 of the design): the entry that superseded it is applied, and a checkpoint whose
 // tail lies beyond that entry's batch is durable, so no replay will ever look at it; no read of it is under way; and,
@@ -24,7 +23,7 @@
 
 #include "engine/geometry.h"
 #include "engine/space/unit_allocator.h"
-#include "engine/space/unit_shares.h"
+#include "engine/space/unit_counts.h"
 
 namespace cairn::engine {
 
@@ -39,13 +38,14 @@ class Space {
   uint64_t used() const { return used_; }
   // How often a shared unit has come to have one name again.
   uint64_t came_to_one_name() const { return came_to_one_name_; }
-  uint64_t shared() const { return shares_.shared_units(); }  // of the used ones: with several names
+  uint64_t shared() const { return shares_.nonzero(); }  // of the used ones: with several names
   uint64_t freeing() const { return freeing_; }
   uint64_t reserved() const { return reserved_; }
   uint64_t unreserving() const { return unreserving_; }  // part of reserved(): free when the journal's tail has passed
   uint64_t lent() const { return lent_; }
   uint32_t reserve_units() const { return reserve_units_; }
   uint64_t in_store() const { return in_store_; }
+  uint64_t memory_bytes() const { return total() / 8 + shares_.memory_bytes(); }
   // What chunks have and can still get.
   uint64_t capacity() const { return total() - in_store_; }
   // Free, beyond the reserve and the promises.
@@ -66,8 +66,8 @@ class Space {
   // Out of reserved units: the free ones that begin at `at`, or any.
   void take(uint32_t count, std::vector<UnitRun>& out, Unit at = kNoUnit);
   Unit take_home(Unit at = kNoUnit);
-  // At opening, for each name that the maps have. False when there is no such unit.
-  bool claim_used(Unit unit);
+  // At opening, for the references that the maps have. False when there is no such unit.
+  bool claim_used(Unit unit, uint32_t references = 1);
   // At opening, for the units of an entry. False when the unit is in use already.
   bool claim_pending(Unit unit);
   // Instead, when a clone has it: a checkpoint that was cut off saved the clone, and not the chunk that the entry
@@ -82,13 +82,13 @@ class Space {
   // One more slot names a used unit.
   void share(Unit unit);
   bool in_use(Unit unit) const { return allocator_.in_use(unit); }
-  bool is_shared(Unit unit) const { return shares_.more(unit) > 0; }
+  bool is_shared(Unit unit) const { return shares_.get(unit) > 0; }
   // Whether the slot that refers to the unit may write to it in place.
   bool is_exclusive(Unit unit) const { return !is_shared(unit) && !write_protected_.contains(unit); }
   // A slot is about to give up the unit without a journal entry, so a crash can undo that. The unit is not exclusive
   // until the journal's tail has passed `by`.
   void write_protect(Unit unit, Lsn by);
-  uint32_t names(Unit unit) const { return shares_.more(unit) + 1; }
+  uint32_t names(Unit unit) const { return shares_.get(unit) + 1; }
   // A slot doesn't name it any more, because of an entry in the batch at `by`. True when it was the last one.
   bool drop(Unit unit, Lsn by);
 
@@ -124,7 +124,7 @@ class Space {
   };
 
   UnitAllocator allocator_;
-  UnitShares shares_;
+  UnitCounts shares_;                  // references beyond the first
   std::multiset<Unit> claimed_again_;  // until their entries are applied
   const uint32_t reserve_units_;
   uint64_t reserved_ = 0;

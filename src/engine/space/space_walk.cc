@@ -37,7 +37,7 @@ Result<void> walk_space(const ShardState& state) {
   const Space& space = state.space;
   std::vector<uint32_t> names(space.total());
   std::map<GroupId, uint64_t> of_groups;
-  for (const auto& [id, chunk] : state.chunks) {
+  for (const auto& [id, chunk] : state.chunks.resident()) {
     TRY(check_chunk(id, chunk));
     uint64_t& of_group = of_groups[chunk.group];
     const auto count = [&](Unit unit) {

@@ -72,7 +72,7 @@ void Applier::write(PendingEntry& entry) {
   write_inline(entry, chunk);
   write_units(entry, chunk);
   state_.slots.count(chunk);
-  if (!chunk.slots.inherited().empty()) state_.scattered.insert(entry.record.chunk);
+  if (!chunk.slots.inherited().empty()) state_.chunks.note_scattered(entry.record.chunk);
   state_.space.unreserve(std::exchange(entry.reserved_units, 0));
 }
 
@@ -216,7 +216,7 @@ void Applier::clone(const PendingEntry& entry) {
   chunk.size = source->size;
   units_.share_all(chunk, *source);
   state_.slots.count(chunk);
-  if (!chunk.slots.inherited().empty()) state_.scattered.insert(record.chunk);
+  if (!chunk.slots.inherited().empty()) state_.chunks.note_scattered(record.chunk);
 }
 
 void Applier::clone_range(const PendingEntry& entry, const Chunk* source) {
@@ -231,7 +231,7 @@ void Applier::clone_range(const PendingEntry& entry, const Chunk* source) {
     if (source != nullptr) units_.share(chunk, slot, *source, (record.source_offset + at) / kUnitBytes);
   }
   state_.slots.count(chunk);
-  if (!chunk.slots.inherited().empty()) state_.scattered.insert(record.chunk);
+  if (!chunk.slots.inherited().empty()) state_.chunks.note_scattered(record.chunk);
 }
 
 }  // namespace cairn::engine

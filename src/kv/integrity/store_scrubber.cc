@@ -12,6 +12,13 @@ namespace {
 constexpr Duration kMaintenanceInterval = seconds(1);
 constexpr Duration kRecheckInterval = seconds(60);
 
+// What was known to be corrupt before the start is recorded nowhere, so the first pass is due soon. It reads the whole
+// store, though, and must not compete with the start, which takes the longer the larger the store is.
+Duration first_pass_delay(uint64_t store_bytes) {
+  constexpr uint64_t kStoreBytesPerSecond = uint64_t{4} << 20;
+  return std::min(seconds(static_cast<int64_t>(store_bytes / kStoreBytesPerSecond)), seconds(600));
+}
+
 }  // namespace
 
 StoreScrubber::StoreScrubber(const RocksStore& store, Options options)
@@ -68,8 +75,7 @@ void StoreScrubber::rest(Duration time) {
 
 void StoreScrubber::run() {
   pthread_setname_np(pthread_self(), "cairn-scrub");
-  // What was known to be corrupt before the start is recorded nowhere, so the first pass is due at once.
-  Time next_pass = clock_.now();
+  Time next_pass = clock_.now() + std::min(first_pass_delay(store_.disk_bytes()), options_.interval);
   for (rest(kMaintenanceInterval); !stopping_; rest(kMaintenanceInterval)) {
     const bool asked = asked_;
     if (asked || (options_.interval.ns > 0 && clock_.now() >= next_pass)) {

@@ -19,7 +19,7 @@ struct CheckpointView final : engine::ReplayFilter {
   std::optional<engine::StoreIdentity> identity;
   std::map<engine::GroupId, engine::Index> group_marks;
   std::map<engine::GroupId, engine::Index> kv_marks;
-  engine::ChunkMap chunks;
+  std::map<engine::ChunkId, engine::Chunk> chunks;
   std::vector<std::string> problems;  // what couldn't be read
 
   // As when a shard is opened: entries whose effects the maps have don't matter.
