@@ -82,6 +82,9 @@ Result<Routes::Target> Routes::target(engine::GroupId group) {
   if (target.channel != nullptr) return target;
   if (entry->replicated()) {
     TRY(target.channel, channel_to(group, target.leader.leader));
+  } else if (srpc::is_limited(client_id_)) {
+    // Without tags, only its connection identifies a block gateway's write (replica/late_writes.h).
+    target.channel = open(entry->replicas.front(), false);
   } else {
     target.channel = channel_to(entry->replicas.front());
   }
@@ -97,9 +100,14 @@ Result<srpc::Channel*> Routes::channel_to(engine::GroupId group, raft::MemberId 
 }
 
 srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
+  // Older nodes identify even a tagged write by its connection.
+  return open(replica, context_.map.format >= control::kScaleFormat);
+}
+
+srpc::Channel* Routes::open(const control::ReplicaEntry& replica, bool is_shared) {
   const auto location = context_.map.locate(replica);
   const control::NodeEntry& node = *context_.map.find_node(location->node);
-  Link& link = links_[{location->node, location->poll_group}];
+  Link& link = links_[{location->node, location->poll_group, is_shared}];
   link.used = true;
   if (context_.map.nodes.size() > 1 && !idle_timer_.armed()) {
     context_.loop.arm_in(idle_timer_, replica::kIdleChannelInterval);
@@ -119,8 +127,9 @@ srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
     options.backoff_max = milliseconds(250);
   }
   link.address = node.address;
-  link.channel = std::make_unique<srpc::Channel>(context_.loop, channel_metrics_,
-                                                 context_.connectors.make(node, location->poll_group), options);
+  auto connector = is_shared ? context_.connectors.make_shared(node, replica::Traffic::requests, options)
+                             : context_.connectors.make(node, location->poll_group);
+  link.channel = std::make_unique<srpc::Channel>(context_.loop, channel_metrics_, std::move(connector), options);
   return link.channel.get();
 }
 

@@ -12,6 +12,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -126,6 +127,7 @@ class Routes {
   // Takes a hint of a later term than the known one, or from the leader itself. True: the route has changed.
   bool learn(engine::GroupId group, const replica::LeaderHint& hint);
   void suspect(engine::GroupId group, raft::MemberId member);
+  srpc::Channel* open(const control::ReplicaEntry& replica, bool is_shared);
   static void aim(Route& route, raft::MemberId member);
   static void watch(void* self);
   static void close_idle(void* self);
@@ -135,8 +137,9 @@ class Routes {
   Id128 client_id_;
   srpc::ChannelMetrics channel_metrics_;
   bool closing_ = false;
-  // By node and poll group. A channel whose address the map has changed stays until close(): calls may wait in it.
-  std::map<std::pair<Id128, uint16_t>, Link> links_;
+  // By node, poll group and whether the connection may be shared. A channel whose address the map has changed stays
+  // until close(): calls may wait in it.
+  std::map<std::tuple<Id128, uint16_t, bool>, Link> links_;
   std::vector<std::unique_ptr<srpc::Channel>> retired_;
   std::deque<Route> routes_;                // by group; they stay in place when groups are added
   boost::intrusive::list<Flight> flights_;  // oldest first

@@ -151,7 +151,31 @@ void ShardLoads::refresh(PoolState& pool) {
 }
 
 std::optional<Slot> ShardLoads::best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed, double limit) {
-  return find_best(group, bytes, allowed, limit, std::nullopt);
+  return find_best(group, bytes, allowed, limit, std::nullopt).transform([&](Slot chosen) {
+    return prefer_like_reactor(group, bytes, chosen);
+  });
+}
+
+Slot ShardLoads::prefer_like_reactor(engine::GroupId group, uint64_t bytes, Slot chosen) const {
+  const ClusterMap& map = topology_.map();
+  const GroupEntry& entry = map.groups[group.value];
+  if (entry.replicas.empty() || map.replicas_of(entry.pool) < 2) return chosen;
+  const std::optional<Slot> first = topology_.find(entry.replicas.front());
+  const uint32_t reactors = map.nodes[topology_.node_of(chosen)].poll_groups;
+  if (!first || map.nodes[topology_.node_of(*first)].poll_groups != reactors) return chosen;
+  const auto reactor_of = [&](Slot slot) { return (map.devices[slot.device].first_shard + slot.shard) % reactors; };
+  const PoolState& pool = pools_[pool_number(group)];
+  // The mean fill is 1 once all replicas have their place.
+  double most = std::max(1.0, shard_fill(pool, chosen, weight_of(group))) + kTolerance / 2;
+  for (Slot slot{.device = chosen.device}; slot.shard < map.devices[slot.device].shards; ++slot.shard) {
+    const Bin& shard = shards_[topology_.index_of(slot)];
+    if (reactor_of(slot) != reactor_of(*first) || shard.capacity == 0 || shard.room_bytes <= bytes) continue;
+    if (const double fill = shard_fill(pool, slot, weight_of(group)); fill < most) {
+      most = fill;
+      chosen = slot;
+    }
+  }
+  return chosen;
 }
 
 std::optional<Slot> ShardLoads::find_best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed,

@@ -52,6 +52,7 @@ class ShardLoads {
   bool is_usable(PoolId pool, uint32_t device) const { return pools_[pool.value].usable[device]; }
 
   // Of the pool's shards with room for `bytes`, the one that is least loaded with the group, if that is below `limit`.
+  // Within that device, see prefer_like_reactor().
   std::optional<Slot> best(engine::GroupId group, uint64_t bytes, const DeviceFilter& allowed,
                            double limit = std::numeric_limits<double>::infinity());
   // A shard that is worth moving the replica to: on an allowed device, or on any of its own node.
@@ -111,6 +112,9 @@ class ShardLoads {
   // empty.
   void search(const PoolState& pool, uint32_t node, double weight, uint64_t bytes, std::optional<Slot> from,
               const DeviceFilter& allowed, Choice& choice) const;
+  // A shard of the same device on the reactor with the same number as the group's first replica, unless that would
+  // overload it. Such reactors replicate to each other without a hand-over.
+  Slot prefer_like_reactor(engine::GroupId group, uint64_t bytes, Slot chosen) const;
   void refresh(PoolState& pool);
 
   const Topology& topology_;

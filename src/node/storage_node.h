@@ -173,6 +173,8 @@ class StorageNode {
    public:
     Routes(StorageNode& node, Connectors& elsewhere) : node_(node), elsewhere_(elsewhere) {}
     std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
+    std::unique_ptr<srpc::Connector> make_shared(const control::NodeEntry& node, replica::Traffic traffic,
+                                                 srpc::ChannelOptions& options) override;
     Id128 own_node() const override { return node_.options_.node; }
 
    private:

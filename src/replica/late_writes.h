@@ -31,6 +31,7 @@ class LateWrites {
     uint32_t offset = 0;
     uint32_t length = 0;
     const void* connection = nullptr;  // only compared
+    uint64_t sender = 0;               // of its tag, since the reactors of a gateway share a connection
     bool operator==(const Write&) const = default;
   };
 

@@ -71,7 +71,7 @@ class Service {
   Error add_hint(Le32 group, const Error& refusal) const;
   // See LateWrites.
   Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
-                           size_t length);
+                           size_t length, uint64_t sender = 0);
 
   GroupHost& host_;
   OldClients old_clients_;

@@ -54,6 +54,7 @@ struct NodeSettings {
   std::string srpc_rdma;
   uint64_t srpc_rdma_shared_slots = 0;
   std::string srpc_shared_memory;
+  std::string srpc_connections;
   std::string memory_numa;
   std::optional<uint64_t> ports_base;
   std::optional<uint64_t> ports_s3;

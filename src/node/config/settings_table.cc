@@ -319,6 +319,12 @@ const Setting kTable[] = {
      .default_text = "auto",
      .choices = "auto|off",
      .help = "auto: use shared memory for clients and nodes on the same machine"},
+    {.name = "srpc.connections",
+     .member = &S::srpc_connections,
+     .default_text = "shared",
+     .choices = "shared|direct",
+     .help = "shared: reactors share their connections to other nodes; direct: each has its own, which saves a "
+             "hand-over but makes their number grow with the square of the reactors"},
 
     {.name = "s3.domains",
      .member = &S::s3_domains,

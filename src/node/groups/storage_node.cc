@@ -85,6 +85,12 @@ std::unique_ptr<srpc::Connector> StorageNode::Routes::make(const control::NodeEn
   return elsewhere_.make(node, poll_group);
 }
 
+std::unique_ptr<srpc::Connector> StorageNode::Routes::make_shared(const control::NodeEntry& node,
+                                                                  replica::Traffic traffic,
+                                                                  srpc::ChannelOptions& options) {
+  return node.id == own_node() ? make(node, options.poll_group) : elsewhere_.make_shared(node, traffic, options);
+}
+
 StorageNode::StorageNode(const Context& context, Options options)
     : context_(context),
       options_(std::move(options)),

@@ -70,10 +70,11 @@ Task<void> StorageService::stop() {
       [](Part& part) { return part.storage().hand_over(part.reactor().now() + kLeaderTransferTime); });
 }
 
-// In two rounds, because the clients of one reactor use the groups of the others.
+// In rounds, because the clients of one reactor use the groups of the others, and both use the others' connections.
 Task<void> StorageService::close() {
   co_await node_.parts.in_parallel([this](Part& part) { return close_clients(&part); });
   co_await node_.parts.in_parallel([this](Part& part) { return close_groups(&part); });
+  co_await node_.parts.in_parallel([](Part& part) { return part.transports().close(); });
 }
 
 Task<void> StorageService::close_clients(Part* part) {
@@ -84,7 +85,6 @@ Task<void> StorageService::close_clients(Part* part) {
 Task<void> StorageService::close_groups(Part* part) const {
   co_await part->transports().stop_listening();
   co_await part->storage().close(part->reactor().now() + node_.settings.stop_timeout);
-  co_await part->transports().close();
 }
 
 }  // namespace cairn::node

@@ -46,7 +46,8 @@ SrpcTransports::SrpcTransports(const Context& context)
     : context_(context),
       tls_context_(context.registry),
       tcp_(context.reactor, context.pool),
-      shm_(context.reactor, context.registry, context.pool, context.arena) {
+      shm_(context.reactor, context.registry, context.pool, context.arena),
+      relay_({context.reactor, context.registry, context.pool, context.keys}) {
   tcp_.use_tls(tls_context_);
   if (context.rails != nullptr && context.settings.srpc_rdma == "auto") open_rdma();
 }
@@ -104,6 +105,7 @@ Task<void> SrpcTransports::stop_listening() {
 }
 
 Task<void> SrpcTransports::close() {
+  co_await relay_.close();
   co_await tcp_.close();
   if (rdma_) co_await rdma_->close();
   co_await shm_.close();
@@ -122,6 +124,23 @@ std::unique_ptr<srpc::Connector> SrpcTransports::make(const control::NodeEntry& 
   }
   if (context_.settings.srpc_shared_memory == "off") return far;
   return std::make_unique<srpc::NearConnector>(shm_, std::move(far), to);
+}
+
+// The like-numbered reactor keeps a direct connection, and relays for all others on a second one.
+std::unique_ptr<srpc::Connector> SrpcTransports::make_shared(const control::NodeEntry& node, replica::Traffic traffic,
+                                                             srpc::ChannelOptions& options) {
+  const uint16_t poll_group = options.poll_group;
+  const bool shares = siblings_.size() > 2 && context_.settings.srpc_connections == "shared";
+  SrpcTransports* owner = shares ? siblings_[poll_group % siblings_.size()] : this;
+  if (owner == this) return make(node, poll_group);
+  auto connector =
+      owner->relay_.connector(context_.reactor, context_.pool,
+                              {.address = node.address,
+                               .lane = static_cast<uint8_t>(traffic),
+                               .options = options,
+                               .make_connector = [owner, node, poll_group] { return owner->make(node, poll_group); }});
+  options.keys = nullptr;
+  return connector;
 }
 
 }  // namespace cairn::node

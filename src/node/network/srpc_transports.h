@@ -14,6 +14,8 @@
 #pragma once
 
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "base/metrics.h"
 #include "base/status.h"
@@ -28,6 +30,7 @@
 #include "srpc/rdma/rdma_poll_group.h"
 #include "srpc/rdma/upgrades.h"
 #include "srpc/reactor_placement.h"
+#include "srpc/relay/relay.h"
 #include "srpc/shm/shm_listener.h"
 #include "srpc/shm/shm_poll_group.h"
 #include "srpc/tcp/tcp_listener.h"
@@ -64,6 +67,8 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   // In a node, before the reactor runs: a group calls its peers as soon as its device is open, which may be long before
   // open(). The hub refuses such calls until their reactor serves.
   void set_hub(srpc::inproc::Hub& hub) { hub_ = &hub; }
+  // Likewise: the transports of all reactors, in their order, with which this one shares connections.
+  void set_siblings(std::vector<SrpcTransports*> siblings) { siblings_ = std::move(siblings); }
   // On the reactor's thread: serves `server` there, and to the other reactors of the process. Hub and placement outlive
   // the reactors' run. Errors: those of TcpListener::open.
   Task<Result<void>> open(srpc::ReactorPlacement& placement, srpc::Server& server, Address at);
@@ -71,6 +76,8 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   Task<void> close();
 
   std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
+  std::unique_ptr<srpc::Connector> make_shared(const control::NodeEntry& node, replica::Traffic traffic,
+                                               srpc::ChannelOptions& options) override;
 
  private:
   void open_rdma();
@@ -81,7 +88,9 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   srpc::shm::ShmPollGroup shm_;
   std::unique_ptr<srpc::rdma::RdmaPollGroup> rdma_;
   std::unique_ptr<srpc::rdma::Upgrades> upgrades_;
+  srpc::relay::Relay relay_;
 
+  std::vector<SrpcTransports*> siblings_;
   srpc::inproc::Hub* hub_ = nullptr;
   srpc::ReactorPlacement* placement_ = nullptr;
   std::unique_ptr<srpc::tcp::TcpListener> tcp_listener_;

@@ -27,15 +27,20 @@ Result<std::unique_ptr<Parts>> Parts::create(const Part::Shared& shared, NumaPla
   const uint32_t count = shared.resources.reactors;
   ASSERT(count > 0);
   std::vector<Reactor*> reactors;
+  std::vector<SrpcTransports*> transports;
   for (uint32_t i = 0; i < count; ++i) {
     const NumaPlacement::Visit near(parts->numa_, i);
     TRY(auto part, Part::create(shared, i, shared.arena.part(i, count)));
     reactors.push_back(&part->reactor());
+    transports.push_back(&part->transports());
     parts->parts_.push_back(std::move(part));
   }
   parts->hub_.emplace(reactors);
   parts->placement_.emplace(reactors);
-  for (const auto& part : parts->parts_) part->transports().set_hub(*parts->hub_);
+  for (SrpcTransports* one : transports) {
+    one->set_hub(*parts->hub_);
+    one->set_siblings(transports);
+  }
   return parts;
 }
 

@@ -46,6 +46,16 @@ TEST_F(LateWritesTest, OthersWaitBrieflyForARepetitionAndThenOvertakeIt) {
   EXPECT_FALSE(admits(b)) << "the repetition is late too";
 }
 
+TEST_F(LateWritesTest, AnotherReactorsWriteOnTheSameConnectionIsNoRepetition) {
+  EXPECT_TRUE(admits(a));
+  LateWrites::Write write{
+      .client = b, .chunk = control::VersionedChunk{.family = 1, .version = 1}.id(), .length = 4096};
+  EXPECT_FALSE(writes.admit(write, now));
+  write.sender = 2;
+  EXPECT_FALSE(writes.admit(write, now));
+  EXPECT_TRUE(writes.admit(write, now));
+}
+
 TEST_F(LateWritesTest, ASingleNodesOwnWritesAreProtectedAndNeedNoRepetition) {
   EXPECT_TRUE(admits(a));
   EXPECT_TRUE(admits(Id128{{1}}));

@@ -135,9 +135,10 @@ srpc::Channel& Peers::open(const Link& link, Lane& lane) {
   ASSERT(!closing_);
   lane.used = true;
   if (lane.channel != nullptr) return *lane.channel;
-  lane.channel =
-      std::make_unique<srpc::Channel>(context_.loop, metrics_, context_.connectors.make(link.node, link.poll_group),
-                                      options_for(context_, link.poll_group));
+  srpc::ChannelOptions options = options_for(context_, link.poll_group);
+  auto connector = context_.connectors.make_shared(
+      link.node, &lane == &link.data ? Traffic::replication : Traffic::heartbeats, options);
+  lane.channel = std::make_unique<srpc::Channel>(context_.loop, metrics_, std::move(connector), options);
   if (!idle_timer_.armed()) context_.loop.arm_in(idle_timer_, kIdleChannelInterval);
   return *lane.channel;
 }

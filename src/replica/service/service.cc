@@ -133,10 +133,11 @@ Result<Group*> Service::find_for_chunk(srpc::CallContext& context, Le32 group, c
 }
 
 Result<void> Service::admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
-                                  size_t length) {
+                                  size_t length, uint64_t sender) {
   if (!group.serves_here()) return {};  // The group refuses it, and names the leader.
   return host_.late_writes().admit(
-      {context.client_id, chunk, offset, static_cast<uint32_t>(length), context.client.get()}, context.loop.now());
+      {context.client_id, chunk, offset, static_cast<uint32_t>(length), context.client.get(), sender},
+      context.loop.now());
 }
 
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
@@ -328,7 +329,7 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
   if (meta.kind != Kind::clone) {
     const size_t payload = request.data.size() / (meta.kind == Kind::compare_and_write ? 2 : 1);
     const size_t length = meta.kind == Kind::remove ? engine::kChunkBytes : std::max<size_t>(meta.length, payload);
-    CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, length));
+    CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, length, meta.tag.client));
   }
   CO_TRY(hinted(meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
