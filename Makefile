@@ -108,7 +108,7 @@ format: setup-test
 
 ## make bench [ONLY=name]   measure against the peers: build/bench/NAME.json and a table
 bench: setup-bench configure $(TUNE)
-	@cmake --build $(BUILD) --target bench_programs srpc-perf cairn-bench cairnd cairn
+	@cmake --build $(BUILD) --target bench_programs counting_disks srpc-perf cairn-bench cairnd cairn
 	@bench/run.py --build $(PROGRAMS) $(ONLY)
 
 ## make sim SEEDS=n FROM=k  run n simulations from seed k

@@ -22,6 +22,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
+os.environ["CAIRN_TEST_SHAPE"] = "reactors=0"  # Benchmarks choose their own machines.
 
 
 class Context:

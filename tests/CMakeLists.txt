@@ -113,6 +113,12 @@ set_target_properties(iscsi_target PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJEC
 add_test(NAME iscsi_libiscsi COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/iscsi/test_libiscsi.py)
 set_tests_properties(iscsi_libiscsi PROPERTIES LABELS e2e TIMEOUT 1200 ENVIRONMENT "${environment}")
 
+# Disks of any size that count their requests, and can be as slow as hard disks.
+add_executable(counting_disks disks/counting_disks_main.cc)
+target_link_libraries(counting_disks PRIVATE cairn_base dep_fuse3)
+set_target_properties(counting_disks PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+add_dependencies(test_programs counting_disks)
+
 # In a virtual machine with Debian's own kernel. One at a time: a guest takes more than one core.
 file(GLOB vm_suites CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/vm/test_*.py")
 if(NOT CAIRN_SANITIZE)

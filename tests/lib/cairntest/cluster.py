@@ -19,12 +19,13 @@ import subprocess
 import time
 
 from cairntest import node as nodes
+from cairntest.shape import SHAPE
 
 FULL = os.environ.get("CAIRN_TEST_FULL") == "1"
 PORTS_PER_NODE = 10
 # Small, so that several fit a small machine. Without shared memory, since real nodes talk over the network.
-SETTINGS = {"reactors": 1, "memory.arena": "96MiB", "store.cache": "16MiB", "mode": "economy",
-            "srpc.shared_memory": "off"}
+SETTINGS = {"memory.arena": "96MiB", "store.cache": "16MiB", "mode": "economy", "srpc.shared_memory": "off",
+            **({} if SHAPE.reactors else {"reactors": 1})}
 
 
 def _reserve(base):

@@ -16,7 +16,8 @@ import tempfile
 import time
 import urllib.request
 
-from cairntest import s3
+from cairntest import s3, shape
+from cairntest.counting_disks import CountingDisks
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
 READY_SECONDS = 90
@@ -39,6 +40,9 @@ class NodeError(Exception):
 
 
 class Node:
+    counting_disks = None
+    _reactors = None
+
     def __init__(self, device_size="2GiB", settings=None, keep=False, command=None, scratch=None):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="node-", dir=scratch or scratch_folder()))
         self.data = self.folder / "data"
@@ -53,9 +57,24 @@ class Node:
 
     # -- life cycle
 
+    def use_counting_disks(self, count, size):
+        """Before its first start."""
+        self.counting_disks = CountingDisks(bin_folder(), self.folder.parent, count, size)
+        self.settings["device.path"] = ",".join(self.counting_disks.paths)
+        self.settings.pop("device.size", None)
+        return self.counting_disks
+
+    def _take_shape(self):
+        size = shape.size_in_bytes(self.settings.get("device.size"))
+        if shape.SHAPE.disks and size and not self.settings.keys() & {"device.path", "gateway.node"}:
+            self.use_counting_disks(shape.SHAPE.disks, size).set_timing(shape.SHAPE.slow)
+        self._reactors = shape.SHAPE.reactors_for({**self.settings, "device.size": size})
+
     def arguments(self):
+        if self._reactors is None:
+            self._take_shape()
         out = [*self._command, "--data", str(self.data), "--ready-file", str(self.ready_path)]
-        for name, value in self.settings.items():
+        for name, value in shape.with_reactors(self.settings, self._reactors).items():
             out += ["--set", f"{name}={value}"]
         # Tests leave the machine's rpcbind alone. The release has no NFS, and doesn't know the setting.
         if "nfs.rpcbind_socket" not in self.settings and "/release-" not in self._command[0]:
@@ -127,6 +146,8 @@ class Node:
                     self.process.kill()
                     self.process.wait()
             self.process = None
+        if self.counting_disks:
+            self.counting_disks.close()
         if crashed:
             raise NodeError(f"cairnd died with {code} during the test:\n{self.log_tail()}")
         if not self._keep:
