@@ -1,0 +1,30 @@
+"""What starts, scrubs, rebuilds and other jobs cost on large machines, as counts, beside the last release."""
+
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import lib
+
+sys.path.insert(0, str(lib.ROOT / "tests/lib"))
+from cairntest import release, scale  # noqa: E402
+from cairntest.scale.rig import Count, Rig  # noqa: E402
+
+PEER = f"release {release.FORMAT_3_COMMIT}"
+
+
+def measure(job: Callable[[Rig], Iterator[Count]], program: str | None = None) -> dict[str, Count]:
+    with Rig(program) as rig:
+        return {count.case: count for count in job(rig)}
+
+
+def run(ctx: lib.Context) -> list[dict[str, Any]]:
+    """Each job runs once, since its counts hardly vary."""
+    cases = []
+    for job in [scale.device_jobs.start_after_crash] if ctx.quick else scale.JOBS:
+        theirs = {} if ctx.quick else measure(job, release.cairnd(release.FORMAT_3_COMMIT))
+        for name, count in measure(job).items():
+            cases.append(lib.make_case(name, count.unit, "lower", [count.value], theirs and [theirs[name].value],
+                                       PEER if theirs else "", f"the limit is {count.limit:g}"))
+            print(lib.row(cases[-1]), flush=True)
+    return cases
