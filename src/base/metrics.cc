@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <bit>
 #include <map>
+#include <optional>
 
 #include "base/assert.h"
 
@@ -19,15 +21,42 @@ std::string join_labels(std::string_view a, std::string_view b) {
 
 std::string braces(const std::string& labels) { return labels.empty() ? "" : "{" + labels + "}"; }
 
-void expose_histogram(std::string& out, const std::string& name, const std::string& labels, const Histogram& h) {
+// The values of the dropped labels have no commas.
+std::string without_labels(const std::string& labels, const std::vector<std::string_view>& dropped) {
+  std::string kept = "," + labels;
+  for (const std::string_view name : dropped) {
+    const size_t at = kept.find(fmt::format(",{}=\"", name));
+    if (at != std::string::npos) kept.erase(at, kept.find(',', at + 1) - at);
+  }
+  return kept.erase(0, 1);
+}
+
+// Of one or more series. Only the fields of their kind are used.
+struct Sample {
+  std::string labels;
+  uint64_t total = 0;  // of a counter, or a histogram's microseconds
+  std::optional<int64_t> level{};
+  std::array<uint64_t, Histogram::kBuckets> buckets{};
+
+  void add(const Counter& counter) { total += counter.value(); }
+  void add(const Gauge& gauge, bool takes_max) {
+    level = takes_max ? std::max(level.value_or(INT64_MIN), gauge.value()) : level.value_or(0) + gauge.value();
+  }
+  void add(const Histogram& histogram) {
+    for (int i = 0; i < Histogram::kBuckets; ++i) buckets[static_cast<size_t>(i)] += histogram.count(i);
+    total += histogram.sum_us();
+  }
+};
+
+void expose_histogram(std::string& out, const std::string& name, const std::string& labels, const Sample& h) {
   uint64_t cumulative = 0;
   for (int i = 0; i < Histogram::kBuckets; ++i) {
-    cumulative += h.count(i);
+    cumulative += h.buckets[static_cast<size_t>(i)];
     const std::string bound =
         i + 1 == Histogram::kBuckets ? "+Inf" : fmt::format("{:.9g}", static_cast<double>(uint64_t{1} << i) / 1e6);
     out += fmt::format("{}_bucket{{{}}} {}\n", name, join_labels(labels, "le=\"" + bound + "\""), cumulative);
   }
-  out += fmt::format("{}_sum{} {:.6f}\n", name, braces(labels), static_cast<double>(h.sum_us()) / 1e6);
+  out += fmt::format("{}_sum{} {:.6f}\n", name, braces(labels), static_cast<double>(h.total) / 1e6);
   out += fmt::format("{}_count{} {}\n", name, braces(labels), cumulative);
 }
 
@@ -65,6 +94,11 @@ Histogram& Registry::histogram(std::string_view name, std::string_view help, std
 }
 
 std::string Registry::expose(const std::vector<Source>& sources) {
+  return expose(sources, {}, [](std::string_view) { return Merge::none; });
+}
+
+std::string Registry::expose(const std::vector<Source>& sources, const std::vector<std::string_view>& dropped,
+                             Merge (*merge_of)(std::string_view name)) {
   // A family's series must stand together, under one HELP and TYPE line, whatever registry they come from.
   std::map<std::string, std::vector<std::pair<const Series*, std::string>>> families;
   for (const auto& source : sources) {
@@ -77,17 +111,24 @@ std::string Registry::expose(const std::vector<Source>& sources) {
     const Series& first = *members.front().first;
     const char* type = first.kind == Kind::counter ? "counter" : first.kind == Kind::gauge ? "gauge" : "histogram";
     out += fmt::format("# HELP {} {}\n# TYPE {} {}\n", name, first.help, name, type);
+    const Merge merge = merge_of(name);
+    std::vector<Sample> samples;
+    std::map<std::string, size_t> by_labels;
     for (const auto& [series, labels] : members) {
-      switch (series->kind) {
-        case Kind::counter:
-          out += fmt::format("{}{} {}\n", name, braces(labels), static_cast<const Counter*>(series->metric)->value());
-          break;
-        case Kind::gauge:
-          out += fmt::format("{}{} {}\n", name, braces(labels), static_cast<const Gauge*>(series->metric)->value());
-          break;
-        case Kind::histogram:
-          expose_histogram(out, name, labels, *static_cast<const Histogram*>(series->metric));
-          break;
+      const auto [at, is_new] =
+          by_labels.try_emplace(merge == Merge::none ? labels : without_labels(labels, dropped), samples.size());
+      if (is_new) samples.push_back({.labels = at->first});
+      Sample& sample = samples[at->second];
+      if (series->kind == Kind::counter) sample.add(*static_cast<const Counter*>(series->metric));
+      if (series->kind == Kind::gauge) sample.add(*static_cast<const Gauge*>(series->metric), merge == Merge::max);
+      if (series->kind == Kind::histogram) sample.add(*static_cast<const Histogram*>(series->metric));
+    }
+    for (const Sample& sample : samples) {
+      if (first.kind == Kind::histogram) {
+        expose_histogram(out, name, sample.labels, sample);
+      } else {
+        out += fmt::format("{}{} {}\n", name, braces(sample.labels),
+                           sample.level ? fmt::to_string(*sample.level) : fmt::to_string(sample.total));
       }
     }
   }

@@ -64,6 +64,11 @@ class Registry {
   };
   static std::string expose(const std::vector<Source>& sources);
 
+  // The same with fewer series: those of a metric that differ only in the `dropped` labels become one.
+  enum class Merge : uint8_t { none, sum, max };  // `max` is for gauges
+  static std::string expose(const std::vector<Source>& sources, const std::vector<std::string_view>& dropped,
+                            Merge (*merge_of)(std::string_view name));
+
  private:
   enum class Kind { counter, gauge, histogram };
   struct Series {

@@ -6,6 +6,7 @@
 
 #include "control/placement.h"
 #include "node/faults/fault_detector.h"
+#include "node/monitoring/metrics_page.h"
 #include "node/reactors/part_status.h"
 #include "version/build_version.h"
 
@@ -116,7 +117,7 @@ std::string AdminView::metrics() {
     sources.push_back({&part->registry(), "reactor=\"" + std::to_string(part->index()) + "\""});
   }
   devices_.add_metrics(sources);
-  return Registry::expose(sources);
+  return metrics_page(sources, node_.settings.metrics_labels, node_.directory.identity().sums_metrics);
 }
 
 uint64_t AdminView::uptime_seconds() const {

@@ -109,6 +109,7 @@ struct NodeSettings {
   std::string admin_history;
   Duration stop_timeout;
   std::string log_level;
+  std::string metrics_labels;
   std::string log_format;
 };
 

@@ -462,6 +462,12 @@ const Setting kTable[] = {
      .min = 0,
      .max = kHour,
      .help = "how long a shutdown waits for in-flight requests before it cancels them"},
+    {.name = "metrics.labels",
+     .member = &S::metrics_labels,
+     .default_text = "auto",
+     .choices = "auto|summed|detailed",
+     .help = "detailed: a series for each reactor and shard; auto: summed, except on a node that an older release "
+             "has created, and in a gateway process"},
     {.name = "log.level",
      .member = &S::log_level,
      .default_text = "info",

@@ -9,6 +9,7 @@
 #include "node/directory/last_run.h"
 #include "node/machine/host_checks.h"
 #include "node/machine/numa_placement.h"
+#include "node/monitoring/metrics_page.h"
 #include "node/network/listen_error.h"
 #include "node/network/ports.h"
 #include "node/process/setup_reactor.h"
@@ -343,7 +344,7 @@ std::string GatewayProcess::metrics() {
   for (size_t i = 0; i < parts_.size(); ++i) {
     sources.push_back({&parts_[i]->registry(), fmt::format("reactor=\"{}\"", i)});
   }
-  return Registry::expose(sources);
+  return metrics_page(sources, settings().metrics_labels, false);
 }
 
 // --- For the link, on the first part's reactor ---

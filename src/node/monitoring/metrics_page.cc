@@ -1,0 +1,20 @@
+#include "node/monitoring/metrics_page.h"
+
+namespace cairn::node {
+namespace {
+
+Registry::Merge merge_of_metric(std::string_view name) {
+  // A sum would hide the one reactor that is overloaded or out of memory.
+  if (name.starts_with("reactor_") || name.starts_with("mem_")) return Registry::Merge::none;
+  const bool is_state = name == "engine_fenced" || name == "engine_damaged" || name.ends_with("_percent");
+  return is_state ? Registry::Merge::max : Registry::Merge::sum;
+}
+
+}  // namespace
+
+std::string metrics_page(const std::vector<Registry::Source>& sources, std::string_view setting, bool sums_by_default) {
+  const bool sums = setting == "auto" ? sums_by_default : setting == "summed";
+  return sums ? Registry::expose(sources, {"reactor", "shard"}, &merge_of_metric) : Registry::expose(sources);
+}
+
+}  // namespace cairn::node
