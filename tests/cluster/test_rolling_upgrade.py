@@ -72,7 +72,7 @@ class FromFormat1(unittest.TestCase):
             self.assertEqual({node["id"]: node["format"] for node in first.answer("node", "list")["nodes"]},
                              {first.id: LATEST, second.id: LATEST, third.id: self.format})
             api = AdminApi(first)
-            for path in ("history", "activity/busiest-buckets", "support-bundle"):
+            for path in ("history", "activity/busiest-buckets", "support-bundle") if self.format < 3 else ():
                 silent, = api.ok("GET", f"/v1/{path}")["silent"]
                 self.assertEqual((silent["node_id"], silent["error"]["code"]), (third.id, "unsupported"))
             restart(third, NEW)
@@ -129,6 +129,7 @@ class FromFormat1(unittest.TestCase):
                 node.restart_as(self.old)
             node._command = [NEW]
             self.assertEqual(node.start().answer("status")["format"], LATEST)
+            self.assertRegex(node.metrics_text(), r'engine_flushes_total{.*shard="0",reactor="0"')
             self.assertEqual(node.s3().get("old", "key").body, payload.make(1, 100_000))
 
 
@@ -136,7 +137,9 @@ class FromFormat2(FromFormat1):
     commit, format = release.FORMAT_2_COMMIT, 2
 
 
-class FromFormat3(unittest.TestCase):
+class FromFormat3(FromFormat1):
+    commit, format = release.FORMAT_3_COMMIT, 3
+
     def test_three_nodes_go_forward_and_one_goes_back_under_load(self):
         old = release.cairnd(release.FORMAT_3_COMMIT)
         with OldCluster(old, 3) as cluster, strict_load(cluster) as load:

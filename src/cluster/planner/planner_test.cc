@@ -50,6 +50,20 @@ TEST(Planner, ANewNodeTakesItsShareAndNothingElseMoves) {
   }
 }
 
+TEST(Planner, MostReplicasOfAGroupAreOnReactorsWithOneNumber) {
+  ModelCluster model(128, 3, 8);
+  while (model.map.nodes.size() < 3) {
+    model.add_node(8);
+    for (control::NodeEntry& node : model.map.nodes) node.poll_groups = 8;
+    model.settle();
+  }
+  const auto is_aligned = [](const control::GroupEntry& group) {
+    return std::ranges::count(group.replicas, group.replicas[0].shard, &control::ReplicaEntry::shard) == 3;
+  };
+  EXPECT_GE(std::ranges::count_if(model.map.groups, is_aligned), 120);
+  EXPECT_EQ(model.copies, 256U);
+}
+
 TEST(Planner, ALargerNodeTakesMore) {
   ModelCluster model = cluster_of(6, 64);
   model.add_node(2, 2 * kGiB);
