@@ -159,6 +159,7 @@ bool Mender::take_over(ChunkId chunk, uint32_t index, const std::vector<UnitSlot
   // Free once a later batch than all that may name them is below the journal's tail. A checkpoint that is under way now
   // has an older tail than that, and the old map.
   SlotUnits(state_).relocate(found, index, whole, journal_.next());
+  state_.to_compact.add(chunk);
   listener_.on_unit_moved();
   return true;
 }

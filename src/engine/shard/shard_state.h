@@ -28,6 +28,7 @@
 #include "engine/shard.h"
 #include "engine/shard/metrics.h"
 #include "engine/shard/splits.h"
+#include "engine/space/compaction_candidates.h"
 #include "engine/space/fragmentation.h"
 #include "engine/space/space.h"
 #include "engine/space/space_alarm.h"
@@ -115,6 +116,7 @@ struct ShardState {
   Space space;
   FragmentedChunks fragmented;
   UnitPlacer placer;
+  CompactionCandidates to_compact;  // in the Gatherer's next pass
   SpaceAlarm space_alarm;
   DirtyPages dirty;
   PageCache cache;

@@ -187,6 +187,7 @@ bool Defragmenter::remap(ChunkId id, const Copy& copy, Lsn by) {
     SlotUnits(state_).relocate_inherited(chunk, {copy.fresh.unit, inherited, static_cast<uint8_t>(copy.slot)}, by);
   }
   state_.slots.count(chunk);
+  state_.to_compact.add(id);
   return true;
 }
 

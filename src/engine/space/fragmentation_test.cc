@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <bit>
+#include <cstring>
 #include <numeric>
 #include <vector>
 
@@ -153,6 +155,23 @@ TEST_F(AgedVolume, OneSequentialReadRepairsAllOfAFragmentedVolume) {
   rig_->loop.run_for(seconds(1));
   EXPECT_EQ(rewritten_units(), 3U * 20);
   EXPECT_LE(seeks_per_mib(), 0.5);
+}
+
+TEST_F(AgedVolume, CompactionLoadsOnlyTheVersionsOfARemovedChunk) {
+  start(0, 32);
+  rig_->options.shard.map_bytes = 0;
+  rig_->reopen();
+  for (uint32_t chunk = 0; chunk < 100; ++chunk) {
+    ASSERT_TRUE(rig_->write(id(chunk, 1), 0, noise(kUnitBytes)));
+    clone(id(chunk, 1), id(chunk, 2));
+    ASSERT_TRUE(rig_->write(id(chunk, 2), 0, noise(kPageBytes)));
+  }
+  rig_->loop.run_for(seconds(100));
+  const uint64_t loads = rig_->counter("engine_map_loads_total");
+  ASSERT_TRUE(rig_->remove(id(50, 1)));
+  rig_->loop.run_for(seconds(100));
+  EXPECT_LE(rig_->counter("engine_map_loads_total") - loads, 3U);
+  EXPECT_EQ(rig_->shard->stored_bytes(GroupId(1)) / kUnitBytes, 199U);
 }
 
 TEST_F(AgedVolume, ReadsDoNotEndSharing) {

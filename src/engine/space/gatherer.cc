@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/crc32c.h"
 #include "engine/device/device_group.h"
@@ -17,33 +18,42 @@ constexpr size_t kChunksAtOnce = 1'000;  // looked at before others have their t
 }  // namespace
 
 void Gatherer::on_checkpoint() {
-  if (in_pass_ || (!postponed_ && seen_ == state_.space.came_to_one_name())) return;
-  seen_ = state_.space.came_to_one_name();
+  if (in_pass_ || state_.to_compact.empty()) return;
+  candidates_ = std::exchange(state_.to_compact, {});
   in_pass_ = true;
   postponed_ = false;
   after_.reset();
   next_slot_ = 0;
 }
 
+void Gatherer::postpone(ChunkId id) {
+  postponed_ = true;
+  state_.to_compact.add(id);
+}
+
 Task<void> Gatherer::load_next() {
-  if (const auto next = state_.chunks.next_scattered(after_)) (void)co_await state_.slots.load(*next);
+  const auto next = state_.chunks.next_scattered(after_);
+  if (next && candidates_.contains(*next)) (void)co_await state_.slots.load(*next);
 }
 
 Task<void> Gatherer::work() {
   co_await load_next();
   Moves moves = next_moves();
   if (moves.empty() || !co_await say_what_is_durable() || !co_await copy(&moves)) co_return;
-  for (const Move& move : moves) postponed_ |= !take_effect(move);
+  for (const Move& move : moves) {
+    if (!take_effect(move)) postpone(move.chunk);
+  }
 }
 
 Gatherer::Moves Gatherer::next_moves() {
   Moves moves;
   auto at = state_.chunks.next_scattered(after_);
   for (size_t i = 0; i < kChunksAtOnce && at; ++i, after_ = at, at = state_.chunks.next_scattered(at)) {
+    if (!candidates_.contains(*at)) continue;
     const auto found = state_.chunks.find(*at);
     if (found != state_.chunks.end() && !found->second.slots.loaded()) {
-      if (i > 0) break;   // the next time begins with it
-      postponed_ = true;  // the store couldn't give it
+      if (i > 0) break;  // the next time begins with it
+      postpone(*at);     // the store couldn't give it
       continue;
     }
     if (found == state_.chunks.end() || found->second.slots.inherited().empty()) continue;
@@ -56,6 +66,7 @@ Gatherer::Moves Gatherer::next_moves() {
     }
   }
   in_pass_ = at.has_value();
+  if (!in_pass_) candidates_ = {};
   next_slot_ = 0;
   return moves;
 }
@@ -73,7 +84,7 @@ void Gatherer::add_moves(ChunkId id, const Chunk& chunk, uint32_t index, Moves& 
                        .crc = slot.crc,
                        .pin = state_.slots.pin(id)});
     } else {
-      postponed_ = true;  // until the next checkpoint
+      postpone(id);  // until the next checkpoint
     }
   }
 }
@@ -90,8 +101,7 @@ void Gatherer::take_memory(Moves& moves) {
   for (size_t i = 0; i < moves.size(); ++i) {
     auto memory = state_.context.pool.try_alloc(kUnitBytes, mem::Purpose::internal);
     if (!memory) {
-      postponed_ = true;
-      moves.resize(i);
+      for (; moves.size() > i; moves.pop_back()) postpone(moves.back().chunk);
       return;
     }
     moves[i].memory = *std::move(memory);
@@ -105,7 +115,7 @@ Task<Result<void>> Gatherer::copy(Moves* moves) {
   DeviceGroup reads(device, moves->size());
   for (Move& move : *moves) reads.add(IoRequest::Op::read, state_.layout.unit_offset(move.from), move.memory);
   if (const Errc read = co_await reads; read != Errc::ok) {
-    postponed_ = true;
+    for (const Move& move : *moves) postpone(move.chunk);
     co_return Error(read);
   }
   std::erase_if(*moves, [](const Move& move) {

@@ -24,10 +24,11 @@ namespace cairn::engine {
 class Gatherer {
  public:
   Gatherer(ShardState& state, Journal& journal, Checkpointer& checkpointer)
-      : state_(state), journal_(journal), checkpointer_(checkpointer), units_(state) {}
+      : state_(state), journal_(journal), checkpointer_(checkpointer), units_(state) {
+    state.to_compact.add_all();  // The candidates are not stored.
+  }
 
-  // After a checkpoint: begins a pass over all chunks if units have come to have one name again since the last pass
-  // began, or if that had to leave something out.
+  // After a checkpoint: begins a pass over ShardState::to_compact, unless one is in progress.
   void on_checkpoint();
   bool has_work() const { return in_pass_ && !stopping_ && !journal_.fenced() && !state_.damage; }
   // Some of it, 2 MiB at most. A failed write or flush fences the journal.
@@ -51,6 +52,7 @@ class Gatherer {
   };
   using Moves = std::vector<Move>;
 
+  void postpone(ChunkId id);
   Task<void> load_next();
   Moves next_moves();
   void add_moves(ChunkId id, const Chunk& chunk, uint32_t slot, Moves& moves);
@@ -66,8 +68,8 @@ class Gatherer {
   bool stopping_ = false;
   bool in_pass_ = false;
   bool postponed_ = true;
-  uint64_t seen_ = 0;
-  std::optional<ChunkId> after_;  // the last chunk that this pass has finished
+  CompactionCandidates candidates_;  // of this pass
+  std::optional<ChunkId> after_;     // the last chunk that this pass has finished
   ChunkId next_{};
   uint32_t next_slot_ = 0;
 };

@@ -25,6 +25,12 @@ void Applier::apply(PendingEntry& entry) {
   if (entry.covered) return;
   const GroupUnits counted(state_, entry.record.group);
   if (is_of_chunk(entry.record.kind)) state_.fragmented.on_apply(entry.record);
+  const uint64_t unshared = state_.space.came_to_one_name();
+  dispatch(entry);
+  if (state_.space.came_to_one_name() != unshared) state_.to_compact.add(entry.record.chunk);
+}
+
+void Applier::dispatch(PendingEntry& entry) {
   switch (entry.record.kind) {
     case EntryKind::chunk_write:
     case EntryKind::chunk_scatter:

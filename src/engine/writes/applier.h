@@ -19,6 +19,7 @@ class Applier {
   void prefetch_dirty(ChunkId chunk, uint32_t offset) const;
 
  private:
+  void dispatch(PendingEntry& entry);
   void write(PendingEntry& entry);
   void write_units(PendingEntry& entry, Chunk& chunk);
   void write_inline(PendingEntry& entry, Chunk& chunk);
