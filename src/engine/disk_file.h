@@ -18,6 +18,8 @@ class OffloadPool;
 
 namespace cairn::engine {
 
+class DiskQueue;
+
 class DiskFile {
  public:
   // With O_DIRECT where the file system has it, and locked: O_EXCL on a block device (which also refuses one that is
@@ -37,6 +39,7 @@ class DiskFile {
   // A hard disk, or a file on one.
   bool is_rotational() const { return rotational_; }
   bool is_solid_state() const { return solid_state_; }
+  DiskQueue& queue() const { return *queue_; }
   // A block device that says so, or a sparse file. A file whose space was allocated keeps it: giving it up would let
   // later writes fail for lack of it.
   bool supports_discard() const { return discard_; }
@@ -74,7 +77,8 @@ class DiskFile {
   bool in_memory_ = false;
   std::unique_ptr<MappedFile> mapped_;
   std::shared_ptr<OffloadPool> discard_helper_;
-  // The one word that its reactors share: looked at once per flush, written once in the file's life. A message between
+  std::shared_ptr<DiskQueue> queue_;
+  // Shared by its reactors: looked at once per flush, written once in the file's life. A message between
   // reactors would come too late for a flush that ends at the same moment.
   // cairn-allow(lock): as above
   std::unique_ptr<std::atomic<bool>> flush_failed_ = std::make_unique<std::atomic<bool>>(false);

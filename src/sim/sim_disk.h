@@ -27,6 +27,7 @@
 
 #include "base/rng.h"
 #include "engine/block_device.h"
+#include "engine/scrub_turns.h"
 #include "sim/disk_faults.h"
 #include "sim/disk_image.h"
 #include "sim/simulator.h"
@@ -58,6 +59,10 @@ class SimDisk final : public engine::BlockDevice {
   bool supports_discard() const override { return true; }
   Loop& loop() override { return *loop_; }
   engine::DeviceProgress progress() const override;
+  // While it delays operations, shards treat it as a slow disk with a short queue.
+  bool is_slow() const override { return is_rotational() || faults_.slow_ppm > 0; }
+  bool has_read_backlog() const override { return is_slow() && in_flight() >= 4; }
+  engine::ScrubTurns* scrub_turns() override { return is_slow() ? &scrub_turns_ : nullptr; }
 
   // Power is lost: decides what survives, and answers everything with io_error until power_on(). What is in flight ends
   // with io_error, too, so that whoever used the disk can be torn down in an orderly way without touching what
@@ -125,6 +130,7 @@ class SimDisk final : public engine::BlockDevice {
   DiskFaults faults_;
   Stats stats_;
   engine::DeviceProgress completed_;
+  engine::ScrubTurns scrub_turns_;
   bool powered_ = true;
   bool flush_failed_ = false;  // BlockDevice::submit says what that means
 

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "engine/block_device.h"
 #include "engine/device/rotation.h"
+#include "engine/disk_queue.h"
 #include "reactor/offload.h"
 
 namespace cairn::engine {
@@ -83,6 +84,7 @@ Result<DiskFile> DiskFile::open(const std::string& path, std::optional<bool> rot
   const std::string sysfs = sysfs_folder_of(file.block_device_ ? status.st_rdev : status.st_dev);
   file.rotational_ = rotational.value_or(is_hard_disk(sysfs));
   file.solid_state_ = rotational ? !*rotational : file.in_memory_ || is_solid_state_disk(sysfs);
+  file.queue_ = std::make_shared<DiskQueue>(file.rotational_);
   if (file.block_device_ && file.discard_) file.discard_helper_ = std::make_shared<OffloadPool>("cairn-discard", 1);
   if (file.in_memory_ && !file.discard_) {
     // An optimisation only.

@@ -13,9 +13,19 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/device/block_discard.h"
+#include "engine/disk_queue.h"
 #include "reactor/ring.h"
 
 namespace cairn::engine {
+namespace {
+
+constexpr uint32_t kRingSlots = UringDevice::kQueueDepth + IoScheduler::kMaxDepth;
+constexpr Duration kQuickCompletion = milliseconds(20);
+constexpr Duration kDepthLifetime = seconds(1);
+// What a request counts for if the load explains all of its latency.
+constexpr Duration kLoadedServiceTime = milliseconds(4);
+
+}  // namespace
 
 // One request in the ring.
 class UringDevice::Slot final : public RingOp {
@@ -27,8 +37,9 @@ class UringDevice::Slot final : public RingOp {
   UringDevice* device = nullptr;
   IoRequest* request = nullptr;
   Slot* next_free = nullptr;
-  Time started;
-  bool flushing = false;  // a durable write whose bytes are written
+  Time started;            // at the disk
+  bool scheduled = false;  // by the DiskQueue
+  bool flushing = false;   // a durable write whose bytes are written
 
  private:
   static void on_complete(RingOp& op, int32_t result, uint32_t flags);
@@ -44,7 +55,9 @@ UringDevice::UringDevice(Reactor& reactor, const DiskFile& file, Registry& regis
     : reactor_(reactor),
       file_(file),
       fixed_file_(reactor.ring().register_file(file.fd())),
-      slots_(new Slot[kQueueDepth]),
+      slots_(new Slot[kRingSlots]),
+      speed_(file.queue().speed()),
+      speed_watch_(speed_),
       reads_(registry.counter("engine_device_reads_total", "Reads from the device")),
       writes_(registry.counter("engine_device_writes_total", "Writes to the device")),
       flushes_(registry.counter("engine_device_flushes_total", "Flushes of the device's cache")),
@@ -58,7 +71,7 @@ UringDevice::UringDevice(Reactor& reactor, const DiskFile& file, Registry& regis
       durable_write_time_(
           registry.histogram("engine_device_durable_write_seconds", "Latency of durable writes, including queueing")),
       flush_time_(registry.histogram("engine_device_flush_seconds", "Flush latency")) {
-  for (uint32_t i = kQueueDepth; i > 0; --i) {
+  for (uint32_t i = kRingSlots; i > 0; --i) {
     Slot& slot = slots_[i - 1];
     slot.device = this;
     slot.next_free = std::exchange(free_slots_, &slot);
@@ -67,6 +80,7 @@ UringDevice::UringDevice(Reactor& reactor, const DiskFile& file, Registry& regis
 
 UringDevice::~UringDevice() {
   ASSERT(under_way_ == 0);
+  ASSERT(scheduled_ == 0);
   ASSERT(waiting_head_ == nullptr);
   if (fixed_file_ >= 0) reactor_.ring().unregister_file(fixed_file_);
 }
@@ -77,10 +91,11 @@ void UringDevice::submit(IoRequest& request) {
   in_flight_.add(1);
   request.scratch[0] = 0;
   request.scratch[1] = static_cast<uint64_t>(reactor_.now().ns);
-  if (free_slots_ != nullptr) {
-    start(request);
-    return;
-  }
+  if (request.op != IoRequest::Op::discard) speed_watch_.on_submit(reactor_.now());
+  if (reactor_.now() - completed_at_ > kDepthLifetime) depth_ = kFirstDepth;
+  start_waiting();  // Another reactor may have found the disk slow.
+  if (waiting_ == 0 && try_start(request)) return;
+  ++waiting_;
   if (waiting_tail_ == nullptr) {
     waiting_head_ = &request;
   } else {
@@ -89,25 +104,64 @@ void UringDevice::submit(IoRequest& request) {
   waiting_tail_ = &request;
 }
 
+bool UringDevice::try_start(IoRequest& request) {
+  const bool is_discard = request.op == IoRequest::Op::discard;
+  if (!is_discard && is_slow()) {
+    ++scheduled_;
+    file_.queue().submit(request, *this, reactor_.now());
+    return true;
+  }
+  if (under_way_ >= kQueueDepth || (!is_discard && under_way_ - discarding_ >= depth_)) return false;
+  start(request, false);
+  return true;
+}
+
+void UringDevice::start_waiting() {
+  while (waiting_ > 0 && try_start(*waiting_head_)) {
+    waiting_head_ = reinterpret_cast<IoRequest*>(waiting_head_->scratch[0]);
+    if (--waiting_ == 0) waiting_tail_ = nullptr;
+  }
+}
+
+void UringDevice::start_scheduled(IoRequest& request, bool on_own_thread) {
+  if (on_own_thread) return start(request, true);
+  reactor_.post_from_any_thread([this, &request] { start(request, true); });
+}
+
+bool UringDevice::has_read_backlog() const {
+  if (is_slow()) return file_.queue().has_read_backlog();
+  return waiting_ >= 2 * depth_;
+}
+
+ScrubTurns* UringDevice::scrub_turns() { return is_slow() ? &file_.queue().scrub_turns() : nullptr; }
+
 DeviceProgress UringDevice::progress() const {
   // The sum may wrap around; only differences are used.
-  const uint64_t sum_ns = (read_time_.sum_us() + write_time_.sum_us() + flush_time_.sum_us()) * 1000;
+  const uint64_t sum_ns =
+      (service_times_.reads.us.value() + service_times_.writes.us.value() + service_times_.flushes.us.value()) * 1000;
   DeviceProgress progress{.completed = reads_.value() + writes_.value() + flushes_.value(), .latency_ns = sum_ns};
-  for (uint32_t i = 0; i < kQueueDepth && under_way_ > 0; ++i) {
+  for (uint32_t i = 0; i < kRingSlots && under_way_ > 0; ++i) {
     const Slot& slot = slots_[i];
     if (slot.request == nullptr || slot.request->op == IoRequest::Op::discard) continue;
     progress.oldest = std::min(progress.oldest, slot.started);
   }
+  const DeviceProgress disk = file_.queue().progress();
+  progress.saturated_at = disk.saturated_at;
+  // The requests of other reactors may be all that a hung disk has taken.
+  if (scheduled_ > 0) progress.oldest = std::min(progress.oldest, disk.oldest);
   return progress;
 }
 
-void UringDevice::start(IoRequest& request) {
+void UringDevice::start(IoRequest& request, bool scheduled) {
+  ASSERT(free_slots_ != nullptr);
+  if (request.op == IoRequest::Op::discard) ++discarding_;
   Slot& slot = *free_slots_;
   free_slots_ = slot.next_free;
   ++under_way_;
   slot.request = &request;
   slot.flushing = false;
-  slot.started = Time{static_cast<int64_t>(request.scratch[1])};
+  slot.scheduled = scheduled;
+  slot.started = reactor_.now();
   reactor_.device_wait().began();
   slot.submit();
 }
@@ -230,9 +284,28 @@ Errc UringDevice::map_error(const IoRequest& request, int error) {
   return error == ENOSPC || error == EDQUOT ? Errc::no_space : Errc::io_error;
 }
 
+void UringDevice::account(const IoRequest& request, Duration at_disk, bool scheduled) {
+  completed_at_ = reactor_.now();
+  if (waiting_ > 0 && at_disk < kQuickCompletion && depth_ < kQueueDepth) ++depth_;
+  Duration service = at_disk;
+  if (scheduled) --scheduled_;
+  if (scheduled || is_slow()) {
+    const Duration load = file_.queue().complete(request, this, reactor_.now()).value_or(at_disk);
+    service = std::max(at_disk - load, std::min(at_disk, kLoadedServiceTime));
+  }
+  const auto add_to = [us = static_cast<uint64_t>(service.us())](ServiceTime& time) {
+    time.requests.add();
+    time.us.add(us);
+  };
+  if (request.op == IoRequest::Op::read) add_to(service_times_.reads);
+  if (request.op == IoRequest::Op::write) add_to(service_times_.writes);
+  if (request.op == IoRequest::Op::flush) add_to(service_times_.flushes);
+  if (request.durable) add_to(service_times_.durable_writes);
+}
+
 void UringDevice::finish(Slot& slot, Errc result) {
   IoRequest& request = *slot.request;
-  const Duration took = reactor_.now() - slot.started;
+  const Duration took = reactor_.now() - Time{static_cast<int64_t>(request.scratch[1])};
   reactor_.device_wait().ended(took);
   const auto us = static_cast<uint64_t>(took.us());
   if (request.durable || request.op == IoRequest::Op::flush) {
@@ -268,13 +341,15 @@ void UringDevice::finish(Slot& slot, Errc result) {
   --under_way_;
   slot.request = nullptr;
   slot.next_free = std::exchange(free_slots_, &slot);
-  // Next in line first: `complete` may submit more, which must not overtake it.
-  if (waiting_head_ != nullptr) {
-    IoRequest& next = *waiting_head_;
-    waiting_head_ = reinterpret_cast<IoRequest*>(next.scratch[0]);
-    if (waiting_head_ == nullptr) waiting_tail_ = nullptr;
-    start(next);
+  if (request.op == IoRequest::Op::discard) {
+    --discarding_;
+  } else {
+    // The latency of a file in memory is that of the reactor.
+    speed_watch_.on_complete(request, file_.in_memory() ? Duration{} : took, reactor_.now());
+    account(request, reactor_.now() - slot.started, slot.scheduled);
   }
+  // Next in line first: `complete` may submit more, which must not overtake it.
+  start_waiting();
   request.result = result;
   request.complete(request);
 }

@@ -48,6 +48,10 @@ class DeviceTest : public testing::TestWithParam<const char*> {
       auto made = DiskFile::create(folder / "device", 64 * kMiB);
       EXPECT_TRUE(made) << made.error().to_string();
       file = std::make_unique<DiskFile>(std::move(*made));
+      if (std::string(GetParam()) == "rotational") {
+        file.reset();
+        file = std::make_unique<DiskFile>(*DiskFile::open(folder / "device", true));
+      }
       device = std::make_unique<UringDevice>(*reactor, *file, registry);
     }
   }
@@ -61,7 +65,7 @@ class DeviceTest : public testing::TestWithParam<const char*> {
   std::unique_ptr<DiskFile> file;
   std::unique_ptr<BlockDevice> device;
 };
-INSTANTIATE_TEST_SUITE_P(Kinds, DeviceTest, testing::Values("memory", "file", "tmpfs"),
+INSTANTIATE_TEST_SUITE_P(Kinds, DeviceTest, testing::Values("rotational", "memory", "file", "tmpfs"),
                          [](const auto& info) { return std::string(info.param); });
 
 // Buffers of the given sizes, filled with a pattern that tells every 4 KiB apart.

@@ -251,6 +251,7 @@ void Journal::submit_write(Batch& batch) {
   }
   const auto prepare = [&](Batch::Write& request, Lsn at, uint64_t length, size_t from, size_t to) {
     request.op = IoRequest::Op::write;
+    request.io_class = IoClass::journal;
     request.offset = device_offset(config_.layout, at);
     request.length = length;
     request.iovecs = batch.iovecs.data() + from;
@@ -315,6 +316,7 @@ void Journal::try_flush() {
   flushing_ = count;
   flush_ = {};
   flush_.op = IoRequest::Op::flush;
+  flush_.io_class = IoClass::journal;
   flush_.journal = this;
   flush_.complete = [](IoRequest& done) { static_cast<Flush&>(done).journal->on_flushed(done.result); };
   metrics_.flushes.add();

@@ -57,6 +57,7 @@ Reader::Reader(ShardState& state, Listener& listener)
     : state_(state),
       listener_(listener),
       idle_(state.context.loop),
+      gate_(state.context.loop, state.context.device, state.context.pool),
       streams_(static_cast<uint32_t>(std::min<uint64_t>(state.options.read_ahead_bytes,
                                                         state.options.cache_bytes / 16 / kUnitBytes * kUnitBytes))),
       arrived_(state.context.loop),
@@ -85,6 +86,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
   // An empty read only asks whether the chunk exists, which needs no map from the store.
   if (length == 0 && !state_.damage && state_.chunks.contains(id)) co_return mem::BufChain();
   const UnderWay under_way(*this);
+  const Time began = state_.context.loop.now();
   const ReadStreams::Advice advice = streams_.note(id, offset, length);
   if (may_start_sweep(id, {offset, length}, advice)) co_await start_sweep(id, offset);
   if (advice.from != advice.to) read_ahead(id, advice);
@@ -113,13 +115,15 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
     if (!plan) co_return std::move(plan).error().with_context(fmt::format("chunk {}", id.to_string()));
     mem::BufChain memory;
     if (plan->device_bytes > 0) {
+      if (!gate_.is_open()) CO_TRY(co_await gate_.wait(began, token));
+      const ReadGate::Pass pass(gate_);
       // What the cache keeps of it are units.
       const size_t largest_block = state_.cache.limit() > 0 ? kUnitBytes : mem::kMaxBlock;
       memory = state_.context.pool.try_alloc_blocks(plan->device_bytes, largest_block, purpose);
       if (memory.empty()) {
         CO_TRY(memory, co_await state_.context.pool.alloc_blocks(plan->device_bytes, largest_block, purpose, token));
       }
-      DeviceGroup reads(state_.context.device, plan->pieces.size());
+      DeviceGroup reads(state_.context.device, plan->pieces.size(), IoClass::client);
       add_reads(reads, *plan, memory);
       const Time begin = state_.context.loop.now();
       const Result<void> done = end_reads(id, co_await reads, begin);

@@ -18,6 +18,7 @@
 #include <list>
 
 #include "engine/device/device_group.h"
+#include "engine/reads/read_gate.h"
 #include "engine/reads/read_plan.h"
 #include "engine/reads/read_streams.h"
 #include "engine/scrub/refetch.h"
@@ -126,6 +127,7 @@ class Reader {
   bool refusing_ = false;
   uint64_t under_way_ = 0;
   Event idle_;
+  ReadGate gate_;
   ReadStreams streams_;
   std::list<Piece> coming_;
   std::array<Piece, 16> considered_{};  // for sweeps; the latest is first

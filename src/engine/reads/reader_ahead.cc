@@ -3,6 +3,7 @@
 
 #include "engine/reads/disk_order.h"
 #include "engine/reads/reader.h"
+#include "reactor/deadline.h"
 
 namespace cairn::engine {
 namespace {
@@ -96,6 +97,8 @@ Task<void> Reader::bring_into_cache(Piece piece) {
   const Ticket ticket(*this);
   const auto plan = plan_read(state_, found->second, first, end - first, PageCache::Use::in_order);
   if (!plan || plan->device_bytes == 0) co_return;
+  // A sweep saves a busy disk seeks.
+  if (!piece.is_sweep && state_.context.device.has_read_backlog()) co_return;
   // A block for each unit, so that each can be evicted by itself.
   mem::BufChain memory;
   while (memory.size() < plan->device_bytes) {
@@ -107,7 +110,7 @@ Task<void> Reader::bring_into_cache(Piece piece) {
   if (piece.is_sweep) {
     if (co_await sweep(&*plan, memory) != Errc::ok) co_return;
   } else {
-    DeviceGroup reads(state_.context.device, plan->pieces.size());
+    DeviceGroup reads(state_.context.device, plan->pieces.size(), IoClass::client);
     add_reads(reads, *plan, memory);
     const Time begin = state_.context.loop.now();
     if (!end_reads(piece.chunk, co_await reads, begin)) co_return;
@@ -123,9 +126,11 @@ bool Reader::is_coming(ChunkId id, uint32_t offset, uint32_t length) const {
 }
 
 Task<Result<void>> Reader::wait_for_coming(ChunkId id, uint32_t offset, uint32_t length, CancelToken token) {
+  if (!is_coming(id, offset, length)) co_return Result<void>{};
+  Deadline until(state_.context.loop, state_.context.loop.now() + ReadGate::kLongestWait, token);
   while (is_coming(id, offset, length)) {
     arrived_.reset();
-    CO_TRY(co_await arrived_.wait(token));
+    if (!co_await arrived_.wait(until.token())) co_return gate_.refusal(token);
   }
   co_return Result<void>{};
 }

@@ -50,6 +50,7 @@ class ShardImpl::UnitWrites {
       write.vectors.resize(write.memory.slices().size());
       write.memory.to_iovecs({write.vectors.data(), write.vectors.size()});
       write.op = IoRequest::Op::write;
+      write.io_class = IoClass::journal;
       write.offset = layout.unit_offset(run.first);
       write.length = write.memory.size();
       write.iovecs = write.vectors.data();

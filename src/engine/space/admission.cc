@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/units.h"
+#include "engine/overload.h"
 #include "reactor/deadline.h"
 
 namespace cairn::engine {
@@ -119,7 +120,8 @@ Task<Result<Permit>> Admission::wait(Need need, Lane lane, CancelToken token) {
   if (!waiter.answer) {
     queue(lane).erase(Queue::s_iterator_to(waiter));
     serve(lane);  // the next may need less
-    waiter.answer = too_late(waiter.outcome);
+    const bool waits_for_disk = checkpoint_helps(waiter.outcome) && is_saturated(state_.context.device);
+    waiter.answer = waits_for_disk ? overload_error() : too_late(waiter.outcome);
   }
   if (token.cancelled()) co_return Error(token.reason());
   co_return *std::move(waiter.answer);

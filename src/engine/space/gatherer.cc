@@ -112,7 +112,7 @@ void Gatherer::take_memory(Moves& moves) {
 Task<Result<void>> Gatherer::copy(Moves* moves) {
   BlockDevice& device = state_.context.device;
   take_memory(*moves);
-  DeviceGroup reads(device, moves->size());
+  DeviceGroup reads(device, moves->size(), IoClass::background);
   for (Move& move : *moves) reads.add(IoRequest::Op::read, state_.layout.unit_offset(move.from), move.memory);
   if (const Errc read = co_await reads; read != Errc::ok) {
     for (const Move& move : *moves) postpone(move.chunk);
@@ -127,7 +127,7 @@ Task<Result<void>> Gatherer::copy(Moves* moves) {
   });
   if (moves->empty()) co_return Result<void>{};
 
-  DeviceGroup writes(device, moves->size() * kPagesPerUnit);
+  DeviceGroup writes(device, moves->size() * kPagesPerUnit, IoClass::background);
   for (const Move& move : *moves) {
     for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
       if ((move.pages >> page & 1) == 0) continue;

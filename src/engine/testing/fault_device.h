@@ -49,6 +49,10 @@ class FaultDevice final : public BlockDevice {
   }
   uint64_t size_bytes() const override { return contents_->size(); }
   bool supports_discard() const override { return true; }
+  bool is_slow() const override { return is_rotational() || turns != nullptr; }
+  bool has_read_backlog() const override { return overloaded; }
+  ScrubTurns* scrub_turns() override { return turns; }
+  DeviceProgress progress() const override { return {.saturated_at = overloaded ? loop_.now() : Time{}}; }
   Loop& loop() override { return loop_; }
 
   // Power is lost: contents() is what the next start finds, and changes no more. What is under way and what still comes
@@ -78,6 +82,8 @@ class FaultDevice final : public BlockDevice {
   // Asked as an operation ends; anything but ok is its result, and a write then has no effect.
   std::function<Errc(const IoRequest&)> fault;
   bool lie_about_flush = false;
+  ScrubTurns* turns = nullptr;  // makes it a slow disk
+  bool overloaded = false;
   uint64_t max_latency_us = 100;
   uint64_t counts[4] = {};  // by IoRequest::Op
 

@@ -1,0 +1,92 @@
+#include "engine/device/io_scheduler.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/units.h"
+
+namespace cairn::engine {
+namespace {
+
+constexpr std::array<int64_t, 4> kClassWeights{8, 4, 2, 1};
+constexpr Duration kTargetDiskLatency = milliseconds(60);
+constexpr double kDepthStep = 0.25;
+constexpr uint64_t kBacklogBytes = 8 * kMiB;
+constexpr Duration kStarvedAfter = milliseconds(250);
+constexpr Duration kBeyondHelpAfter = seconds(2);
+constexpr Duration kLongestCacheDrain = milliseconds(250);
+
+// The slow end of sound hard disks: 12 ms for a seek, and 100 MB/s.
+constexpr Duration kNominalSeek = milliseconds(12);
+Duration nominal_cost(const IoRequest& request) {
+  return kNominalSeek + nanoseconds(static_cast<int64_t>(request.length) * 10);
+}
+
+}  // namespace
+
+void IoScheduler::add(Queued queued) {
+  ASSERT(queued.request->op != IoRequest::Op::discard);
+  Lane& lane = lanes_[static_cast<size_t>(queued.request->io_class)];
+  // An idle class saves up no credit.
+  if (lane.waiting.empty()) lane.start_tag = std::max(lane.start_tag, virtual_time_);
+  lane.waiting.push_back(queued);
+  lane.bytes += queued.request->length;
+}
+
+bool IoScheduler::has_room(Time now) const {
+  if (in_flight_.size() >= static_cast<size_t>(depth_)) return false;
+  if (in_flight_.empty() || now - in_flight_.back().sent >= kStarvedAfter) return true;
+  // A disk prefers requests near its head, so a stream can starve a distant one. Letting the disk run dry ends that.
+  return std::ranges::none_of(in_flight_, [now](const InFlight& one) {
+    return now - one.sent >= kStarvedAfter && now - one.sent < kBeyondHelpAfter;
+  });
+}
+
+std::optional<IoScheduler::Queued> IoScheduler::next(Time now) {
+  Lane* first = nullptr;
+  for (Lane& lane : lanes_) {
+    if (!lane.waiting.empty() && (first == nullptr || lane.start_tag < first->start_tag)) first = &lane;
+  }
+  if (first == nullptr || !has_room(now)) return std::nullopt;
+  const Queued queued = first->waiting.front();
+  const IoRequest& request = *queued.request;
+  first->waiting.pop_front();
+  first->bytes -= request.length;
+  virtual_time_ = first->start_tag;
+  first->start_tag = virtual_time_ + nominal_cost(request) / kClassWeights[static_cast<size_t>(request.io_class)];
+  add_in_flight(request, now);
+  return queued;
+}
+
+void IoScheduler::add_in_flight(const IoRequest& request, Time now) { in_flight_.push_back({&request, now, work_}); }
+
+std::optional<Duration> IoScheduler::complete(const IoRequest& request, Time now) {
+  const bool is_saturated = std::ranges::any_of(lanes_, [](const Lane& lane) { return !lane.waiting.empty(); });
+  if (is_saturated) saturated_at_ = now;
+  work_ = work_ + nominal_cost(request);
+  if (request.op == IoRequest::Op::write) unflushed_ = std::min(unflushed_ + nominal_cost(request), kLongestCacheDrain);
+  // Without FUA, a durable write also waits for all that is in the disk's cache.
+  if (request.durable || request.op == IoRequest::Op::flush) {
+    work_ = work_ + unflushed_;
+    unflushed_ = {};
+  }
+  const auto found = std::ranges::find(in_flight_, &request, &InFlight::request);
+  if (found == in_flight_.end()) return std::nullopt;
+  // Arrays and network disks serve many requests at once, and get as many as they serve in time.
+  if (now - found->sent > kTargetDiskLatency) {
+    depth_ = std::max<double>(depth_ - kDepthStep, kMinDepth);
+  } else if (is_saturated) {
+    depth_ = std::min<double>(depth_ + kDepthStep, kMaxDepth);
+  }
+  const Duration load = work_ - found->work_before - kNominalSeek;
+  in_flight_.erase(found);
+  if (in_flight_.empty()) work_ = {};
+  return load;
+}
+
+bool IoScheduler::has_read_backlog() const {
+  const Lane& reads = lanes_[static_cast<size_t>(IoClass::client)];
+  return reads.waiting.size() >= kBacklogRequests || reads.bytes >= kBacklogBytes;
+}
+
+}  // namespace cairn::engine
