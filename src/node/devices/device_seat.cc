@@ -49,8 +49,8 @@ DeviceSeat::Figures DeviceSeat::figures() {
   const auto time = [this](const char* name) { return &device_registry_.histogram(name, ""); };
   return {.sources = {{&shard_registry_, reactor}, {&device_registry_, device}},
           .read_time = time("engine_device_read_seconds"),
-          .durable_write_time = time("engine_device_durable_write_seconds"),
-          .flush_time = time("engine_device_flush_seconds")};
+          .flush_time = time("engine_device_flush_seconds"),
+          .service_times = &device_.service_times()};
 }
 
 }  // namespace cairn::node

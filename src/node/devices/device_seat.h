@@ -44,8 +44,8 @@ class DeviceSeat {
   struct Figures {
     std::vector<Registry::Source> sources;
     const Histogram* read_time = nullptr;
-    const Histogram* durable_write_time = nullptr;
     const Histogram* flush_time = nullptr;
+    const engine::UringDevice::ServiceTimes* service_times = nullptr;
     std::vector<Error> broken_shards{};  // why they couldn't be opened
   };
   Figures figures();

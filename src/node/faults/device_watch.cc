@@ -8,6 +8,17 @@
 #include "replica/fitness.h"
 
 namespace cairn::node {
+namespace {
+
+// With kDeviceHungAfter, this makes the 30 s after which Linux gives a command up.
+constexpr Duration kSaturatedDiskGrace = seconds(20);
+
+// A request may wait while a saturated disk completes others, but not for so long that it must be lost.
+Time stalled_since(const engine::DeviceProgress& progress) {
+  return std::clamp(progress.saturated_at, progress.oldest, progress.oldest + kSaturatedDiskGrace);
+}
+
+}  // namespace
 
 void DeviceWatch::sample(Time now) {
   for (auto& [id, watched] : devices_) {
@@ -19,8 +30,9 @@ void DeviceWatch::sample(Time now) {
     const uint64_t completed = progress.completed - watched.last.completed;
     const uint64_t mean_ns = completed == 0 ? 0 : (progress.latency_ns - watched.last.latency_ns) / completed;
     const bool worked = health(id).has_value();
-    samples_[id] = {.stalled_for = watched.unchanged >= 2 ? now - progress.oldest : Duration{},
-                    .latency = nanoseconds(static_cast<int64_t>(mean_ns))};
+    samples_[id] = {
+        .stalled_for = watched.unchanged >= 2 ? std::max(now - stalled_since(progress), Duration{}) : Duration{},
+        .latency = nanoseconds(static_cast<int64_t>(mean_ns))};
     watched.last = progress;
     const Result<void> works = health(id);
     if (worked && !works) LOG(error, "device {}: {}", id.to_string(), works.error().message());

@@ -138,6 +138,14 @@ TEST_F(Latency, AFlashDiskIsSlowAtMillisecondsAndASpinningOneIsNot) {
   EXPECT_FALSE(spinning.slow({}));
 }
 
+TEST_F(Latency, SeeksAreNotSlowOnADiskThatMayRotate) {
+  run(100, 100);
+  run(30, 12'000);
+  EXPECT_FALSE(latency_.slow(std::array{100.0}, true));
+  run(30, 80'000);
+  EXPECT_TRUE(latency_.slow({}, true));
+}
+
 TEST_F(Latency, WhatStaysSlowDoesNotBecomeUsualWithinMinutes) {
   run(1'000, 100);
   run(1'000, 8'000);

@@ -45,7 +45,8 @@ bool DeviceLatency::stays_slow(double normal) const {
   return intervals_ >= kLearning && slow_intervals >= kLeastSlow && is_slow(recent_, normal);
 }
 
-std::optional<std::string> DeviceLatency::slow(std::span<const double> peers) const {
+std::optional<std::string> DeviceLatency::slow(std::span<const double> peers, bool may_rotate) const {
+  if (may_rotate && recent_ <= kRules.front().least_us) return std::nullopt;
   if (stays_slow(usual_))
     return fmt::format("takes {}, compared with its usual {}", latency_text(recent_), latency_text(usual_));
   std::vector<double> others(peers.begin(), peers.end());

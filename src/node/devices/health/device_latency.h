@@ -36,8 +36,9 @@ class DeviceLatency {
   double recent_us() const { return recent_; }
   double usual_us() const { return usual_; }
 
-  // Why the device is slow now. `peers`: the recent means of the others of this node.
-  std::optional<std::string> slow(std::span<const double> peers) const;
+  // Why the device is slow now. `peers`: the recent means of the others of this node. If it `may_rotate`, the
+  // time of a seek is never slow.
+  std::optional<std::string> slow(std::span<const double> peers, bool may_rotate = false) const;
 
  private:
   // Whether a device that takes `us` is slow where `normal` is what it should take.

@@ -24,6 +24,18 @@ DeviceLatency::Totals totals_of(const std::vector<DeviceSeat::Figures>& parts,
   return totals;
 }
 
+using ServiceTimes = engine::UringDevice::ServiceTimes;
+
+DeviceLatency::Totals totals_of(const std::vector<DeviceSeat::Figures>& parts,
+                                engine::UringDevice::ServiceTime ServiceTimes::* kind) {
+  DeviceLatency::Totals totals;
+  for (const DeviceSeat::Figures& figures : parts) {
+    totals.count += (figures.service_times->*kind).requests.value();
+    totals.us += (figures.service_times->*kind).us.value();
+  }
+  return totals;
+}
+
 std::string device_label_of(Id128 device) { return fmt::format("device=\"{}\"", device.to_string().substr(0, 8)); }
 
 }  // namespace
@@ -45,11 +57,13 @@ DeviceMetrics::Watch::Watch(const OwnDevice& own, std::vector<DeviceSeat::Figure
                                        "Pages of a device's metadata that are known to be corrupt", label)) {}
 
 void DeviceMetrics::Watch::sample() {
-  reads.sample(totals_of(figures, &DeviceSeat::Figures::read_time));
-  durable_writes.sample(totals_of(figures, &DeviceSeat::Figures::durable_write_time));
-  flushes.sample(totals_of(figures, &DeviceSeat::Figures::flush_time));
-  read_gauge.set(static_cast<int64_t>(reads.recent_us()));
-  flush_gauge.set(static_cast<int64_t>(flushes.recent_us()));
+  reads.sample(totals_of(figures, &ServiceTimes::reads));
+  durable_writes.sample(totals_of(figures, &ServiceTimes::durable_writes));
+  flushes.sample(totals_of(figures, &ServiceTimes::flushes));
+  queued_reads.sample(totals_of(figures, &DeviceSeat::Figures::read_time));
+  queued_flushes.sample(totals_of(figures, &DeviceSeat::Figures::flush_time));
+  read_gauge.set(static_cast<int64_t>(queued_reads.recent_us()));
+  flush_gauge.set(static_cast<int64_t>(queued_flushes.recent_us()));
   if (!device.is_self_contained()) return;
   repaired_metadata.add(device.store->files().repaired_pages() - repaired_metadata.value());
   uint64_t corrupt = 0;
@@ -81,15 +95,16 @@ void DeviceMetrics::sample() {
     std::vector<double> durable_writes;
     std::vector<double> flushes;
     for (const auto& [other, peer] : watches_) {
-      if (other == device) continue;
+      if (other == device || peer.device.disk.is_rotational() != watch.device.disk.is_rotational()) continue;
       reads.push_back(peer.reads.recent_us());
       durable_writes.push_back(peer.durable_writes.recent_us());
       flushes.push_back(peer.flushes.recent_us());
     }
+    const bool may_rotate = !watch.device.disk.is_solid_state();
     std::optional<std::string> slow;
-    if (const auto why = watch.reads.slow(reads)) slow = "a read " + *why;
-    if (const auto why = watch.durable_writes.slow(durable_writes)) slow = "a durable write " + *why;
-    if (const auto why = watch.flushes.slow(flushes)) slow = "a flush " + *why;
+    if (const auto why = watch.reads.slow(reads, may_rotate)) slow = "a read " + *why;
+    if (const auto why = watch.durable_writes.slow(durable_writes, may_rotate)) slow = "a durable write " + *why;
+    if (const auto why = watch.flushes.slow(flushes, may_rotate)) slow = "a flush " + *why;
     if (slow && !watch.slow) LOG(warn, "device {} is slow: {}", device.to_string(), *slow);
     if (!slow && watch.slow) LOG(info, "device {} is no longer slow", device.to_string());
     watch.slow = std::move(slow);
@@ -110,8 +125,8 @@ void DeviceMetrics::fill(admin::DeviceStatus& status) const {
   const auto watch = watches_.find(status.id);
   if (watch == watches_.end()) return;
   status.slow = watch->second.slow.value_or("");
-  status.read_us = watch->second.reads.recent_us();
-  status.flush_us = watch->second.flushes.recent_us();
+  status.read_us = watch->second.queued_reads.recent_us();
+  status.flush_us = watch->second.queued_flushes.recent_us();
 }
 
 std::optional<std::string> DeviceMetrics::slowness(Id128 device) const {

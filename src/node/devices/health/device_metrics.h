@@ -37,6 +37,9 @@ class DeviceMetrics {
 
     const OwnDevice& device;
     const std::vector<DeviceSeat::Figures> figures;
+    // As clients see them, with queueing. The others are service times.
+    DeviceLatency queued_reads;
+    DeviceLatency queued_flushes;
     DeviceLatency reads;
     DeviceLatency durable_writes;
     DeviceLatency flushes;
