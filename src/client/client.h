@@ -23,6 +23,7 @@
 // error, some of them may have taken effect.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -51,6 +52,15 @@ struct CallContext {
   Trace trace{};  // of the request that this is done for
   // Of a write that can't be cancelled: its host has gone or has aborted it. See block::LeasedClient.
   CancelToken abandoned{};
+  // While disks refuse the call as overloaded (engine/overload.h), it may go on beyond `deadline` until this time.
+  Time overload_deadline{};
+
+  Time last_deadline() const { return std::max(deadline, overload_deadline); }
+  // For a timeout that only detects faults. One that safety depends on must lower both deadlines.
+  void time_out_unless_overloaded(Time at) {
+    overload_deadline = last_deadline();
+    deadline = std::min(deadline, at);
+  }
 };
 
 // After this error nobody knows whether a write or batch took effect or still will; after any other one it did not.

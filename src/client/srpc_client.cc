@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "client/srpc_client_call.h"
+#include "engine/overload.h"
 #include "reactor/deadline.h"
 #include "replica/copy_rate.h"
 #include "replica/hint_text.h"
@@ -138,6 +139,7 @@ Result<srpc::Channel*> SrpcClient::channel_at(const control::ReplicaEntry& place
 
 bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& target, const Error& error,
                               const srpc::ErrorDetail& detail) {
+  if (engine::is_overload(error)) overloaded_at_ = context_.loop.now();
   const Errc code = error.code();
   if (code == Errc::stale_epoch) {
     const uint64_t before = map_.epoch;
@@ -163,7 +165,7 @@ Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32
   request.meta.offset = offset;
   request.meta.length = length;
   if (local_reads_.is_worthwhile(chunk, length)) {
-    context.deadline = deadline_of(context);
+    context.time_out_unless_overloaded(deadline_of(context));
     const uint64_t life = life_;
     CO_TRY(const auto index,
            co_await call<methods::ChunkReadIndex>(group_of_chunk(chunk), &request, Repeat::always, context));

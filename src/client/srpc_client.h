@@ -191,6 +191,10 @@ class SrpcClient final : public Client {
   Time deadline_of(const CallContext& context) const {
     return std::min(context.deadline, context_.loop.now() + options_.call_timeout);
   }
+  // The timeout starts again with each sign of overload. Any call's counts: others wait for what that one holds.
+  Time renewed(Time deadline, const CallContext& context) const {
+    return std::max(deadline, std::min(context.last_deadline(), overloaded_at_ + options_.call_timeout));
+  }
 
   // In srpc_client_call.h. The request's struct has a field `group`, which is set; and a field `tag` if there is a
   // `write`. A write without one ends with stale_epoch, and without effect, when its group is replicated.
@@ -235,6 +239,7 @@ class SrpcClient final : public Client {
   std::optional<Time> lost_data_met_at_;
   Time key_copy_flushed_{};  // when the last flush began
   bool closing_ = false;
+  Time overloaded_at_{INT64_MIN};
   uint64_t life_ = 0;  // grows each time that it is opened again
   size_t own_calls_ = 0;
   Event idle_;  // own_calls_ == 0

@@ -60,7 +60,7 @@ template <srpc::Method M>
 SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request, Repeat repeat, CallContext context,
                                       size_t reply_bytes, [[maybe_unused]] Routes::OpenWrite* write) {
   constexpr bool kTagged = requires { request->meta.tag; };
-  const Time deadline = deadline_of(context);
+  Time deadline = deadline_of(context);
   Retry retry(context_.loop, repeat, options_.lost_tries);
   // Whoever waits while the client is closed mustn't go on when it is open again.
   const uint64_t life = life_;
@@ -79,8 +79,12 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
     // behind it, and with them those who wait for them and hold that memory.
     mem::BufChain memory;
     if (reply_bytes > 0 && !target.channel->by_reference()) {
+      const Time asked_at = context_.loop.now();
       Deadline until(context_.loop, deadline, context.cancel);
-      CO_TRY(memory, co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token()));
+      auto taken = co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token());
+      if (context_.loop.now() > asked_at) deadline = renewed(deadline, context);
+      if (taken.code() == Errc::timed_out && !context.cancel.cancelled() && context_.loop.now() < deadline) continue;
+      CO_TRY(memory, std::move(taken));
       if (life != life_) co_return Error(Errc::closed, "the client was closed during the call");
       CO_TRY(target, routes_.target(group));  // after the wait: it may be another now
       if constexpr (kIsChunkMethod<M>) {
@@ -113,6 +117,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
     if (!retry.wanted(reply.code(), replicated)) co_return reply;
     // Whoever writes must look anew at what is lost, or the rest of a chunk would read as zeroes.
     if (lost_chunks(group) != lost && repeat == Repeat::when_refused) co_return Error(Errc::busy, "chunks were lost");
+    if (reply.code() == Errc::busy) deadline = renewed(deadline, context);
     const Duration pause = retry.pause(detail.retry_after, has_news);
     // What the server said is worth more than that there was no time to ask again.
     if (context_.loop.now() + pause >= deadline || closing_) co_return reply;

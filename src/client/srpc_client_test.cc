@@ -239,6 +239,27 @@ TEST_F(SrpcClientTest, WaitsForAGroupThatIsUnavailable) {
   EXPECT_GE(rig.loop.now(), start + milliseconds(500));
 }
 
+TEST_F(SrpcClientTest, AnOverloadedDiskDelaysReadsBeyondTheTimeout) {
+  constexpr uint32_t kReads = 100;
+  ASSERT_TRUE(run(&Client::chunk_write, chunk(1), 0u, payload(kReads * 8192, 'a')));
+  rig.stop();
+  rig.start();
+  for (auto& shard : rig.shards) {
+    shard->device().overloaded = true;
+    shard->device().max_latency_us = 1'000'000;
+  }
+  struct Host {
+    static Task<void> read(Client* client, uint32_t offset) {
+      EXPECT_EQ((co_await client->chunk_read(chunk(1), offset, 4096, {})).code(), Errc::ok);
+    }
+  };
+  const Time start = rig.loop.now();
+  Scope scope(rig.loop);
+  for (uint32_t i = kReads; i-- > 0;) scope.spawn(&Host::read, rig.client.get(), i * 8192);
+  rig.loop.run(&Scope::join, &scope);
+  EXPECT_GT(rig.loop.now() - start, seconds(40));
+}
+
 TEST_F(SrpcClientTest, GivesUpAtTheDeadlineWithTheServersReason) {
   rig.loop.run(&replica::GroupHost::leave, rig.host.get(), NodeRig::kDevice);
   const Time start = rig.loop.now();

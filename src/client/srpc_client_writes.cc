@@ -28,7 +28,7 @@ constexpr Duration kAskOthersPause = milliseconds(50);
 template <srpc::Method M>
 Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> request, CallContext context,
                                           Routes::OpenWrite* write, std::optional<Error> attempted) {
-  context.deadline = deadline_of(context);
+  context.time_out_unless_overloaded(deadline_of(context));
   const uint64_t life = life_;
   for (;; attempted.reset()) {
     if (!attempted) {
@@ -124,7 +124,7 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
           {routes_.client_id(), chunk, offset, static_cast<uint32_t>(data.size())}, context_.loop.now())) {
     const bool tagged = own->raft() != nullptr;
     if (tagged) {
-      context.deadline = deadline_of(context);
+      context.time_out_unless_overloaded(deadline_of(context));
       (void)write.next_attempt(own->leader_hint());
     }
     OwnCall call(*this, context);
@@ -176,7 +176,7 @@ Task<Result<void>> SrpcClient::chunk_zero(engine::ChunkId chunk, engine::Extent 
   const auto first = std::min(range.end(), static_cast<uint32_t>(engine::round_up(range.offset, engine::kPageBytes)));
   const std::array bounds{range.offset, first, std::max(first, range.end() / engine::kPageBytes * engine::kPageBytes),
                           range.end()};
-  context.deadline = deadline_of(context);
+  context.time_out_unless_overloaded(deadline_of(context));
   for (size_t i = 0; i + 1 < bounds.size(); ++i) {
     if (bounds[i] == bounds[i + 1]) continue;
     const Change change{

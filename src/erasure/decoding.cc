@@ -60,9 +60,11 @@ class Gathering {
 
   Task<void> read(uint32_t position) {
     const Time began = client_.loop().now();
-    auto bytes =
-        co_await client_.read(control::fragment_of(stripe_, position), range_, use_,
-                              {.deadline = context_.deadline, .cancel = reads_.token(), .trace = context_.trace});
+    auto bytes = co_await client_.read(control::fragment_of(stripe_, position), range_, use_,
+                                       {.deadline = context_.deadline,
+                                        .cancel = reads_.token(),
+                                        .trace = context_.trace,
+                                        .overload_deadline = context_.overload_deadline});
     if (found_.positions.size() == code_.data) {
       if (began + kSlowRead <= client_.loop().now())
         client_.mark_slow(owner_of(client_.map(), group_at(position)).place);

@@ -5,6 +5,7 @@
 
 #include "client/outages.h"
 #include "client/srpc_client_call.h"
+#include "engine/overload.h"
 #include "mem/checksums.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
@@ -75,7 +76,7 @@ Task<Result<mem::BufChain>> FragmentClient::call_at(Holder holder, Request reque
   request.meta.epoch = holder.epoch;
   const bool is_for_client = std::is_same_v<M, methods::FragmentRead> && request.meta.use == Use::client;
   const size_t reply_bytes = is_for_client ? uint32_t{request.meta.length} : 0;
-  const Time give_up = std::min(context.deadline, loop_.now() + kRefusalTimeout);
+  Time give_up = std::min(context.deadline, loop_.now() + kRefusalTimeout);
   bool has_reconnected = false;
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, kLongestRefusalPause)) {
     auto reply = co_await client_.call_place<M>(holder.place, request, context, reply_bytes);
@@ -84,6 +85,10 @@ Task<Result<mem::BufChain>> FragmentClient::call_at(Holder holder, Request reque
     if (reply) co_return std::move(reply->data);
     if (map().groups[holder.group.value].epoch != holder.epoch)
       co_return Error(Errc::stale_epoch, "the position has changed");
+    if (engine::is_overload(reply.error())) {
+      context.deadline = context.last_deadline();  // The client limits each attempt.
+      give_up = std::min(context.deadline, loop_.now() + kRefusalTimeout);
+    }
     const bool again =
         client::is_refused(reply.code()) || (reply.code() == Errc::closed && !std::exchange(has_reconnected, true));
     if (!again || loop_.now() + pause >= give_up) {

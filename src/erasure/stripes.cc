@@ -104,6 +104,7 @@ Task<Result<void>> Stripes::read_part(const Stripe* stripe, uint32_t position, e
   const engine::ChunkId fragment = control::fragment_of(stripe->id, position);
   const engine::Extent part = part_at(*stripe, range, position);
   context.deadline = std::min(context.deadline, fragments_.loop().now() + kSlowRead);
+  context.overload_deadline = {};
   Result<mem::BufChain> bytes = co_await fragments_.read(fragment, part, Use::client, context);
   if (bytes.code() == Errc::timed_out)
     fragments_.mark_slow(owner_of(fragments_.map(), fragments_.map().group_of_chunk(fragment)).place);
@@ -152,7 +153,7 @@ Task<Result<mem::BufChain>> Stripes::read_degraded(Stripe stripe, engine::Extent
   std::vector<mem::BufChain> decoded;
   if (!missing.empty()) {
     degraded_reads_.add();
-    Deadline until(fragments_.loop(), std::min(context.deadline, fragments_.loop().now() + kDecodeTimeout),
+    Deadline until(fragments_.loop(), std::min(context.last_deadline(), fragments_.loop().now() + kDecodeTimeout),
                    context.cancel);
     CO_TRY(decoded, co_await decode(&fragments_.pool(), stripe.code, &sources, missing, window.length,
                                     mem::Purpose::client, until.token()));

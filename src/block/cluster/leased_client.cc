@@ -177,7 +177,7 @@ Task<Result<void>> LeasedClient::change(Attempt attempt, Repeat repeat, CallCont
 template <typename T, typename Attempt>
 Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
   const InFlight in_flight(*this);
-  context.deadline = std::min(context.deadline, loop_.now() + kLeasedCallTime);
+  context.time_out_unless_overloaded(loop_.now() + kLeasedCallTime);
   for (;;) {
     if (!usable()) CO_TRY(co_await wait_usable(context));
     const Id128 name = lease_.name;

@@ -97,9 +97,10 @@ void StoredReader::start_fetch() {
 
 Task<void> StoredReader::fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, erasure::Stripe stripe,
                                      engine::Extent range, Time deadline) {
-  fetch->result = co_await core->stripes->read(
-      stripe, range,
-      {.deadline = std::min(deadline, core->loop.now() + kCodedReadTimeout), .cancel = core->background.token()});
+  fetch->result = co_await core->stripes->read(stripe, range,
+                                               {.deadline = std::min(deadline, core->loop.now() + kCodedReadTimeout),
+                                                .cancel = core->background.token(),
+                                                .overload_deadline = deadline});
   fetch->done.set();
 }
 
