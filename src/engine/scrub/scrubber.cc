@@ -13,9 +13,11 @@
 namespace cairn::engine {
 namespace {
 
-constexpr size_t kUnitsAtOnce = 4;
+constexpr ScrubBatch::Shape kFastDeviceStep{.reads = 1, .reads_in_flight = 1, .units_per_read = 4};
+// The disk must have the next read when one ends.
+constexpr ScrubBatch::Shape kSlowDiskStep{.reads = 24, .reads_in_flight = 3, .units_per_read = 16};
+constexpr uint32_t kMapsPerStep = 64;
 constexpr Duration kLongestWait = seconds(60);  // what a pass has to read changes meanwhile
-constexpr Duration kLongestYield = milliseconds(100);
 constexpr Duration kSaveInterval = seconds(600);
 constexpr size_t kMostToMend = 4096;
 constexpr Duration kRepairRetryPause = seconds(1);
@@ -26,6 +28,11 @@ constexpr Duration kCheckpointPause = milliseconds(500);
 // Of the interval: what is left is for times without a moment of quiet.
 constexpr Duration goal_of(Duration interval) { return interval / 10 * 9; }
 
+// For 2 to 16 GiB of data. It follows the shard's size, so that a disk with many shards takes little more.
+uint64_t batch_memory_limit(const ShardLayout& layout) {
+  return std::clamp<uint64_t>(layout.unit_count / 64, kMiB / 2, 4 * kMiB);
+}
+
 }  // namespace
 
 Scrubber::Scrubber(ShardState& state, Journal& journal, Listener& listener)
@@ -33,7 +40,8 @@ Scrubber::Scrubber(ShardState& state, Journal& journal, Listener& listener)
       journal_(journal),
       listener_(listener),
       mender_(state, journal, listener),
-      wake_(state.context.loop) {}
+      wake_(state.context.loop),
+      pace_(state, [&listener] { return listener.has_client_io(); }) {}
 
 void Scrubber::start_now() {
   if (asked_ || state_.damage) return;
@@ -58,7 +66,7 @@ void Scrubber::count_time() {
 }
 
 std::optional<Time> Scrubber::due() const {
-  if (asked_) return counted_;
+  if (asked_ || batch_) return counted_;
   const uint64_t total = state_.space.used();
   const Duration goal = goal_of(state_.options.scrub_interval);
   if (total == 0 || goal.ns <= 0) return std::nullopt;
@@ -78,13 +86,16 @@ Task<void> Scrubber::run(CancelToken token) {
       retry_at_ = Time::never();
     }
     if (!to_mend_.empty()) {
+      pace_.end_turn();
       co_await mend_one(token);
     } else if (const auto at = due(); at && *at <= counted_) {
       co_await step(token);
     } else {
+      pace_.end_turn();
       co_await wait(token);
     }
   }
+  pace_.end_turn();
   asked_ = false;
 }
 
@@ -100,37 +111,35 @@ Task<void> Scrubber::wait(CancelToken token) {
   (void)co_await wake_.wait(deadline.token());
 }
 
-Task<void> Scrubber::make_way(CancelToken token) {
-  Loop& loop = state_.context.loop;
-  // Clients' reads that take longer than usual get the device to themselves for the most part.
-  const int64_t usual = asked_ ? 1 : 9;
-  const bool strained = state_.client_reads.is_strained(loop.now());
-  const Duration rest = std::exchange(read_time_, {}) * (strained ? 4 * usual : usual);
-  if (rest.ns > 0) (void)co_await loop.sleep(rest, token);
-  // With a short interval there is less time to be polite.
-  const Duration interval = state_.options.scrub_interval;
-  const Time latest = loop.now() + (interval.ns > 0 ? std::min(interval / 1000, kLongestYield) : kLongestYield);
-  for (Duration pause = microseconds(100); listener_.has_client_io() && loop.now() < latest; pause = pause * 2) {
-    if (!co_await loop.sleep(pause, token)) co_return;
-  }
-}
-
 Task<void> Scrubber::step(CancelToken token) {
   ScrubMark& mark = state_.scrub;
-  if (mark.after.is_zero() && mark.checked_units == 0) co_await check_journal(token);
-  const auto next = state_.chunks.next_after(mark.after);
-  if (!next) {
-    const uint64_t ending = begun_;
-    co_await state_.signatures.finish_pass(token);
-    if (begun_ == ending) finish_pass();
-    co_return;
+  if (batch_pass_ != begun_) batch_.reset();
+  if (!batch_) {
+    if (mark.after.is_zero() && mark.checked_units == 0) co_await check_journal(token);
+    if (!state_.chunks.next_after(mark.after)) {
+      pace_.end_turn();
+      const uint64_t ending = begun_;
+      co_await state_.signatures.finish_pass(token);
+      if (begun_ == ending) finish_pass();
+      co_return;
+    }
+    batch_.emplace(state_);
+    batch_end_ = mark.after;
+    batch_pass_ = begun_;
   }
-  const ChunkId chunk = *next;
-  const uint64_t pass = begun_;
-  co_await check_chunk(chunk, token);
-  if (token.cancelled() || begun_ != pass) co_return;  // somebody has asked for a new one meanwhile
-  mark.after = chunk;
-  state_.scrub_moved = true;
+  co_await pace_.begin_step(asked_, token);
+  if (batch_->is_sealed()) {
+    co_await verify_batch(token);
+  } else {
+    co_await fill_batch(token);
+  }
+  if (token.cancelled() || batch_pass_ != begun_) co_return;  // somebody has asked for a new one meanwhile
+  if (batch_->is_done()) {
+    mark.after = batch_end_;
+    mark.checked_units += batch_->read_units();
+    state_.scrub_moved = true;
+    batch_.reset();
+  }
   co_await state_.context.loop.yield();
 }
 
@@ -153,14 +162,14 @@ Task<void> Scrubber::check_journal(CancelToken token) {
   const auto superblock = co_await check.superblock();
   std::string rot = superblock.value_or("");
   while (rot.empty() && !token.cancelled()) {
-    co_await make_way(token);
-    const Time begin = state_.context.loop.now();
+    co_await pace_.begin_step(asked_, token);
     const auto found = co_await check.next();
-    read_time_ = state_.context.loop.now() - begin;
+    pace_.end_step(1);
     if (!found || *found == JournalCheck::Found::done) co_return;
     if (*found == JournalCheck::Found::rot) rot = fmt::format("the journal at position {}", check.position().value);
   }
   if (rot.empty()) co_return;
+  pace_.end_turn();
   state_.metrics.corrupt_pages.add();
   LOG(error, "shard {}: {} does not match its checksum; a checkpoint will replace it", state_.extent.shard, rot);
   // The pass skips small writes until they are written back, and so would miss one that the journal has lost.
@@ -170,87 +179,58 @@ Task<void> Scrubber::check_journal(CancelToken token) {
   }
 }
 
-// Units from number `from` on that lie side by side on the device. The first one gets `memory`; there are more when
-// there is memory for them now.
-std::vector<Scrubber::Target> Scrubber::next_targets(ChunkId chunk, uint32_t from, mem::Buf memory) const {
-  std::vector<Target> targets;
-  const auto found = state_.chunks.find(chunk);
-  if (found == state_.chunks.end()) return targets;
-  const auto& slots = found->second.slots;
-  for (uint32_t index = from; index < slots.size() && targets.size() < kUnitsAtOnce; ++index) {
-    const auto places = places_of(state_, chunk, index);
-    if (places.empty() && targets.empty()) continue;
-    if (places.size() > 1 && targets.empty()) {
-      // One after the other, in the same memory.
-      for (const UnitSlot& place : places) {
-        targets.push_back({.index = index, .slot = place, .pages = pages_at_home(state_, place), .memory = memory});
-      }
-      break;
-    }
-    if (!targets.empty()) {
-      if (places.size() != 1 || places.front().unit != targets.back().slot.unit + 1) break;
-      auto more = state_.context.pool.try_alloc(kUnitBytes, mem::Purpose::internal);
-      if (!more) break;
-      memory = *std::move(more);
-    }
-    const UnitSlot& slot = places.front();
-    targets.push_back({.index = index, .slot = slot, .pages = pages_at_home(state_, slot), .memory = memory});
-  }
-  return targets;
-}
-
-Task<void> Scrubber::check_chunk(ChunkId chunk, CancelToken token) {
-  const ChunkPin pin = state_.slots.pin(chunk);
-  const bool in_use = state_.slots.has(chunk);
-  if (const auto loaded = co_await state_.slots.load(chunk); !loaded) {
-    if (loaded.code() != Errc::corrupt) co_return;
+Task<bool> Scrubber::load_map(ChunkId chunk) {
+  const Result<void> loaded = co_await state_.slots.load(chunk);
+  if (loaded.code() == Errc::corrupt) {
     state_.metrics.corrupt_pages.add();
     LOG(error, "shard {}: {}: the metadata store is corrupt, and the shard may fail to reopen; drain its device now",
         state_.extent.shard, loaded.error().message());
-    co_return;
   }
-  for (uint32_t index = 0; !token.cancelled();) {
-    co_await make_way(token);
-    auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
-    if (!memory) co_return;
-    auto targets = next_targets(chunk, index, *std::move(memory));
-    if (targets.empty()) break;
-    index = targets.back().index + 1;
-    state_.scrub.checked_units += targets.size();
-    state_.metrics.scrubbed_bytes.add(targets.size() * kUnitBytes);
-    const Time begin = state_.context.loop.now();
-    co_await check(chunk, std::move(targets));
-    read_time_ = state_.context.loop.now() - begin;
-  }
-  if (!in_use) state_.slots.done_with(chunk);
+  co_return loaded.has_value();
 }
 
-Task<void> Scrubber::check(ChunkId chunk, std::vector<Target> targets) {
-  bool done = false;
-  if (targets.size() == 1 || targets[0].index != targets[1].index) {
-    mem::BufChain all;
-    for (const Target& target : targets) all.append(target.memory);
-    state_.metrics.read_bytes.add(all.size());
-    const uint64_t offset = state_.layout.unit_offset(targets.front().slot.unit);
-    done = (co_await read(state_.context.device, offset, std::move(all))).has_value();
-  }
-  if (state_.damaged.pages() > 0) {  // what is still damaged is found again now
-    for (const Target& target : targets) state_.damaged.forget_unit(chunk, target.index);
-  }
-  for (const Target& target : targets) {
-    if (done && mismatches(target.slot, target.pages, target.memory.bytes()) == 0) {
-      state_.signatures.add(chunk, target.index, target.pages, target.memory.bytes());
-      continue;
+Task<void> Scrubber::fill_batch(CancelToken token) {
+  uint32_t maps = 0;
+  for (; maps < kMapsPerStep && !batch_->is_sealed() && !token.cancelled(); ++maps) {
+    const auto next = state_.chunks.next_after(batch_end_);
+    if (!next) {
+      batch_->seal();
+      break;
     }
-    // Once more, by itself: what a cable or a moment has spoiled isn't damage.
-    const uint16_t bad = co_await read_and_check(state_, target.slot, target.pages, target.memory);
-    const uint16_t spoiled = still_spoiled(state_, chunk, target.index, target.slot, bad);
+    batch_end_ = *next;
+    const ChunkPin pin = state_.slots.pin(batch_end_);
+    const bool in_use = state_.slots.has(batch_end_);
+    if (co_await load_map(batch_end_)) batch_->add(batch_end_);
+    if (!in_use) state_.slots.done_with(batch_end_);
+    if (!state_.context.device.is_slow() || batch_->memory_bytes() >= batch_memory_limit(state_.layout)) batch_->seal();
+  }
+  if (state_.context.device.is_slow()) pace_.end_step(maps);
+}
+
+Task<void> Scrubber::verify_batch(CancelToken token) {
+  const auto found =
+      co_await batch_->verify_next(state_.context.device.is_slow() ? kSlowDiskStep : kFastDeviceStep, token);
+  for (const auto& [chunk, index] : found.suspects) {
+    if (!token.cancelled()) co_await recheck(chunk, index, token);
+  }
+  pace_.end_step(found.reads + static_cast<uint32_t>(found.suspects.size()));
+}
+
+// Once more, by itself: what a cable or a moment has spoiled isn't damage.
+Task<void> Scrubber::recheck(ChunkId chunk, uint32_t index, CancelToken token) {
+  const ChunkPin pin = state_.slots.pin(chunk);
+  if (!co_await load_map(chunk)) co_return;
+  const auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
+  if (!memory) co_return;
+  state_.damaged.forget_unit(chunk, index);  // what is still damaged is found again now
+  for (const UnitSlot& place : places_of(state_, chunk, index)) {
+    const uint16_t bad = co_await read_and_check(state_, place, pages_at_home(state_, place), *memory);
+    const uint16_t spoiled = still_spoiled(state_, chunk, index, place, bad);
     for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
       if ((spoiled >> page & 1) == 0) continue;
-      note_damage(state_, chunk, target.index * kPagesPerUnit + page,
-                  state_.layout.page_offset(home_page(target.slot.unit, page)));
-      failed_.erase({chunk, target.index});
-      look_after(chunk, target.index * kPagesPerUnit + page);
+      note_damage(state_, chunk, index * kPagesPerUnit + page, state_.layout.page_offset(home_page(place.unit, page)));
+      failed_.erase({chunk, index});
+      look_after(chunk, index * kPagesPerUnit + page);
     }
   }
 }
@@ -277,7 +257,8 @@ Task<void> Scrubber::mend_one(CancelToken token) {
 }
 
 ScrubStatus Scrubber::status() const {
-  const ScrubMark& mark = state_.scrub;
+  ScrubMark mark = state_.scrub;
+  if (batch_ && batch_pass_ == begun_) mark.checked_units += batch_->read_units();
   const uint64_t total = std::max<uint64_t>(state_.space.used(), mark.checked_units);
   ScrubStatus status{.passes = mark.passes,
                      .checked_bytes = mark.checked_units * kUnitBytes,

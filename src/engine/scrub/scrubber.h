@@ -2,22 +2,21 @@
 // the chunk map. They stand with the pointers, so that a write that was lost or went elsewhere is found like a flipped
 // bit.
 //
-// A pass goes through the chunks in the order of their ids, and first looks at superblock and journal (JournalCheck).
-// It is spread over ShardOptions::scrub_interval, and where it is survives a restart (ScrubMark). Clients come first:
-// before each reading of at most 256 KiB it waits for a moment without their I/O, though not for ever, and it never
-// takes more than a tenth of the device's time, or half of it in a pass that somebody has asked for; a quarter of that
-// while clients' reads take longer than they usually do (LatencyWatch).
+// A pass first looks at superblock and journal (JournalCheck). Then it takes the chunks in the order of their ids, in
+// batches, and reads each batch in disk order. On a fast device a batch is one chunk. The pass is spread over
+// ShardOptions::scrub_interval, and after a restart it resumes with the batch that it was in (ScrubMark).
 //
-//   run ──▶ due? ──▶ next chunk ──▶ a few units ──▶ all match ──▶ rest, go on
+//   run ──▶ due? ──▶ next batch ──▶ a few units ──▶ all match ──▶ rest (ScrubPace), go on
 //                                                └─▶ read again, each unit for itself ──▶ note_damage ──▶ Mender
 #pragma once
 
 #include <optional>
 #include <set>
-#include <vector>
 
 #include "engine/journal/journal.h"
 #include "engine/scrub/mender.h"
+#include "engine/scrub/scrub_batch.h"
+#include "engine/scrub/scrub_pace.h"
 #include "engine/scrub/unit_check.h"
 #include "engine/shard/shard_state.h"
 #include "reactor/cancel.h"
@@ -49,22 +48,15 @@ class Scrubber {
   ScrubStatus status() const;
 
  private:
-  struct Target {
-    uint32_t index = 0;  // of the unit in the chunk
-    UnitSlot slot;
-    uint16_t pages = 0;
-    mem::Buf memory;
-  };
-
   void count_time();
   std::optional<Time> due() const;  // the next chunk; none: not before something changes
   Task<void> wait(CancelToken token);
-  Task<void> make_way(CancelToken token);
   Task<void> step(CancelToken token);
   Task<void> check_journal(CancelToken token);
-  Task<void> check_chunk(ChunkId chunk, CancelToken token);
-  std::vector<Target> next_targets(ChunkId chunk, uint32_t from, mem::Buf memory) const;
-  Task<void> check(ChunkId chunk, std::vector<Target> targets);
+  Task<bool> load_map(ChunkId chunk);
+  Task<void> fill_batch(CancelToken token);
+  Task<void> verify_batch(CancelToken token);
+  Task<void> recheck(ChunkId chunk, uint32_t index, CancelToken token);
   Task<void> mend_one(CancelToken token);
   void finish_pass();
 
@@ -73,8 +65,12 @@ class Scrubber {
   Listener& listener_;
   Mender mender_;
   Event wake_;
-  Time counted_;        // up to here state_.scrub.elapsed counts
-  Duration read_time_;  // of the last reading
+  ScrubPace pace_;
+  // It has the chunks after state_.scrub.after, up to batch_end_, and is obsolete unless batch_pass_ == begun_.
+  std::optional<ScrubBatch> batch_;
+  ChunkId batch_end_;
+  uint64_t batch_pass_ = 0;
+  Time counted_;  // up to here state_.scrub.elapsed counts
   Time save_due_;
   bool asked_ = false;
   uint64_t begun_ = 0;                              // passes, in this life

@@ -1,0 +1,111 @@
+#include "engine/scrub/scrub_batch.h"
+
+#include <algorithm>
+
+#include "base/crc32c.h"
+#include "engine/device/device_group.h"
+#include "engine/scrub/unit_check.h"
+#include "reactor/scope.h"
+
+namespace cairn::engine {
+namespace {
+
+// Each step is a bijection, so a single wrong checksum always changes the result.
+template <typename Checksum>
+uint32_t digest_of_pages(uint16_t pages, Checksum checksum_of) {
+  uint32_t digest = 0;
+  for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
+    if ((pages >> page & 1) == 0) continue;
+    digest = (digest ^ checksum_of(page)) * 0x9e3779b1U;
+    digest ^= digest >> 15;
+  }
+  return digest;
+}
+
+}  // namespace
+
+void ScrubBatch::add(ChunkId chunk) {
+  ASSERT(!sealed_);
+  for (uint32_t index = 0; index < kUnitsPerChunk; ++index) {
+    for (const UnitSlot& place : places_of(state_, chunk, index)) {
+      const uint16_t pages = pages_at_home(state_, place);
+      entries_.push_back({.unit = place.unit,
+                          .digest = digest_of_pages(pages, [&](uint32_t page) { return place.crc[page]; }),
+                          .chunk = static_cast<uint32_t>(chunks_.size()),
+                          .pages = pages,
+                          .index = static_cast<uint16_t>(index)});
+    }
+  }
+  chunks_.push_back({chunk, last_change_of(chunk)});
+}
+
+Index ScrubBatch::last_change_of(ChunkId chunk) const {
+  const auto found = state_.chunks.stat(chunk);
+  return found ? found->last_change : Index();
+}
+
+void ScrubBatch::seal() {
+  std::ranges::sort(entries_, {}, [](const Planned& entry) { return std::pair(entry.unit.value, entry.chunk); });
+  sealed_ = true;
+}
+
+Task<ScrubBatch::Findings> ScrubBatch::verify_next(Shape shape, CancelToken token) {
+  ASSERT(sealed_);
+  Findings findings;
+  Scope readers(state_.context.loop);
+  for (uint32_t i = 0; i < shape.reads_in_flight; ++i)
+    readers.spawn(&ScrubBatch::read_runs, this, shape, &findings, token);
+  co_await readers.join();
+  co_return findings;
+}
+
+std::vector<mem::Buf> ScrubBatch::take_run(uint32_t max_units, mem::Buf first) {
+  std::vector<mem::Buf> buffers;
+  buffers.push_back(std::move(first));
+  for (++next_; next_ < entries_.size(); ++next_) {
+    const uint32_t distance = entries_[next_].unit.value - entries_[next_ - 1].unit.value;
+    if (distance == 0) continue;
+    if (distance > 1 || buffers.size() == max_units) break;
+    auto more = state_.context.pool.try_alloc(kUnitBytes, mem::Purpose::internal);
+    if (!more) break;
+    buffers.push_back(*std::move(more));
+  }
+  return buffers;
+}
+
+Task<void> ScrubBatch::read_runs(Shape shape, Findings* findings, CancelToken token) {
+  while (findings->reads < shape.reads && !is_done() && !token.cancelled()) {
+    auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
+    if (!memory || is_done()) co_return;
+    const size_t begin = next_;
+    const std::vector<mem::Buf> buffers = take_run(shape.units_per_read, *std::move(memory));
+    const auto run = std::span(entries_).subspan(begin, next_ - begin);
+    mem::BufChain all;
+    for (const mem::Buf& buffer : buffers) all.append(buffer);
+    ++findings->reads;
+    read_units_ += buffers.size();
+    state_.metrics.read_bytes.add(all.size());
+    state_.metrics.scrubbed_bytes.add(all.size());
+    DeviceGroup reading(state_.context.device, 1, IoClass::background);
+    reading.add(IoRequest::Op::read, state_.layout.unit_offset(run.front().unit), std::move(all));
+    const Errc result = co_await reading;
+    for (const Planned& entry : run) {
+      if (result == Errc::ok && verify(entry, buffers[entry.unit.value - run.front().unit.value].bytes())) continue;
+      findings->suspects.emplace(chunks_[entry.chunk].id, entry.index);
+    }
+  }
+}
+
+bool ScrubBatch::verify(const Planned& entry, std::span<const std::byte> bytes) {
+  const ChunkVersion& chunk = chunks_[entry.chunk];
+  // Only a check against the current map may take a page off the list of corrupt ones.
+  if (state_.damaged.has_pages_of(chunk.id)) return false;
+  const auto checksum_of = [bytes](uint32_t page) {
+    return crc32c(bytes.subspan(size_t{page} * kPageBytes, kPageBytes));
+  };
+  if (digest_of_pages(entry.pages, checksum_of) != entry.digest) return false;
+  if (last_change_of(chunk.id) == chunk.last_change) state_.signatures.add(chunk.id, entry.index, entry.pages, bytes);
+  return true;
+}
+
+}  // namespace cairn::engine
