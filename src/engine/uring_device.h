@@ -89,6 +89,7 @@ class UringDevice final : public BlockDevice {
   IoRequest* waiting_head_ = nullptr;
   IoRequest* waiting_tail_ = nullptr;
   uint32_t waiting_ = 0;
+  uint32_t waiting_reads_ = 0;  // of clients
 
   Counter& reads_;
   Counter& writes_;

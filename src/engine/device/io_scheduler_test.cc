@@ -108,7 +108,9 @@ class SpeedWatchTest : public testing::Test {
 TEST_F(SpeedWatchTest, FollowsTheRateOfTheWholeDisk) {
   run(seconds(1), microseconds(200));
   EXPECT_FALSE(disk.is_slow()) << "though each reactor sees 3 ms, and 300 requests a second";
+  EXPECT_TRUE(reactors.front().is_fast_but_loaded());
   run(seconds(1), milliseconds(6));
+  EXPECT_FALSE(reactors.front().is_fast_but_loaded());
   EXPECT_TRUE(disk.is_slow());
   run(seconds(1), microseconds(200));
   EXPECT_FALSE(disk.is_slow());

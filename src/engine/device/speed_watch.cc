@@ -51,11 +51,13 @@ void SpeedWatch::exchange_work(Time now) {
 void SpeedWatch::judge(Time now) {
   exchange_work(now);
   const Window window = std::exchange(window_, {});
+  fast_but_loaded_ = false;
   if (window.transfers == 0) return;
   const Duration latency = window.latency / window.transfers;
   const bool was_measured = std::exchange(suspicious_, latency >= kSuspiciousLatency);
   if (suspicious_ && !was_measured) return;
   const bool does_little = static_cast<double>(window.disk_work) < kFastWorkPerSecond * window.busy.seconds();
+  fast_but_loaded_ = suspicious_ && !does_little;
   const bool slow = suspicious_ && (does_little || latency >= kOverloadLatency);
   streak_ = slow ? std::max<int64_t>(streak_, 0) + 1 : std::min<int64_t>(streak_, 0) - 1;
   const Time found_slow{disk_.found_slow_ns_.load(std::memory_order_relaxed)};

@@ -33,6 +33,8 @@ class SpeedWatch {
 
   void on_submit(Time now);
   void on_complete(const IoRequest& request, Duration latency, Time now);
+  // The last window had high latency, but at a rate that only a sound and fast disk reaches.
+  bool is_fast_but_loaded() const { return fast_but_loaded_; }
 
  private:
   struct Window {
@@ -53,6 +55,7 @@ class SpeedWatch {
   int64_t own_work_ = 0;   // not yet added to the disk's
   int64_t seen_work_ = 0;  // the disk's
   bool suspicious_ = false;
+  bool fast_but_loaded_ = false;
   int64_t streak_ = 0;  // slow windows in a row; negative: fast ones
 };
 

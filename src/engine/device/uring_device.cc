@@ -96,6 +96,7 @@ void UringDevice::submit(IoRequest& request) {
   start_waiting();  // Another reactor may have found the disk slow.
   if (waiting_ == 0 && try_start(request)) return;
   ++waiting_;
+  if (request.io_class == IoClass::client) ++waiting_reads_;
   if (waiting_tail_ == nullptr) {
     waiting_head_ = &request;
   } else {
@@ -118,6 +119,7 @@ bool UringDevice::try_start(IoRequest& request) {
 
 void UringDevice::start_waiting() {
   while (waiting_ > 0 && try_start(*waiting_head_)) {
+    if (waiting_head_->io_class == IoClass::client) --waiting_reads_;
     waiting_head_ = reinterpret_cast<IoRequest*>(waiting_head_->scratch[0]);
     if (--waiting_ == 0) waiting_tail_ = nullptr;
   }
@@ -130,7 +132,7 @@ void UringDevice::start_scheduled(IoRequest& request, bool on_own_thread) {
 
 bool UringDevice::has_read_backlog() const {
   if (is_slow()) return file_.queue().has_read_backlog();
-  return waiting_ >= 2 * depth_;
+  return waiting_reads_ >= 2 * depth_;
 }
 
 ScrubTurns* UringDevice::scrub_turns() { return is_slow() ? &file_.queue().scrub_turns() : nullptr; }
@@ -287,7 +289,7 @@ Errc UringDevice::map_error(const IoRequest& request, int error) {
 void UringDevice::account(const IoRequest& request, Duration at_disk, bool scheduled) {
   completed_at_ = reactor_.now();
   if (waiting_ > 0 && at_disk < kQuickCompletion && depth_ < kQueueDepth) ++depth_;
-  Duration service = at_disk;
+  Duration service = speed_watch_.is_fast_but_loaded() ? std::min(at_disk, kLoadedServiceTime) : at_disk;
   if (scheduled) --scheduled_;
   if (scheduled || is_slow()) {
     const Duration load = file_.queue().complete(request, this, reactor_.now()).value_or(at_disk);
