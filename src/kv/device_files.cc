@@ -23,7 +23,7 @@ DeviceFiles::DeviceFiles(RawDevice& device, Options options)
     : device_(device), options_(std::move(options)), root_{.device = options_.device}, space_(options_.reserve) {}
 
 Result<std::unique_ptr<DeviceFiles>> DeviceFiles::format(RawDevice& device, Options options) {
-  TRY(erase_roots(device));
+  TRY(erase_roots(device, options.spare_root_slot));
   std::unique_ptr<DeviceFiles> files(new DeviceFiles(device, std::move(options)));
   files->changed_ = true;
   return files;
@@ -34,7 +34,15 @@ Result<std::unique_ptr<DeviceFiles>> DeviceFiles::mount(RawDevice& device, Optio
   // space that it frees is overwritten.
   if (!options.read_only) TRY(device.flush());
   std::unique_ptr<DeviceFiles> files(new DeviceFiles(device, std::move(options)));
-  TRY(files->root_, read_root(device, files->options_.device));
+  const Options& with = files->options_;
+  const Result<TableRoot> root = read_root(device, with.device);
+  const Result<TableRoot> spare = read_spare_root(device, with.device, with.spare_root_slot);
+  TRY(files->root_, Result<TableRoot>(root.code() == Errc::corrupt && spare ? spare : root));
+  files->keeps_spare_root_ = spare.has_value();
+  if (spare && spare->generation != files->root_.generation && !with.read_only) {
+    TRY(write_spare_root(device, files->root_, with.spare_root_slot));
+    TRY(device.flush());
+  }
   TRY(FileTable table, read_table(device, files->root_));
   TRY(files->adopt(std::move(table)));
   return files;
@@ -199,9 +207,11 @@ Result<void> DeviceFiles::commit_once() {
     for (const auto& [name, file] : files_) file->committed = true;
     changed_ = false;
   }
+  const uint64_t spare_slot = keeps_spare_root_ ? options_.spare_root_slot : 0;
   next.table_bytes = bytes.size();
   next.table_crc = crc32c(bytes.data(), bytes.size());
-  if (Result<void> written = write_table(device_, next, bytes); !written) return fail(std::move(written).error());
+  if (Result<void> written = write_table(device_, next, bytes, spare_slot); !written)
+    return fail(std::move(written).error());
   root_ = std::move(next);
   const std::lock_guard lock(mutex_);
   space_.end_commit(bytes.size());

@@ -56,6 +56,7 @@ class DeviceFiles {
     bool read_only = false;
     // Called on any thread when shortfall_bytes() or take_returned() has something for the shards.
     std::function<void()> on_space_change{};
+    uint64_t spare_root_slot = 0;  // its offset on the device; 0: there is no room for one
   };
 
   // An empty directory without space, which is on the device from its first commit on. `device` outlives it.
@@ -153,6 +154,10 @@ class DeviceFiles {
 
   // The rest does no I/O.
 
+  // All later commits write the spare root, also after the next mount. An older release would leave it outdated.
+  void keep_spare_root() { keeps_spare_root_ = true; }
+  bool keeps_spare_root() const { return keeps_spare_root_; }
+
   // What reads and scrubs have found and not repaired, by file.
   std::map<std::string, FileDamage> damage() const;
   uint64_t repaired_pages() const { return repaired_pages_; }
@@ -217,6 +222,7 @@ class DeviceFiles {
   std::optional<Error> failure_;
   uint64_t bad_table_copies_ = 0;
   std::atomic<uint64_t> repaired_pages_{0};
+  std::atomic<bool> keeps_spare_root_{false};
   std::atomic<bool> nearly_full_{false};
   std::atomic<bool> full_{false};
 };

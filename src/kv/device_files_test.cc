@@ -166,6 +166,21 @@ TEST(DeviceFiles, SurvivesOneBadCopyOfRootAndTableAndReportsTwo) {
   EXPECT_EQ(DeviceFiles::mount(device, files_options()).code(), Errc::io_error) << "and not the older generation";
 }
 
+TEST(DeviceFiles, TheSpareRootStaysCurrentAndReplacesAllOthers) {
+  FakeRawDevice device;
+  DeviceFiles::Options options = files_options();
+  options.spare_root_slot = kMebibyte + kExtentUnitBytes;
+  auto files = DeviceFiles::format(device, options).value();
+  files->add_space(scattered_space(4 * kMebibyte));
+  ASSERT_TRUE(files->commit());
+  EXPECT_FALSE(read_spare_root(device, options.device, options.spare_root_slot));
+  files->keep_spare_root();
+  ASSERT_TRUE(files->replace_file("a", "old"));
+  ASSERT_TRUE(DeviceFiles::mount(device, options).value()->replace_file("a", "new"));
+  ASSERT_TRUE(erase_roots(device));
+  EXPECT_EQ(DeviceFiles::mount(device, options).value()->read_file("a").value(), "new");
+}
+
 TEST(DeviceFiles, IgnoresTheRootOfAnEarlierFormat) {
   FakeRawDevice device;
   FakeShards shards(device, 4 * kMebibyte);

@@ -226,15 +226,16 @@ Result<FileTable> FileTable::decode(std::string_view bytes, uint64_t generation)
   return table;
 }
 
-Result<void> erase_roots(RawDevice& device) {
+Result<void> erase_roots(RawDevice& device, uint64_t spare_slot) {
   const PageBuffer zeroes = PageBuffer::copy_of(std::string(kDevicePageBytes, '\0'));
   for (const auto& pair : TableRoot::kSlots) {
     for (const uint64_t slot : pair) TRY(device.write(slot, zeroes.span()));
   }
+  if (spare_slot != 0) TRY(device.write(spare_slot, zeroes.span()));
   return device.flush();
 }
 
-Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table) {
+Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table, uint64_t spare_slot) {
   const PageBuffer root_pages = PageBuffer::copy_of(encode_root(root));
   if (root_pages.span().size() > TableRoot::kSlotBytes) {
     return Error(Errc::too_large, "the file table of the metadata store is too fragmented");
@@ -243,7 +244,19 @@ Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_v
   for (const DeviceExtents& copy : root.copies) TRY(write_extents(device, copy, 0, table_pages.span()));
   TRY(device.flush());
   for (const uint64_t slot : TableRoot::kSlots[root.generation % 2]) TRY(device.write(slot, root_pages.span()));
+  if (spare_slot != 0) TRY(write_spare_root(device, root, spare_slot));
   return device.flush();
+}
+
+Result<void> write_spare_root(RawDevice& device, const TableRoot& root, uint64_t slot) {
+  std::string bytes = encode_root(root);
+  // An outdated root must not stay.
+  if (bytes.size() > TableRoot::kSpareSlotBytes) bytes.assign(kDevicePageBytes, '\0');
+  return device.write(slot, PageBuffer::copy_of(bytes).span());
+}
+
+Result<TableRoot> read_spare_root(RawDevice& device, Id128 id, uint64_t slot) {
+  return slot == 0 ? Error(Errc::not_found) : read_slot(device, slot, id);
 }
 
 Result<TableRoot> read_root(RawDevice& device, Id128 id) {

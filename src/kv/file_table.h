@@ -47,6 +47,9 @@ struct TableRoot {
   // By the parity of the generation.
   static constexpr uint64_t kSlots[2][2] = {{1 * kSlotBytes, 9 * kSlotBytes}, {2 * kSlotBytes, 10 * kSlotBytes}};
 
+  // One more slot can be outside the first MiB. It counts only if none of the others is intact.
+  static constexpr uint64_t kSpareSlotBytes = uint64_t{12} << 10;
+
   Id128 device;
   uint64_t generation = 0;  // from 1
   uint64_t table_bytes = 0;
@@ -55,9 +58,14 @@ struct TableRoot {
 };
 
 // Durable when they return.
-Result<void> erase_roots(RawDevice& device);
+// A `spare_slot` of 0 means none.
+Result<void> erase_roots(RawDevice& device, uint64_t spare_slot = 0);
 // Writes both copies of `table` and flushes, which covers all earlier writes, and then does the same with the root.
-Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table);
+Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table, uint64_t spare_slot = 0);
+
+// Durable with the next flush.
+Result<void> write_spare_root(RawDevice& device, const TableRoot& root, uint64_t slot);
+Result<TableRoot> read_spare_root(RawDevice& device, Id128 id, uint64_t slot);
 
 // The intact root of the highest generation. Errors: corrupt, unsupported, io_error.
 Result<TableRoot> read_root(RawDevice& device, Id128 id);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "control/cluster_map.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 #include "replica/fitness.h"
@@ -15,6 +16,10 @@ Result<void> write_node_record(DeviceStore& store, NodeRecord record, const std:
     record.files = std::move((*last)->files);
   }
   TRY(record.read_files(directory));
+  if (!store.files().keeps_spare_root()) {
+    const auto map = control::ClusterMap::decode(record.map);
+    if (map && map->format >= control::kScaleFormat) store.files().keep_spare_root();
+  }
   return store.write_record(record.encode());
 }
 
