@@ -19,6 +19,7 @@
 #include "cluster/join/token.h"
 #include "node/cluster/cluster_file.h"
 #include "node/config/command_line.h"
+#include "node/directory/data_directory.h"
 #include "node/network/ports.h"
 #include "reactor/address.h"
 #include "reactor/offload.h"
@@ -62,7 +63,7 @@ class Enrolment {
   const cluster::OwnAddress& own_address() const { return own_; }
   // See cluster::Witness. What the file had at the start, or "".
   const std::string& marks() const { return marks_; }
-  std::string marks_path() const { return line_.data_directory + "/journal_marks"; }
+  std::string marks_path() const { return DataDirectory::journal_marks_in(line_.data_directory); }
 
  private:
   Result<void> read_token();

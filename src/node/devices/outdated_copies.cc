@@ -17,7 +17,9 @@
 namespace cairn::node {
 namespace {
 
-std::string journal_marks_path(const DataDirectory& directory) { return directory.absolute_path() + "/journal_marks"; }
+std::string journal_marks_path(const DataDirectory& directory) {
+  return DataDirectory::journal_marks_in(directory.absolute_path());
+}
 
 cluster::JournalMarks load_journal_marks(const DataDirectory& directory) {
   const std::string bytes = read_small_file(journal_marks_path(directory)).value_or("");

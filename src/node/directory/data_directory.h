@@ -77,6 +77,7 @@ class DataDirectory {
   const std::vector<KnownDevice>& devices() const { return devices_; }
 
   std::string default_device_path() const { return path_ + "/device0"; }
+  static std::string journal_marks_in(const std::string& path) { return path + "/journal_marks"; }
   std::string store_path() const { return path_ + "/store"; }
 
   // Durable when it returns: where a start looks for the device, unless it is told otherwise. From the first one on,
