@@ -89,7 +89,9 @@ Task<Result<void>> Buckets::publish(Ref ref, CallContext context) {
   const BucketInfo& info = ref.state->record.info;
   CO_TRY(auto entry, co_await find(info.name, context));
   if (!entry || entry->record.id != ref.id) co_return Result<void>{};
-  if (entry->record.info.user == info.user && entry->record.info.data_pool == info.data_pool) co_return Result<void>{};
+  if (entry->record.info.user == info.user && entry->record.info.data_pool == info.data_pool &&
+      entry->record.info.earlier_pools == info.earlier_pools)
+    co_return Result<void>{};
   Commit commit;
   commit.require_unchanged(Guard::record, keys::bucket_entry(info.name), std::move(entry->bytes));
   commit.put(keys::bucket_entry(info.name),
@@ -126,7 +128,10 @@ Task<Result<BucketPtr>> Buckets::convert(std::string name, std::string pool, Cal
   if (map.format < control::kRecoveryFormat)
     co_return Error(Errc::condition_failed, "converting a bucket needs cluster format 3: run 'cairn cluster upgrade'");
   CO_TRY(const control::PoolId id, pool_by_name(map, pool));
-  const auto edit = [id, pool = std::string(control::name_of(map, id))](BucketInfo& info, BucketConfig& /*config*/) {
+  const bool remembers = map.format >= control::kScaleFormat;
+  const auto edit = [id, remembers, pool = std::string(control::name_of(map, id))](BucketInfo& info,
+                                                                                   BucketConfig& /*config*/) {
+    if (remembers && info.data_pool) info.earlier_pools.insert(*info.data_pool);
     info.pool = pool;
     info.data_pool = pool == info.index_pool ? std::nullopt : std::optional(id);
     return Result<void>();

@@ -135,6 +135,7 @@ std::string BucketRecord::encode() const {
   message.set_counted(counted);
   message.set_counted_below(counted_below);
   if (range != IndexRange()) set_range(*message.mutable_range(), range);
+  for (const control::PoolId pool : info.earlier_pools) message.add_earlier_pools(pool.value);
   if (info.data_pool) {
     message.set_data_pool(info.data_pool->value);
     return seal(Type::bucket, message, kPlacedVersion);
@@ -152,6 +153,10 @@ Result<BucketRecord> BucketRecord::decode(std::string_view bytes) {
   if (!message.user().empty()) record.info.user = message.user();
   if (message.data_pool() >= control::kMaxPools) return Error(Errc::corrupt, "bucket record: invalid pool");
   if (message.has_data_pool()) record.info.data_pool = control::PoolId(static_cast<uint8_t>(message.data_pool()));
+  for (const uint32_t pool : message.earlier_pools()) {
+    if (pool >= control::kMaxPools) return Error(Errc::corrupt, "bucket record: invalid pool");
+    record.info.earlier_pools.emplace(static_cast<uint8_t>(pool));
+  }
   record.revision = message.revision();
   record.counted = message.counted();
   record.counted_below = message.counted_below();
