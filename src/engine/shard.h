@@ -24,6 +24,7 @@
 #include "engine/repair_source.h"
 #include "engine/types.h"
 #include "engine/unit_signer.h"
+#include "engine/verification.h"
 #include "kv/ordered_store.h"
 #include "mem/pool.h"
 #include "reactor/loop.h"
@@ -239,6 +240,16 @@ class Shard {
   virtual Task<Result<ChunkSignatures>> signatures(GroupId /*group*/, std::vector<ChunkId> chunks,
                                                    IfUnsigned /*if_unsigned*/, CancelToken /*token*/) {
     co_return ChunkSignatures(chunks.size());
+  }
+  // Reads the chunk from the device, past the cache, and returns its corrupt pages in ascending order.
+  virtual Task<Result<std::vector<CorruptPage>>> verify(ChunkId /*chunk*/, Verification* /*series*/,
+                                                        CancelToken /*token*/) {
+    co_return Error(Errc::unavailable);
+  }
+  // Repairs the units of these pages, using those that match their checksums. Durable when it returns ok. Errors:
+  // corrupt (a unit still is), those of checkpoint().
+  virtual Task<Result<void>> repair(ChunkId /*chunk*/, OfferedPages /*pages*/, CancelToken /*token*/) {
+    co_return health();
   }
   // Another shard of the same device failed a write or flush.
   virtual void fence(Error why) = 0;

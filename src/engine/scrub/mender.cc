@@ -81,7 +81,7 @@ Task<uint16_t> Mender::gather(std::vector<UnitSlot> places, mem::Buf memory) {
   co_return spoiled;
 }
 
-Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
+Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token, const OfferedPages* offered) {
   const ChunkPin pin = state_.slots.pin(chunk);
   if (journal_.fenced() || !co_await state_.slots.load(chunk)) co_return false;
   if (co_await has_irreplaceable_page(&state_, chunk, index, token) || !co_await settle(chunk, index)) co_return false;
@@ -94,7 +94,7 @@ Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
   std::memset(memory->writable(), 0, kUnitBytes);
   const uint16_t spoiled = co_await gather(places, *memory);
   if (spoiled == 0) co_return true;
-  if (!co_await fill_in(chunk, index, places, spoiled, *memory, token)) co_return false;
+  if (!co_await fill_in(chunk, index, places, spoiled, *memory, offered, token)) co_return false;
 
   // The reserve is there for this, too.
   if (journal_.fenced() || !state_.space.try_reserve(1, 0)) co_return false;
@@ -117,19 +117,22 @@ Task<bool> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token) {
 }
 
 Task<bool> Mender::fill_in(ChunkId chunk, uint32_t index, std::vector<UnitSlot> places, uint16_t spoiled,
-                           mem::Buf memory, CancelToken token) {
+                           mem::Buf memory, const OfferedPages* offered, CancelToken token) {
   std::vector<SpoiledPage> missing;
   for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
     if ((spoiled >> page & 1) == 0) continue;
     const auto bytes = memory.writable_bytes().subspan(size_t{page} * kPageBytes, kPageBytes);
     const auto place = std::ranges::find_if(places, [&](const UnitSlot& one) { return one.is_present(page); });
     const uint32_t crc = place->crc[page];
-    const mem::Buf cached = state_.cache.find_page(home_page(place->unit, page));
+    const uint32_t number = index * kPagesPerUnit + page;
+    const mem::Buf cached = offered != nullptr && offered->contains(number)
+                                ? offered->at(number)
+                                : state_.cache.find_page(home_page(place->unit, page));
     if (cached && crc32c(cached.bytes()) == crc) {
       mem::copy_payload(state_.context.pool.copied(), bytes, cached.bytes());
     } else if (!co_await read_journal_copy(&state_, &journal_, home_page(place->unit, page), crc,
                                            memory.slice(size_t{page} * kPageBytes, kPageBytes))) {
-      missing.push_back({.page = index * kPagesPerUnit + page, .crc = crc, .bytes = bytes.data()});
+      missing.push_back({.page = number, .crc = crc, .bytes = bytes.data()});
     }
   }
   co_return missing.empty() || co_await refetch(state_, chunk, std::move(missing), token);

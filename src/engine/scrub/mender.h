@@ -35,15 +35,15 @@ class Mender {
   Mender(ShardState& state, Journal& journal, Listener& listener)
       : state_(state), journal_(journal), listener_(listener) {}
 
-  // Unit number `index` of the chunk. True when it is whole now. One at a time.
-  Task<bool> mend(ChunkId chunk, uint32_t index, CancelToken token);
+  // Unit number `index` of the chunk. True when it is whole now. Of two that overlap, one may fail.
+  Task<bool> mend(ChunkId chunk, uint32_t index, CancelToken token, const OfferedPages* offered = nullptr);
 
  private:
   Task<bool> settle(ChunkId chunk, uint32_t index);
   bool all_at_home(const std::vector<UnitSlot>& places) const;
   Task<uint16_t> gather(std::vector<UnitSlot> places, mem::Buf memory);
   Task<bool> fill_in(ChunkId chunk, uint32_t index, std::vector<UnitSlot> places, uint16_t spoiled, mem::Buf memory,
-                     CancelToken token);
+                     const OfferedPages* offered, CancelToken token);
   Task<bool> write_and_check(UnitSlot slot, mem::Buf memory);
   bool take_over(ChunkId chunk, uint32_t index, const std::vector<UnitSlot>& before, const UnitSlot& whole);
 

@@ -6,6 +6,7 @@
 #include "engine/checkpoints/checkpointer.h"
 #include "engine/journal/journal.h"
 #include "engine/reads/reader.h"
+#include "engine/scrub/chunk_verifier.h"
 #include "engine/scrub/scrubber.h"
 #include "engine/shard.h"
 #include "engine/shard/budget_share.h"
@@ -80,6 +81,14 @@ class ShardImpl final : public Shard,
                                            CancelToken token) override {
     return state_.signatures.find(this, group, std::move(chunks), if_unsigned, token);
   }
+  Task<Result<std::vector<CorruptPage>>> verify(ChunkId chunk, Verification* series, CancelToken token) override {
+    CO_TRY(auto corrupt, co_await verifier_.verify(chunk, series, token));
+    for (const CorruptPage& one : corrupt) on_damage(chunk, one.page);
+    co_return corrupt;
+  }
+  Task<Result<void>> repair(ChunkId chunk, OfferedPages pages, CancelToken token) override {
+    return verifier_.repair(chunk, std::move(pages), token);
+  }
   void fence(Error why) override { journal_.fence(std::move(why)); }
 
   Task<Result<void>> split(Split split) override;
@@ -142,6 +151,7 @@ class ShardImpl final : public Shard,
   Defragmenter defragmenter_;
   Recycler recycler_;
   Scrubber scrubber_;
+  ChunkVerifier verifier_{state_, journal_, static_cast<Scrubber::Listener&>(*this)};
   std::vector<Entry> recovered_;
   UnitLoan* loan_ = nullptr;
 
