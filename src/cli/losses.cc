@@ -40,7 +40,7 @@ std::string render_unverified(const json& plan, const Style& style) {
   }
   if (text.empty()) return text;
   return text +
-         "  the other replicas are never read again, and a device that rejoins erases them\n"
+         "  from cluster format 4 on, a dropped device repairs such pages when it rejoins or is salvaged\n"
          "  to verify first: cairn check scrub --all; this command then names the corruption that was found\n";
 }
 

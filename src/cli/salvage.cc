@@ -52,6 +52,8 @@ std::expected<json, Failure> salvage_device(const Session& session, const std::s
 std::string render_salvage(const json& status, const Style& style) {
   std::string text = fmt::format("took back {} of the {} fragments on {}\n", number_of(status, "restored"),
                                  number_of(status, "fragments"), text_of(status, "path"));
+  if (const uint64_t pages = number_of(status, "repaired_pages"); pages > 0)
+    text += fmt::format("repaired {} corrupt pages of replicated pools\n", pages);
   const uint64_t unreadable = number_of(status, "unreadable");
   if (unreadable == 0) return text + "coded pools need nothing else from it\n";
   return text + style(Tone::warning, fmt::format("{} more are needed, and corrupt; see cairn check lost", unreadable)) +
@@ -67,9 +69,12 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
     return code == "objects_lost" || code == "objects_unchecked" || code == "sets_incomplete" ||
            code == "sets_unavailable";
   };
-  if (std::ranges::none_of(list_of(*health, "problems"), is_loss)) return {};
   const auto is_coded = [](const json& pool) { return !part_of(pool, "erasure").empty(); };
-  if (std::ranges::none_of(list_of(*health, "pools"), is_coded)) return {};
+  const bool has_coded_pool = std::ranges::any_of(list_of(*health, "pools"), is_coded);
+  const auto may_need_it = [&](const json& problem) {
+    return text_of(problem, "code") == "corruption" || (has_coded_pool && is_loss(problem));
+  };
+  if (std::ranges::none_of(list_of(*health, "problems"), may_need_it)) return {};
   const auto salvaged = salvage_device(session, node, path);
   if (salvaged && !session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
   // It may leave before the next request, which would then erase it unread.

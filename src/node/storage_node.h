@@ -38,6 +38,7 @@
 #include "reactor/cancel.h"
 #include "reactor/loop.h"
 #include "reactor/task.h"
+#include "replica/audit_service.h"
 #include "replica/group_host.h"
 #include "replica/peer_repair.h"
 #include "replica/raft_service.h"
@@ -101,10 +102,7 @@ class StorageNode {
   // read.
   Task<void> stand_in(Id128 device, std::vector<EmptySeat> seats, bool keys_complete, Error why);
   // Removes what is left of deleted and unfinished objects, and rebuilds fragments, for the groups of this reactor.
-  void start_background() {
-    janitor_.start();
-    fragments_.rebuilder().start();
-  }
+  void start_background();
   // Lifecycle rules, expiry and event delivery, likewise.
   void start_bucket_worker(object::BucketWorker::Options options);
   // What is left to do in the file systems that this reactor leads, likewise.
@@ -195,6 +193,7 @@ class StorageNode {
   replica::Service service_;
   replica::RaftService raft_service_;
   replica::PeerRepair repair_;
+  replica::AuditService audits_{host_};
   srpc::Server server_;
   client::SrpcClient client_;
   erasure::Stripes stripes_;

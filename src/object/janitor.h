@@ -67,7 +67,8 @@ class Janitor {
   Task<Result<LostReport>> find_lost(CallContext context);
   LossWatch& losses() { return losses_; }
   // See salvage_fragments().
-  Task<Result<void>> salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel);
+  Task<Result<void>> salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel,
+                             std::optional<engine::GroupId> position = {});
 
  private:
   Task<void> follow_leadership();

@@ -23,6 +23,7 @@ enum class PlantedBug : uint8_t {
   local_read_is_behind,      // a follower serves a chunk without having applied its last change
   bundle_mixes_payloads,     // a message in a bundle gets the payload of another
   delta_forgets_slots,       // a checkpoint's delta leaves out the slots of the one that it replaces
+  erase_without_audit,       // a dropped copy is erased at once
 };
 
 }  // namespace cairn::raft

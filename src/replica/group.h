@@ -102,6 +102,7 @@ class Group final : private StateMachine {
 
   engine::GroupId id() const { return id_; }
   GroupStatus status() const;
+  engine::Shard& shard() const { return context_.shard; }
   // It was opened as one of several replicas, successfully or not.
   bool replicated() const { return context_.peers != nullptr && !context_.is_copy; }
   // Zero unless it is replicated.
@@ -182,6 +183,10 @@ class Group final : private StateMachine {
   Task<Result<kv::ScanResult>> salvage_keys(kv::ScanOptions options, CancelToken cancel);
   // See ChangeLog::read(). None: the change log does not reach back to `after`. Only on a leader.
   Task<std::optional<ChangeLog::Batch>> copy_changes(raft::Index after, raft::Index upto, uint64_t most);
+  // See engine::Shard::verify() and repair().
+  Task<Result<std::vector<engine::CorruptPage>>> verify_chunk(engine::ChunkId chunk, engine::Verification* series,
+                                                              CancelToken cancel);
+  Task<Result<void>> repair_chunk(engine::ChunkId chunk, engine::OfferedPages pages, CancelToken cancel);
   // If the store can read all suspect keys again, the replica compares them with the leader's. At any rate of calls.
   Task<void> recheck_suspect_keys();
   // About: all keys, and the chunks behind `after` that changed after `since`.

@@ -79,6 +79,9 @@ class GroupHost {
   void drop_received(engine::GroupId group);
   // Copies that are not emptied yet.
   const Leftovers& leftovers() const { return leftovers_; }
+  EraseGate& erase_gate() { return gate_; }
+  // The copies that the map has dropped and that may still be needed, also those on their way to the gate.
+  std::vector<KeptCopy> kept_copies() const;
 
   // `client_epoch`: of the map that the caller found us by, 0 = it doesn't say. Errors: stale_epoch (the group has
   // moved or changed since), unavailable (it isn't here). A client with a newer map is served: a group that has moved
@@ -134,6 +137,8 @@ class GroupHost {
   void join(Group::Context* context, engine::GroupId group, const control::ReplicaEntry& place) const;
   // The member that the shard holds of the group, if a newer map than ours put it there; else zero.
   raft::MemberId member_ahead_of_map(const engine::Shard& shard, engine::GroupId group) const;
+  // The map has a new member at the place, and the shard still holds an earlier one.
+  bool holds_earlier_member(const ShardRef& ref, engine::GroupId group) const;
   static void tick(void* self);
   void keep_ticking();
   void share_rebuild_rate();
@@ -192,6 +197,7 @@ class GroupHost {
   std::map<Id128, Distrust> distrusted_;                             // by device
   std::set<std::tuple<Id128, uint32_t, engine::GroupId>> retiring_;  // neither served nor among the leftovers yet
   Event retired_{loop_};                                             // pulsed
+  EraseGate gate_{*this, [this] { begin_settling(); }};
   Leftovers leftovers_;
   Timer ticker_;  // while there are replicated groups
   Timer give_up_;

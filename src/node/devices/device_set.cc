@@ -313,4 +313,15 @@ Task<Result<void>> DeviceSet::wait_until_released(std::string path) const {
   co_return Result<void>{};
 }
 
+Task<Result<void>> DeviceSet::check_erasable(Id128 device) {
+  size_t kept = 0;
+  co_await node_.parts.visit([&](Part& part) {
+    for (const replica::KeptCopy& copy : part.storage().groups().kept_copies())
+      kept += copy.place.device == device ? 1 : 0;
+  });
+  if (kept == 0) co_return Result<void>();
+  co_return Error(Errc::busy,
+                  fmt::format("it keeps old copies of {} groups until the remaining copies are verified", kept));
+}
+
 }  // namespace cairn::node

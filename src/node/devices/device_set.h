@@ -53,6 +53,8 @@ class DeviceSet final : public NodeService {
   // Errors: device_fenced (it is missing), not_found.
   Result<OwnDevice*> find(Id128 device) const;
   const MissingDevice* find_missing(Id128 device) const;
+  // Errors: busy (it has dropped copies that the remaining ones may still need).
+  Task<Result<void>> check_erasable(Id128 device);
   Task<Condition> condition_of(Id128 device) const;
   DeviceSetup setup() const;
   DeviceMetrics& metrics() { return metrics_; }

@@ -58,8 +58,8 @@ bool is_among(const OwnDevices& devices, const std::string& path) {
                              [&](const auto& device) { return engine::same_device(device->disk.path(), path); });
 }
 
-// A start would erase the replicas that a recovery has dropped. Without the system group the node could serve nothing
-// in return, and they may be all that is left.
+// The replicas that a recovery has dropped may be all that is left, and a start would replace the map that lists them.
+// Without the system group the node could serve nothing in return.
 Result<void> check_survivor_found(const control::ClusterMap& map, const OwnDevices& found) {
   const control::GroupEntry& group = map.groups[control::kSystemGroup.value];
   const auto has_replica = [&](const auto& own) {
@@ -69,7 +69,7 @@ Result<void> check_survivor_found(const control::ClusterMap& map, const OwnDevic
   for (const auto& own : found) {
     if (!own->is_self_contained() || own->store->found_record()->map_epoch >= group.recovered) continue;
     return Error(Errc::condition_failed,
-                 fmt::format("a recovery has given up the replicas on {0}, so a start would erase them, but device {1} "
+                 fmt::format("a recovery has given up the replicas on {0}, but device {1} "
                              "with the current ones is missing: attach it. If it is lost, you can go back to the "
                              "state of {0}: start with an empty data directory, device.path={0} and "
                              "--allow-missing-devices, and run cairn cluster recover",

@@ -62,6 +62,12 @@ object::Janitor::Options janitor_options(const StorageNode::Options& options, co
               }};
 }
 
+Task<Result<void>> salvage_position(object::Janitor* janitor, engine::Shard* shard, engine::GroupId position,
+                                    CancelToken cancel) {
+  object::SalvageCounts counts;
+  co_return co_await janitor->salvage(shard, &counts, cancel, position);
+}
+
 uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {
   uint64_t shards = 0;
   for (const control::DeviceEntry& device : map.devices) shards += device.node == node ? device.shards : 0;
@@ -123,6 +129,7 @@ StorageNode::StorageNode(const Context& context, Options options)
   service_.register_with(server_);
   raft_service_.register_with(server_);
   repair_.register_with(server_);
+  audits_.register_with(server_);
   file_service_.register_with(server_);
   fragments_.register_with(server_);
   options_.shard.budget = &budget_;
@@ -203,6 +210,14 @@ Task<void> StorageNode::stand_in(Id128 device, std::vector<EmptySeat> seats, boo
   co_await host_.open(std::move(refs));
 }
 
+void StorageNode::start_background() {
+  janitor_.start();
+  fragments_.rebuilder().start();
+  host_.erase_gate().set_fragment_salvage([this](engine::Shard* shard, engine::GroupId position, CancelToken cancel) {
+    return salvage_position(&janitor_, shard, position, cancel);
+  });
+}
+
 void StorageNode::start_bucket_worker(object::BucketWorker::Options options) {
   options.local_groups = groups_of(host_);
   objects_.start_worker(std::move(options));
@@ -228,6 +243,7 @@ Task<void> StorageNode::leave(Id128 device) {
 
 Task<void> StorageNode::close_clients() {
   stop_moves();
+  host_.erase_gate().set_fragment_salvage({});
   co_await watching_.close();
   if (faults_) co_await faults_->close();
   co_await janitor_.close();

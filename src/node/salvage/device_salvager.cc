@@ -9,6 +9,7 @@
 #include "node/devices/device_file.h"
 #include "node/devices/device_seat.h"
 #include "node/directory/files.h"
+#include "replica/copy_audit.h"
 
 namespace cairn::node {
 
@@ -56,7 +57,10 @@ Task<Result<void>> DeviceSalvager::read_shards(DeviceSetup setup, const OwnDevic
     Result<void> done = shard ? Result<void>() : shard.error();
     if (shard) {
       seat.stores().settle_space();
+      const Result<void> repaired = co_await replica::salvage_pages(&node_.groups(), shard->get(),
+                                                                    &status_.counts.repaired_pages, scope_.token());
       done = co_await node_.janitor().salvage(shard->get(), &status_.counts, scope_.token());
+      if (done) done = repaired;
       co_await (*shard)->close();
     }
     if (first_error && !done)

@@ -96,8 +96,9 @@ Task<Result<LostReport>> Janitor::find_lost(CallContext context) {
   co_return report;
 }
 
-Task<Result<void>> Janitor::salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel) {
-  const Result<void> done = co_await salvage_fragments(base_, shard, counts, cancel);
+Task<Result<void>> Janitor::salvage(engine::Shard* shard, SalvageCounts* counts, CancelToken cancel,
+                                    std::optional<engine::GroupId> position) {
+  const Result<void> done = co_await salvage_fragments(base_, shard, counts, cancel, position);
   if (counts->restored > 0) losses_.request_search();
   co_return done;
 }

@@ -29,16 +29,24 @@ bool is_bad_media(Errc code) { return code == Errc::corrupt || code == Errc::io_
 
 class ShardSalvage {
  public:
-  ShardSalvage(const Base& base, engine::Shard& shard, SalvageCounts& counts, CancelToken cancel)
-      : base_(base), client_(base.stripes->fragments()), shard_(shard), counts_(counts), context_{.cancel = cancel} {}
+  ShardSalvage(const Base& base, engine::Shard& shard, SalvageCounts& counts, CancelToken cancel,
+               std::optional<engine::GroupId> position)
+      : base_(base),
+        client_(base.stripes->fragments()),
+        shard_(shard),
+        counts_(counts),
+        context_{.cancel = cancel},
+        position_(position) {}
 
   Task<Result<void>> run() {
     CO_TRY(shard_.health());
-    // A position has no other replica, so what is in its journal is committed.
-    for (const engine::Entry& entry : shard_.recovered()) {
-      if (client_.map().is_coded(entry.group)) shard_.apply(entry);
+    if (!position_) {
+      // A position has no other replica, so what is in its journal is committed.
+      for (const engine::Entry& entry : shard_.recovered()) {
+        if (client_.map().is_coded(entry.group)) shard_.apply(entry);
+      }
+      shard_.forget_recovered();
     }
-    shard_.forget_recovered();
     for (co_await list_batch(); !batch_.empty(); co_await list_batch()) {
       CO_TRY(co_await drop_unreferenced());
       Scope copies(base_.loop);
@@ -59,6 +67,7 @@ class ShardSalvage {
       if (page.empty()) break;
       after_ = page.back();
       for (const engine::ChunkId& chunk : page) {
+        if (position_ && client_.map().group_of_chunk(chunk) != *position_) continue;
         if (chunk <= last_chunk() && client_.map().code_of(control::pool_of(chunk))) batch_.push_back(chunk);
       }
       co_await base_.loop.yield();
@@ -157,6 +166,7 @@ class ShardSalvage {
   engine::Shard& shard_;
   SalvageCounts& counts_;
   const client::CallContext context_;
+  const std::optional<engine::GroupId> position_;
   engine::ChunkId after_{};
   std::vector<engine::ChunkId> batch_;
   size_t next_ = 0;
@@ -175,9 +185,9 @@ engine::ShardOptions salvage_options() {
           .scrub_interval = {}};
 }
 
-Task<Result<void>> salvage_fragments(const Base& base, engine::Shard* shard, SalvageCounts* counts,
-                                     CancelToken cancel) {
-  ShardSalvage salvage(base, *shard, *counts, cancel);
+Task<Result<void>> salvage_fragments(const Base& base, engine::Shard* shard, SalvageCounts* counts, CancelToken cancel,
+                                     std::optional<engine::GroupId> position) {
+  ShardSalvage salvage(base, *shard, *counts, cancel, position);
   co_return co_await salvage.run();
 }
 

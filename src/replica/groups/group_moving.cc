@@ -63,6 +63,17 @@ Task<std::optional<ChangeLog::Batch>> Group::copy_changes(raft::Index after, raf
   co_return co_await raft_->stored_changes().read(after, upto, most);
 }
 
+Task<Result<std::vector<engine::CorruptPage>>> Group::verify_chunk(engine::ChunkId chunk, engine::Verification* series,
+                                                                   CancelToken cancel) {
+  const UnderWay under_way(*this);
+  co_return co_await context_.shard.verify(chunk, series, cancel);
+}
+
+Task<Result<void>> Group::repair_chunk(engine::ChunkId chunk, engine::OfferedPages pages, CancelToken cancel) {
+  const UnderWay under_way(*this);
+  co_return co_await context_.shard.repair(chunk, std::move(pages), cancel);
+}
+
 Task<void> Group::watch_keys(size_t most_bytes) {
   // A batch that is being applied now would be in nobody's view: not noted, and not in the store yet.
   co_await freeze();

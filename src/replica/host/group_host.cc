@@ -27,7 +27,7 @@ GroupHost::GroupHost(Loop& loop, Registry& registry)
     : loop_(loop),
       clock_(&loop),
       metrics_(registry),
-      leftovers_(loop, [this] { begin_settling(); }),
+      leftovers_(loop, gate_, [this] { begin_settling(); }),
       ticker_(&tick, this),
       give_up_(&give_up, this),
       settled_(loop),
@@ -64,6 +64,22 @@ raft::MemberId GroupHost::member_ahead_of_map(const engine::Shard& shard, engine
   if (saved.empty() || peers_ == nullptr) return {};
   const Result<ReplicaState> state = ReplicaState::decode(saved);
   return state && state->map_epoch > map_.find_group(group)->epoch ? state->self : raft::MemberId();
+}
+
+bool GroupHost::holds_earlier_member(const ShardRef& ref, engine::GroupId group) const {
+  if (map_.format < control::kScaleFormat) return false;
+  const Result<ReplicaState> state = ReplicaState::decode(ref.shard->group_state(group));
+  return state && state->self < member_at(group, {.device = ref.device, .shard = ref.number});
+}
+
+std::vector<KeptCopy> GroupHost::kept_copies() const {
+  std::vector<KeptCopy> kept = gate_.kept();
+  if (map_.format < control::kScaleFormat) return kept;
+  for (const auto& [device, shard, id] : retiring_) kept.push_back({.group = id, .place = {device, shard}});
+  for (const auto& [id, copy] : groups_) {
+    if (!belongs(id, copy.place)) kept.push_back({.group = id, .place = copy.place});
+  }
+  return kept;
 }
 
 // The replica at `place` is one of several.
@@ -148,7 +164,8 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
     const control::ReplicaEntry here{.device = ref.device, .shard = ref.number};
     for (uint32_t number = 0; number < map_.group_count(); ++number) {
       const engine::GroupId id(number);
-      const bool ours = belongs(id, here) || member_ahead_of_map(*ref.shard, id) != raft::MemberId();
+      const bool ours = (belongs(id, here) && !holds_earlier_member(ref, id)) ||
+                        member_ahead_of_map(*ref.shard, id) != raft::MemberId();
       if (!ours && ref.shard->last_index(id) == engine::Index(0)) continue;
       if (ours && waits_for_split(ref, id)) continue;
       auto group = co_await open_group(ref, id, ours ? As::owner : As::copy);

@@ -61,6 +61,7 @@ bool GroupHost::waits_for_split(const ShardRef& ref, engine::GroupId group) cons
     if (parent->raft() != nullptr && parent->raft()->splitting() == group) return true;
     if (!parent->replicated() && pending_child(ref, entry->parent) == group) return true;
   }
+  if (gate_.is_splitting(place, entry->parent)) return true;
   if (has_begun(*ref.shard, group)) return false;
   for (; entry->split_epoch != 0; entry = map_.find_group(entry->parent)) {
     const Group* ancestor = own_at(entry->parent, place);

@@ -27,9 +27,9 @@ Leftovers::Item* Leftovers::find(control::ReplicaEntry place, engine::GroupId gr
 
 Task<void> Leftovers::empty(Item* item) {
   Group& group = *item->group;
-  co_await group.quiet();
+  const Result<EraseGate::Verdict> verdict = co_await gate_.pass(item->place, &group, item->stop);
   group.thaw();
-  for (;;) {
+  while (verdict && *verdict == EraseGate::Verdict::erase) {
     const Result<void> cleared = co_await group.clear(item->stop);
     if (cleared) break;
     if (item->stop.cancelled()) break;

@@ -1,5 +1,6 @@
 // Leftovers: what shards still hold of groups that the cluster map has elsewhere: the source of a move that is over, or
-// the target of one that a crash or a failure cut off. They are emptied in the background and never serve.
+// the target of one that a crash or a failure cut off. They never serve, and are emptied in the background once the
+// EraseGate allows it.
 //
 // A shard that takes no more writes keeps its leftovers until it is opened anew.
 #pragma once
@@ -13,14 +14,15 @@
 #include "reactor/scope.h"
 #include "reactor/sync.h"
 #include "replica/group.h"
+#include "replica/host/erase_gate.h"
 
 namespace cairn::replica {
 
 class Leftovers {
  public:
-  // `on_gone` is called each time that one has been emptied.
-  Leftovers(Loop& loop, std::function<void()> on_gone)
-      : loop_(loop), on_gone_(std::move(on_gone)), changed_(loop), scope_(loop) {}
+  // `on_gone` is called each time that one has been emptied, or left for reuse.
+  Leftovers(Loop& loop, EraseGate& gate, std::function<void()> on_gone)
+      : loop_(loop), gate_(gate), on_gone_(std::move(on_gone)), changed_(loop), scope_(loop) {}
   Leftovers(const Leftovers&) = delete;
   Leftovers& operator=(const Leftovers&) = delete;
 
@@ -48,6 +50,7 @@ class Leftovers {
   Item* find(control::ReplicaEntry place, engine::GroupId group) const;
 
   Loop& loop_;
+  EraseGate& gate_;
   std::function<void()> on_gone_;
   Event changed_;  // set and reset at each change
   std::vector<std::unique_ptr<Item>> items_;

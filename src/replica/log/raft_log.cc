@@ -14,9 +14,6 @@ namespace {
 
 constexpr uint32_t kTermJump = 4096;
 
-// Above every term that the lost replicas can have reached, and higher for each later recovery.
-raft::Term first_term_after(uint64_t recovery_epoch) { return raft::Term(recovery_epoch << 24); }
-
 }  // namespace
 
 RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)

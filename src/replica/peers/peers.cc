@@ -105,6 +105,21 @@ Result<void> Peers::check_contact(engine::GroupId group, raft::MemberId member) 
   return Error(Errc::unavailable, "the two nodes have not compared their journal positions yet");
 }
 
+Peers::Link& Peers::link_to(const control::ClusterMap::Location& place) {
+  const control::NodeEntry& node = *map_.find_node(place.node);
+  Link& link = links_[{place.node, place.poll_group}];
+  if (link.credit == nullptr || link.node.address != node.address) {
+    link.node = node;
+    link.poll_group = place.poll_group;
+    for (Lane* lane : {&link.data, &link.control}) {
+      if (lane->channel != nullptr) retired_.push_back(std::move(lane->channel));
+      open(link, *lane);
+    }
+  }
+  if (link.credit == nullptr) link.credit = std::make_unique<Semaphore>(context_.loop, full_credit());
+  return link;
+}
+
 Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   if (closing_) return Error(Errc::closed, "the node is stopping");
   // The table picks a bucket by the low bits, so these depend on both numbers. The key is still unique.
@@ -116,17 +131,7 @@ Result<Peers::Link*> Peers::link_to(engine::GroupId group, raft::MemberId to) {
   const auto found = std::ranges::find(entry->members, to.value);
   if (found == entry->members.end()) return Error(Errc::unavailable, "the member is not in the cluster map");
   const auto place = map_.locate(entry->replicas[static_cast<size_t>(found - entry->members.begin())]);
-  const control::NodeEntry& node = *map_.find_node(place->node);
-  Link& link = links_[{place->node, place->poll_group}];
-  if (link.credit == nullptr || link.node.address != node.address) {
-    link.node = node;
-    link.poll_group = place->poll_group;
-    for (Lane* lane : {&link.data, &link.control}) {
-      if (lane->channel != nullptr) retired_.push_back(std::move(lane->channel));
-      open(link, *lane);
-    }
-  }
-  if (link.credit == nullptr) link.credit = std::make_unique<Semaphore>(context_.loop, full_credit());
+  Link& link = link_to(*place);
   members_.emplace(key, &link);
   return &link;
 }
@@ -154,6 +159,15 @@ void Peers::close_idle(void* self) {
 Result<srpc::Channel*> Peers::channel_to(engine::GroupId group, raft::MemberId to) {
   TRY(Link * link, link_to(group, to));
   return &open(*link, link->data);
+}
+
+Result<srpc::Channel*> Peers::channel_to(const control::ReplicaEntry& place) {
+  if (closing_) return Error(Errc::closed, "the node is stopping");
+  if (gate_.closed) return Error(Errc::unavailable, "this node has not rejoined its cluster yet");
+  const auto location = map_.locate(place);
+  if (!location) return Error(Errc::unavailable, "the device is not in the cluster map");
+  Link& link = link_to(*location);
+  return &open(link, link.data);
 }
 
 std::shared_ptr<QuietSession> Peers::session_with(engine::GroupId group, raft::MemberId follower) {

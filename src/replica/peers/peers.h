@@ -87,6 +87,7 @@ class Peers {
                                          FollowerReport* report);
   // For entries and other questions. Valid while a call is in flight on it, and else for kIdleChannelInterval.
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId to);
+  Result<srpc::Channel*> channel_to(const control::ReplicaEntry& place);
 
   // The session in which this reactor leads and the member's follows. Null: it is being opened; ask again later.
   std::shared_ptr<QuietSession> session_with(engine::GroupId group, raft::MemberId follower);
@@ -127,6 +128,7 @@ class Peers {
   class Asking;
 
   Result<Link*> link_to(engine::GroupId group, raft::MemberId to);
+  Link& link_to(const control::ClusterMap::Location& place);
   Task<Result<methods::RaftAnswer>> ask(methods::RaftQuestion question);
   Task<void> ask_together(Link* link);
   srpc::Channel& open(const Link& link, Lane& lane);

@@ -8,11 +8,15 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/status.h"
 #include "raft/types.h"
 
 namespace cairn::replica {
+
+// Above every term that the lost replicas can have reached, and higher for each later recovery.
+inline raft::Term first_term_after(uint64_t recovery_epoch) { return raft::Term(recovery_epoch << 24); }
 
 class TermHistory {
  public:
@@ -22,6 +26,10 @@ class TermHistory {
   bool note(raft::Index index, raft::Term term, raft::Index settled);
   // Whether no log can have both this history and that entry.
   bool excludes(raft::Index index, raft::Term term) const;
+  // The last entry that was noted, or zeroes.
+  std::pair<raft::Index, raft::Term> latest() const {
+    return empty() ? std::pair<raft::Index, raft::Term>() : std::pair(runs_.back().last, runs_.back().term);
+  }
   bool empty() const { return runs_.empty(); }
 
   std::string encode() const;

@@ -88,6 +88,7 @@ JsonTask RecoveryRoutes::show_salvage(const Call& /*call*/) {
                  {"fragments", status.counts.fragments},
                  {"checked", status.counts.checked},
                  {"restored", status.counts.restored},
+                 {"repaired_pages", status.counts.repaired_pages},
                  {"unreadable", status.counts.unreadable},
                  {"problem", status.problem}};
 }

@@ -20,6 +20,7 @@ namespace cairn::node {
 namespace {
 
 constexpr Duration kGiveUpReplicasTime = seconds(40);
+constexpr Duration kAuditWaitTime = seconds(15);
 
 }  // namespace
 
@@ -66,7 +67,7 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
   // The fragments of a failed device have not been copied, and a rebuild that meets corruption may still need them.
   const bool may_have_fragments =
       std::ranges::any_of(map_.current().pools, [](const auto& pool) { return pool.code && !pool.removed; });
-  const bool erases = own != nullptr && !(may_have_fragments && (co_await devices_.condition_of(device)).trouble);
+  bool erases = own != nullptr && !(may_have_fragments && (co_await devices_.condition_of(device)).trouble);
   if (map_.current().is_cluster()) CO_TRY(co_await give_up_replicas(device, path, lost));
   if (!map_.current().is_cluster() && lost && own != nullptr && entry.draining)
     CO_TRY(co_await lossy_drain_.accept_loss(own));
@@ -78,9 +79,12 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
   const uint32_t groups = map_.groups_on(device);
   if (!map_.current().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
     CO_TRY(co_await check_loss(device, path, lost));
+    erases = erases && co_await devices_.check_erasable(device);
     CO_TRY(co_await give_up_groups(device));
     LOG(error, "device {} is removed as lost; all data of its {} groups is discarded", path, groups);
   } else {
+    if (erases && !lost) CO_TRY(co_await wait_until_erasable(device, path));
+    erases = erases && co_await devices_.check_erasable(device);
     CO_TRY(co_await map_.change([&](control::ClusterMap& map) {
       std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
     }));
@@ -90,6 +94,19 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
   corruption_.raise_alarms();
   map_.rebalancer().wake();
   co_return admin::DeviceRemoved{.blank = erased, .lost_groups = groups};
+}
+
+Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string path) {
+  for (const Time until = node_.home().now() + kAuditWaitTime;;) {
+    const Result<void> erasable = co_await devices_.check_erasable(device);
+    if (erasable) co_return erasable;
+    if (node_.home().now() >= until) {
+      co_return Error(Errc::busy, fmt::format("device {} can't be erased yet: {}. Run this again after cairn health "
+                                              "--wait 1h, or add --lost to remove it without erasing it",
+                                              path, erasable.error().message()));
+    }
+    CO_TRY(co_await node_.home().sleep(milliseconds(50), map_.stopping()));
+  }
 }
 
 Task<bool> DeviceRemover::release(control::DeviceEntry entry, std::string path, bool erases) {

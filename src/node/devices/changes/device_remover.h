@@ -28,6 +28,7 @@ class DeviceRemover {
   Task<Result<admin::DeviceRemoved>> remove(Id128 device, bool lost);
 
  private:
+  Task<Result<void>> wait_until_erasable(Id128 device, std::string path);
   Task<Result<void>> check_loss(Id128 device, std::string path, bool lost);
   Task<Result<void>> give_up_groups(Id128 device);
   // With the keys that `own` has, or without it those in the data directory.

@@ -85,6 +85,7 @@ Task<Result<void>> DeviceRebuilder::advance_rebuild(Id128 device, Rebuild* rebui
     rebuild->obstacle.clear();
     co_return marked ? co_await marks.withdraw({device}) : Result<void>{};
   }
+  CO_TRY(co_await devices_.check_erasable(device));
   rebuild->next_try = node_.home().now() + kRebuildRetry;
   CO_TRY(co_await reformat(device));
   CO_TRY(co_await map_.set_draining(device, false));

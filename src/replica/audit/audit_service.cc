@@ -1,0 +1,120 @@
+#include "replica/audit_service.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "engine/geometry.h"
+#include "replica/small_or_data.h"
+
+namespace cairn::replica {
+namespace {
+
+constexpr size_t kChunksPerAuditStep = 256;
+constexpr Duration kAuditStepTime = milliseconds(500);
+constexpr Duration kAuditSeriesLifetime = seconds(60);
+
+bool may_share_units(const engine::ChunkId& a, const engine::ChunkId& b) {
+  using control::VersionedChunk;
+  return VersionedChunk::is(a) &&
+         std::equal(a.bytes.begin(), a.bytes.begin() + offsetof(VersionedChunk, version), b.bytes.begin());
+}
+
+}  // namespace
+
+void AuditService::register_with(srpc::Server& server) {
+  constexpr Duration kSlow = seconds(10);
+  server.register_method<methods::AuditChunks>(*this, &AuditService::audit_chunks, {.max_data = 0, .slow_call = kSlow});
+  server.register_method<methods::AuditKeys>(*this, &AuditService::audit_keys,
+                                             {.max_data = 0, .max_tail = methods::kMaxTail});
+  server.register_method<methods::OfferPages>(*this, &AuditService::take_pages,
+                                              {.max_concurrent = 2,
+                                               .max_data = methods::kMaxOfferedPages * engine::kPageBytes,
+                                               .slow_call = kSlow,
+                                               .max_tail = methods::kMaxOfferedPages * sizeof(methods::AuditedPage)});
+}
+
+Result<Group*> AuditService::find(const methods::AuditRequest& request) const {
+  const engine::GroupId id(request.group);
+  const control::GroupEntry* entry = host_.map().find_group(id);
+  if (entry == nullptr || entry->epoch != request.epoch)
+    return Error(Errc::unavailable, "the nodes have different cluster maps");
+  Group* group = host_.own_at(id, {.device = request.device, .shard = request.shard});
+  if (group == nullptr || !group->shard().health()) return Error(Errc::unavailable, "no remaining copy is available");
+  if (!group->replicated()) return group;
+  const RaftLog* log = group->raft();
+  if (log == nullptr || log->state().copying || log->has_diverged() || (!log->leads() && request.any_replica == 0))
+    return Error(Errc::unavailable, "the group has no leader");
+  const raft::Index index(request.index);
+  if (index != raft::Index() &&
+      (index > log->raft().log().last() || log->state().terms.excludes(index, raft::Term(request.term))))
+    return Error(Errc::condition_failed, "the group lacks writes that the dropped copy has");
+  return group;
+}
+
+AuditService::Series AuditService::resume(const methods::AuditRequest& request) {
+  const Time now = host_.loop().now();
+  std::erase_if(paused_, [now](const auto& item) { return item.second.paused_at + kAuditSeriesLifetime < now; });
+  const control::ReplicaEntry place{.device = request.device, .shard = request.shard};
+  const auto found = paused_.extract(request.chunk);
+  return found && found.mapped().place == place ? std::move(found.mapped()) : Series{.place = place};
+}
+
+Task<Result<AuditService::Reply>> AuditService::audit_chunks(srpc::CallContext& context, Request request) {
+  CO_TRY(Group * group, find(request.meta));
+  CO_TRY(const auto chunks, co_await group->copy_list(request.meta.chunk, kChunksPerAuditStep, context.cancel));
+  Series series = resume(request.meta);
+  const Time began = context.loop.now();
+  Reply reply{.meta = {.chunk = request.meta.chunk}};
+  std::vector<methods::AuditedPage> pages;
+  for (const engine::ChunkId& chunk : chunks) {
+    if (!may_share_units(std::exchange(reply.meta.chunk, chunk), chunk)) series.verification.forget_units();
+    CO_TRY(group, find(request.meta));
+    CO_TRY(const auto corrupt, co_await group->verify_chunk(chunk, &series.verification, context.cancel));
+    for (const engine::CorruptPage& one : corrupt) pages.push_back({.page = one.page, .crc = one.crc});
+    if (!pages.empty() || context.loop.now() >= began + kAuditStepTime) break;
+  }
+  CO_TRY(find(request.meta));
+  if (chunks.empty()) co_return reply;
+  reply.meta.more = 1;
+  series.paused_at = context.loop.now();
+  paused_.insert_or_assign(reply.meta.chunk, std::move(series));
+  // Clients get three quarters of the time.
+  if (host_.client_load().state() != ClientState::idle)
+    CO_TRY(co_await context.loop.sleep(std::min(context.loop.now() - began, kAuditStepTime) * 3, context.cancel));
+  const std::string_view bytes(reinterpret_cast<const char*>(pages.data()), std::span(pages).size_bytes());
+  CO_TRY(reply.data, co_await metadata_chain(&context.pool, bytes, mem::Purpose::request, context.cancel));
+  co_return reply;
+}
+
+Task<Result<AuditService::Reply>> AuditService::audit_keys(srpc::CallContext& context, Request request) {
+  CO_TRY(Group * group, find(request.meta));
+  CO_TRY(const kv::ScanResult page, co_await group->copy_keys({.begin = std::move(request.tail)}, context.cancel));
+  Reply reply;
+  if (!page.more) co_return reply;
+  reply.meta.more = 1;
+  reply.tail = page.items.back().key + '\0';
+  if (reply.tail.size() > methods::kMaxTail) co_return Error(Errc::too_large, "a key is too long");
+  co_return reply;
+}
+
+Task<Result<AuditService::Reply>> AuditService::take_pages(srpc::CallContext& context, Request request) {
+  std::vector<methods::AuditedPage> listed(request.data.size() / engine::kPageBytes);
+  if (request.tail.size() != std::span(listed).size_bytes())
+    co_return Error(Errc::invalid_argument, "the list of pages does not match the data");
+  // cairn-allow(memcpy): page numbers, not payload
+  std::ranges::copy(request.tail, reinterpret_cast<char*>(listed.data()));
+  engine::OfferedPages pages;
+  for (size_t i = 0; i < listed.size(); ++i) {
+    const mem::BufChain page = request.data.slice(i * engine::kPageBytes, engine::kPageBytes);
+    if (listed[i].page >= engine::kPagesPerChunk || page.slices().size() != 1)
+      co_return Error(Errc::invalid_argument, "a page is out of range or not contiguous");
+    pages[listed[i].page] = page.slices().front();
+  }
+  CO_TRY(Group * group, find(request.meta));
+  CO_TRY(co_await group->repair_chunk(request.meta.chunk, std::move(pages), context.cancel));
+  co_return Reply();
+}
+
+}  // namespace cairn::replica

@@ -1,0 +1,154 @@
+#include "replica/copy_audit.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "engine/geometry.h"
+#include "replica/audit/page_search.h"
+#include "replica/group_host.h"
+
+namespace cairn::replica {
+namespace {
+
+constexpr Duration kAuditCallTimeout = seconds(60);
+constexpr size_t kMostUnrepairedChunks = 256;
+// A salvage outlasts an election or a change of the map.
+constexpr int kSalvageAttempts = 10;
+constexpr Duration kSalvageRetryPause = milliseconds(300);
+
+}  // namespace
+
+bool CopyAudit::verifiers_remain() const {
+  return std::ranges::all_of(progress_.verifiers, [this](const control::ReplicaEntry& place) {
+    return std::ranges::count(host_.map().find_group(group_)->replicas, place) > 0;
+  });
+}
+
+template <typename Method>
+Task<Result<CopyAudit::Reply>> CopyAudit::call(Request request, CancelToken token) {
+  std::vector<control::ReplicaEntry> places = host_.map().find_group(group_)->replicas;
+  if (host_.map().is_coded(group_)) places.resize(1);
+  if (!progress_.verifiers.empty()) std::ranges::rotate(places, std::ranges::find(places, progress_.verifiers.back()));
+  request.meta.group = group_.value;
+  request.meta.epoch = host_.map().find_group(group_)->epoch;
+  request.meta.index = options_.index.value;
+  request.meta.term = options_.term.value;
+  request.meta.any_replica = options_.any_replica ? 1 : 0;
+  Result<Reply> reply = Error(Errc::unavailable);
+  for (const control::ReplicaEntry& place : places) {
+    request.meta.device = place.device;
+    request.meta.shard = place.shard;
+    CO_TRY(srpc::Channel * channel, host_.peers()->channel_to(place));
+    reply = co_await channel->call<Method>(Request(request),
+                                           {.deadline = host_.loop().now() + kAuditCallTimeout, .cancel = token});
+    if (reply) {
+      std::erase(progress_.verifiers, place);
+      progress_.verifiers.push_back(place);
+    }
+    if (reply || reply.code() == Errc::corrupt || reply.code() == Errc::condition_failed) break;
+  }
+  co_return reply;
+}
+
+Task<Result<void>> CopyAudit::offer(const Damage* damage, CancelToken token) {
+  // A unit is repaired as a whole, so its pages must be in one request.
+  static_assert(methods::kMaxOfferedPages % engine::kPagesPerUnit == 0);
+  Result<void> outcome;
+  for (auto next = damage->pages.begin(); next != damage->pages.end();) {
+    Request request{.meta = {.chunk = damage->chunk}};
+    const size_t batch = next->page / methods::kMaxOfferedPages;
+    for (; next != damage->pages.end() && next->page / methods::kMaxOfferedPages == batch; ++next) {
+      auto page = co_await find_page(&shard_, damage->chunk, {.page = next->page, .crc = next->crc}, token);
+      if (!page) outcome = page.error();
+      if (!page || page->empty()) continue;
+      request.data.append(*std::move(page));
+      request.tail.append(reinterpret_cast<const char*>(&*next), sizeof *next);
+    }
+    const size_t count = request.data.size() / engine::kPageBytes;
+    if (count == 0) continue;
+    const auto taken = co_await call<methods::OfferPages>(std::move(request), token);
+    if (!taken) outcome = taken.error();
+    repaired_pages_ += taken ? count : 0;
+  }
+  co_return outcome;
+}
+
+// A chunk that can't be repaired must not hold up the repair of the others.
+Task<Result<void>> CopyAudit::audit_chunks(CancelToken token) {
+  Result<void> outcome;
+  std::deque<Damage> waiting = std::exchange(progress_.unrepaired, {});
+  for (;;) {
+    for (; !waiting.empty(); waiting.pop_front()) {
+      Result<void> offered = co_await offer(&waiting.front(), token);
+      if (offered) continue;
+      outcome = std::move(offered);
+      progress_.unrepaired.push_back(std::move(waiting.front()));
+    }
+    if (progress_.chunks_done || progress_.unrepaired.size() >= kMostUnrepairedChunks) co_return outcome;
+    CO_TRY(const Reply reply, co_await call<methods::AuditChunks>({.meta = {.chunk = progress_.after}}, token));
+    std::vector<methods::AuditedPage> pages(reply.data.size() / sizeof(methods::AuditedPage));
+    if (std::span(pages).size_bytes() != reply.data.size())
+      co_return Error(Errc::invalid_argument, "the list of corrupt pages is truncated");
+    reply.data.copy_metadata_to(std::as_writable_bytes(std::span(pages)));
+    waiting.push_back({.chunk = reply.meta.chunk, .pages = std::move(pages)});
+    advancing_ = true;
+    progress_.after = reply.meta.chunk;
+    progress_.chunks_done = reply.meta.more == 0;
+  }
+}
+
+Task<Result<void>> CopyAudit::run(Options options, CancelToken token) {
+  options_ = options;
+  if (!verifiers_remain()) progress_ = {};
+  Result<void> chunks = co_await audit_chunks(token);
+  advancing_ = false;
+  CO_TRY(std::move(chunks));
+  while (options.keys && !progress_.keys_done) {
+    Request request;
+    request.tail = progress_.next_key;
+    CO_TRY(Reply reply, co_await call<methods::AuditKeys>(std::move(request), token));
+    progress_.next_key = std::move(reply.tail);
+    progress_.keys_done = reply.meta.more == 0;
+  }
+  if (!verifiers_remain()) co_return Error(Errc::busy, "the verified copy has been dropped too");
+  co_return Result<void>();
+}
+
+Task<std::set<engine::GroupId>> groups_of_chunks(GroupHost* host, const engine::Shard* shard,
+                                                 std::optional<engine::GroupId> label) {
+  constexpr size_t kChunksAtOnce = 1000;
+  std::set<engine::GroupId> groups;
+  for (auto chunks = shard->list({}, kChunksAtOnce); !chunks.empty();
+       chunks = shard->list(chunks.back(), kChunksAtOnce)) {
+    for (const engine::ChunkId& chunk : chunks) {
+      const std::optional<engine::ChunkStat> stat = shard->stat(chunk);
+      if (stat && (!label || stat->group == *label)) groups.insert(host->map().group_of_chunk(chunk));
+    }
+    co_await host->loop().yield();
+  }
+  co_return groups;
+}
+
+Task<Result<void>> salvage_pages(GroupHost* host, engine::Shard* shard, uint64_t* repaired_pages, CancelToken token) {
+  Result<void> outcome;
+  if (host->map().format < control::kScaleFormat) co_return outcome;
+  std::set<engine::GroupId> groups = co_await groups_of_chunks(host, shard, std::nullopt);
+  for (const engine::Entry& entry : shard->recovered()) {
+    if (!entry.chunk.is_zero()) groups.insert(host->map().group_of_chunk(entry.chunk));
+  }
+  for (const engine::GroupId group : groups) {
+    if (host->map().is_coded(group)) continue;
+    CopyAudit audit(*host, *shard, group);
+    Result<void> done = co_await audit.run({}, token);
+    for (int attempts = 1; !done && outcome && attempts < kSalvageAttempts; ++attempts) {
+      CO_TRY(co_await host->loop().sleep(kSalvageRetryPause, token));
+      done = co_await audit.run({}, token);
+    }
+    *repaired_pages += audit.repaired_pages();
+    if (outcome) outcome = std::move(done);
+  }
+  co_return outcome;
+}
+
+}  // namespace cairn::replica

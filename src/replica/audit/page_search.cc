@@ -1,0 +1,81 @@
+#include "replica/audit/page_search.h"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/crc32c.h"
+#include "control/placement.h"
+#include "mem/copy.h"
+
+namespace cairn::replica {
+namespace {
+
+// The chunk itself comes first.
+std::vector<engine::ChunkId> versions_on(const engine::Shard& shard, engine::ChunkId chunk) {
+  using control::VersionedChunk;
+  std::vector<engine::ChunkId> versions{chunk};
+  if (!VersionedChunk::is(chunk)) return versions;
+  VersionedChunk version = VersionedChunk::of(chunk);
+  for (version.version = 0;;) {
+    VersionedChunk last = version;
+    last.number = UINT32_MAX;
+    const std::vector<engine::ChunkId> next = shard.list(last.id(), 1);
+    last.version = UINT32_MAX;
+    if (next.empty() || next.front() > last.id()) return versions;
+    version.version = VersionedChunk::of(next.front()).version;
+    if (version.id() != chunk) versions.push_back(version.id());
+  }
+}
+
+// Where the entry's payload has the byte at `offset` of its chunk.
+std::optional<size_t> offset_in_payload(const engine::Entry& entry, uint32_t offset) {
+  const engine::Extent whole{entry.offset, entry.length};
+  size_t before = 0;
+  for (const engine::Extent& extent :
+       entry.kind == engine::EntryKind::chunk_write ? std::span(&whole, 1) : std::span(entry.extents)) {
+    if (offset >= extent.offset && offset < extent.end()) return before + (offset - extent.offset);
+    before += extent.length;
+  }
+  return std::nullopt;
+}
+
+// Fills `page` from `offset` on, and with zeroes where the data ends. Returns whether it then has the checksum.
+Result<bool> fill_and_compare(mem::Pool& pool, const Result<mem::BufChain>& data, size_t offset, mem::Buf& page,
+                              uint32_t crc) {
+  if (data.code() == Errc::not_found || data.code() == Errc::corrupt) return false;
+  if (!data) return data.error();
+  std::span<std::byte> rest = page.writable_bytes();
+  data->slice(offset, std::min(rest.size(), data->size() - offset)).for_each([&](std::span<const std::byte> bytes) {
+    mem::copy_payload(pool.copied(), rest.first(bytes.size()), bytes);
+    rest = rest.subspan(bytes.size());
+  });
+  std::ranges::fill(rest, std::byte{0});
+  return crc32c(page.bytes()) == crc;
+}
+
+}  // namespace
+
+Task<Result<mem::Buf>> find_page(engine::Shard* shard, engine::ChunkId chunk, engine::CorruptPage wanted,
+                                 CancelToken token) {
+  const uint32_t offset = wanted.page * engine::kPageBytes;
+  CO_TRY(mem::Buf page, co_await shard->pool().alloc(engine::kPageBytes, mem::Purpose::client, token));
+  for (const engine::ChunkId& version : versions_on(*shard, chunk)) {
+    const auto data = co_await shard->read(version, offset, engine::kPageBytes, token, mem::Purpose::request);
+    CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, 0, page, wanted.crc));
+    if (matches) co_return page;
+  }
+  // NOLINTNEXTLINE(modernize-loop-convert): the shard may forget these entries during a read
+  for (size_t i = 0; i < shard->recovered().size(); ++i) {
+    const engine::Entry& entry = shard->recovered()[i];
+    const std::optional<size_t> at = entry.chunk == chunk ? offset_in_payload(entry, offset) : std::nullopt;
+    if (!at) continue;
+    const auto data = co_await shard->read_payload(entry.group, entry.index, token);
+    CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, *at, page, wanted.crc));
+    if (matches) co_return page;
+  }
+  co_return mem::Buf();
+}
+
+}  // namespace cairn::replica
