@@ -1,6 +1,7 @@
 // Alarms: problems that one part of a node has found and that `cairn health` shows. Each reactor has its own.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>
@@ -17,6 +18,10 @@ struct Alarm {
   std::string cure{};     // must work on any node
   bool unhealthy = true;  // false: a warning, with which the cluster is still healthy
   Duration since{};       // zero: unknown
+  // For the planner.
+  std::string device{};  // the first eight digits of its id, if the alarm is about one
+  enum class LostKeys : uint8_t { none, one_copy, only_copy };
+  LostKeys lost_keys = LostKeys::none;
 
   bool operator==(const Alarm&) const = default;
 };

@@ -148,6 +148,7 @@ Health health_of(const Survey& survey) {
   }
   explain_links(survey, health);
   explain_alarms(survey, health);
+  const bool audits = explain_dropped_copies(survey, health);
   qualify_cures_of_losses(groups, health);
   // A slow node may stay demoted for good.
   const bool has_slow =
@@ -163,7 +164,7 @@ Health health_of(const Survey& survey) {
       survey.map.is_cluster()
           ? etcd_stays_down || (at_rest && !next.map && (etcd_down || etcd_matches(survey.map, survey.etcd.members)))
           : (!health.is_redundant || (at_rest && !next.map)) && !single_node_has_work(survey, groups);
-  health.settled = health.healthy && idle;
+  health.settled = health.healthy && idle && !audits;
   return health;
 }
 

@@ -79,7 +79,9 @@ class Member final : public Operations {
   Task<Result<uint32_t>> accept_loss(Id128 owner) override;
   // Errors: condition_failed, as check_dispensable() after a short wait.
   Task<Result<void>> wait_until_dispensable(Id128 owner);
-  // Applies plan_write_off() for a short while. Errors: as check_written_off() after that, and as change().
+  // Applies plan_write_off() for a short while, and returns the last survey. Errors: as change().
+  Task<Result<Survey>> try_write_off(std::set<Id128> owners, bool lost);
+  // Also fails as check_written_off() after that.
   Task<Result<void>> write_off(std::set<Id128> owners, bool lost);
   Task<Result<std::vector<control::NodeEntry>>> readdress(std::vector<std::string> addresses) override;
 

@@ -48,7 +48,10 @@ void align_removed_pools(control::ClusterMap& map) {
 
 // The default pool's count is the map's, which other pools may have inherited.
 void apply_rule(const PoolRule& rule, control::PoolId pool, control::ClusterMap& map) {
-  apply_rule(rule, map.pools[pool.value]);
+  control::PoolEntry& entry = map.pools[pool.value];
+  entry.had_storage_classes |=
+      map.format >= control::kScaleFormat && rule.storage_classes && !entry.storage_classes.empty();
+  apply_rule(rule, entry);
   choose_for_new_buckets(rule, pool, map);
   if (pool != control::kDefaultPool) return;
   if (rule.replicas && map.is_cluster()) {
@@ -304,6 +307,7 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
     entry.name = fmt::format("(removed {})", pool.value);
     entry.removed = true;
     entry.storage_classes.clear();
+    entry.had_storage_classes = false;
     entry.index_pool = control::kDefaultPool;
     if (map.bucket_pool == pool) map.bucket_pool = control::kDefaultPool;
     align_removed_pools(map);

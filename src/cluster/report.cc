@@ -3,6 +3,7 @@
 #include "cluster/messages.pb.h"
 #include "control/sealed_message.h"
 #include "replica/group.h"
+#include "replica/group_host.h"
 
 namespace cairn::cluster {
 namespace {
@@ -79,7 +80,61 @@ FragmentReport decode_fragments(const proto::Fragments& in) {
           in.obstacle(), in.doubts()};
 }
 
+Alarm decode_alarm(const proto::Alarm& in) {
+  using LostKeys = Alarm::LostKeys;
+  const auto lost_keys =
+      static_cast<LostKeys>(std::min<uint32_t>(in.lost_keys(), std::to_underlying(LostKeys::only_copy)));
+  Alarm alarm{in.code(),   in.what(), in.danger(), in.cure(), in.unhealthy(), duration_of(in.since_ms()),
+              in.device(), lost_keys};
+  // Releases before cluster format 4 send only the text.
+  constexpr std::string_view kPrefix = "device ";
+  if (in.has_device() || !alarm.what.starts_with(kPrefix)) return alarm;
+  alarm.device = alarm.what.substr(kPrefix.size(), 8);
+  if (alarm.code == kMetadataAlarm && !alarm.danger.starts_with("nothing is lost"))
+    alarm.lost_keys = LostKeys::one_copy;
+  return alarm;
+}
+
+void encode_dropped(const DroppedReport& copy, proto::Dropped& out) {
+  out.set_group(copy.group);
+  out.set_device(control::id_bytes(copy.place.device));
+  out.set_shard(copy.place.shard);
+  out.set_obstacle(copy.obstacle);
+  out.set_member(copy.member);
+  if (copy.log) encode_log(*copy.log, *out.mutable_log());
+}
+
+Result<DroppedReport> decode_dropped(const proto::Dropped& in) {
+  TRY(const Id128 device, control::parse_id(in.device(), "node report"));
+  DroppedReport copy{
+      .group = in.group(), .place = {device, in.shard()}, .obstacle = in.obstacle(), .member = in.member()};
+  if (in.has_log() && in.member() != 0) {
+    TRY(copy.log, decode_log(in.log()));
+  }
+  return copy;
+}
+
 }  // namespace
+
+DroppedReport report_of(const replica::KeptCopy& copy) {
+  DroppedReport report{.group = copy.group.value, .place = copy.place, .obstacle = copy.obstacle};
+  if (!copy.state) return report;
+  report.member = copy.state->self.value;
+  report.log = {.last = {copy.last_term.value, copy.last_index.value},
+                .members = copy.state->members,
+                .last_hash = copy.state->members.last_hash,
+                .copying = copy.state->copying,
+                .diverged = copy.diverged,
+                .has_all_keys = true};
+  return report;
+}
+
+const Alarm* NodeReport::find_alarm(std::string_view code, const Id128& device) const {
+  const auto found = std::ranges::find_if(alarms, [&](const Alarm& alarm) {
+    return alarm.code == code && alarm.device == device.to_string().substr(0, 8);
+  });
+  return found == alarms.end() ? nullptr : &*found;
+}
 
 ReplicaReport report_of(const replica::Group& group) {
   const replica::GroupStatus status = group.status();
@@ -148,7 +203,10 @@ std::string NodeReport::encode() const {
     out.set_cure(alarm.cure);
     out.set_unhealthy(alarm.unhealthy);
     out.set_since_ms(alarm.since.ms());
+    out.set_device(alarm.device);
+    out.set_lost_keys(std::to_underlying(alarm.lost_keys));
   }
+  for (const DroppedReport& copy : dropped) encode_dropped(copy, *message.add_dropped());
   for (const ShardReport& shard : shards) {
     proto::Shard& out = *message.add_shards();
     out.set_device(control::id_bytes(shard.place.device));
@@ -206,9 +264,9 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   report.version = message.version();
   report.format = std::max(message.format(), control::kFirstFormat);
   report.old_clients = {message.old_clients().begin(), message.old_clients().end()};
-  for (const proto::Alarm& alarm : message.alarms()) {
-    report.alarms.emplace_back(alarm.code(), alarm.what(), alarm.danger(), alarm.cure(), alarm.unhealthy(),
-                               duration_of(alarm.since_ms()));
+  for (const proto::Alarm& alarm : message.alarms()) report.alarms.push_back(decode_alarm(alarm));
+  for (const proto::Dropped& copy : message.dropped()) {
+    TRY(report.dropped.emplace_back(), decode_dropped(copy));
   }
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));

@@ -18,9 +18,15 @@
 
 namespace cairn::replica {
 class Group;
-}
+struct KeptCopy;
+}  // namespace cairn::replica
 
 namespace cairn::cluster {
+
+// The codes of the alarms that name a device.
+inline constexpr const char* kWipeAlarm = "device_wiped";
+inline constexpr const char* kRollbackAlarm = "rolled_back";
+inline constexpr const char* kMetadataAlarm = "metadata_corrupt";
 
 struct ShardReport {
   control::ReplicaEntry place{};
@@ -95,6 +101,20 @@ struct ReplicaReport {
 
 ReplicaReport report_of(const replica::Group& group);
 
+// A copy that the map has dropped, and that its node keeps until the remaining one is verified.
+struct DroppedReport {
+  uint32_t group = 0;
+  control::ReplicaEntry place{};
+  std::string obstacle{};  // why the verification keeps failing, or ""
+  // If a recovery can restart the group from it.
+  uint32_t member = 0;
+  std::optional<LogReport> log{};
+
+  bool operator==(const DroppedReport&) const = default;
+};
+
+DroppedReport report_of(const replica::KeptCopy& copy);
+
 struct NodeReport {
   uint64_t epoch = 0;  // of the map that all its reactors had when the report was begun
   std::vector<ShardReport> shards{};
@@ -116,8 +136,12 @@ struct NodeReport {
   uint32_t format = control::kFirstFormat;
   std::vector<std::string> old_clients{};  // see replica::OldClients
   std::vector<Alarm> alarms{};
+  std::vector<DroppedReport> dropped{};
 
   bool operator==(const NodeReport&) const = default;
+
+  // Null: there is none.
+  const Alarm* find_alarm(std::string_view code, const Id128& device) const;
 
   std::string encode() const;
   // Errors: corrupt, unsupported.

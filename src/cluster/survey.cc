@@ -60,16 +60,12 @@ std::optional<Duration> absence_of(const NodeObservation& node, const ShardRepor
 }
 
 bool is_wiped(const NodeObservation& node, const Id128& device) {
-  return node.report && std::ranges::any_of(node.report->alarms, [&](const Alarm& alarm) {
-           return alarm.code == kWipeAlarm && alarm.what.starts_with(wipe_alarm_prefix(device));
-         });
+  return node.report && node.report->find_alarm(kWipeAlarm, device) != nullptr;
 }
 
 bool has_lost_keys(const NodeObservation& node, const Id128& device) {
-  return node.report && std::ranges::any_of(node.report->alarms, [&](const Alarm& alarm) {
-           return alarm.code == kMetadataAlarm && alarm.what.starts_with(metadata_alarm_prefix(device)) &&
-                  !alarm.danger.starts_with(kNothingLost);
-         });
+  const Alarm* alarm = node.report ? node.report->find_alarm(kMetadataAlarm, device) : nullptr;
+  return alarm != nullptr && alarm->lost_keys != Alarm::LostKeys::none;
 }
 
 GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
@@ -134,18 +130,6 @@ std::string_view name_of(NodeState state) {
   return "";
 }
 
-std::string wipe_alarm_prefix(const Id128& device) {
-  return "device " + device.to_string().substr(0, 8) + " will not open again: ";
-}
-
-std::string rollback_alarm_prefix(const Id128& device) {
-  return "device " + device.to_string().substr(0, 8) + " has gone back to an earlier state";
-}
-
-std::string metadata_alarm_prefix(const Id128& device) {
-  return "device " + device.to_string().substr(0, 8) + " has corrupt metadata in ";
-}
-
 size_t GroupCondition::whole_replicas() const {
   return static_cast<size_t>(std::ranges::count_if(replicas, &ReplicaCondition::is_whole));
 }
@@ -158,7 +142,8 @@ std::vector<GroupCondition> assess(const Survey& survey) {
   for (uint32_t group = 0; group < survey.map.group_count(); ++group) {
     groups.push_back(assess_group(topology, index, group));
     for (ReplicaCondition& replica : groups.back().replicas)
-      replica.diverged |= survey.diverged.contains({group, replica.member});
+      replica.diverged |= survey.diverged.contains({group, replica.member}) ||
+                          (!replica.in_sync && lists(survey.map.groups[group].diverged, replica.member));
     // A split is in flight until its child has a leader.
     const control::GroupEntry& entry = survey.map.groups[group];
     if (entry.split_epoch != 0 && !groups.back().leader &&

@@ -25,16 +25,6 @@ enum class NodeState : uint8_t {
 };
 std::string_view name_of(NodeState state);
 
-// The code of an alarm, and how its text begins, which is all that a report says about the device.
-inline constexpr const char* kWipeAlarm = "device_wiped";
-std::string wipe_alarm_prefix(const Id128& device);
-inline constexpr const char* kRollbackAlarm = "rolled_back";
-std::string rollback_alarm_prefix(const Id128& device);
-// Likewise. The device has lost keys unless the alarm's danger begins with kNothingLost.
-inline constexpr const char* kMetadataAlarm = "metadata_corrupt";
-inline constexpr const char* kNothingLost = "nothing is lost";
-std::string metadata_alarm_prefix(const Id128& device);
-
 struct NodeObservation {
   NodeState state = NodeState::suspect;
   Duration silent_for{};

@@ -206,7 +206,9 @@ Result<void> ClusterMap::check() const {
       if (device == shards_of.end() || replica.shard >= device->second) {
         return wrong(fmt::format("group {} is placed on a shard that doesn't exist", i));
       }
-      if (!used.insert(replica.device).second && !coded)
+      // A replica that moves between two shards of its device has both places for a while.
+      const bool may_share = coded || (format >= kScaleFormat && std::ranges::count(group.replicas, replica) == 1);
+      if (!used.insert(replica.device).second && !may_share)
         return wrong(fmt::format("group {} has two replicas on one device", i));
     }
   }
@@ -236,6 +238,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_parity_fragments(pool.code.parity);
     out.set_fragments_per_domain(pool.fragments_per_domain);
     out.set_index_pool(pool.index_pool.value);
+    out.set_had_storage_classes(pool.had_storage_classes);
   }
   for (const NodeEntry& node : map.nodes) {
     proto::Node& out = *message.add_nodes();
@@ -274,6 +277,8 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_survivor(group.survivor);
     out.set_losses(group.losses);
     out.set_replaced(group.replaced);
+    out.mutable_diverged()->Assign(group.diverged.begin(), group.diverged.end());
+    out.mutable_discarded()->Assign(group.discarded.begin(), group.discarded.end());
     out.set_position(group.position);
     out.set_placed(group.placed);
     out.set_rebuilding(group.rebuilding);
@@ -325,7 +330,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                          .storage_classes = {pool.storage_classes().begin(), pool.storage_classes().end()},
                          .code = {.data = pool.data_fragments(), .parity = pool.parity_fragments()},
                          .fragments_per_domain = pool.fragments_per_domain(),
-                         .index_pool = pool_number(pool.index_pool())});
+                         .index_pool = pool_number(pool.index_pool()),
+                         .had_storage_classes = pool.had_storage_classes()});
   }
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");
@@ -368,7 +374,9 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .replaced = group.replaced(),
                      .position = group.position(),
                      .placed = group.placed(),
-                     .rebuilding = group.rebuilding()};
+                     .rebuilding = group.rebuilding(),
+                     .diverged = {group.diverged().begin(), group.diverged().end()},
+                     .discarded = {group.discarded().begin(), group.discarded().end()}};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

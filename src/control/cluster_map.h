@@ -77,7 +77,7 @@ struct GroupEntry {
   std::vector<ReplicaEntry> replicas;  // the first one is the preferred leader
   uint64_t lost_chunks = 0;            // the epoch with which it began anew without its chunks; 0: never
   // The numbers of the replicas within their group (raft::MemberId), in the same order; never used again when one has
-  // left. Empty: there is one replica, which has nobody to agree with. A replica that isn't listed any more is emptied
+  // left. Empty: there is one replica, which has nobody to agree with. A replica that isn't listed any more stops
   // at once: so it is marked as `leaving` first, and taken out when the group has committed a membership without it
   // whose map_epoch is at least this entry's epoch (replica/leadership/steering.h).
   std::vector<uint32_t> members = {};
@@ -108,6 +108,11 @@ struct GroupEntry {
   uint32_t position = 0;
   uint64_t placed = 0;      // the epoch of the map that gave it its owner
   bool rebuilding = false;  // the owner may lack fragments that were written before that
+
+  // From format 4 on: the members that have writes which the group has lost, and the leaving members whose writes the
+  // operator has given up.
+  std::vector<uint32_t> diverged = {};
+  std::vector<uint32_t> discarded = {};
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
@@ -156,6 +161,8 @@ struct PoolEntry {
   ErasureCode code = {};
   uint32_t fragments_per_domain = 0;  // of one stripe, at most
   PoolId index_pool = {};             // for the indexes and the small objects of buckets that are created in it
+  // From format 4 on: a storage class was taken from it, and objects of that class may remain.
+  bool had_storage_classes = false;
 
   bool operator==(const PoolEntry&) const = default;
 };

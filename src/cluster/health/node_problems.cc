@@ -203,4 +203,38 @@ void explain_alarms(const Survey& survey, Health& health) {
   }
 }
 
+bool explain_dropped_copies(const Survey& survey, Health& health) {
+  bool in_progress = false;
+  for (const control::NodeEntry& node : survey.map.nodes) {
+    if (!survey.is_up(node.id)) continue;
+    size_t diverged = 0;
+    std::vector<const DroppedReport*> blocked;
+    for (const DroppedReport& copy : survey.nodes.at(node.id).report->dropped) {
+      in_progress |= copy.obstacle.empty();
+      if (copy.log && copy.log->diverged) {
+        ++diverged;
+      } else if (!copy.obstacle.empty()) {
+        blocked.push_back(&copy);
+      }
+    }
+    if (diverged > 0) {
+      health.healthy = false;
+      health.problems.emplace_back(
+          kDivergenceAlarm,
+          fmt::format("node {}: its dropped replicas of {} have acknowledged writes that the others lack", node.name,
+                      count_of(diverged, "group")),
+          Duration(), "clients do not see those writes", divergence_cure(survey, node.id));
+    }
+    if (blocked.empty()) continue;
+    health.problems.emplace_back(
+        "copies_kept",
+        fmt::format("node {} keeps old copies of {}, because the remaining copies are not verified (group {}: {})",
+                    node.name, count_of(blocked.size(), "group"), blocked.front()->group, blocked.front()->obstacle),
+        Duration(), "they may hold the only intact copy of some data, and their space is not freed",
+        "keep that node and its devices, and resolve the other problems; then replace or delete what this lists: cairn "
+        "check lost");
+  }
+  return in_progress;
+}
+
 }  // namespace cairn::cluster

@@ -1,4 +1,5 @@
-// The check before a replica, or a holder of a position, is taken out of the map. Its device then erases the data.
+// The check before a replica, or a holder of a position, is taken out of the map. It goes by known defects;
+// replica::EraseGate looks for the others before the data is erased.
 //
 //   grounds      the group must have                        the set must have
 //   surplus      another intact replica                     all the position's fragments at its new owner

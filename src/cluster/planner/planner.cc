@@ -7,6 +7,7 @@
 #include "cluster/planner/leader_planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/planner/split_planner.h"
+#include "cluster/recovery/diverged_replicas.h"
 #include "cluster/sets/set_planner.h"
 
 namespace cairn::cluster {
@@ -117,6 +118,9 @@ void plan_removals(const Survey& survey, ClusterMap& map) {
   for (size_t number = 0; number < in_use.size(); ++number) {
     const NodeEntry& node = survey.map.nodes[number];
     if (!node.removing || node.runs_etcd || in_use[number]) continue;
+    // It stays for the audits of its dropped copies, which only a report from after the drop shows.
+    const std::optional<NodeReport>& report = survey.nodes.at(node.id).report;
+    if (report && (report->epoch < survey.map.epoch || !report->dropped.empty())) continue;
     std::erase_if(map.devices, [&](const control::DeviceEntry& device) { return device.node == node.id; });
     std::erase_if(map.nodes, [&](const NodeEntry& other) { return other.id == node.id; });
     map.removed_nodes.push_back(node.id);
@@ -141,6 +145,7 @@ bool has_work_in_flight(const std::vector<GroupCondition>& groups) {
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (!survey.map.is_cluster() && (!survey.map.is_single_node() || survey.map.redundant_groups() == 0)) return {};
   if (auto ended = expire_maintenance(survey)) return {.map = std::move(ended)};
+  if (auto recorded = record_divergence(survey, groups)) return {.map = std::move(recorded)};
   const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
   if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
   ReplicaPlan replicas = plan_replicas(survey, groups);

@@ -432,5 +432,23 @@ TEST(Planner, AnAbsentStandbyStaysUntilTwoOthersAreIntact) {
   EXPECT_FALSE(plan_replicas(seen, groups).groups.front().is_leaving(2));
 }
 
+TEST(Planner, AMoveBetweenTheShardsOfADeviceCopiesFirst) {
+  ModelCluster model(16, 3);
+  model.add_node();
+  model.add_node();
+  model.settle();
+  control::upgrade_format(model.map);
+  for (control::GroupEntry& group : model.map.groups) {
+    for (control::ReplicaEntry& place : group.replicas) place.shard = 0;
+  }
+  model.copies_finish = false;
+  model.settle();
+  EXPECT_TRUE(std::ranges::any_of(model.map.groups, &control::GroupEntry::replaced));
+  for (const GroupCondition& group : assess(model.survey())) EXPECT_EQ(group.whole_replicas(), 3U);
+  model.copies_finish = true;
+  model.settle();
+  for (const control::GroupEntry& group : model.map.groups) EXPECT_EQ(group.replicas.size(), 3U);
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -17,7 +17,8 @@ using control::ShardLoads;
 constexpr uint32_t kCopiesPerHost = 16;
 // Groups in which a replica moves within its node at a time.
 constexpr uint32_t kLocalMoves = 4;
-// Such a move costs redundancy, so it must gain more than others; most of all if replicas can also change nodes.
+// Such a move gives one node two votes for a moment, so it must gain more than others; most of all if replicas can also
+// change nodes.
 constexpr double kLocalTolerance = 0.05;
 constexpr double kLocalToleranceWithSpareNodes = 0.15;
 // The best replica to give up depends on what the other groups give up, so the choice is made several times.
@@ -221,6 +222,14 @@ class ReplicaPlanner {
     return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) { return one.slot.device == device; });
   }
 
+  // Before format 4, the map allows a group only one replica on a device.
+  bool may_copy_to(const GroupCondition& group, const ReplicaCondition& replica, control::Slot place) const {
+    if (survey_.map.format < control::kScaleFormat) return !has_replica_on(group, place.device);
+    return place != replica.slot && std::ranges::none_of(group.replicas, [&](const ReplicaCondition& other) {
+             return other.member != replica.member && other.slot.device == place.device;
+           });
+  }
+
   // No other host can take a replica. One that must go may have a place on its own host.
   void make_room(uint32_t number, const Exclusion& excluded) {
     if (changed(number)) return;
@@ -297,12 +306,12 @@ class ReplicaPlanner {
     return ShardLoads::Verdict::moved;
   }
 
-  // Only with two replicas to spare: this costs redundancy while it runs.
+  // Only with two other intact replicas, because older formats drop the replica before they copy it.
   ShardLoads::Verdict move_within_its_node(ShardLoads::Replica replica) {
     const GroupCondition& group = groups_[replica.group.value];
     if (group.wanted < 3 || short_groups_ + local_copies_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
     if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
-    // Placement has evened out the shards of each device, and a move to another device costs no redundancy.
+    // Placement has evened out the shards of each device, and move_to_another_node() covers the other devices.
     if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
     const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
     if (!may_drop_replica(group, condition, DropGrounds::unreplaced)) return ShardLoads::Verdict::stays;
@@ -310,8 +319,7 @@ class ReplicaPlanner {
     const double tolerance = spare_nodes ? kLocalToleranceWithSpareNodes : kLocalTolerance;
     const auto place = loads_.better_on_its_node(replica, group.bytes, tolerance);
     if (!place) return ShardLoads::Verdict::stays;
-    // The map can't list two replicas of a group on one device.
-    if (must_be_copied_first(group, condition) && place->device != replica.slot.device) {
+    if (must_be_copied_first(group, condition) && may_copy_to(group, condition, *place)) {
       copy_locally(replica.group.value, condition, *place);
       return ShardLoads::Verdict::moved;
     }
@@ -348,7 +356,7 @@ class ReplicaPlanner {
   }
 
   void copy_locally(uint32_t number, const ReplicaCondition& replica, control::Slot place) {
-    if (has_replica_on(groups_[number], place.device)) return;  // The map allows a group one replica on a device.
+    if (!may_copy_to(groups_[number], replica, place)) return;
     loads_.remove(held(number, replica.slot));
     assign(number, place);
     edit(number).replaced = std::max(replica.member, 1U);  // an only replica has just become member 1
@@ -449,6 +457,7 @@ class ReplicaPlanner {
     const control::GroupEntry& entry = survey_.map.groups[number];
     if (entry.recovered == entry.epoch) return false;  // The operator has given it up.
     for (const ReplicaCondition& replica : groups_[number].replicas) {
+      if (std::ranges::count(entry.discarded, replica.member) > 0) continue;
       if (replica.leaving && replica.diverged && !replica.absent) std::erase(edit(number).leaving, replica.member);
     }
     return changed(number);
@@ -461,6 +470,8 @@ class ReplicaPlanner {
       std::erase(entry.replicas, replica.place);
       std::erase(entry.members, replica.member);
       std::erase(entry.leaving, replica.member);
+      std::erase(entry.diverged, replica.member);
+      std::erase(entry.discarded, replica.member);
       if (replica.member >= entry.replaced) entry.replaced = 0;
     }
   }

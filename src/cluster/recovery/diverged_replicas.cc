@@ -32,4 +32,21 @@ void DivergedReplicas::forget_resolved(const Survey& survey) {
   });
 }
 
+std::optional<control::ClusterMap> record_divergence(const Survey& survey, const std::vector<GroupCondition>& groups) {
+  std::optional<control::ClusterMap> next;
+  if (survey.map.format < control::kScaleFormat) return next;
+  for (size_t group = 0; group < groups.size(); ++group) {
+    const control::GroupEntry& entry = survey.map.groups[group];
+    std::vector<uint32_t> members;
+    for (const ReplicaCondition& replica : groups[group].replicas) {
+      if (replica.diverged && replica.member != entry.survivor) members.push_back(replica.member);
+    }
+    if (survey.map.pools[entry.pool.value].removed) members.clear();
+    if (std::ranges::is_permutation(members, entry.diverged)) continue;
+    if (!next) ++next.emplace(survey.map).epoch;
+    next->groups[group].diverged = std::move(members);
+  }
+  return next;
+}
+
 }  // namespace cairn::cluster

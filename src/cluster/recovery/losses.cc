@@ -70,13 +70,11 @@ Losses losses_despite_redundancy(const control::ClusterMap& map, const std::vect
   return losses;
 }
 
-// Its store has lost keys that have no other copy, which only the cure in its alarm tells.
+// Its store has lost keys that have no other copy.
 bool has_unreadable_keys(const Survey& survey, const Id128& device) {
   const std::optional<NodeReport>& report = survey.nodes.begin()->second.report;
-  const std::string cure = fmt::format("{} --lost", device.to_string().substr(0, 8));
-  return report && std::ranges::any_of(report->alarms, [&](const Alarm& alarm) {
-           return alarm.code == kMetadataAlarm && alarm.cure.ends_with(cure);
-         });
+  const Alarm* alarm = report ? report->find_alarm(kMetadataAlarm, device) : nullptr;
+  return alarm != nullptr && alarm->lost_keys == Alarm::LostKeys::only_copy;
 }
 
 std::set<LossKind> losses_of_dropped(const GroupCondition& group, const control::GroupEntry& next) {
@@ -86,6 +84,10 @@ std::set<LossKind> losses_of_dropped(const GroupCondition& group, const control:
   for (const ReplicaCondition& one : group.replicas) {
     if (one.diverged && !is_kept_by(next, one)) kinds.insert(LossKind::other_history);
   }
+  // A dropped replica replaces a group that works.
+  if (group.leader && next.survivor != 0 &&
+      std::ranges::count(group.replicas, next.survivor, &ReplicaCondition::member) == 0)
+    kinds.insert(LossKind::other_history);
   return kinds;
 }
 
@@ -100,7 +102,12 @@ void add_index_losses(const Survey& survey, Losses& losses) {
   for (size_t number = 0; number < map.pools.size(); ++number) {
     const control::PoolEntry& pool = map.pools[number];
     const control::PoolId id(static_cast<uint8_t>(number));
-    const std::set<control::PoolId> indexes = index_pools_of(map, id, survey.bucket_indexes);
+    std::set<control::PoolId> indexes = index_pools_of(map, id, survey.bucket_indexes);
+    // Any bucket may have objects of a storage class.
+    if (!pool.storage_classes.empty() || pool.had_storage_classes) {
+      for (const auto& [data, of_buckets] : survey.bucket_indexes) indexes.insert(of_buckets.begin(), of_buckets.end());
+      indexes.erase(id);
+    }
     const auto loses_entries = [&](const Losses::value_type& loss) {
       const auto [of, kind] = loss.first;
       return indexes.contains(of) && kind != LossKind::index && kind != LossKind::none &&

@@ -93,16 +93,21 @@ Task<Result<void>> Member::give_up_positions(std::set<Id128> owners, std::set<co
 }
 
 Task<Result<void>> Member::write_off(std::set<Id128> owners, bool lost) {
+  CO_TRY(const Survey survey, co_await try_write_off(owners, lost));
+  co_return check_written_off(survey, owners);
+}
+
+Task<Result<Survey>> Member::try_write_off(std::set<Id128> owners, bool lost) {
   for (const Time until = context_.reactor.now() + kElectionTime;;) {
     CO_TRY(require_planner());
-    const Survey survey = co_await controller_.survey();
-    if (context_.reactor.now() >= until) co_return check_written_off(survey, owners);
+    Survey survey = co_await controller_.survey();
+    if (context_.reactor.now() >= until) co_return survey;
     if (const std::optional<control::ClusterMap> next = plan_write_off(survey, owners, lost)) {
       const Result<void> changed = co_await change(replace_map_by(*next));
       if (changed) continue;
-      if (changed.code() != Errc::condition_failed) co_return changed;
+      if (changed.code() != Errc::condition_failed) co_return changed.error();
     } else if (check_written_off(survey, owners)) {
-      co_return Result<void>();
+      co_return survey;
     }
     CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
   }

@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include <iterator>
 #include <tuple>
 #include "cluster/planner/places.h"
 #include "cluster/recovery/divergence.h"
@@ -130,6 +131,11 @@ class RecoveryPlanner {
       for (const ShardReport& shard : node.report->shards) {
         if (shard.problem.empty()) working_.emplace(shard.place.device, shard.place.shard);
       }
+      for (const DroppedReport& copy : node.report->dropped) {
+        if (copy.log && !request.groups && topology_.find(copy.place) &&
+            working_.contains({copy.place.device, copy.place.shard}))
+          dropped_[copy.group].push_back({.place = copy.place, .node = id, .member = copy.member, .log = *copy.log});
+      }
     }
     // A pool that is being removed names its groups. Their data is given up, so their histories need not match.
     if (!request.discard_diverged || request.groups) return;
@@ -174,6 +180,8 @@ class RecoveryPlanner {
            .log = report != nullptr ? report->log.value_or(LogReport{.has_leader = true}) : LogReport{.copying = true},
            .bytes = report != nullptr ? report->bytes : 0});
     }
+    if (const auto dropped = dropped_.find(group.value); dropped != dropped_.end())
+      std::ranges::copy_if(dropped->second, std::back_inserter(remnants), &Remnant::has_diverged);
     return remnants;
   }
 
@@ -193,6 +201,7 @@ class RecoveryPlanner {
       ++plan_.electing_groups;
       return {};
     }
+    if (whole.empty() && restart_from_dropped(group, remnants)) return {};
     if (whole.empty()) return restart_from_copy(group, remnants) ? Result<void>() : begin_empty(group);
     put_most_advanced_first(whole);
     if (follow_choice(group, whole)) return {};
@@ -207,10 +216,7 @@ class RecoveryPlanner {
     const ReplicaCondition& replica = groups_[group.value].replicas.front();
     const std::optional<NodeReport>& report = survey_.nodes.at(replica.node).report;
     if (entry.replicated() || request_.groups || replica.absent || !report) return false;
-    const auto is_its_rollback = [&](const Alarm& alarm) {
-      return alarm.code == kRollbackAlarm && alarm.what.starts_with(rollback_alarm_prefix(replica.place.device));
-    };
-    if (std::ranges::none_of(report->alarms, is_its_rollback)) return false;
+    if (report->find_alarm(kRollbackAlarm, replica.place.device) == nullptr) return false;
     plan_.groups.push_back({.group = group, .loss = Loss::recent_writes, .entry = entry});
     return true;
   }
@@ -259,19 +265,22 @@ class RecoveryPlanner {
 
   void resolve_divergence(engine::GroupId group, const Remnants& remnants) {
     Remnants kept = remnants;
-    std::erase_if(kept, [this](const Remnant& one) { return !one.is_whole() || !is_chosen(one); });
+    std::erase_if(kept,
+                  [this](const Remnant& one) { return (!one.is_whole() && !one.has_diverged()) || !is_chosen(one); });
     if (kept.empty()) {
       ++plan_.undecided_groups;
       return;
     }
     put_most_advanced_first(kept);
     if (kept.front().has_diverged() || !groups_[group.value].leader)
-      return restart(group, {kept.front()}, Loss::other_history);
+      return restart(group, {kept.front()}, kept.front().is_whole() ? Loss::other_history : Loss::partial_copy);
     // The group goes on as it is, and the planner replaces these replicas.
     control::GroupEntry entry = survey_.map.groups[group.value];
     entry.survivor = 0;
     for (const Remnant& one : remnants) {
-      if (one.has_diverged() && !entry.is_leaving(one.member)) entry.leaving.push_back(one.member);
+      if (!one.has_diverged() || std::ranges::count(entry.members, one.member) == 0) continue;
+      if (!entry.is_leaving(one.member)) entry.leaving.push_back(one.member);
+      if (survey_.map.format >= control::kScaleFormat) entry.discarded.push_back(one.member);
     }
     plan_.groups.push_back({.group = group, .loss = Loss::other_history, .entry = std::move(entry)});
   }
@@ -299,6 +308,17 @@ class RecoveryPlanner {
     }
     give_up_silent_nodes(group);
     plan_.groups.push_back({.group = group, .loss = Loss::unreadable_keys, .entry = std::move(entry)});
+    return true;
+  }
+
+  // A dropped replica may be old, but it is better than a copy that lacks keys.
+  bool restart_from_dropped(engine::GroupId group, const Remnants& remnants) {
+    Remnants& dropped = dropped_[group.value];
+    if (dropped.empty()) return false;
+    put_most_advanced_first(dropped);
+    const std::optional<Remnant> copy = most_complete_copy(remnants);
+    if (copy && copy->log.has_all_keys) return false;
+    restart(group, {dropped.front()}, dropped.front().is_whole() ? Loss::recent_writes : Loss::partial_copy);
     return true;
   }
 
@@ -363,6 +383,8 @@ class RecoveryPlanner {
     entry.replicas.clear();
     entry.members.clear();
     entry.leaving.clear();
+    entry.diverged.clear();
+    entry.discarded.clear();
     for (const Remnant& one : kept) {
       entry.replicas.push_back(one.place);
       entry.members.push_back(one.member);
@@ -380,7 +402,8 @@ class RecoveryPlanner {
   std::map<std::tuple<Id128, uint32_t, uint32_t>, const ReplicaReport*> reports_;  // by node, group and member
   std::set<std::pair<Id128, uint32_t>> working_;                                   // devices and their shards
   std::map<engine::GroupId, Remnant> survivors_;
-  Divergence discarded_;  // empty unless the request discards the diverged replicas of all groups
+  std::map<uint32_t, Remnants> dropped_;  // by group: copies that are out of the map, and not erased
+  Divergence discarded_;                  // empty unless the request discards the diverged replicas of all groups
   RecoveryPlan plan_;
 };
 

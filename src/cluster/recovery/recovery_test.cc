@@ -4,6 +4,7 @@
 
 #include "cluster/bucket_indexes.h"
 #include "cluster/health.h"
+#include "cluster/planner/planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/pool_changes.h"
 #include "cluster/recovery/diverged_replicas.h"
@@ -301,10 +302,11 @@ TEST(Recovery, ALeavingReplicaThatHasDivergedStaysUnlessItWasDiscarded) {
   EXPECT_EQ(plan_replicas(survey, assess(survey)).groups[0].leaving, entry.leaving);
 }
 
-Survey with_corrupt_metadata(Survey survey, const std::string& danger) {
+Survey with_corrupt_metadata(Survey survey, Alarm::LostKeys lost = Alarm::LostKeys::one_copy) {
   for (const control::DeviceEntry& device : survey.map.devices) {
     if (auto& report = survey.nodes[device.node].report)
-      report->alarms.push_back({.code = kMetadataAlarm, .what = metadata_alarm_prefix(device.id), .danger = danger});
+      report->alarms.push_back(
+          {.code = kMetadataAlarm, .device = device.id.to_string().substr(0, 8), .lost_keys = lost});
   }
   return survey;
 }
@@ -312,13 +314,13 @@ Survey with_corrupt_metadata(Survey survey, const std::string& danger) {
 TEST(Recovery, AReplicaWithLostKeysIsNotIntact) {
   ModelCluster model = cluster_of(3, 1);
   model.down[kLostNode] = seconds(60);
-  EXPECT_TRUE(check_dispensable(with_corrupt_metadata(model.survey(), kNothingLost), kLostNode));
-  const Survey survey = with_corrupt_metadata(model.survey(), "reads fail");
+  EXPECT_TRUE(check_dispensable(with_corrupt_metadata(model.survey(), Alarm::LostKeys::none), kLostNode));
+  const Survey survey = with_corrupt_metadata(model.survey());
   EXPECT_FALSE(check_dispensable(survey, kLostNode));
   EXPECT_FALSE(plan_write_off(survey, {kLostNode}, false));
   EXPECT_TRUE(plan_write_off(survey, {kLostNode}, true));
 
-  const Survey last = with_corrupt_metadata(survey_of_last_node(), "reads fail");
+  const Survey last = with_corrupt_metadata(survey_of_last_node());
   const Losses losses = losses_of(last, plan_recovery(last, {}).value(), {});
   EXPECT_TRUE(losses.contains({control::kDefaultPool, GroupRecovery::Loss::unreadable_keys}));
 }
@@ -337,13 +339,37 @@ TEST(Recovery, NamesTheWritesThatAnOnlyReplicaHasLostInARollback) {
   control::upgrade_format(model.map);
   Survey survey = model.survey();
   survey.nodes[kLastNode].report->alarms = {
-      {.code = kRollbackAlarm, .what = rollback_alarm_prefix(model.map.devices.front().id)}};
+      {.code = kRollbackAlarm, .device = model.map.devices.front().id.to_string().substr(0, 8)}};
   const RecoveryPlan plan = plan_recovery(survey, {}).value();
   EXPECT_TRUE(losses_of(survey, plan, {}).contains({control::kDefaultPool, GroupRecovery::Loss::recent_writes}));
   ++model.map.epoch;
   ASSERT_TRUE(apply_recovery(model.map, plan));
   EXPECT_TRUE(model.map.check());
   EXPECT_EQ(model.map.groups.front().recovered, model.map.epoch);
+}
+
+TEST(Recovery, TheMapRemembersADivergedReplicaAndItsDiscard) {
+  ModelCluster model = cluster_of(3, 1);
+  Survey survey = model.survey();
+  const ReplicaCondition follower = assess(survey).front().replicas.back();
+  diverge_in(survey, follower);
+  model.map = control::ClusterMap::decode(plan(survey, assess(survey)).map.value().encode()).value();
+  model.down[follower.node] = seconds(3600);
+  EXPECT_EQ(check_dispensable(model.survey(), follower.node).code(), Errc::condition_failed);
+
+  const RecoveryPlan discard = plan_recovery(survey, {.discard_diverged = true}).value();
+  survey.map.groups.front() = discard.groups.front().entry;
+  EXPECT_TRUE(plan_replicas(survey, assess(survey)).groups[0].is_leaving(follower.member));
+}
+
+TEST(Recovery, HealthWaitsForAuditsAndNamesBlockedOnes) {
+  Survey survey = cluster_of(3, 1).survey();
+  NodeReport& report = *survey.nodes[kLostNode].report;
+  report.dropped = {{.group = 0}};
+  EXPECT_FALSE(health_of(survey).settled);
+  report.dropped.front().obstacle = "the group has no leader";
+  EXPECT_EQ(NodeReport::decode(report.encode())->dropped, report.dropped);
+  EXPECT_EQ(std::ranges::count(health_of(survey).problems, "copies_kept", &Problem::code), 1);
 }
 
 }  // namespace

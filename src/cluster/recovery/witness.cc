@@ -25,13 +25,15 @@ constexpr Duration kMarksIdleTime = seconds(10);
 std::string rollback_key(const Id128& device) { return "rolled_back/" + device.to_string(); }
 
 Alarm rollback_alarm(const control::ClusterMap& map, const Id128& device) {
+  const std::string name = device.to_string().substr(0, 8);
   Alarm alarm{
       .code = kRollbackAlarm,
-      .what = rollback_alarm_prefix(device) + ", as after the restore of a snapshot",
+      .what = fmt::format("device {} has gone back to an earlier state, as after the restore of a snapshot", name),
       .danger = "its replicas do not vote until they have caught up with the others",
       .cure =
           "start all other nodes, and run: cairn health --wait 1h; if groups stay without a quorum: cairn cluster "
-          "recover; if clients have written since the rollback, add --keep NODE to choose one history"};
+          "recover; if clients have written since the rollback, add --keep NODE to choose one history",
+      .device = name};
   const auto sole = std::ranges::count_if(map.groups, [&](const control::GroupEntry& group) {
     return !group.replicated() && !map.code_of(group.pool) && group.replicas.front().device == device;
   });

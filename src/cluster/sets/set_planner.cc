@@ -167,11 +167,20 @@ class SetPlanner {
     });
   }
 
+  // The position would begin with the dropped copy there, and so with fragments that have been deleted since.
+  bool awaits_erasure(engine::GroupId id, control::Slot place) const {
+    const std::optional<NodeReport>& report = survey_.nodes.at(survey_.map.devices[place.device].node).report;
+    return report && std::ranges::any_of(report->dropped, [&](const DroppedReport& copy) {
+             return copy.group == id.value && copy.place == topology_.entry_of(place) && copy.obstacle.empty();
+           });
+  }
+
   void move_misplaced(Set set, engine::GroupId id) {
     const std::optional<control::Slot> place = find_place(id, bytes_of(set), spread_without(set, id), {});
     if (!place) {
       ++without_place_;
-    } else if (has_move(set) || moves_[place->device] >= kMovesPerDevice || !groups_[id.value].stable) {
+    } else if (has_move(set) || moves_[place->device] >= kMovesPerDevice || !groups_[id.value].stable ||
+               awaits_erasure(id, *place)) {
       waiting_ = true;
     } else {
       assign(set, id, *place, &owner_of(id));
@@ -198,7 +207,8 @@ class SetPlanner {
       const Spread spread = spread_without(set, position.group);
       const auto place = loads_.better(position, bytes_of(set), [&](uint32_t device) { return spread.allows(device); });
       if (!place) return Verdict::stays;
-      if (moves_[place->device] >= kMovesPerDevice) return Verdict::pool_waits;
+      if (moves_[place->device] >= kMovesPerDevice || awaits_erasure(position.group, *place))
+        return Verdict::pool_waits;
       assign(set, position.group, *place, &owner_of(position.group));
       return Verdict::moved;
     });

@@ -87,7 +87,7 @@ TEST(CodedPools, AWeakerIndexLimitsTheTolerance) {
 TEST(CodedPools, AWipedDeviceDoesNotCountInTheTolerance) {
   Survey survey = coded_cluster(6).survey();
   const control::DeviceEntry& device = survey.map.devices.front();
-  survey.nodes.at(device.node).report->alarms = {{.code = kWipeAlarm, .what = wipe_alarm_prefix(device.id)}};
+  survey.nodes.at(device.node).report->alarms = {{.code = kWipeAlarm, .device = device.id.to_string().substr(0, 8)}};
   const Health health = health_of(survey);
   EXPECT_EQ(health.pools.front().tolerance.failures, 0U);
   EXPECT_EQ(health.pools.back().tolerance.failures, 1U);
@@ -203,6 +203,21 @@ TEST(CodedPools, TheLossOfAConvertedBucketsIndexNamesItsDataPool) {
   EXPECT_FALSE(losses_without(survey, device)->contains({coded, GroupRecovery::Loss::index}));
   survey.bucket_indexes[coded] = {lost.pool};
   EXPECT_TRUE(losses_without(survey, device)->contains({coded, GroupRecovery::Loss::index}));
+}
+
+TEST(CodedPools, TheLossOfAnyIndexNamesAPoolThatHasOrHadAStorageClass) {
+  ModelCluster model = coded_cluster(6);
+  ASSERT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
+  for (const auto& classes : {std::vector<std::string>{"COLD"}, std::vector<std::string>()}) {
+    model.failed.clear();
+    ASSERT_EQ(model.apply(change_pool(model.survey(), "ec", {.storage_classes = classes})), Errc::ok);
+    const control::GroupEntry& lost = model.map.groups.back();
+    model.failed[lost.replicas.front().device] = seconds(20);
+    Survey survey = model.survey();
+    survey.bucket_indexes[lost.pool] = {lost.pool};
+    EXPECT_TRUE(losses_without(survey, lost.replicas.front().device)
+                    ->contains({*control::pool_named(model.map, "ec"), GroupRecovery::Loss::index}));
+  }
 }
 
 }  // namespace

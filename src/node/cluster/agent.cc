@@ -28,11 +28,17 @@ Task<Result<void>> visit_host(StorageNode* node, const std::function<void(replic
 Task<Result<cluster::BucketIndexes>> read_bucket_indexes(StorageNode* node) {
   // Health must respond while the system group does not.
   constexpr Duration kTimeout = milliseconds(500);
-  CO_TRY(const auto buckets, co_await node->objects().list_buckets({.deadline = node->loop().now() + kTimeout}));
+  const object::CallContext context{.deadline = node->loop().now() + kTimeout};
+  CO_TRY(const auto buckets, co_await node->objects().list_buckets(context));
   cluster::BucketIndexes indexes;
   for (const object::BucketInfo& bucket : buckets) {
     const auto index = control::find_pool(node->client().map(), bucket.index_pool);
-    if (bucket.data_pool && index) indexes[*bucket.data_pool].insert(*index);
+    if (!index) continue;
+    indexes[bucket.data_pool.value_or(*index)].insert(*index);
+    if (bucket.earlier_pools.empty()) continue;
+    const auto conversion = (co_await node->objects().conversion_of(bucket.name, context)).value_or(std::nullopt);
+    if (conversion && conversion->finished && conversion->unreadable == 0) continue;
+    for (const control::PoolId pool : bucket.earlier_pools) indexes[pool].insert(*index);
   }
   co_return indexes;
 }
@@ -40,8 +46,8 @@ Task<Result<cluster::BucketIndexes>> read_bucket_indexes(StorageNode* node) {
 // The removal goes on to drain what is left, and fails by itself if replicas stay on the device.
 Task<Result<void>> write_off_device(cluster::Member* member, Id128 device, bool lost) {
   const std::set<Id128> owners{device};
-  const Result<void> written_off = co_await member->write_off(owners, lost);
-  co_return written_off.code() == Errc::busy ? Result<void>() : written_off;
+  CO_TRY(co_await member->try_write_off(owners, lost));
+  co_return Result<void>();
 }
 
 void stop_process() { ::kill(::getpid(), SIGTERM); }

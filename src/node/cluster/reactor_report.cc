@@ -62,6 +62,8 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
       replica.membership_committed &= group.raft()->raft().log().members().map_epoch >= entry.epoch;
     if (map.is_coded(group.id())) replica.fragments = report_of_position(node->rebuilder().status_of(group));
   });
+  for (const replica::KeptCopy& copy : node->groups().kept_copies())
+    report->dropped.push_back(cluster::report_of(copy));
   for (Alarm& alarm : node->alarms().list()) report->alarms.push_back(std::move(alarm));
   if (std::optional<Alarm> lost = node->janitor().losses().alarm()) report->alarms.push_back(*std::move(lost));
   if (has_met_lost_data(node->client(), node->groups()) &&

@@ -100,20 +100,23 @@ std::optional<Alarm> CorruptionWatch::alarm_of(const OwnDevice& device) const {
                  .unhealthy = false};
   }
   Alarm alarm{.code = cluster::kMetadataAlarm,
-              .what = cluster::metadata_alarm_prefix(device.info.device) + damaged_names(status.damage),
-              .danger = fmt::format("{}, but the device does not take the repair", cluster::kNothingLost),
+              .what = fmt::format("device {} has corrupt metadata in {}", id, damaged_names(status.damage)),
+              .danger = "nothing is lost, but the device does not take the repair",
               .cure = fmt::format(
-                  "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id)};
+                  "add a device if there is no other, then: cairn device drain {0}; cairn device remove {0}", id),
+              .device = id};
   if (!status.has_loss()) return alarm;
   if (status.damage.size() == 1 && status.damage.contains(kHeaderDamage)) {
-    alarm.danger = fmt::format("{} yet, but the device may not open again", cluster::kNothingLost);
+    alarm.danger = "nothing is lost yet, but the device may not open again";
     return alarm;
   }
   if (!map_.is_protected(device.info.device)) {
     alarm.danger = "reads of the affected keys fail; cairn check lost names the objects";
     alarm.cure += " --lost";
+    alarm.lost_keys = Alarm::LostKeys::only_copy;
     return alarm;
   }
+  alarm.lost_keys = Alarm::LostKeys::one_copy;
   alarm.danger = "that metadata has one copy fewer";
   const std::string obstacle = rebuilder_.obstacle_of(device.info.device);
   alarm.cure = obstacle.empty() ? "wait while the device is rebuilt from the other replicas: cairn health --wait 1h"

@@ -220,14 +220,16 @@ Task<void> WipeDetector::report(const OwnDevice* device, Error why) {
     // It rewrites the roots of the file table, without which no start can restore the header.
     if (device->is_self_contained()) device->store->scrubber().start_pass();
   }
+  const std::string name = id.to_string().substr(0, 8);
   const bool has_directory =
       co_await offload(node_.helpers, node_.home(), [this] { return exists(node_.directory.store_path()); });
-  node_.parts.first().storage().alarms().raise(wipe_alarm_key(id),
-                                               {.code = cluster::kWipeAlarm,
-                                                .what = cluster::wipe_alarm_prefix(id) + why.message(),
-                                                .danger = fmt::format("all that it holds {} gone when its node stops",
-                                                                      can_restore_header(*device) ? "may be" : "is"),
-                                                .cure = cure_of_wiped(*device, node_.id(), has_directory)});
+  node_.parts.first().storage().alarms().raise(
+      wipe_alarm_key(id), {.code = cluster::kWipeAlarm,
+                           .what = fmt::format("device {} will not open again: {}", name, why.message()),
+                           .danger = fmt::format("all that it holds {} gone when its node stops",
+                                                 can_restore_header(*device) ? "may be" : "is"),
+                           .cure = cure_of_wiped(*device, node_.id(), has_directory),
+                           .device = name});
 }
 
 }  // namespace cairn::node
