@@ -40,6 +40,48 @@ def zero_headers(disk):
             os.pwrite(file.fileno(), bytes(4096), offset)
 
 
+class DroppedCopies(unittest.TestCase):
+    def mirror_with_one_intact_disk(self):
+        node = self.enterContext(coded.Disks(2, 256))
+        node.answer("pool", "set", "default", "--replicas", "2", "--failure-domain", "device")
+        node.answer("bucket", "create", "data")
+        coded.settle(node)
+        objects = coded.Objects("data").add(node.s3(), "o", 4)
+        corrupt_on(node, node.disks[:1], objects)
+        node.restart_without(1)
+        eventually(lambda: node.cli("cluster", "recover", "--yes").returncode == 0, "the recovery")
+        return node, objects
+
+    def test_a_disk_that_rejoins_after_a_recovery_repairs_the_survivor(self):
+        node, objects = self.mirror_with_one_intact_disk()
+        coded.settle(node.restart_without())
+        objects.check(node.s3())
+
+    def test_a_removed_disk_repairs_the_survivor_in_a_salvage(self):
+        node, objects = self.mirror_with_one_intact_disk()
+        node.answer("device", "remove", node.disks[1])
+        self.assertEqual(node.restart_without().answer("device", "salvage", node.disks[1])["repaired_pages"], 4)
+        objects.check(node.s3())
+
+    def test_a_loss_plan_names_the_pool_that_a_bucket_is_converted_from(self):
+        node = self.enterContext(coded.Disks(4, 256))
+        coded.new_bucket(node, "2+1")
+        node.answer("pool", "create", "weak", "--replicas", "1")
+        node.answer("bucket", "create", "old", "--pool", "weak")
+        node.answer("bucket", "convert", "old", "--pool", "ec", "--wait")
+        objects = coded.Objects("old").add(node.s3(), "o", 1)
+        node.answer("bucket", "convert", "old", "--pool", "weak", "--wait")
+        objects.check(node.s3())
+        coded.settle(node)
+        # Without the bucket's index, nothing tells that the conversion has finished.
+        plans = []
+        for number, disk in enumerate(node.disks):
+            node.restart_without(number)
+            eventually(lambda: node.s3().list_buckets(), "the buckets are listed")
+            plans.append(node.cli("device", "remove", disk, "--lost"))
+        self.assertIn("pool 'ec'", "".join(plan.stdout + plan.stderr for plan in plans))
+
+
 class DeviceFiles(unittest.TestCase):
     def one_copy(self, disks):
         node = self.enterContext(coded.Disks(disks, 256))
@@ -161,13 +203,19 @@ class DeviceFiles(unittest.TestCase):
             self.assertRaises(NodeError, node.start)
         objects.check(node.start().s3())
 
-    def test_a_start_restores_a_header_unless_the_disk_was_erased_offline(self):
+    def test_a_start_restores_a_header_unless_all_roots_of_the_store_are_gone(self):
         node, objects = self.one_copy(2)
         zero_first_mib(node.restart().disks[1])
         self.assertEqual(node.restart().metric("node_device_missing"), 0)
         objects.check(node.s3())
         node.stop()
         zero_first_mib(node.disks[1])
+        self.assertEqual(node.start().metric("node_device_missing"), 0)
+        objects.check(node.s3())
+        node.stop()
+        zero_first_mib(node.disks[1])
+        with open(node.disks[1], "r+b") as file:
+            os.pwrite(file.fileno(), bytes(4096), MIB + 52 * 1024)  # the spare root
         self.assertEqual(node.start().metric("node_device_missing"), 1)
         self.assertFalse(node.health()["healthy"])
         self.assertRegex(node.cli("device", "add", node.disks[1]).stderr, "zeroed.*--format")

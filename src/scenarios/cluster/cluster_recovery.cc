@@ -15,6 +15,8 @@ cluster::Survey survey_for_recovery(const ClusterWorld& world) {
     report.shards.push_back({.place = {.device = machine->device()},
                              .total_bytes = machine->shard().usage().total_bytes,
                              .problem = machine->shard().health() ? "" : "failed"});
+    for (const replica::KeptCopy& copy : machine->node().groups().kept_copies())
+      report.dropped.push_back(cluster::report_of(copy));
     for (const replica::Group* group : machine->node().groups().groups()) {
       report.replicas.emplace_back(cluster::report_of(*group)).membership_committed &=
           world.has_members_of_map(group->id());

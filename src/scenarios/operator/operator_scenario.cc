@@ -4,7 +4,9 @@
 #include <array>
 #include <functional>
 
+#include "scenarios/cluster/latent_corruption.h"
 #include "scenarios/operator/admin_shell.h"
+#include "scenarios/operator/last_copy.h"
 #include "scenarios/runner/run_outcome.h"
 
 namespace cairn::scenarios {
@@ -43,6 +45,8 @@ class OperatorScenario {
   void test_salvage(std::set<Id128> abandoned);
   void test_healthy();
   void test_advice();
+  void drop_copies_of(const std::vector<Site::Bay>& holders);
+  void test_latent_corruption();
   void bring_back_all();
   void replace_missing_parts();
   Result<void> check_at_rest();
@@ -319,6 +323,10 @@ Result<void> OperatorScenario::check_at_rest() {
   const bool moves = site_.pass(milliseconds(20));
   const cluster::Health health = site_.health();
   delete_named_losses(health);
+  for (const auto& machine : world_.machines) {
+    if (machine->running() && machine->node().groups().leftovers().size() > 0)
+      return Error(Errc::busy, "a dropped copy still takes space");
+  }
   if (moves || !health.healthy || health.copying_groups > 0 || !ledger_.is_idle())
     return Error(Errc::busy, "it is not at rest");
   return {};
@@ -350,11 +358,49 @@ void OperatorScenario::test_advice() {
   }
 }
 
+// Several ways in which the first holder may lose its place in the map.
+void OperatorScenario::drop_copies_of(const std::vector<Site::Bay>& holders) {
+  const Site::Bay& last = holders.front();
+  const std::string name = AdminShell::name_of(*last.drive);
+  const uint64_t dice = rng_.below(5);
+  if (dice != 0) unplug(last);
+  for (size_t i = 2; i < holders.size() && dice == 1; ++i) unplug(holders[i]);
+  site_.pass(seconds(3));
+  const std::string lower = fmt::format("pool set default --replicas {}", std::max<size_t>(holders.size() - 1, 1));
+  (void)shell_.run(std::array<std::string, 5>{"device drain " + name, "cluster recover", lower, "device remove " + name,
+                                              "device add PATH"}[dice]);
+  site_.pass(seconds(3));
+}
+
+void OperatorScenario::test_latent_corruption() {
+  LastCopy copy(site_);
+  const std::vector<Site::Bay> holders = copy.plant();
+  const Id128 last = holders.front().drive->id;
+  site_.note("unnoticed corruption makes " + AdminShell::name_of(*holders.front().drive) + " indispensable");
+  site_.pass(seconds(3));
+  drop_copies_of(holders);
+  if (std::ranges::count(world_.map.groups.front().replicas, last, &control::ReplicaEntry::device) == 0)
+    world_.coverage.hit("operator.last_copy_dropped");
+  for (const Site::Bay& bay : site_.bays()) plug(bay);
+  reach("all drives are back, and an intact copy is lost that no command has named", seconds(60),
+        [&]() -> Result<void> {
+          if (world_.map.find_device(last) == nullptr) TRY(shell_.run("device salvage PATH"));
+          TRY(copy.read_chunk());
+          return read_all();
+        });
+  if (!check_.ok()) return;
+  replace_missing_parts();
+  // The pool has its tolerance again only when the rest of the corruption is found.
+  for (const Site::Bay& bay : site_.bays()) shard_on(*bay.machine, *bay.drive).start_scrub();
+  site_.pass(seconds(1));
+  settle();
+}
+
 RunOutcome OperatorScenario::run() {
   for (const char* const name :
        {"device_add", "device_drain", "device_remove", "node_drain", "node_remove", "cluster_recover", "pool_set",
         "removal_refused", "loss_named", "loss_undone", "fragments_taken_back", "object_named", "advice_followed",
-        "tolerance_when_healthy", "tolerance_when_degraded", "node_maintenance"})
+        "tolerance_when_healthy", "tolerance_when_degraded", "last_copy_dropped", "node_maintenance"})
     world_.coverage.expect(fmt::format("operator.{}", name));
   prepare();
   for (uint64_t left = 6 + rng_.below(14); left > 0 && check_.ok(); --left) {
@@ -367,6 +413,7 @@ RunOutcome OperatorScenario::run() {
   reach("health does not name a lost object", seconds(90), [this] { return check_none_lost(); });
   settle();
   test_advice();
+  if (check_.ok() && world_.input.seed % 4 < 2) test_latent_corruption();
   if (check_.ok()) test_tolerance();
   world_.kill_all();  // What runs on them refers to the ledger.
   return outcome_of(check_, site_, world_.sim, world_.coverage);

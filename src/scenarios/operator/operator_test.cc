@@ -7,13 +7,13 @@
 namespace cairn::scenarios {
 namespace {
 
-void expect_unnamed_loss(Sabotage sabotage) {
+void expect_unnamed_loss(Sabotage sabotage, raft::PlantedBug bug = raft::PlantedBug::none) {
   constexpr uint64_t kSeedsToTry = 2000;
   log::setup(log::Level::off, log::Format::text);
   mem::Arena arena = *mem::Arena::create(kArenaBytes);
   const Scenario& scenario = *find_scenario("operator");
   for (uint64_t seed = 1; seed <= kSeedsToTry; ++seed) {
-    const RunOutcome outcome = scenario.run({.seed = seed, .arena = arena, .sabotage = sabotage});
+    const RunOutcome outcome = scenario.run({.seed = seed, .arena = arena, .sabotage = sabotage, .bug = bug});
     if (!outcome.failure.value_or("").contains("that no command has named")) continue;
     std::printf("seed %lu\n", seed);
     EXPECT_EQ(scenario.run({.seed = seed, .arena = arena}).failure, std::nullopt);
@@ -28,6 +28,10 @@ TEST(OperatorScenarioTest, FindsARemovalThatCountsStalePositions) {
 
 TEST(OperatorScenarioTest, FindsARecoveryThatHidesCodedPools) {
   expect_unnamed_loss(Sabotage::recovery_hides_coded_pools);
+}
+
+TEST(OperatorScenarioTest, FindsAnErasureOfTheLastIntactCopy) {
+  expect_unnamed_loss(Sabotage::none, raft::PlantedBug::erase_without_audit);
 }
 
 }  // namespace
