@@ -85,6 +85,8 @@ Task<Result<void>> DeviceRebuilder::advance_rebuild(Id128 device, Rebuild* rebui
     rebuild->obstacle.clear();
     co_return marked ? co_await marks.withdraw({device}) : Result<void>{};
   }
+  if (std::exchange(rebuild->was_closed, false) && map_.current().format >= control::kScaleFormat)
+    co_return co_await reopen_for_audits(device);
   CO_TRY(co_await devices_.check_erasable(device));
   rebuild->next_try = node_.home().now() + kRebuildRetry;
   CO_TRY(co_await reformat(device));
@@ -169,8 +171,18 @@ Task<void> DeviceRebuilder::close_for_rebuild(Id128 device) {
   ASSERT(devices_.is_locked());
   const Result<OwnDevice*> open = devices_.find(device);
   if (!open) co_return;
+  rebuilds_[device].was_closed = true;
   co_await devices_.take_offline(*open, Error(Errc::corrupt, "it is being rebuilt"), DeviceSet::Requests::fail);
   search_.postpone(device, node_.home().now() + kLeastTimeBetweenRebuilds);
+}
+
+// Its copies were dropped while it was closed, and may have pages that are corrupt on the remaining ones.
+Task<Result<void>> DeviceRebuilder::reopen_for_audits(Id128 device) {
+  CO_TRY(co_await devices_.lock());
+  const Turn turn(devices_.changing());
+  // One that no longer opens has nothing to offer.
+  if (devices_.find_missing(device) != nullptr) (void)co_await devices_.bring_online(device);
+  co_return Result<void>{};
 }
 
 Task<Result<void>> DeviceRebuilder::reformat(Id128 device) {

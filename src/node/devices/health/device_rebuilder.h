@@ -30,6 +30,7 @@ class DeviceRebuilder {
   struct Rebuild {
     Time next_try{};
     std::string obstacle{};
+    bool was_closed = false;  // by the rebuild, while it was still readable
   };
 
   Task<Result<void>> verify_store_again(Id128 device);
@@ -38,6 +39,7 @@ class DeviceRebuilder {
   Task<Result<void>> begin_rebuild(Id128 device, Rebuild* rebuild);
   Task<Result<void>> follow_sets(Id128 device, Rebuild* rebuild);
   Task<void> close_for_rebuild(Id128 device);
+  Task<Result<void>> reopen_for_audits(Id128 device);
   Task<Result<void>> reformat(Id128 device);
 
   const NodeContext& node_;
