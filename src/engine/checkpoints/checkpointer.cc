@@ -139,7 +139,6 @@ Task<Result<void>> Checkpointer::write_superblock_locked(Lsn tail, uint64_t chec
   next.clean = clean;
   next.fenced = false;
   next.write_limit = journal_.write_limit().propose();
-  state_.superblock.generation = next.generation;  // a failed write may have reached the device
   if (journal_.fenced()) co_return *journal_.fenced();
   state_.metrics.flushes.add();
   auto written = co_await engine::write_superblock(state_.context.device, state_.context.pool, state_.extent, next);
@@ -149,7 +148,6 @@ Task<Result<void>> Checkpointer::write_superblock_locked(Lsn tail, uint64_t chec
     co_return *journal_.fenced();
   }
   state_.superblock = next;
-  durable_generation_ = next.generation;
   journal_.confirm_write_limit(next.write_limit);
   co_return Result<void>{};
 }
@@ -161,7 +159,7 @@ Task<void> Checkpointer::leave_word() {
   const Turn turn(superblock_lock_);
   Superblock last = state_.superblock;
   // In the place of one that failed, if there was one: the pair that is durable stays.
-  last.generation = durable_generation_ + 1;
+  ++last.generation;
   last.durable = std::max(journal_.durable(), last.tail);
   last.fenced = true;
   (void)co_await engine::write_superblock(state_.context.device, state_.context.pool, state_.extent, last);

@@ -124,8 +124,7 @@ class Checkpointer {
   Home* home_ = nullptr;  // while pages are being written back
   bool running_ = false;
   bool left_word_ = false;
-  uint64_t durable_generation_ = 0;  // of the superblock that was flushed last
-  int unreadable_in_a_row_ = 0;      // checkpoints that failed because the journal could not be read
+  int unreadable_in_a_row_ = 0;  // checkpoints that failed because the journal could not be read
 };
 
 }  // namespace cairn::engine

@@ -98,6 +98,17 @@ TEST_F(WriteLimitTest, AFailedRenewalFencesTheShard) {
   EXPECT_EQ(rig.shard->health().code(), Errc::device_fenced);
 }
 
+TEST_F(WriteLimitTest, TheScrubIgnoresASuperblockThatIsBeingWritten) {
+  test::Rig other({.shard_bytes = 20 * kMiB, .pool_bytes = 32 * kMiB});
+  other.start();
+  other.device->max_latency_us = 1'000'000;
+  other.shard->allow_scale_formats();
+  other.device->max_latency_us = 10;
+  other.shard->start_scrub();
+  other.loop.run_until([&] { return other.shard->scrub_status().passes > 0; });
+  EXPECT_EQ(other.counter("engine_corrupt_pages_total"), 0u);
+}
+
 TEST_F(WriteLimitTest, ALowerLimitAppliesAtOnceAndAHigherOneWhenDurable) {
   WriteLimit limit(rig.loop, 64 * kMiB, [] {});
   EXPECT_EQ(limit.propose(), Lsn{}) << "before the cluster's format allows it";
