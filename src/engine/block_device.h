@@ -96,10 +96,11 @@ void check_request(const BlockDevice& device, const IoRequest& request);
 class IoAwaiter : private IoRequest {
  public:
   IoAwaiter(BlockDevice& device, Op operation, uint64_t at, uint64_t size, mem::BufChain memory,
-            bool is_durable = false)
+            bool is_durable = false, IoClass its_class = IoClass::internal)
       : device_(device), memory_(std::move(memory)) {
     op = operation;
     durable = is_durable;
+    io_class = its_class;
     offset = at;
     length = size;
     vectors_.resize(memory_.slices().size());

@@ -117,11 +117,13 @@ Task<Result<void>> write_superblock(BlockDevice& device, mem::Pool& pool, ShardE
   Result<void> written;
   for (uint32_t copy = 0; copy < 2; ++copy) {
     const uint32_t slot = superblock_slot(superblock.generation, copy);
-    auto this_one = co_await write(device, layout.superblock_offset(slot), memory);
+    // Appends may wait for its write limit.
+    auto this_one = co_await IoAwaiter(device, IoRequest::Op::write, layout.superblock_offset(slot), kPageBytes, memory,
+                                       false, IoClass::journal);
     if (written) written = std::move(this_one);
   }
   if (!written) co_return written;
-  co_return co_await flush(device);
+  co_return co_await IoAwaiter(device, IoRequest::Op::flush, 0, 0, {}, false, IoClass::journal);
 }
 
 std::optional<ShardExtent> recorded_extent(std::span<const std::byte, kSuperblockRegionBytes> superblocks) {
