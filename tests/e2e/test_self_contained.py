@@ -2,6 +2,7 @@
 """Self-contained devices: a node is recovered from them when its data directory is gone, and never by accident."""
 
 import json
+import os
 import pathlib
 import shutil
 import sys
@@ -131,6 +132,22 @@ class Safety(WithDevices):
         with self.assertRaisesRegex(nodes.NodeError, "only from all its devices.*--allow-missing-devices"):
             twin.start()
         self.assertFalse(twin.data.exists())
+
+    @unittest.skipUnless(os.geteuid() == 0, "loop devices need root")
+    def test_one_disk_at_two_paths_is_refused_and_stays_usable(self):
+        (self.folder / "a").touch()
+        os.truncate(self.folder / "a", 256 * MIB)
+        loop = suite.run(["losetup", "--find", "--show", self.folder / "a"]).stdout.strip()
+        self.addCleanup(suite.run, ["losetup", "--detach", loop])
+        node = self.make_node("a", loop)
+        with self.assertRaisesRegex(nodes.NodeError, "are the same device|is already formatted"):
+            node.start()
+        node.settings["device.path"] = loop
+        content = Content(self, node.start())
+        content.add()
+        node.kill()
+        node.start()
+        content.check()
 
     def test_devices_of_two_nodes_are_refused(self):
         for name in ("a", "b"):
