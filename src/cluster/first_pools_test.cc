@@ -40,10 +40,10 @@ TEST(FirstPools, FollowTheDevices) {
     Protection protection;
     const char* expected;
   };
-  for (const Row& row : std::vector<Row>{{3, 0, {}, "2+1 on 'hdd', index 3 on 'hdd', default 3"},
+  for (const Row& row : std::vector<Row>{{3, 0, {}, "2+1 on 'hdd', index 3 on '', default 3"},
                                          {6, 0, {}, "4+2 on 'hdd', index 5 on 'hdd', default 3"},
-                                         {6, 0, {2}, "4+2 on 'hdd', index 5 on 'hdd', default 5"},
-                                         {7, 0, {3}, "3+3 on 'hdd', index 7 on 'hdd', default 7"},
+                                         {6, 0, {2}, "4+2 on 'hdd', index 5 on '', default 5"},
+                                         {7, 0, {3}, "3+3 on 'hdd', index 7 on '', default 7"},
                                          {0, 24, {}, "8+3 on '', index 7 on '', default 3"},
                                          {12, 2, {}, "8+3 on 'hdd', index 7 on 'hdd', default 3"},
                                          {6, 4, {}, "4+2 on 'hdd', index 5 on 'hdd', default 3"},

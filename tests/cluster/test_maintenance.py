@@ -22,7 +22,7 @@ class Maintenance(unittest.TestCase):
             self.refused(node, "all data would be unavailable", node.id, "--for", "1h")
             self.refused(node, "--for TIME or --stop", node.id)
             self.refused(node, "7 days", node.id, "--for", "8d")
-            self.refused(node, "nobody", "nobody", "--stop")
+            self.refused(node, "no such node", "nobody", "--stop")
             for body in ({}, {"seconds": 0}, {"seconds": -1}, {"seconds": 5, "stop": True}):
                 self.assertEqual(AdminApi(node).call("POST", f"/v1/nodes/{node.id}/maintenance", body).status, 400)
 

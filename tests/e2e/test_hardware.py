@@ -123,7 +123,7 @@ class Hardware(unittest.TestCase):
 
     def test_zones_are_refused_and_large_write_units_noticed(self):
         node = self.machine([SSD, {**HARD_DISK, "queue/zoned": "host-managed"},
-                             {**SSD, "queue/minimum_io_size": "16384"}])
+                             {**SSD, "queue/minimum_io_size": "16384"}], {"reactors": 1})
         self.assertRaisesRegex(nodes.NodeError, "is a zoned disk", node.start)
         self.assertEqual([os.stat(file).st_blocks for file in node.files.values()], [0, 0, 0])
         node.settings["device.path"] = node.disks[0]
@@ -142,7 +142,7 @@ class Hardware(unittest.TestCase):
             pool = node.answer("pool", "show", name)
             self.assertEqual([one["class"] for one in pool["devices"]], [media] * 3)
             self.assertGreater(pool["stored_bytes"], 0)
-            self.assertEqual(pool["tolerance"]["failures"], 1)
+            coded.await_tolerance(node, name, 1)
         objects.check(node.s3())
 
 
