@@ -66,7 +66,9 @@ Task<bool> Defragmenter::rewrite(ChunkId id, CancelToken token) {
   if (slots == 0) co_return false;
 
   const Copies copies = allocate(state_.chunks.find(id)->second, slots);
-  const bool copied = co_await write_copies(&copies, *std::move(data)) && co_await verify(&copies, token);
+  // The data is released at the end of this statement. Holding it while verify() waits for memory could deadlock.
+  bool copied = co_await write_copies(&copies, *std::move(data));
+  if (copied) copied = co_await verify(&copies, token);
   // The old units are released when the journal's tail passes `by`. A checkpoint with the old map must not do that.
   while (is_active() && state_.image.active() && checkpoint_began_at_ == journal_.next()) {
     (void)co_await state_.context.loop.sleep(kRemapRetryInterval, token);

@@ -200,6 +200,16 @@ TEST_F(AgedVolume, AWriteWithTheSameChecksumDuringARewriteIsKept) {
   EXPECT_LE(seeks_per_mib(), 1);
 }
 
+TEST_F(AgedVolume, ARewriteFinishesWithoutFurtherMemory) {
+  start(1, 48);
+  fill_interleaved(20);
+  read_and_await_rewrite();
+  std::vector<mem::Buf> taken;
+  while (auto block = rig_->pool->try_alloc(kUnitBytes)) taken.push_back(*std::move(block));
+  rig_->loop.run_for(seconds(1));
+  EXPECT_EQ(rig_->shard->usage().pending_bytes, 0U);
+}
+
 TEST_F(AgedVolume, ACorruptedCopyIsNotUsed) {
   start(1, 48);
   fill_interleaved(20);
