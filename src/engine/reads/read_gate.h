@@ -1,5 +1,5 @@
 // ReadGate: while a disk has a backlog, a shard's further reads wait here, in order. Unlike in the disk's queue, they
-// hold no buffers that writes need, and can be cancelled. One read of each shard always gets through.
+// hold no buffers that writes need, and can be cancelled. One read always gets through each gate.
 #pragma once
 
 #include <cstdint>

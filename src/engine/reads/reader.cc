@@ -57,7 +57,9 @@ Reader::Reader(ShardState& state, Listener& listener)
     : state_(state),
       listener_(listener),
       idle_(state.context.loop),
-      gate_(state.context.loop, state.context.device, state.context.pool),
+      gates_{ReadGate(state.context.loop, state.context.device, state.context.pool),
+             ReadGate(state.context.loop, state.context.device, state.context.pool),
+             ReadGate(state.context.loop, state.context.device, state.context.pool)},
       streams_(static_cast<uint32_t>(std::min<uint64_t>(state.options.read_ahead_bytes,
                                                         state.options.cache_bytes / 16 / kUnitBytes * kUnitBytes))),
       arrived_(state.context.loop),
@@ -115,8 +117,9 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
     if (!plan) co_return std::move(plan).error().with_context(fmt::format("chunk {}", id.to_string()));
     mem::BufChain memory;
     if (plan->device_bytes > 0) {
-      if (!gate_.is_open()) CO_TRY(co_await gate_.wait(began, token));
-      const ReadGate::Pass pass(gate_);
+      ReadGate& gate = gates_[static_cast<size_t>(purpose)];
+      if (!gate.is_open()) CO_TRY(co_await gate.wait(began, token));
+      const ReadGate::Pass pass(gate);
       // What the cache keeps of it are units.
       const size_t largest_block = state_.cache.limit() > 0 ? kUnitBytes : mem::kMaxBlock;
       memory = state_.context.pool.try_alloc_blocks(plan->device_bytes, largest_block, purpose);

@@ -127,7 +127,8 @@ class Reader {
   bool refusing_ = false;
   uint64_t under_way_ = 0;
   Event idle_;
-  ReadGate gate_;
+  // By mem::Purpose. A read must not queue behind one that waits for memory which the first one's caller holds.
+  std::array<ReadGate, mem::kPurposes> gates_;
   ReadStreams streams_;
   std::list<Piece> coming_;
   std::array<Piece, 16> considered_{};  // for sweeps; the latest is first

@@ -130,7 +130,7 @@ Task<Result<void>> Reader::wait_for_coming(ChunkId id, uint32_t offset, uint32_t
   Deadline until(state_.context.loop, state_.context.loop.now() + ReadGate::kLongestWait, token);
   while (is_coming(id, offset, length)) {
     arrived_.reset();
-    if (!co_await arrived_.wait(until.token())) co_return gate_.refusal(token);
+    if (!co_await arrived_.wait(until.token())) co_return gates_.front().refusal(token);
   }
   co_return Result<void>{};
 }

@@ -80,5 +80,19 @@ TEST_F(SlowDiskTest, ReadsWaitWithoutBuffersAndAreToldOfTheOverload) {
   EXPECT_LE(refused, 90);
 }
 
+TEST_F(SlowDiskTest, AReadThatWaitsForClientMemoryDoesNotBlockOtherPurposes) {
+  std::vector<mem::Buf> taken;
+  while (auto page = rig.pool->try_alloc(kPageBytes)) taken.push_back(*std::move(page));
+  int refused = 0;
+  Scope scope(rig.loop);
+  scope.spawn(&read_page, rig.shard.get(), &refused);
+  EXPECT_TRUE(rig.pool->has_waiters());
+  EXPECT_TRUE(rig.loop.run(
+      [](Shard* shard) { return shard->read(test::chunk_id(2), 0, kPageBytes, {}, mem::Purpose::internal); },
+      rig.shard.get()));
+  taken.clear();
+  rig.loop.run_until([&] { return scope.running() == 0; });
+}
+
 }  // namespace
 }  // namespace cairn::engine
