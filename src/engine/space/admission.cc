@@ -53,7 +53,7 @@ Admission::Lane Admission::lane_of(const Entry& entry, mem::Purpose purpose) con
 // Each slot of the range has a unit that nobody else has, too.
 bool Admission::has_homes(const Entry& entry, Extent range) const {
   const auto found = state_.chunks.find(entry.chunk);
-  if (found == state_.chunks.end()) return false;
+  if (found == state_.chunks.end() || !found->second.slots.loaded()) return false;
   for (uint32_t i = range.offset / kUnitBytes; i <= (range.end() - 1) / kUnitBytes; ++i) {
     const UnitSlot* slot = found->second.find_slot(i);
     if (slot == nullptr || !slot->mapped() || !state_.space.is_exclusive(slot->unit)) return false;

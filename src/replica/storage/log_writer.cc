@@ -96,6 +96,8 @@ Task<Result<void>> LogWriter::admit(Item* item) {
   admitting_since_ = loop_.now();
   Result<void> result;
   for (;;) {
+    // An overwrite counts as taking space until the chunk's map is loaded, which units() does.
+    if (must_leave_reserve(item->entry)) (void)co_await shard_.units(item->entry.chunk);
     auto permit = must_leave_reserve(item->entry)
                       ? Result<engine::Permit>(Errc::no_space)
                       : co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);

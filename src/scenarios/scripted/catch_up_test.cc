@@ -285,6 +285,15 @@ TEST_F(LongAbsenceTest, OnlyChangedPagesMoveAfterTheOthersHaveRestarted) {
   for (const size_t number : {0, 1}) EXPECT_TRUE(stored_change_keys(machine(number)).empty());
 }
 
+TEST_F(LongAbsenceTest, AFollowerTakesCommittedWritesToChunksWhoseMapsAreNotLoaded) {
+  fill_chunks(4);
+  world.sim.run_for(seconds(3));
+  machine(2).stop(End::stop);
+  for (uint32_t i = 0; i < 4; ++i) ASSERT_TRUE(write(i, 'b'));
+  world.sim.run_for(seconds(4));
+  EXPECT_EQ(fetched_bytes(), 0U);
+}
+
 TEST_F(LongAbsenceTest, MemoryStaysInTheBudgetAndOnlyChangedPagesMove) {
   fill_chunks(2);
   stop_third();
