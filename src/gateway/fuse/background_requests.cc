@@ -25,7 +25,10 @@ void BackgroundRequests::note_request(const void* message, size_t bytes) {
   ++received_;
   const bool writes_pages = header.opcode == FUSE_WRITE && bytes >= sizeof(WriteMessage) &&
                             (static_cast<const WriteMessage*>(message)->body.write_flags & FUSE_WRITE_CACHE) != 0;
-  if (writes_pages) last_page_write_ = received_;
+  if (writes_pages) {
+    last_page_write_ = received_;
+    ++page_writes_;
+  }
   in_flight_[header.unique] = {received_, header.nodeid, writes_pages};
 }
 
@@ -34,7 +37,8 @@ void BackgroundRequests::note_reply(const iovec& header) {
     in_flight_.erase(static_cast<const fuse_out_header*>(header.iov_base)->unique);
 }
 
-bool BackgroundRequests::have_pages_arrived(uint64_t then, bool has_unread) const {
+bool BackgroundRequests::have_pages_arrived(uint64_t then, bool has_unread, uint64_t bound) const {
+  if (page_writes_ >= bound) return true;
   if (!has_unread && in_flight_.size() < kLimit) return true;
   return received_ - std::max(then, last_page_write_) >= kRequestsWithoutPages;
 }

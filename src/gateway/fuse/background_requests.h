@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <unordered_map>
 
 namespace cairn::fuse {
@@ -24,10 +25,15 @@ class BackgroundRequests {
   void note_request(const void* message, size_t bytes);
   void note_reply(const iovec& header);
 
+  // For have_pages_arrived(), so that later page writes can't prolong a wait. The kernel's queue keeps their order, so
+  // all that it holds have arrived after as many page writes as it has requests.
+  uint64_t page_write_bound(std::optional<uint64_t> queue_length) const {
+    return queue_length ? page_writes_ + *queue_length : UINT64_MAX;
+  }
   // A count of requests, which the next two take as a point in time.
   uint64_t received() const { return received_; }
   // Whether all page writes that were started by then have arrived. `has_unread`: the device is readable.
-  bool have_pages_arrived(uint64_t then, bool has_unread) const;
+  bool have_pages_arrived(uint64_t then, bool has_unread, uint64_t bound = UINT64_MAX) const;
   // Whether one that had arrived by then is in flight.
   bool is_writing_pages(uint64_t inode, uint64_t then) const;
 
@@ -42,6 +48,7 @@ class BackgroundRequests {
   std::unordered_map<uint64_t, Request> in_flight_;
   uint64_t received_ = 0;
   uint64_t last_page_write_ = 0;
+  uint64_t page_writes_ = 0;
 };
 
 }  // namespace cairn::fuse

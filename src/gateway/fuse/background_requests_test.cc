@@ -3,6 +3,10 @@
 #include <gtest/gtest.h>
 #include <linux/fuse.h>
 
+#include <sstream>
+
+#include "gateway/fuse/kernel_queue.h"
+
 namespace cairn::fuse {
 namespace {
 
@@ -53,6 +57,30 @@ TEST(BackgroundRequests, PagesMayBeQueuedBehindStalledReadsButNotBehindEndlessOn
   for (uint64_t i = 0; i < BackgroundRequests::kRequestsWithoutPages; ++i)
     reply_to_request(requests, receive_request(requests, FUSE_READ));
   EXPECT_TRUE(requests.have_pages_arrived(then, true));
+}
+
+TEST(BackgroundRequests, LaterPageWritesDoNotProlongAWait) {
+  constexpr uint64_t kQueued = 200;
+  BackgroundRequests requests;
+  receive_request(requests, FUSE_WRITE, FUSE_WRITE_CACHE);
+  const uint64_t then = requests.received();
+  const uint64_t bound = requests.page_write_bound(kQueued);
+  const uint64_t unknown = requests.page_write_bound(read_queue_length(""));
+  for (uint64_t i = 0; i < kQueued; ++i) {
+    receive_request(requests, FUSE_WRITE);  // It overtakes the queue.
+    ASSERT_FALSE(requests.have_pages_arrived(then, true, bound));
+    receive_request(requests, FUSE_WRITE, FUSE_WRITE_CACHE);
+  }
+  EXPECT_TRUE(requests.have_pages_arrived(then, true, bound));
+  EXPECT_FALSE(requests.have_pages_arrived(then, true, unknown));
+}
+
+TEST(BackgroundRequests, TheQueueIsThatOfTheNewestMountOnTheDirectory) {
+  std::istringstream mounts(
+      "30 1 0:40 / /mnt/a\\040b rw - autofs systemd-1 rw\n"
+      "31 30 0:41 / /mnt/a\\040b rw - fuse.cairn one rw\n"
+      "32 1 0:42 / /mnt/a rw - fuse.cairn two rw\n");
+  EXPECT_EQ(find_queue_length_file(mounts, "/mnt/a b"), "/sys/fs/fuse/connections/41/waiting");
 }
 
 }  // namespace

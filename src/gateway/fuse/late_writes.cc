@@ -40,15 +40,16 @@ void LateWrites::note_page_write(uint64_t inode, file::Status status) {
 Task<void> LateWrites::store_all_pages(CancelSource* done) {
   std::set<uint64_t> inodes;
   for (const file::Descriptor& descriptor : mappable_) inodes.insert(descriptor.inode);
-  for (const uint64_t inode : inodes) co_await store_pages(inode);
+  for (const uint64_t inode : inodes) (void)co_await store_pages(inode, {});
   done->cancel();
 }
 
-Task<void> LateWrites::store_pages(uint64_t inode) {
+Task<file::Status> LateWrites::store_pages(uint64_t inode, CancelToken cancel) {
   const auto first = mappable_.lower_bound({inode});
-  if (first == mappable_.end() || first->inode != inode) co_return;
+  if (first == mappable_.end() || first->inode != inode) co_return file::Status::ok;
   (void)co_await pages_.write_back(inode, 0, UINT64_MAX);
-  co_await pages_.await_page_writes(inode);
+  co_await pages_.await_page_writes(inode, cancel);
+  co_return cancel.cancelled() ? file::Status::unavailable : file::Status::ok;
 }
 
 Task<file::Status> LateWrites::prepare(const file::Request& request, client::CallContext call) {
@@ -63,9 +64,10 @@ Task<file::Status> LateWrites::prepare(const file::Request& request, client::Cal
       co_return status;
     co_return co_await prepare_move(other, one, call);
   }
-  if (const auto* link = std::get_if<file::op::Link>(&request.operation)) co_await store_pages(link->file.file_id());
+  if (const auto* link = std::get_if<file::op::Link>(&request.operation))
+    co_return co_await store_pages(link->file.file_id(), call.cancel);
   const auto* change = std::get_if<file::op::SetAttributes>(&request.operation);
-  if (change != nullptr && change->changes.mtime) co_await store_pages(request.node.file_id());
+  if (change != nullptr && change->changes.mtime) co_return co_await store_pages(request.node.file_id(), call.cancel);
   co_return file::Status::ok;
 }
 
@@ -74,7 +76,8 @@ Task<file::Status> LateWrites::prepare_move(file::Request source, file::Request 
   const file::Reply moved = co_await client_.call(source, call);
   if (!moved.ok()) co_return moved.status == file::Status::unavailable ? moved.status : file::Status::ok;
   const uint64_t inode = moved.node.file_id();
-  co_await store_pages(inode);
+  if (const file::Status status = co_await store_pages(inode, call.cancel); status != file::Status::ok)
+    co_return status;
   // RELEASE is asynchronous, so a writer that has ended may still count as open.
   const file::Status of_writers = client_.errors().of_writers(inode);
   if (of_writers == file::Status::ok && !losses_.contains(inode)) co_return file::Status::ok;

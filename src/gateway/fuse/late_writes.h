@@ -41,7 +41,7 @@ class LateWrites {
   };
 
   void note_loss(uint64_t inode, file::Status status) { losses_[inode] = {status, std::nullopt}; }
-  Task<void> store_pages(uint64_t inode);
+  Task<file::Status> store_pages(uint64_t inode, CancelToken cancel);
   Task<file::Status> prepare_move(file::Request source, file::Request target, client::CallContext call);
   Task<file::Status> report_loss(file::Request get_attributes, client::CallContext call);
 

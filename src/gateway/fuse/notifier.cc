@@ -11,9 +11,12 @@
 
 #include <array>
 #include <cerrno>
+#include <fstream>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/fd.h"
+#include "gateway/fuse/kernel_queue.h"
 
 namespace cairn::fuse {
 namespace {
@@ -35,6 +38,15 @@ Task<void> Notifier::send(OffloadPool& threads, int code, Body body, iovec tail)
   co_await offload(threads, reactor_, [&, device = device_] { write_notification(device, code, body, tail); });
   --in_flight_;
 }
+
+void Notifier::start(int device, std::string directory) {
+  device_ = device;
+  directory_ = std::move(directory);
+  std::ifstream mounts("/proc/self/mountinfo");
+  queue_length_file_ = find_queue_length_file(mounts, directory_);
+}
+
+std::optional<uint64_t> Notifier::queue_length() const { return read_queue_length(queue_length_file_); }
 
 bool Notifier::has_unread_requests() const {
   pollfd device{device_, POLLIN, 0};

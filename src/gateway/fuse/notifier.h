@@ -8,6 +8,7 @@
 #include <sys/uio.h>
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -27,14 +28,12 @@ class Notifier {
         memory_threads_("cairn-memory", kThreads) {}
 
   // `directory` is the mount point, absolute and without symbolic links.
-  void start(int device, std::string directory) {
-    device_ = device;
-    directory_ = std::move(directory);
-  }
+  void start(int device, std::string directory);
   // Later notifications do nothing.
   void stop() { device_ = -1; }
   bool is_stopped() const { return device_ < 0; }
   bool has_unread_requests() const;
+  std::optional<uint64_t> queue_length() const;
   bool is_busy() const { return in_flight_ > 0; }
 
   // These three make the kernel ignore the attributes in replies to requests that it has sent before.
@@ -73,6 +72,7 @@ class Notifier {
   OffloadPool memory_threads_;  // A page fault may take any time, and must not hold up a recall.
   int device_ = -1;
   std::string directory_;
+  std::string queue_length_file_;
   size_t in_flight_ = 0;
 };
 

@@ -213,22 +213,25 @@ void PageCache::note_truncation(uint64_t inode, const Observation& seen) {
   file->disturbed = tick();
 }
 
-Task<void> PageCache::prepare_lock_change(uint64_t inode, file::Lock lock) {
+Task<void> PageCache::prepare_lock_change(uint64_t inode, file::Lock lock, CancelToken cancel) {
   const std::shared_ptr<File> file = find(inode);
   if (!file) co_return;
   file->was_write_locked |= lock.kind == file::Lock::Kind::exclusive;
   if (!file->was_write_locked || lock.kind == file::Lock::Kind::exclusive) co_return;
   (void)co_await write_back(inode, lock.first, lock.last);
-  co_await await_page_writes(inode);
+  co_await await_page_writes(inode, cancel);
 }
 
-Task<void> PageCache::await_page_writes(uint64_t inode) {
+Task<void> PageCache::await_page_writes(uint64_t inode, CancelToken cancel) {
+  const auto may_wait = [&] { return !notifier_.is_stopped() && !cancel.cancelled(); };
   const uint64_t began = background_.received();
-  while (!notifier_.is_stopped() && !background_.have_pages_arrived(began, notifier_.has_unread_requests()))
-    (void)co_await loop_.sleep(kPageWritePollInterval);
+  if (!background_.have_pages_arrived(began, notifier_.has_unread_requests())) {
+    const uint64_t bound = background_.page_write_bound(notifier_.queue_length());
+    while (may_wait() && !background_.have_pages_arrived(began, notifier_.has_unread_requests(), bound))
+      (void)co_await loop_.sleep(kPageWritePollInterval);
+  }
   const uint64_t arrived = background_.received();
-  while (!notifier_.is_stopped() && background_.is_writing_pages(inode, arrived))
-    (void)co_await loop_.sleep(kPageWritePollInterval);
+  while (may_wait() && background_.is_writing_pages(inode, arrived)) (void)co_await loop_.sleep(kPageWritePollInterval);
 }
 
 Task<bool> PageCache::write_back(uint64_t inode, uint64_t first, uint64_t last) {

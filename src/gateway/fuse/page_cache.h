@@ -17,6 +17,7 @@
 #include "gateway/fuse/background_requests.h"
 #include "gateway/fuse/notifier.h"
 #include "gateway/fuse/page_readers.h"
+#include "reactor/cancel.h"
 #include "reactor/sync.h"
 
 namespace cairn::fuse {
@@ -78,12 +79,12 @@ class PageCache {
   void note_write(uint64_t inode, const Observation& seen, uint64_t end);
   void note_truncation(uint64_t inode, const Observation& seen);
   // Before a lock is set or released. The next holder must find what was written through a mapping.
-  Task<void> prepare_lock_change(uint64_t inode, file::Lock lock);
+  Task<void> prepare_lock_change(uint64_t inode, file::Lock lock, CancelToken cancel);
   // Sends what was written through a mapping to these bytes. `last` is inclusive. False: the file has no pages.
   Task<bool> write_back(uint64_t inode, uint64_t first, uint64_t last);
   // Waits for the pages that munmap() or the kernel's flusher has sent. Not for READ, WRITE or RELEASE, behind which
-  // they may be queued.
-  Task<void> await_page_writes(uint64_t inode);
+  // they may be queued. After a cancellation they may still be in flight, so the caller must fail its request.
+  Task<void> await_page_writes(uint64_t inode, CancelToken cancel);
   BackgroundRequests& background() { return background_; }
 
  private:
