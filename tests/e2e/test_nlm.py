@@ -270,6 +270,25 @@ class Locks(files.FileTest):
         self.b.datagram(0, b"")
 
 
+@unittest.skipUnless(os.environ.get("CAIRN_TEST_NETWORK") == "own", "namespaces need root")
+class ManualRelease(files.FileTest):
+    settings = {**Locks.settings, "nfs.nlm_release": "manual"}
+    host = Locks.host
+
+    def test_no_sign_of_a_restart_frees_a_lock(self):
+        file = self.nfs.create(self.root, "file")
+        daemons = self.enterContext(nlm.Daemons(A))
+        self.assertEqual(self.host(A).ask(LOCK, file), "GRANTED")
+        daemons.state, daemons.lockd_port = 5, 112
+        asked = daemons.state_queries
+        eventually(lambda: daemons.state_queries >= asked + 2, "statd is asked")
+        successor = self.host(A, state=5)
+        successor.notify("host", 5)
+        self.assertEqual(successor.ask(LOCK, file, pid=2), "DENIED")
+        self.fs("nlm", "release", self.name, A)
+        self.assertEqual(self.host(B).ask(LOCK, file), "GRANTED")
+
+
 if __name__ == "__main__":
     if os.geteuid() == 0:
         network.enter_own_network()

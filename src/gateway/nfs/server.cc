@@ -31,7 +31,7 @@ Server::Server(const Context& context)
       procedures_(context.files, exports_, context.registry),
       compounds_({context.files, context.pool, exports_, context.registry, context.wall_clock, context.boot_clock,
                   context.cluster, context.lease_time, context.delegation_policy}),
-      locks_(context.loop, context.files, exports_, context.registry, context.lease_time),
+      locks_(context.loop, context.files, exports_, context.registry, context.lease_time, context.release_policy),
       side_ports_(context.loop, locks_),
       fence_(context.loop, [this](const Host& address) { compounds_.abandon_clients_of(address); }),
       open_connections_(context.registry.gauge("nfs_connections", "Open NFS connections")),

@@ -41,6 +41,7 @@ class Server {
     // An NFSv3 mount on this machine has started the kernel's lockd, which replaces the node in rpcbind. The mount
     // waits for this, since a lock that reaches lockd hangs for good.
     std::function<Task<void>()> on_local_mount{};
+    nlm::ReleasePolicy release_policy = nlm::ReleasePolicy::restart;
   };
 
   explicit Server(const Context& context);

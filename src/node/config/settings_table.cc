@@ -244,6 +244,12 @@ const Setting kTable[] = {
      .default_text = "requested",
      .choices = "on|requested|off",
      .help = "which NFSv4 clients get read delegations; requested: only those that ask, which Linux doesn't"},
+    {.name = "nfs.nlm_release",
+     .member = &S::nfs_nlm_release,
+     .default_text = "restart",
+     .choices = "restart|manual",
+     .help = "what frees an NFSv3 client's locks: its restart, or only cairn fs nlm release; set the same value on all "
+             "nodes"},
     {.name = "nfs.rpcbind_socket",
      .member = &S::nfs_rpcbind_socket,
      .default_text = "/run/rpcbind.sock",

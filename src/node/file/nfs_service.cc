@@ -26,7 +26,9 @@ std::unique_ptr<Front<nfs::Server>> NfsService::make_front(Part& part) const {
       nfs::Server::Context{part.reactor(), part.pool(), part.registry(), part.storage().files(), node_.wall_clock,
                            part.lease_clock(), node_.directory.identity().cluster_id, node_.settings.nfs_lease,
                            delegation_policy_of(node_.settings), part.index(), node_.parts.count(),
-                           [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); }});
+                           [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); },
+                           node_.settings.nfs_nlm_release == "manual" ? nfs::nlm::ReleasePolicy::manual
+                                                                      : nfs::nlm::ReleasePolicy::restart});
 }
 
 Task<Result<void>> NfsService::start() {

@@ -70,12 +70,14 @@ bool may_have_live_locks(const BootRecord& boot, const MonitoredHost& host, cons
 
 }  // namespace
 
-Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time)
+Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time,
+                 ReleasePolicy policy)
     : loop_(files.loop()),
       client_(files.client()),
       store_(files),
       callbacks_(callbacks),
       idle_time_(idle_time),
+      policy_(policy),
       restarts_(
           registry.counter("nlm_client_restarts_total", "Times that a restarted NFSv3 client's locks were freed")),
       notices_(loop_, kNoticesAtOnce),
@@ -135,7 +137,9 @@ Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, uint32_t state, Rou
           host.address, printable(host.name));
     }
   }
-  if (boot && status && status->state == state && has_rebooted(*boot, host, *status)) co_return false;
+  if (policy_ == ReleasePolicy::restart && boot && status && status->state == state &&
+      has_rebooted(*boot, host, *status))
+    co_return false;
   // The kernel's number may differ from statd's: it lags behind a restart of statd, and all containers share it.
   const bool is_same_lockd = status && before && before->lockd_port != 0 && before->lockd_port == status->lockd_port;
   const DaemonStatus own = status && (status->state == state || is_same_lockd) ? *status : DaemonStatus{.state = state};
@@ -198,6 +202,13 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
     if (state && has_own_statd && reported.code() == Errc::timed_out) co_return file::Status::unavailable;
     if (state && reported && may_have_live_locks(boot.value_or(BootRecord()), host, *reported)) continue;
     if (!is_current && host.state_confirmed && !(boot && has_rebooted(*boot, host, *reported))) continue;
+    if (policy_ == ReleasePolicy::manual) {
+      LOG(warn,
+          "nfs: client {} ({}) reports a restart, and keeps its locks. To free them, stop its applications and run "
+          "'cairn fs nlm release'",
+          host.address, printable(host.name));
+      continue;
+    }
     CO_TRY(co_await release(host, context));
   }
   if (!state || !is_current) co_return FsResult<void>();
@@ -237,7 +248,7 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const bool is_next_boot = before && status->state == before->state + kStateStep;
   // A LOCK that has come meanwhile may be newer than the status.
   if (is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
-    (void)co_await release(host, context);
+    if (policy_ == ReleasePolicy::restart) (void)co_await release(host, context);
   } else if (!host.state_confirmed && knows_daemons(*boot, host)) {
     (void)co_await store_.confirm_state(host, context);
   }

@@ -18,12 +18,15 @@
 
 namespace cairn::nfs::nlm {
 
+// With `manual`, no sign of a restart frees locks. It is for sites where a running client can show the same signs.
+enum class ReleasePolicy : uint8_t { restart, manual };
+
 class Monitor {
  public:
   using CallContext = client::CallContext;
 
   // A session without locks ends after `idle_time`.
-  Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time);
+  Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time, ReleasePolicy policy);
 
   // `host`: as a request describes it. Zero: it has no session, and `begins` is not set.
   Task<file::FsResult<Id128>> session_of(file::MonitoredHost host, Route route, bool begins, CallContext context);
@@ -57,6 +60,7 @@ class Monitor {
   file::HostStore store_;
   Callbacks& callbacks_;
   const Duration idle_time_;
+  const ReleasePolicy policy_;
   Counter& restarts_;
   // By key. Invariant: an entry is outdated only if its session has ended, which the leader reports.
   std::map<std::string, file::MonitoredHost> cache_;
