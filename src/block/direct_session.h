@@ -63,6 +63,7 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   Task<void> follow_single_node();
   Task<void> watch_cluster();
   void check_volume();
+  void check_generation();
   void give_up(const Error& error);
   Task<void> take_map(control::ClusterMap map);
   Task<void> note_served();

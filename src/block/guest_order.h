@@ -7,6 +7,7 @@
 // Invariants:
 // - A guest's ticket is stored before its first request starts, and no daemon lowers the stored ticket.
 // - After open(), no earlier daemon can change the record.
+// - After open(), the stored ticket is above all that were issued before a recovery that lost writes.
 #pragma once
 
 #include <compare>

@@ -1,5 +1,5 @@
-// PoolLosses: when each pool last lost chunks, and so which volumes may lack some. Making one looks at every group;
-// asking it does not.
+// PoolLosses: when each pool last lost chunks or writes, and so which volumes may lack some. Making one looks at every
+// group; asking it does not.
 #pragma once
 
 #include <cstdint>

@@ -123,7 +123,7 @@ class VolumeManager final : public CatalogKeeper {
   // The same for Prometheus: see volume_metrics.h.
   Task<std::string> metrics();
 
-  // Whether something of the volume may have been lost with a device: there it can't be read or changed.
+  // Whether something of the volume may have been lost in a recovery, or with a device, which fails I/O there.
   bool may_have_lost(const VolumeRecord& volume) const;
   // The names of those volumes, and of the ones in the pools of `unavailable`. On any node.
   Task<Result<std::vector<std::string>>> find_lost(std::set<engine::GroupId> unavailable, CallContext context);

@@ -223,7 +223,8 @@ std::string render_volume(const json& answer, const Style& style) {
   if (is_set(answer, "may_have_lost")) {
     out += fmt::format(
         "lost       some ranges may have been on a lost device, and can't be read or written.\n"
-        "           To replace them with zeroes: cairn volume accept-loss {}\n",
+        "           After a recovery, they may instead hold older data.\n"
+        "           To accept that, with zeroes for what is unreadable: cairn volume accept-loss {}\n",
         text_of(answer, "name"));
   }
   out += fmt::format("snapshots  {}\ntarget     {}\ncreated    {}\n", number_of(answer, "snapshots"),

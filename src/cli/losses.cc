@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "base/printable.h"
@@ -27,6 +28,22 @@ std::string_view describe_group_loss(std::string_view loss) {
   if (loss == "corrupt_pages") return "have corrupt pages on all replicas that are left; those pages may be lost";
   if (loss == "index") return "may lose objects: those of buckets whose index pool loses data";
   return "have no whole replica and begin empty; ALL THEIR DATA IS LOST";
+}
+
+std::string render_catalog_loss(const json& plan, const Style& style) {
+  const auto loses_catalog_writes = [](const json& part) {
+    const std::string loss = text_of(part, "loss");
+    const json& groups = list_of(part, "groups");
+    return loss != "none" && loss != "corrupt_pages" && loss != "index" &&
+           std::ranges::any_of(groups, [](const json& group) { return group == 0; });
+  };
+  if (std::ranges::none_of(list_of(plan, "losses"), loses_catalog_writes)) return {};
+  return fmt::format(
+      "  {}\n  disconnect NVMe and iSCSI hosts from volumes that the cluster has forgotten, before you attach new "
+      "ones\n",
+      style(Tone::warning,
+            "from cluster format 4 on, running vhost guests may lose their disks and unwritten data; restart them and "
+            "their daemons"));
 }
 
 std::string render_unverified(const json& plan, const Style& style) {
@@ -70,7 +87,7 @@ std::string render_losses(const json& plan, const Style& style) {
                     number_of(part, "pool_groups"), describe_group_loss(loss));
     text += fmt::format("  {}\n", loss == "none" ? line : style(Tone::warning, line));
   }
-  return text + render_unverified(plan, style);
+  return text + render_catalog_loss(plan, style) + render_unverified(plan, style);
 }
 
 std::expected<void, Failure> announce_last_copy(const Session& session, const std::string& path) {

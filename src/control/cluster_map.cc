@@ -279,6 +279,8 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_replaced(group.replaced);
     out.mutable_diverged()->Assign(group.diverged.begin(), group.diverged.end());
     out.mutable_discarded()->Assign(group.discarded.begin(), group.discarded.end());
+    out.set_lost_writes(group.lost_writes);
+    out.set_losses_at_lost_writes(group.losses_at_lost_writes);
     out.set_position(group.position);
     out.set_placed(group.placed);
     out.set_rebuilding(group.rebuilding);
@@ -376,7 +378,9 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .placed = group.placed(),
                      .rebuilding = group.rebuilding(),
                      .diverged = {group.diverged().begin(), group.diverged().end()},
-                     .discarded = {group.discarded().begin(), group.discarded().end()}};
+                     .discarded = {group.discarded().begin(), group.discarded().end()},
+                     .lost_writes = group.lost_writes(),
+                     .losses_at_lost_writes = group.losses_at_lost_writes()};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

@@ -113,6 +113,9 @@ struct GroupEntry {
   // operator has given up.
   std::vector<uint32_t> diverged = {};
   std::vector<uint32_t> discarded = {};
+  // From format 4 on: the epoch of the last recovery that may have lost acknowledged writes, and `losses` after it.
+  uint64_t lost_writes = 0;
+  uint32_t losses_at_lost_writes = 0;
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }

@@ -88,8 +88,7 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
         daemon.start()
         self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
 
-    def test_a_replaced_guest_is_refused_after_a_recovery_from_a_stale_node(self):
-        stale = self.start_node()
+    def replace_a_guest_and_recover_from(self, stale):
         self.cluster.start()
         self.cluster.wait_healthy()
         old, replaced = self.serve("v")
@@ -102,6 +101,21 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
             member.kill()
         stale.start()
         eventually(lambda: "Recovered" in stale.cli("cluster", "recover", "--yes").stdout, "the recovery", 60)
+        return old, replaced, new, current
+
+    def test_all_earlier_guests_are_refused_after_a_recovery_from_a_stale_node(self):
+        old, replaced, new, current = self.replace_a_guest_and_recover_from(self.start_node())
+        self.assertEqual(current.status(vhost.WRITE, 0, C), vhost.IO_ERROR)
+        new.stop()
+        old.start()
+        self.assertEqual(replaced.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
+        old.stop()
+        self.serve("v")[1].write(0, C)
+
+    def test_a_replaced_guest_is_refused_after_a_recovery_in_format_3(self):
+        stale = self.start_node(command=[release.cairnd(release.FORMAT_3_COMMIT)])
+        release.replace(stale)
+        old, replaced, new, current = self.replace_a_guest_and_recover_from(stale)
         old.launch()
         current.write(0, C)
         new.stop()

@@ -20,8 +20,8 @@ constexpr Duration kTicketRestoreTimeout = seconds(2);
 // Above all generations that a recovery of the system group can have lost, so that no ticket is issued twice.
 uint64_t lowest_generation(client::SrpcClient& client) {
   const control::GroupEntry* group = client.map().find_group(client.system_group());
-  // The copy of a ticket in file locks has only 32 bits for the generation.
-  return group == nullptr || group->recovered == 0 ? 1 : (uint64_t{group->losses} << 20) + 1;
+  if (group == nullptr || group->recovered == 0) return generation_floor(client) + 1;
+  return group->losses * kGenerationsPerLoss + 1;
 }
 
 Error volume_gone() { return {Errc::not_found, "the volume has been deleted, or another daemon has taken it over"}; }
@@ -81,7 +81,8 @@ Task<Result<void>> DirectSession::find_generation(CancelToken cancel) {
     if (!is_outage(last.code())) {
       CO_TRY(predecessor_, last);
       const uint64_t lowest = lowest_generation(context_.client);
-      if (predecessor_ && predecessor_->generation < lowest && !std::exchange(has_waited, true)) {
+      const bool may_return = predecessor_ && predecessor_->generation >= generation_floor(context_.client);
+      if (may_return && predecessor_->generation < lowest && !std::exchange(has_waited, true)) {
         LOG(warn, "a recovery may have lost the record of the volume's last daemon; waiting {} s for it to return",
             kWaitAfterRecovery.ms() / 1000);
         CO_TRY(co_await context_.loop.sleep(kWaitAfterRecovery, cancel));
@@ -141,7 +142,15 @@ Task<void> DirectSession::follow_single_node() {
   co_await begin(Id128::random(loop.rng()));
 }
 
+void DirectSession::check_generation() {
+  if (!volume_ || own_.direct->read_only || own_.direct->generation >= generation_floor(context_.client)) return;
+  give_up(Error(Errc::permission_denied,
+                "the cluster has lost writes in a recovery: shut the guest down, restart this daemon, and start the "
+                "guest again"));
+}
+
 void DirectSession::check_volume() {
+  check_generation();
   if (volume_ && volumes_.find(own_.direct->volume) == nullptr) give_up(volume_gone());
 }
 
@@ -180,6 +189,7 @@ void DirectSession::set_map(control::ClusterMap map) {
   if (map.cluster != context_.client.map().cluster) return;
   leased_.set_map(map);
   context_.client.set_map(std::move(map));
+  check_generation();
 }
 
 Task<void> DirectSession::take_map(control::ClusterMap map) { co_return set_map(std::move(map)); }

@@ -80,8 +80,8 @@ Task<Result<void>> GuestOrder::claim(GuestTicket ticket, CancelToken cancel) {
   if (cancel.cancelled()) co_return Error(cancel.reason());
   if (is_current(ticket)) co_return Result<void>{};
   co_return Error(Errc::permission_denied,
-                  "another guest has used the volume since this one started: shut this one down, and start it again "
-                  "only when the other has ended");
+                  "another guest has used the volume since this one started, or a recovery has lost writes: shut this "
+                  "one down, and start it again only when no other runs");
 }
 
 Task<Result<void>> GuestOrder::restore(CancelToken cancel) {
@@ -115,8 +115,12 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   }
   if (record.writer_generation > own_.generation)
     co_return Error(Errc::permission_denied, "another daemon has taken over the volume");
+  const GuestTicket lowest{.generation = generation_floor(client_)};
+  if (own_.generation < lowest.generation)
+    co_return Error(Errc::permission_denied, "the cluster has lost writes in a recovery: restart this daemon");
   if (record.last < record_.last) record = record_;
   (*edit)(record);
+  if (record.last < lowest) record = {.last = lowest};
   record.writer_generation = own_.generation;
   const StoredGuest next{record.writer_generation, record.last.generation, record.last.sequence,
                          uint64_t{record.last_has_no_ticket}};

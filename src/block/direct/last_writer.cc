@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "control/cluster_map.h"
 #include "control/sealed.h"
 
 namespace cairn::block {
@@ -20,6 +21,11 @@ std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string();
 
 }  // namespace
 
+uint64_t generation_floor(const client::Client& client) {
+  const control::GroupEntry* group = client.map().find_group(client.system_group());
+  return group == nullptr ? 0 : group->losses_at_lost_writes * kGenerationsPerLoss;
+}
+
 std::string last_guest_key(Id128 volume) { return writer_key(volume) + "/guest"; }
 
 Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
@@ -36,6 +42,7 @@ Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, St
   kv::Batch batch{.conditions = {{.key = key, .kind = kv::Condition::Kind::absent}},
                   .mutations = {{key, control::seal(kWriterType, kWriterVersion, writer.encode())}}};
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, context));
+  if (writer.generation < generation_floor(client)) co_return false;
   if (stored) {
     CO_TRY(const DirectClient last, decode_writer(*stored));
     if (last.generation > writer.generation) co_return false;

@@ -6,6 +6,7 @@
 // Invariant: the stored generation never decreases, and belongs to one identity.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -15,12 +16,17 @@
 
 namespace cairn::block {
 
+// Each loss of the system group skips so many. The copy of a ticket in file locks has only 32 bits for the generation.
+inline constexpr uint64_t kGenerationsPerLoss = uint64_t{1} << 20;
+// Daemons and guests of lower generations are refused, because a recovery may have lost the record of their successor.
+uint64_t generation_floor(const client::Client& client);
+
 Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
                                                            client::CallContext context);
 // Of GuestOrder's record, which goes with this one.
 std::string last_guest_key(Id128 volume);
 
-// For the manager, before it gives the volume to `writer`. False: a later writer has had it.
+// For the manager, before it gives the volume to `writer`. False: a later writer may have had it.
 using StoreBatch = std::function<Task<Result<void>>(kv::Batch)>;
 Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, StoreBatch store,
                                  client::CallContext context);

@@ -8,10 +8,15 @@
 namespace cairn::block {
 
 PoolLosses::PoolLosses(const client::Client& client, const std::set<engine::GroupId>& unavailable) {
+  // If either the catalog or a group goes back to before a layer was merged, the volume lacks that layer's old data.
+  const control::GroupEntry* catalog = client.map().find_group(client.system_group());
   for (const engine::GroupId group : client.all_groups()) {
-    const uint64_t epoch = unavailable.contains(group) ? UINT64_MAX : client.lost_chunks(group);
+    const control::GroupEntry& entry = *client.map().find_group(group);
+    const uint64_t epoch = unavailable.contains(group)
+                               ? UINT64_MAX
+                               : std::max({client.lost_chunks(group), entry.lost_writes, catalog->lost_writes});
     if (epoch == 0) continue;
-    uint64_t& last = epochs_[client.map().find_group(group)->pool];
+    uint64_t& last = epochs_[entry.pool];
     last = std::max(last, epoch);
   }
 }

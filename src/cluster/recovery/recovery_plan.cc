@@ -443,6 +443,10 @@ Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) 
     entry.epoch = entry.recovered = map.epoch;
     ++entry.losses;
     if (loses_chunks(loss)) entry.lost_chunks = map.epoch;
+    if (loss != GroupRecovery::Loss::none && map.format >= control::kScaleFormat) {
+      entry.lost_writes = map.epoch;
+      entry.losses_at_lost_writes = entry.losses;
+    }
   }
   for (control::NodeEntry& node : map.nodes) {
     if (plan.lost_nodes.contains(node.id)) node.draining = node.removing = true;

@@ -170,6 +170,17 @@ TEST(Recovery, TakesTheFormatStepAndStartsANewEtcd) {
   }
 }
 
+TEST(Recovery, TheMapMarksOnlyGroupsThatMayHaveLostWrites) {
+  const Survey survey = survey_of_last_node();
+  Recovery recovery = Recovery::prepare(survey, {}).value();
+  recovery.plan.groups.at(1).loss = GroupRecovery::Loss::none;
+  const control::ClusterMap map = recovery.apply_with_new_etcd(survey.map.nodes[0]).value();
+  EXPECT_EQ(map.groups[0].lost_writes, map.epoch);
+  EXPECT_EQ(map.groups[0].losses_at_lost_writes, 1U);
+  EXPECT_EQ(map.groups[1].lost_writes, 0U);
+  EXPECT_EQ(map.groups[1].losses_at_lost_writes, 0U);
+}
+
 TEST(Recovery, NeedsAConclusiveSurvey) {
   const auto code_with = [](auto change) {
     Survey survey = survey_of_last_node();

@@ -93,7 +93,9 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
                      .range = group.range,
                      .split_epoch = group.split_epoch,
                      .parent = group.parent,
-                     .losses = group.losses + 1};
+                     .losses = group.losses + 1,
+                     .lost_writes = group.lost_writes,
+                     .losses_at_lost_writes = group.losses_at_lost_writes};
           }
           std::erase_if(next.devices, [lost](const control::DeviceEntry& device) { return device.id == lost; });
         },

@@ -158,7 +158,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
     if (!losses.affect(catalog.chain(volume.layer))) continue;
     return Alarm{.code = "volume_data_lost",
                  .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
-                 .danger = "I/O to the lost ranges fails",
+                 .danger = "I/O to the lost ranges fails; after a recovery they may instead hold older data or zeroes",
                  .cure = fmt::format(
                      "save what is readable, and let the rest read as zeroes: cairn volume accept-loss {}", name),
                  .unhealthy = false};

@@ -200,7 +200,7 @@ Task<Response> status_response(NodeView& node) {
                                           [&](const auto& entry) { return volumes.may_have_lost(entry.second); });
   if (lost > 0) {
     answer["warnings"].push_back(
-        fmt::format("a lost device may have held parts of {} of the volumes, and I/O to those parts fails: see cairn "
+        fmt::format("{} of the volumes may have lost data with a device or in a recovery: see cairn "
                     "check lost and cairn volume accept-loss",
                     lost));
   }
