@@ -28,6 +28,8 @@ constexpr Duration kAskOthersPause = milliseconds(50);
 template <srpc::Method M>
 Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> request, CallContext context,
                                           Routes::OpenWrite* write, std::optional<Error> attempted) {
+  // Overload may have kept an earlier part of the caller's request beyond its timeout.
+  context.deadline = renewed(context.deadline, context);
   context.time_out_unless_overloaded(deadline_of(context));
   const uint64_t life = life_;
   for (;; attempted.reset()) {
@@ -38,6 +40,7 @@ Task<Result<void>> SrpcClient::write_once(engine::GroupId group, Request<M> requ
     }
     // The other errors are the leader's verdict, or the end of the caller's time.
     if (attempted->code() != Errc::closed || closing_ || life != life_) co_return *std::move(attempted);
+    context.deadline = renewed(context.deadline, context);
     // No leader takes an attempt that was made before the term was known, nor an elected one without its floor.
     const replica::WriteTag& tag = write->tag();
     const bool may_be_taken = tag.floor != raft::Index() || tag.term.value == replica::SoloLog::kTerm.value;
