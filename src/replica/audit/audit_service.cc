@@ -5,7 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "engine/geometry.h"
+#include "replica/member_tail.h"
+#include "replica/peer_repair.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::replica {
@@ -14,11 +17,49 @@ namespace {
 constexpr size_t kChunksPerAuditStep = 256;
 constexpr Duration kAuditStepTime = milliseconds(500);
 constexpr Duration kAuditSeriesLifetime = seconds(60);
+constexpr Duration kFollowerPageTimeout = seconds(2);
 
 bool may_share_units(const engine::ChunkId& a, const engine::ChunkId& b) {
   using control::VersionedChunk;
   return VersionedChunk::is(a) &&
          std::equal(a.bytes.begin(), a.bytes.begin() + offsetof(VersionedChunk, version), b.bytes.begin());
+}
+
+// An outdated page that contains its own CRC32C matches too. So the page of a follower that has the chunk's last change
+// replaces the offered one. `group` is used only before the first suspension.
+Task<void> prefer_current_pages(GroupHost* host, Group* group, engine::ChunkId chunk, engine::OfferedPages* pages,
+                                CancelToken cancel) {
+  const RaftLog* log = group->raft();
+  const auto stat = group->chunk_stat(chunk);
+  if (log == nullptr || !stat) co_return;
+  const engine::GroupId id = group->id();
+  const ReplicaState& state = log->state();
+  srpc::Message<methods::ReplicaReadRequest> request;
+  request.meta.group = id.value;
+  request.meta.chunk = chunk;
+  request.meta.length = engine::kPageBytes;
+  request.meta.seen =
+      std::max(state.of_group(std::max(stat->last_change, state.begin_local)), state.copied_until).value;
+  std::vector<uint32_t> followers = host->map().find_group(id)->members;
+  std::erase_if(followers, [&](uint32_t member) {
+    const raft::Progress* progress = log->raft().progress(raft::MemberId(member));
+    return member == state.self.value || progress == nullptr || progress->silent;
+  });
+  for (const uint32_t member : followers) {
+    request.tail = member_tail(host->map(), id, member);
+    const Time deadline = host->loop().now() + kFollowerPageTimeout;
+    for (auto& [number, page] : *pages) {
+      const auto channel = host->peers()->channel_to(id, raft::MemberId(member));
+      if (!channel) break;
+      request.meta.offset = number * engine::kPageBytes;
+      const auto reply = co_await (*channel)->call<methods::ReplicaRead>(
+          srpc::Message<methods::ReplicaReadRequest>(request), {.deadline = deadline, .cancel = cancel});
+      if (!reply && reply.code() != Errc::corrupt) break;
+      if (!reply || reply->data.size() != engine::kPageBytes || reply->data.slices().size() != 1) continue;
+      const mem::Buf& current = reply->data.slices().front();
+      if (crc32c(current.bytes()) == crc32c(page.bytes())) page = current;
+    }
+  }
 }
 
 }  // namespace
@@ -113,6 +154,8 @@ Task<Result<AuditService::Reply>> AuditService::take_pages(srpc::CallContext& co
     pages[listed[i].page] = page.slices().front();
   }
   CO_TRY(Group * group, find(request.meta));
+  co_await prefer_current_pages(&host_, group, request.meta.chunk, &pages, context.cancel);
+  CO_TRY(group, find(request.meta));
   CO_TRY(co_await group->repair_chunk(request.meta.chunk, std::move(pages), context.cancel));
   co_return Reply();
 }

@@ -12,7 +12,7 @@
 namespace cairn::replica {
 namespace {
 
-// The chunk itself comes first.
+// The chunk itself comes first, then its earlier versions and then its later ones, each from the nearest on.
 std::vector<engine::ChunkId> versions_on(const engine::Shard& shard, engine::ChunkId chunk) {
   using control::VersionedChunk;
   std::vector<engine::ChunkId> versions{chunk};
@@ -25,7 +25,8 @@ std::vector<engine::ChunkId> versions_on(const engine::Shard& shard, engine::Chu
     last.version = UINT32_MAX;
     if (next.empty() || next.front() > last.id()) return versions;
     version.version = VersionedChunk::of(next.front()).version;
-    if (version.id() != chunk) versions.push_back(version.id());
+    if (version.id() != chunk)
+      versions.insert(version.id() < chunk ? versions.begin() + 1 : versions.end(), version.id());
   }
 }
 
@@ -61,18 +62,18 @@ Task<Result<mem::Buf>> find_page(engine::Shard* shard, engine::ChunkId chunk, en
                                  CancelToken token) {
   const uint32_t offset = wanted.page * engine::kPageBytes;
   CO_TRY(mem::Buf page, co_await shard->pool().alloc(engine::kPageBytes, mem::Purpose::client, token));
-  for (const engine::ChunkId& version : versions_on(*shard, chunk)) {
-    const auto data = co_await shard->read(version, offset, engine::kPageBytes, token, mem::Purpose::request);
-    CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, 0, page, wanted.crc));
-    if (matches) co_return page;
-  }
-  // NOLINTNEXTLINE(modernize-loop-convert): the shard may forget these entries during a read
-  for (size_t i = 0; i < shard->recovered().size(); ++i) {
-    const engine::Entry& entry = shard->recovered()[i];
+  // The shard may forget these entries during a read.
+  for (size_t left = shard->recovered().size(); left > 0 && left <= shard->recovered().size(); --left) {
+    const engine::Entry& entry = shard->recovered()[left - 1];
     const std::optional<size_t> at = entry.chunk == chunk ? offset_in_payload(entry, offset) : std::nullopt;
     if (!at) continue;
     const auto data = co_await shard->read_payload(entry.group, entry.index, token);
     CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, *at, page, wanted.crc));
+    if (matches) co_return page;
+  }
+  for (const engine::ChunkId& version : versions_on(*shard, chunk)) {
+    const auto data = co_await shard->read(version, offset, engine::kPageBytes, token, mem::Purpose::request);
+    CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, 0, page, wanted.crc));
     if (matches) co_return page;
   }
   co_return mem::Buf();

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/crc32c.h"
 #include "base/units.h"
 #include "file/catalog.h"
 #include "scenarios/cluster/cluster_recovery.h"
@@ -585,8 +586,7 @@ struct DroppedCopyTest : RecoveryTest, ::testing::WithParamInterface<bool> {
     a.start();
     recover();
   }
-  void drop_b_with_its_own_write() {
-    lose_a_write(false);
+  void drop_b() {
     const auto tell_the_others = [this] {
       for (ClusterMachine* one : {&a, &c}) one->give_map(world.map);
       wait();
@@ -595,6 +595,10 @@ struct DroppedCopyTest : RecoveryTest, ::testing::WithParamInterface<bool> {
     tell_the_others();
     ASSERT_TRUE(world.drop_departed());
     tell_the_others();
+  }
+  void drop_b_with_its_own_write() {
+    lose_a_write(false);
+    drop_b();
     start_b();
     ASSERT_EQ(kept_on_b(), 1U);
     EXPECT_TRUE(recover().empty()) << "it needs a decision";
@@ -630,6 +634,26 @@ TEST_P(DroppedCopyTest, RepairsALaterCloneAndIsErased) {
   start_b();
   EXPECT_FALSE(b.shard().stat(version(1)));
   EXPECT_TRUE(call(&client::Client::chunk_read, version(2), 0U, 100U));
+}
+
+TEST_P(DroppedCopyTest, DoesNotRestoreAnOlderPageWithTheSameChecksum) {
+  const auto write_with_own_crc = [this](char fill) {
+    mem::Buf page = *world.gateway_pool().try_alloc(4096);
+    std::ranges::fill(page.writable_bytes(), static_cast<std::byte>(fill));
+    const uint32_t crc = crc32c(page.bytes().first(4092));
+    for (size_t i = 0; i < 4; ++i) page.writable_bytes()[4092 + i] = static_cast<std::byte>(crc >> (8 * i));
+    EXPECT_TRUE(call(&client::Client::chunk_write, chunk(1), 0U, mem::BufChain(std::move(page))));
+    wait();
+  };
+  make_leader(a);
+  write_with_own_crc('o');
+  b.stop(End::kill);
+  write_with_own_crc('n');
+  drop_b();
+  corrupt_silently(world, a, a.drives().front(), chunk(1));
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+  EXPECT_EQ(read(1), "n");
 }
 
 TEST_P(DroppedCopyTest, IsErasedIfItHasTheSameCorruption) {
