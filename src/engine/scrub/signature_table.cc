@@ -92,7 +92,8 @@ bool SignatureTable::is_current(const Record& record) const {
 void SignatureTable::add(ChunkId chunk, uint32_t index, uint16_t verified, std::span<const std::byte> bytes) {
   std::optional<Record> record = blank_record(chunk);
   if (!record || index >= kMaxSignedUnits || (record->units >> index & 1) != 0) return;
-  const uint32_t size = std::min<uint32_t>(state_.chunks.find(chunk)->second.size - index * kUnitBytes, kUnitBytes);
+  const uint32_t chunk_size = state_.chunks.stat(chunk).value_or(ChunkStat()).size;
+  const uint32_t size = std::min<uint32_t>(chunk_size - index * kUnitBytes, kUnitBytes);
   const size_t length = round_up(size, kPageBytes);
   if (std::cmp_less(std::countr_one(verified), length / kPageBytes)) return;
   record->signature[index] = state_.options.signer->sign(bytes.first(length));
