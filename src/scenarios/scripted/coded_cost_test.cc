@@ -28,6 +28,7 @@ class CodedCostTest : public ::testing::Test {
                       .format = format,
                       .fragment_bytes = 2 * engine::kUnitBytes}),
         pool(controller.add_coded_pool({.name = "coded", .code = kCode}, 0)) {
+    world.map.format = format;
     ++world.map.epoch;
     world.publish_map();
     world.start();
@@ -100,6 +101,12 @@ class CodedCostTest : public ::testing::Test {
                                    .node = machine.id(),
                                    .shards = 1,
                                    .first_shard = world.map.next_shard(machine.id())});
+    }
+    ++world.map.epoch;
+    world.publish_map();
+    world.start();
+    for (const uint32_t position : positions) {
+      const ClusterMachine& machine = *world.machines[position];
       control::replace_position(world.map, world.map.pools[pool.value].groups[position], {.device = machine.device()},
                                 std::nullopt);
     }
@@ -182,7 +189,6 @@ TEST_F(CodedCostTest, AScrubEndsWhilePositionsAreMissing) {
 TEST_F(CodedCostTest, ThreeLostDisksAreRebuiltFromOneReading) {
   const std::vector<uint32_t> lost{3, 4, 6};
   replace_disks(lost);
-  world.start();
   for (const uint32_t position : lost) ASSERT_TRUE(becomes_complete(position));
   EXPECT_EQ(decoded_bytes(), uint64_t{kStripes} * kCode.data * kLength);
   scrub();
@@ -191,7 +197,7 @@ TEST_F(CodedCostTest, ThreeLostDisksAreRebuiltFromOneReading) {
 
 TEST_F(CodedCostTest, ARebuildDoesNotDependOnItsCompanions) {
   replace_disks({3, 4});
-  world.machines[4]->start();
+  world.machines[3]->stop(ClusterMachine::End::kill);
   ASSERT_TRUE(becomes_complete(4));
   world.start();
   ASSERT_TRUE(becomes_complete(3));
