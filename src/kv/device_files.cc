@@ -37,7 +37,8 @@ Result<std::unique_ptr<DeviceFiles>> DeviceFiles::mount(RawDevice& device, Optio
   const Options& with = files->options_;
   const Result<TableRoot> root = read_root(device, with.device);
   const Result<TableRoot> spare = read_spare_root(device, with.device, with.spare_root_slot);
-  TRY(files->root_, Result<TableRoot>(root.code() == Errc::corrupt && spare ? spare : root));
+  const bool uses_spare = spare && (root ? spare->generation > root->generation : root.code() == Errc::corrupt);
+  TRY(files->root_, Result<TableRoot>(uses_spare ? spare : root));
   files->keeps_spare_root_ = spare.has_value();
   if (spare && spare->generation != files->root_.generation && !with.read_only) {
     TRY(write_spare_root(device, files->root_, with.spare_root_slot));
@@ -45,6 +46,8 @@ Result<std::unique_ptr<DeviceFiles>> DeviceFiles::mount(RawDevice& device, Optio
   }
   TRY(FileTable table, read_table(device, files->root_));
   TRY(files->adopt(std::move(table)));
+  // The next commit overwrites the spare root in place, so it must not be the only current one.
+  if (uses_spare && !with.read_only) TRY(restore_root(device, files->root_));
   return files;
 }
 

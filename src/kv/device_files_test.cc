@@ -181,6 +181,23 @@ TEST(DeviceFiles, TheSpareRootStaysCurrentAndReplacesAllOthers) {
   EXPECT_EQ(DeviceFiles::mount(device, options).value()->read_file("a").value(), "new");
 }
 
+TEST(DeviceFiles, ANewerSpareRootWinsAndIsCopiedBack) {
+  FakeRawDevice device;
+  DeviceFiles::Options options = files_options();
+  options.spare_root_slot = kMebibyte + kExtentUnitBytes;
+  auto files = DeviceFiles::format(device, options).value();
+  files->add_space(scattered_space(4 * kMebibyte));
+  ASSERT_TRUE(files->commit());
+  files->keep_spare_root();
+  ASSERT_TRUE(files->replace_file("a", "old"));
+  ASSERT_TRUE(files->replace_file("a", "new"));
+  const uint64_t newest = read_root(device, options.device)->generation;
+  const PageBuffer zeroes = PageBuffer::copy_of(std::string(kDevicePageBytes, '\0'));
+  for (const uint64_t slot : TableRoot::kSlots[newest % 2]) ASSERT_TRUE(device.write(slot, zeroes.span()));
+  EXPECT_EQ(DeviceFiles::mount(device, options).value()->read_file("a").value(), "new");
+  EXPECT_EQ(read_root(device, options.device)->generation, newest);
+}
+
 TEST(DeviceFiles, IgnoresTheRootOfAnEarlierFormat) {
   FakeRawDevice device;
   FakeShards shards(device, 4 * kMebibyte);

@@ -248,6 +248,12 @@ Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_v
   return device.flush();
 }
 
+Result<void> restore_root(RawDevice& device, const TableRoot& root) {
+  const PageBuffer pages = PageBuffer::copy_of(encode_root(root));
+  for (const uint64_t slot : TableRoot::kSlots[root.generation % 2]) TRY(device.write(slot, pages.span()));
+  return device.flush();
+}
+
 Result<void> write_spare_root(RawDevice& device, const TableRoot& root, uint64_t slot) {
   std::string bytes = encode_root(root);
   // An outdated root must not stay.

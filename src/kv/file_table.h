@@ -47,7 +47,7 @@ struct TableRoot {
   // By the parity of the generation.
   static constexpr uint64_t kSlots[2][2] = {{1 * kSlotBytes, 9 * kSlotBytes}, {2 * kSlotBytes, 10 * kSlotBytes}};
 
-  // One more slot can be outside the first MiB. It counts only if none of the others is intact.
+  // One more slot can be outside the first MiB. It counts only if it is newer than all intact others.
   static constexpr uint64_t kSpareSlotBytes = uint64_t{12} << 10;
 
   Id128 device;
@@ -62,6 +62,8 @@ struct TableRoot {
 Result<void> erase_roots(RawDevice& device, uint64_t spare_slot = 0);
 // Writes both copies of `table` and flushes, which covers all earlier writes, and then does the same with the root.
 Result<void> write_table(RawDevice& device, const TableRoot& root, std::string_view table, uint64_t spare_slot = 0);
+// Writes a root that was read from the spare slot to its usual slots.
+Result<void> restore_root(RawDevice& device, const TableRoot& root);
 
 // Durable with the next flush.
 Result<void> write_spare_root(RawDevice& device, const TableRoot& root, uint64_t slot);
