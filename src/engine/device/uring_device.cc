@@ -24,6 +24,8 @@ constexpr Duration kQuickCompletion = milliseconds(20);
 constexpr Duration kDepthLifetime = seconds(1);
 // What a request counts for if the load explains all of its latency.
 constexpr Duration kLoadedServiceTime = milliseconds(4);
+// The queue prices load for a hard disk, at 12 ms a request. A sound SSD needs at most 0.5 ms.
+constexpr int64_t kSolidStateSpeedup = 24;
 
 }  // namespace
 
@@ -292,8 +294,9 @@ void UringDevice::account(const IoRequest& request, Duration at_disk, bool sched
   Duration service = speed_watch_.is_fast_but_loaded() ? std::min(at_disk, kLoadedServiceTime) : at_disk;
   if (scheduled) --scheduled_;
   if (scheduled || is_slow()) {
-    const Duration load = file_.queue().complete(request, this, reactor_.now()).value_or(at_disk);
-    service = std::max(at_disk - load, std::min(at_disk, kLoadedServiceTime));
+    std::optional<Duration> load = file_.queue().complete(request, this, reactor_.now());
+    if (load && is_solid_state() && !speed_watch_.is_fast_but_loaded()) load = *load / kSolidStateSpeedup;
+    service = std::max(at_disk - load.value_or(at_disk), std::min(at_disk, kLoadedServiceTime));
   }
   const auto add_to = [us = static_cast<uint64_t>(service.us())](ServiceTime& time) {
     time.requests.add();
