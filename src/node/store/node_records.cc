@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "control/cluster_map.h"
@@ -70,11 +71,15 @@ Task<void> NodeRecords::wait_for(const OwnDevice* device, CancelToken cancel) {
 }
 
 Task<void> NodeRecords::write_outdated() {
+  std::vector<std::pair<const OwnDevice*, Time>> started;
   for (const auto& [device, epoch] : epochs_) {
     if (epoch == record_.map_epoch || in_flight_.contains(device) || !device->store->files().health()) continue;
     in_flight_.insert(device);
     writers_.spawn(&NodeRecords::write_in_background, this, device);
-    Deadline hangs(reactor_, std::min(reactor_.now(), device->store->oldest_request()) + replica::kDeviceHungAfter);
+    started.emplace_back(device, std::min(reactor_.now(), device->store->oldest_request()));
+  }
+  for (const auto& [device, since] : started) {
+    Deadline hangs(reactor_, since + replica::kDeviceHungAfter);
     co_await wait_for(device, hangs.token());
   }
 }
