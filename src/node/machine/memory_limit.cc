@@ -12,35 +12,52 @@
 namespace cairn::node {
 namespace {
 
-// `file` of the group and of all above it. In a container the group's own path may not be there: what it sees as the
+// Reads a limit from the folder of one group. UINT64_MAX: none.
+using GroupLimit = uint64_t (*)(const std::string& folder);
+
+// "max" and "-1" don't parse, and mean no limit.
+uint64_t parse_group_limit(const std::string& text) {
+  uint64_t value = 0;
+  return std::from_chars(text.data(), text.data() + text.size(), value).ec == std::errc() ? value : UINT64_MAX;
+}
+
+uint64_t read_group_limit(const std::string& path) { return parse_group_limit(read_small_file(path).value_or("")); }
+
+uint64_t memory_of_group(const std::string& folder) {
+  return std::min(read_group_limit(folder + "/memory.max"), read_group_limit(folder + "/memory.limit_in_bytes"));
+}
+
+uint64_t cores_of_group(const std::string& folder) {
+  const auto both = read_small_file(folder + "/cpu.max");  // "QUOTA PERIOD"
+  const uint64_t quota = both ? parse_group_limit(*both) : read_group_limit(folder + "/cpu.cfs_quota_us");
+  const uint64_t period =
+      both ? parse_group_limit(both->substr(both->find(' ') + 1)) : read_group_limit(folder + "/cpu.cfs_period_us");
+  if (quota == 0 || quota == UINT64_MAX || period == 0 || period == UINT64_MAX) return UINT64_MAX;
+  return ((quota - 1) / period) + 1;
+}
+
+// The limit of the group and of all above it. In a container the group's own path may not be there: what it sees as the
 // root is its group.
-uint64_t tightest(const std::string& mount, std::string group, const std::string& file) {
+uint64_t tightest(const std::string& mount, std::string group, GroupLimit limit_in) {
   uint64_t limit = UINT64_MAX;
   for (;;) {
     if (group == "/") group.clear();
-    std::string path = mount;
-    path.append(group).append("/").append(file);
-    if (const auto text = read_small_file(path)) {
-      uint64_t value = 0;
-      const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), value);
-      if (error == std::errc()) limit = std::min(limit, value);  // "max" doesn't parse
-    }
+    limit = std::min(limit, limit_in(mount + group));
     if (group.empty()) return limit;
     group.resize(group.rfind('/'));
   }
 }
 
-bool names_memory(const std::string& controllers) {
+bool names_controller(const std::string& controllers, const std::string& controller) {
   std::istringstream names(controllers);
   for (std::string name; std::getline(names, name, ',');) {
-    if (name == "memory") return true;
+    if (name == controller) return true;
   }
   return false;
 }
 
-}  // namespace
-
-uint64_t group_memory_limit(const std::string& root) {
+uint64_t limit_of_controller(const std::string& root, const std::string& controller, GroupLimit limit_in) {
+  const std::string version_one_mount = root + "/sys/fs/cgroup/" + controller;
   const auto membership = read_small_file(root + "/proc/self/cgroup");
   if (!membership) return UINT64_MAX;
   uint64_t limit = UINT64_MAX;
@@ -54,13 +71,19 @@ uint64_t group_memory_limit(const std::string& root) {
     const std::string group = line.substr(second + 1);
     if (group.front() != '/') continue;
     if (controllers.empty()) {
-      limit = std::min(limit, tightest(root + "/sys/fs/cgroup", group, "memory.max"));
-    } else if (names_memory(controllers)) {
-      limit = std::min(limit, tightest(root + "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"));
+      limit = std::min(limit, tightest(root + "/sys/fs/cgroup", group, limit_in));
+    } else if (names_controller(controllers, controller)) {
+      limit = std::min(limit, tightest(version_one_mount, group, limit_in));
     }
   }
   return limit;
 }
+
+}  // namespace
+
+uint64_t group_memory_limit(const std::string& root) { return limit_of_controller(root, "memory", &memory_of_group); }
+
+uint64_t group_core_limit(const std::string& root) { return limit_of_controller(root, "cpu", &cores_of_group); }
 
 uint64_t address_space_limit(uint64_t cores) {
   // The allocator keeps address space that it has given back to the kernel, so it needs more than it uses.

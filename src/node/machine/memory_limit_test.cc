@@ -47,6 +47,18 @@ TEST_F(MemoryLimit, OfVersionOneAsOlderContainersHaveIt) {
   EXPECT_EQ(group_memory_limit(root_), 256 * kMiB);
 }
 
+TEST_F(MemoryLimit, ACpuQuotaIsRoundedUpToCores) {
+  file("/proc/self/cgroup", "5:cpu,cpuacct:/x\n0::/a/b\n");
+  file("/sys/fs/cgroup/a/b/cpu.max", "max 100000\n");
+  file("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+  file("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "50000\n");
+  EXPECT_EQ(group_core_limit(root_), UINT64_MAX);
+  file("/sys/fs/cgroup/a/cpu.max", "350000 100000\n");
+  EXPECT_EQ(group_core_limit(root_), 4U);
+  file("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "100000\n");
+  EXPECT_EQ(group_core_limit(root_), 2U);
+}
+
 TEST_F(MemoryLimit, OfAMachineWithoutGroups) {
   EXPECT_EQ(group_memory_limit(root_), UINT64_MAX);
   file("/proc/self/cgroup", "nonsense\n:\n0::\n");

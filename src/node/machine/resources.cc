@@ -54,7 +54,7 @@ uint64_t auto_arena_bytes(uint64_t reactors, uint64_t memory_bytes, uint64_t cap
 }  // namespace
 
 Machine Machine::probe() {
-  const uint64_t cores = usable_cores();
+  const uint64_t cores = std::min(usable_cores(), group_core_limit());
   const uint64_t address_space = address_space_limit(std::min(cores, kMaxAutoReactors));
   return {.cores = cores, .memory_bytes = std::min({physical_memory(), group_memory_limit(), address_space})};
 }
