@@ -88,8 +88,9 @@ struct Parse {
     }
     const auto choices = split(setting.choices, '|');
     std::string choice = lower_case(text);
-    if (choice == "false" || choice == "no") choice = "off";
-    if (choice == "true" || choice == "yes") choice = "on";
+    const bool is_boolean = std::find(choices.begin(), choices.end(), "true") != choices.end();
+    if (choice == "false" || choice == "no") choice = is_boolean ? "false" : "off";
+    if (choice == "true" || choice == "yes") choice = is_boolean ? "true" : "on";
     if (choice == "warning") choice = "warn";
     if (std::find(choices.begin(), choices.end(), choice) == choices.end()) {
       return Error(Errc::invalid_argument, fmt::format("'{}' is not one of {}", text, fmt::join(choices, ", ")));

@@ -36,6 +36,14 @@ TEST(Settings, TheTableIsSound) {
   }
 }
 
+TEST(Settings, TrueAndFalseCanBeChoices) {
+  Settings settings;
+  for (const char* choice : {"true", "false"}) {
+    EXPECT_EQ(error_of(settings.set("device.rotational", choice, "test")), "");
+    EXPECT_EQ(settings.values().device_rotational, choice);
+  }
+}
+
 TEST(Settings, ValuesAndTheirOrigins) {
   Settings settings;
   ASSERT_TRUE(settings.set("reactors", "3", "file:1"));

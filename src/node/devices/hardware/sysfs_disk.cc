@@ -72,8 +72,8 @@ std::optional<SysfsDisk> SysfsDisk::at(const std::string& path) {
 }
 
 std::string SysfsDisk::media(bool is_hard_disk) const {
-  if (!rotational) return cluster::kSsdClass;
-  return is_hard_disk ? cluster::kHddClass : "";
+  if (is_hard_disk) return cluster::kHddClass;
+  return rotational ? "" : cluster::kSsdClass;
 }
 
 Result<void> SysfsDisk::check_usable(const std::string& path) const {
