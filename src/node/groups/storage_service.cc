@@ -75,6 +75,8 @@ Task<void> StorageService::close() {
   co_await node_.parts.in_parallel([this](Part& part) { return close_clients(&part); });
   co_await node_.parts.in_parallel([this](Part& part) { return close_groups(&part); });
   co_await node_.parts.in_parallel([](Part& part) { return part.transports().close(); });
+  // A closed connection may have held a loan of a loan. Each lender must run once more, or a pool ends with a leak.
+  for (int lender = 0; lender < 2; ++lender) co_await node_.parts.visit([](Part& /*part*/) {});
 }
 
 Task<void> StorageService::close_clients(Part* part) {
