@@ -158,8 +158,10 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   }
   // Hard disks have one shard each. The remaining reactors serve gateways, and the disks that are added later.
   const bool has_hard_disk = std::ranges::any_of(devices_, [](const auto& own) { return own->disk.is_rotational(); });
+  // A node whose hard disks all await a rebuild must still start with the number of reactors that is set.
+  const bool may_exceed_shards = has_hard_disk || (devices_.empty() && line_.settings.values().reactors.has_value());
   TRY(resources_,
-      resolve_resources(line_.settings.values(), machine_, has_hard_disk ? engine::kMaxShards : shard_count(),
+      resolve_resources(line_.settings.values(), machine_, may_exceed_shards ? engine::kMaxShards : shard_count(),
                         capacity_of(devices_, missing_devices_.size())));
   TRY(set_up_map(worker, maps, std::move(stored)));
   for (const auto& device : devices_) {
@@ -231,9 +233,8 @@ Result<void> Process::make_parts() {
   TRY(parts_, Parts::create(*shared_, numa));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
       arena_->huge() ? " in huge pages" : "");
-  LOG(info, "caches: {} for chunk maps, {} for metadata stores; {} is left for chunk indexes",
-      format_size(resources_.engine_map_bytes), format_size(resources_.store_cache_bytes),
-      format_size(resources_.index_bytes));
+  LOG(info, "cache limits: {} for chunk maps, {} for metadata stores", format_size(resources_.engine_map_bytes),
+      format_size(resources_.store_cache_bytes));
   return {};
 }
 
