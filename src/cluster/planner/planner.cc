@@ -108,6 +108,7 @@ void plan_etcd(const Survey& survey, ClusterMap& map) {
 
 // A node stops when it finds itself removed, so its etcd member must have left before.
 void plan_removals(const Survey& survey, ClusterMap& map) {
+  constexpr Duration kMissedReportGrace = seconds(3);
   if (!etcd_matches(survey.map, survey.etcd.members)) return;
   if (std::ranges::none_of(map.nodes, &NodeEntry::removing)) return;
   const control::Topology topology(survey.map);
@@ -119,7 +120,9 @@ void plan_removals(const Survey& survey, ClusterMap& map) {
     const NodeEntry& node = survey.map.nodes[number];
     if (!node.removing || node.runs_etcd || in_use[number]) continue;
     // It stays for the audits of its dropped copies, which only a report from after the drop shows.
-    const std::optional<NodeReport>& report = survey.nodes.at(node.id).report;
+    const NodeObservation& seen = survey.nodes.at(node.id);
+    if (seen.state == NodeState::suspect && seen.silent_for < kMissedReportGrace) continue;
+    const std::optional<NodeReport>& report = seen.report;
     if (report && (report->epoch < survey.map.epoch || !report->dropped.empty())) continue;
     std::erase_if(map.devices, [&](const control::DeviceEntry& device) { return device.node == node.id; });
     std::erase_if(map.nodes, [&](const NodeEntry& other) { return other.id == node.id; });

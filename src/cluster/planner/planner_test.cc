@@ -64,6 +64,18 @@ TEST(Planner, MostReplicasOfAGroupAreOnReactorsWithOneNumber) {
   EXPECT_EQ(model.copies, 256U);
 }
 
+TEST(Planner, OneMissedReportDoesNotCompleteARemoval) {
+  ModelCluster model = cluster_of(4, 8);
+  const Id128 last = ModelCluster::node_id(3);
+  ASSERT_TRUE(set_departure(model.map, last, Departure::drain));
+  model.settle();
+  ASSERT_TRUE(set_departure(model.map, last, Departure::remove));
+  Survey seen = model.survey();
+  EXPECT_EQ(plan(seen, assess(seen)).map.value_or(seen.map).nodes.size(), 3U);
+  seen.nodes.at(last) = {.state = NodeState::suspect};
+  EXPECT_EQ(plan(seen, assess(seen)).map.value_or(seen.map).nodes.size(), 4U);
+}
+
 TEST(Planner, ALargerNodeTakesMore) {
   ModelCluster model = cluster_of(6, 64);
   model.add_node(2, 2 * kGiB);
