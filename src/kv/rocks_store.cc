@@ -137,7 +137,8 @@ Result<std::unique_ptr<RocksStore>> RocksStore::open(Options options) {
   rocksdb::DB* db = nullptr;
   auto rocks = rocks_options(options, database->resources->cache());
   rocks.write_buffer_manager = database->write_buffers;
-  database->guard = std::make_shared<CompactionGuard>(options.files);
+  database->guard = std::make_shared<CompactionGuard>(options.files, options.deferred_compaction_rounds);
+  rocks.disable_auto_compactions = options.deferred_compaction_rounds > 0;
   rocks.listeners.push_back(database->guard);
   if (options.files != nullptr) {
     database->env = use_device_files(*options.files, rocks);

@@ -54,6 +54,8 @@ class RocksStore {
     DeviceFiles* files = nullptr;
     // If set, its cache takes the place of `cache_bytes`.
     std::shared_ptr<RocksResources> resources{};
+    // Compactions wait for so many calls of maintain(), unless flushes or a full device need them sooner.
+    uint64_t deferred_compaction_rounds = 0;
   };
 
   // Errors, with the path and a cure: unavailable (another process has it open), not_found (`create` is off), corrupt,

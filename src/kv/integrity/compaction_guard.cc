@@ -69,6 +69,9 @@ bool CompactionGuard::waits_for_space() {
 }
 
 void CompactionGuard::maintain(rocksdb::DB& db) {
+  const bool is_needed = flushes_ >= kTablesWorthMerging || (files_ != nullptr && files_->full());
+  if (deferred_rounds_ > 0) deferred_rounds_ = is_needed ? 0 : deferred_rounds_ - 1;
+  if (deferred_rounds_ > 0) return;
   const bool pause = waits_for_space() || !corrupt_tables().empty();
   if (pause != paused_) {
     // The option takes effect even if this fails to write the OPTIONS file, as it does on a full device.

@@ -24,7 +24,9 @@ namespace cairn::kv {
 class CompactionGuard final : public rocksdb::EventListener {
  public:
   // `files` is null for a database in a directory, whose space is SpaceReserve's concern.
-  explicit CompactionGuard(DeviceFiles* files) : files_(files) {}
+  // If `deferred_rounds` is not zero, the database opens with compactions disabled; see RocksStore::Options.
+  explicit CompactionGuard(DeviceFiles* files, uint64_t deferred_rounds = 0)
+      : files_(files), paused_(deferred_rounds > 0), deferred_rounds_(deferred_rounds) {}
 
   // Of a read or a compaction. Remembers the table, if the status says that one is corrupt.
   void note(const rocksdb::Status& status);
@@ -37,6 +39,7 @@ class CompactionGuard final : public rocksdb::EventListener {
   void make_room(rocksdb::DB& db) const;
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
+  void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override { ++flushes_; }
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override;
 
  private:
@@ -47,8 +50,10 @@ class CompactionGuard final : public rocksdb::EventListener {
   mutable std::mutex mutex_;
   std::set<std::string> corrupt_;
   std::atomic<bool> ran_out_of_space_{false};
+  std::atomic<uint64_t> flushes_{0};
   // Of maintain().
-  bool paused_ = false;
+  bool paused_;
+  uint64_t deferred_rounds_;
   int rounds_until_retry_ = 0;
   uint64_t available_at_failure_ = 0;
 };

@@ -72,6 +72,20 @@ TEST_F(FileIntegrity, ParityRepairsAnyRunOfSixteenPages) {
   }
 }
 
+TEST_F(FileIntegrity, DeferredCompactionsResumeAfterTheirRounds) {
+  const auto store = RocksStore::open({.path = "store", .files = files.get(), .deferred_compaction_rounds = 3}).value();
+  const auto is_deferred = [this] {
+    std::vector<std::string> names = files->list();
+    std::erase_if(names, [](const std::string& name) { return !name.starts_with("OPTIONS"); });
+    return files->read_file(names.back()).value().contains("disable_auto_compactions=true");
+  };
+  for (int round = 0; round < 3; ++round) {
+    EXPECT_TRUE(is_deferred());
+    store->maintain();
+  }
+  EXPECT_FALSE(is_deferred());
+}
+
 TEST_F(FileIntegrity, AFileThatIsStillGrowingHasTwoCopies) {
   const auto log = files->create("log").value();
   ASSERT_TRUE(files->commit());

@@ -83,6 +83,8 @@ Result<void> DeviceStore::open_database(bool create) {
   if (database_ != nullptr) return {};
   database_options_.create = create;
   database_options_.files = files_.get();
+  // Compactions that the stop has interrupted must not compete with the start. A round takes a second.
+  database_options_.deferred_compaction_rounds = std::min<uint64_t>(files_->usage().used_bytes / (16 * kMiB), 60);
   TRY(database_, kv::RocksStore::open(database_options_));
   scrubber_.emplace(*database_, kv::StoreScrubber::Options{.interval = scrub_interval_,
                                                            .check_more = [this] { return check_header(); }});
