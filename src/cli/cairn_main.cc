@@ -60,6 +60,12 @@ void report(const Failure& failure, bool json) {
   }
 }
 
+// These commands make one request, whose time grows with what the node stores.
+bool is_long_request(const CLI::App& app) {
+  const CLI::App* check = app.get_subcommand("check");
+  return check->got_subcommand("lost") || check->got_subcommand("orphans") || app.got_subcommand("checkpoint");
+}
+
 int run(int argc, char** argv) {
   CLI::App app("cairn: manage a Cairn cluster", "cairn");
   app.footer(kFooter);
@@ -85,7 +91,9 @@ int run(int argc, char** argv) {
   app.add_flag("-y,--yes", yes,
                "don't ask before destroying an encryption key, a file system, or data that a connected host may be "
                "using, or before a migration that replaces or leaves out something");
-  app.add_option("--timeout", timeout_text, "how long to wait for a response (60s)")->type_name("TIME");
+  app.add_option("--timeout", timeout_text,
+                 "how long to wait for a response (60s; 24h for check lost, check orphans and checkpoint)")
+      ->type_name("TIME");
 
   const auto locate = [&options] { return find_target(with_environment(options, &environment)); };
   Action chosen;
@@ -133,6 +141,7 @@ int run(int argc, char** argv) {
     fmt::print("{}", bash_completion(app));
     return 0;
   }
+  if (app.count("--timeout") == 0 && is_long_request(app)) timeout_text = "24h";
   const auto timeout = parse_duration(timeout_text);
   if (!timeout) {
     report({Exit::usage, "invalid_argument", "--timeout: " + timeout.error().message()}, json);

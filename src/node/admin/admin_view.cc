@@ -13,8 +13,8 @@
 namespace cairn::node {
 namespace {
 
-// Reading all indexes of a full node takes its time.
-constexpr Duration kOrphanTime = seconds(3600);
+// Checking a full node takes hours. The limit ends a check whose client has left; each call has its own timeout.
+constexpr Duration kOrphanTime = seconds(86'400);
 
 void add_scrub_status(StorageNode& storage, bool start, admin::ScrubReport& report) {
   constexpr size_t kChunksToName = 100;
