@@ -52,6 +52,8 @@ bool is_under_way(const json& answer) {
 std::string state_of_scrub(const json& answer) {
   if (is_set(answer, "finished"))
     return fmt::format("finished   {} verified\n", format_size(number_of(answer, "checked_bytes")));
+  if (!is_under_way(answer) && !text_of(answer, "parity_incomplete").empty())
+    return "not finished: the parity check is incomplete: " + text_of(answer, "parity_incomplete") + "\n";
   if (answer.contains("finished")) return "not finished: some devices were not read completely; see cairn status\n";
   if (is_under_way(answer)) return fmt::format("this pass  {}\n", progress(answer));
   std::string out = number_of(answer, "passes") > 0 ? "last pass  finished\n" : "last pass  none yet\n";
@@ -77,8 +79,8 @@ AdminClient::Answer follow(Session& session, const std::string& node, AdminClien
   if (!status) return status;
   // A shard that has failed, or whose device is missing, reads nothing.
   const auto works = [](const json& device) { return text_of(device, "health") == "ok"; };
-  const bool finished =
-      number_of(*answer, "passes") > passes && std::ranges::all_of(list_of(*status, "devices"), works);
+  const bool finished = number_of(*answer, "passes") > passes && text_of(*answer, "parity_incomplete").empty() &&
+                        std::ranges::all_of(list_of(*status, "devices"), works);
   // By now the node reports on the next background pass.
   answer->update({{"finished", finished}, {"seconds_left", 0}});
   if (finished) (*answer)["checked_bytes"] = number_of(*answer, "total_bytes");

@@ -64,6 +64,7 @@ void ParityScrub::poll() {
 
 void ParityScrub::request() {
   if (!is_requested()) mismatches_at_request_ = mismatches_.value();
+  incomplete_reason_.clear();
   follow_scrubs();
   for (auto& [group, check] : checks_) check.starts_over = true;
 }
@@ -93,6 +94,7 @@ Task<void> ParityScrub::run() {
     if (check.failures == 2 * kSignatureAttempts) {
       LOG(warn, "group {}: its parity stays unchecked until the next scrub: {}", group.value,
           checked.error().to_string());
+      note_incomplete(group, checked.error());
       check.after.reset();
       check.failures = 0;
     }
@@ -127,6 +129,12 @@ Task<Result<void>> ParityScrub::check_page(engine::GroupId group, Check* check) 
   co_return Result<void>();
 }
 
+void ParityScrub::note_incomplete(engine::GroupId group, const Error& error) {
+  const Check& check = checks_.at(group);
+  if (check.is_requested && !check.starts_over)
+    incomplete_reason_ = fmt::format("group {}: {}", group.value, error.to_string());
+}
+
 bool ParityScrub::can_decode(engine::GroupId group) {
   const control::ClusterMap& map = host_.map();
   const auto responds = [&](engine::GroupId one) { return !client_.fails_probes(owner_of(map, one)); };
@@ -141,8 +149,11 @@ Task<void> ParityScrub::check_by_reading(engine::GroupId group, engine::ChunkId 
     if (found && !found->must_wait && found->unproven.empty()) co_return;
   }
   const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[group.value].position);
-  // A stripe that can't be read is reported by those who hold its other fragments.
-  if ((co_await repair_.verify(fragment, scope_.token())).value_or(true)) co_return;
+  const Result<bool> matches = co_await repair_.verify(fragment, scope_.token());
+  if (matches.code() == Errc::busy || matches.code() == Errc::timed_out || matches.code() == Errc::unavailable)
+    note_incomplete(group, matches.error());
+  // A corrupt stripe is reported by those who hold its other fragments.
+  if (matches.value_or(true)) co_return;
   mismatches_.add();
   const std::string what = fmt::format("the parity of stripe {} does not match its data", stripe.to_string());
   LOG(error, "{}", what);

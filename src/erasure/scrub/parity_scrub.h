@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "base/alarms.h"
 #include "erasure/rebuild/fragment_repair.h"
@@ -36,6 +37,8 @@ class ParityScrub {
   bool is_requested() const;
   // Since the last request, or the start.
   uint64_t mismatches() const { return mismatches_.value() - mismatches_at_request_; }
+  // Why the last requested check left parity unchecked. Empty if it did not.
+  const std::string& incomplete_reason() const { return incomplete_reason_; }
 
  private:
   struct Check {
@@ -52,6 +55,7 @@ class ParityScrub {
   Task<void> run();
   Task<Result<void>> check_page(engine::GroupId group, Check* check);
   Task<void> check_by_reading(engine::GroupId group, engine::ChunkId stripe, bool uses_signatures);
+  void note_incomplete(engine::GroupId group, const Error& error);
   bool can_decode(engine::GroupId group);
   Task<void> rest(const Check* check, Time began);
 
@@ -61,6 +65,7 @@ class ParityScrub {
   Alarms& alarms_;
   Counter& mismatches_;
   uint64_t mismatches_at_request_ = 0;
+  std::string incomplete_reason_;
   std::map<engine::GroupId, Check> checks_;
   std::optional<engine::GroupId> running_;
   Scope scope_;

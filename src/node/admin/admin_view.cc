@@ -35,6 +35,7 @@ void add_scrub_status(StorageNode& storage, bool start, admin::ScrubReport& repo
   if (start) storage.parity_scrub().request();
   report.asked |= storage.parity_scrub().is_requested();
   report.parity_mismatches += storage.parity_scrub().mismatches();
+  if (report.parity_incomplete.empty()) report.parity_incomplete = storage.parity_scrub().incomplete_reason();
 }
 
 }  // namespace
