@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/srpc_client.h"
+#include "engine/overload.h"
 
 namespace cairn::client {
 
@@ -133,7 +134,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
 template <srpc::Method M>
 SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request<M> request, CallContext context,
                                             size_t reply_bytes) {
-  const Time deadline = deadline_of(context);
+  Time deadline = deadline_of(context);
   CO_TRY(srpc::Channel * channel, channel_at(place));
   if (!channel->connected()) {
     Result<void> connected = co_await connect(channel, deadline, context.cancel);
@@ -142,12 +143,17 @@ SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request
     CO_TRY(channel, channel_at(place));
   }
   mem::BufChain memory;
-  if (reply_bytes > 0 && !channel->by_reference()) {
+  while (reply_bytes > 0 && memory.empty() && !channel->by_reference()) {
+    const Time asked_at = context_.loop.now();
     Deadline until(context_.loop, deadline, context.cancel);
     auto taken = co_await context_.pool.alloc_chain(reply_bytes, mem::Purpose::client, until.token());
-    // Not timed_out, which would be held against the place.
-    if (!taken) co_return Error(Errc::busy, "there is no memory for the response");
-    memory = *std::move(taken);
+    if (context_.loop.now() > asked_at) deadline = renewed(deadline, context);
+    if (taken) {
+      memory = *std::move(taken);
+    } else if (taken.code() != Errc::timed_out || context.cancel.cancelled() || context_.loop.now() >= deadline) {
+      // Not timed_out, which would be held against the place.
+      co_return Error(Errc::busy, "there is no memory for the response");
+    }
     CO_TRY(channel, channel_at(place));
   }
   srpc::ErrorDetail detail;
@@ -157,6 +163,7 @@ SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request
                                                               .reply_memory = std::move(memory),
                                                               .trace = context.trace,
                                                               .detail = &detail});
+  if (!reply && engine::is_overload(reply.error())) overloaded_at_ = context_.loop.now();
   if (reply.code() == Errc::stale_epoch) take_map(detail.data, channel);
   co_return reply;
 }
