@@ -6,7 +6,7 @@
 namespace cairn::node {
 
 bool SkippedKeys::skip(std::string_view first, std::string_view last) {
-  if (are_small_objects(first, last)) return true;
+  if (are_small_objects(first, last) || are_hints(first, last)) return true;
   if (!are_dispensable(first, last)) return false;
   const std::lock_guard lock(mutex_);
   prefixes_.emplace(first.substr(first.find('/') + 1, replica::Group::store_prefix({}).size()));
