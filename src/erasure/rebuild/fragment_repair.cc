@@ -11,7 +11,7 @@
 namespace cairn::erasure {
 namespace {
 
-// Longer than the deletes of one stripe can be apart, and than a repair takes.
+// Longer than the deletes of one stripe can be apart.
 constexpr Duration kDeletesRememberedFor = seconds(90);
 constexpr size_t kMostRememberedDeletes = 1 << 17;
 // A rebuild leaves this part of a shard to clients.
@@ -24,6 +24,19 @@ bool has_room_for_rebuild(const replica::Group& group) {
   const engine::SpaceUsage usage = group.status().usage;
   return usage.free_bytes + usage.freeing_bytes >= usage.reserve_bytes + usage.total_bytes / kKeptFreeDivisor;
 }
+
+class RepairMark {
+ public:
+  RepairMark(std::multiset<engine::ChunkId>& marks, const engine::ChunkId& fragment)
+      : marks_(marks), mark_(marks.insert(fragment)) {}
+  RepairMark(const RepairMark&) = delete;
+  RepairMark& operator=(const RepairMark&) = delete;
+  ~RepairMark() { marks_.erase(mark_); }
+
+ private:
+  std::multiset<engine::ChunkId>& marks_;
+  std::multiset<engine::ChunkId>::iterator mark_;
+};
 
 }  // namespace
 
@@ -60,8 +73,13 @@ void FragmentRepair::note_delete(const engine::ChunkId& fragment) {
   const Time now = client_.loop().now();
   while (!deleted_order_.empty() && (deleted_order_.front().first + kDeletesRememberedFor < now ||
                                      deleted_order_.size() >= kMostRememberedDeletes)) {
-    deleted_.erase(deleted_order_.front().second);
+    const engine::ChunkId oldest = deleted_order_.front().second;
     deleted_order_.pop_front();
+    if (in_repair_.contains(oldest)) {
+      deleted_order_.emplace_back(now, oldest);
+    } else {
+      deleted_.erase(oldest);
+    }
   }
   if (deleted_.insert(fragment).second) deleted_order_.emplace_back(now, fragment);
 }
@@ -141,6 +159,7 @@ Task<Result<void>> FragmentRepair::accept(engine::ChunkId fragment, mem::BufChai
   const auto found = stalled.find(owner_of(host_.map(), host_.map().group_of_chunk(fragment)).place.device);
   if (found != stalled.end() && found->second >= replica::kDeviceStalledAfter)
     co_return Error(Errc::timed_out, "the device stalls");
+  const RepairMark mark(in_repair_, fragment);
   co_return co_await store(fragment, std::move(bytes), cancel);
 }
 
@@ -222,6 +241,7 @@ Task<Result<FragmentRepair::Cost>> FragmentRepair::restore_in_turn(engine::Chunk
 Task<Result<FragmentRepair::Cost>> FragmentRepair::restore(engine::ChunkId fragment, Pace pace, CancelToken cancel) {
   CO_TRY(bool is_needed, needs_repair(fragment, pace));
   if (!is_needed) co_return Cost();
+  const RepairMark mark(in_repair_, fragment);
   std::vector<Companion> companions;
   if (pace != Pace::at_once) companions = co_await lacking_companions(fragment, cancel);
   std::vector<engine::ChunkId> fragments{fragment};

@@ -75,8 +75,9 @@ class FragmentRepair {
   FragmentClient& client_;
   const uint64_t budget_bytes_;
   Semaphore budget_;
-  std::set<engine::ChunkId> rebuilding_;  // the stripes in flight
-  Event rebuilt_;                         // pulsed
+  std::set<engine::ChunkId> rebuilding_;      // the stripes in flight
+  Event rebuilt_;                             // pulsed
+  std::multiset<engine::ChunkId> in_repair_;  // deletes of these fragments are not forgotten
   std::set<engine::ChunkId> deleted_;
   std::deque<std::pair<Time, engine::ChunkId>> deleted_order_;
   Counter& read_bytes_;
