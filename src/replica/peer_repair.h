@@ -1,6 +1,6 @@
 // PeerRepair: the right bytes of pages that a device has spoiled, from other replicas. What a page must be says the
 // checksum in the chunk map, so it doesn't matter who is asked, or how far that one is: bytes that match are the right
-// ones.
+// ones. peers/stale_pages.h has the exception.
 #pragma once
 
 #include <vector>

@@ -22,8 +22,11 @@ struct AuditRequest {
   Le64 index{};
   Le64 term{};
   Le64 any_replica{};  // 1: a follower may respond
+  // The entry as of which the offered pages with a CRC residue (stale_pages.h) are current, or zeroes.
+  Le64 applied{};
+  Le64 applied_term{};
 };
-static_assert(sizeof(AuditRequest) == 72);
+static_assert(sizeof(AuditRequest) == 88);
 
 struct AuditReply {
   Id128 chunk{};  // the last one that was verified

@@ -9,6 +9,7 @@
 #include "engine/geometry.h"
 #include "replica/member_tail.h"
 #include "replica/peer_repair.h"
+#include "replica/peers/stale_pages.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::replica {
@@ -38,8 +39,7 @@ Task<void> prefer_current_pages(GroupHost* host, Group* group, engine::ChunkId c
   request.meta.group = id.value;
   request.meta.chunk = chunk;
   request.meta.length = engine::kPageBytes;
-  request.meta.seen =
-      std::max(state.of_group(std::max(stat->last_change, state.begin_local)), state.copied_until).value;
+  request.meta.seen = last_change_bound(*group, chunk).value;
   std::vector<uint32_t> followers = host->map().find_group(id)->members;
   std::erase_if(followers, [&](uint32_t member) {
     const raft::Progress* progress = log->raft().progress(raft::MemberId(member));
@@ -60,6 +60,13 @@ Task<void> prefer_current_pages(GroupHost* host, Group* group, engine::ChunkId c
       if (crc32c(current.bytes()) == crc32c(page.bytes())) page = current;
     }
   }
+}
+
+bool offer_has_last_change(const Group& group, const methods::AuditRequest& offer) {
+  const RaftLog* log = group.raft();
+  const raft::Index applied(offer.applied);
+  return log != nullptr && applied != raft::Index() && applied >= last_change_bound(group, offer.chunk) &&
+         applied <= log->raft().log().last() && !log->state().terms.excludes(applied, raft::Term(offer.applied_term));
 }
 
 }  // namespace
@@ -156,6 +163,12 @@ Task<Result<AuditService::Reply>> AuditService::take_pages(srpc::CallContext& co
   CO_TRY(Group * group, find(request.meta));
   co_await prefer_current_pages(&host_, group, request.meta.chunk, &pages, context.cancel);
   CO_TRY(group, find(request.meta));
+  // Fragments never change. For an empty page the shard asks the other replicas, and fails if none has it.
+  if (!host_.map().is_coded(group->id()) && !offer_has_last_change(*group, request.meta)) {
+    for (auto& [number, page] : pages) {
+      if (is_crc_residue(crc32c(page.bytes()))) page = mem::Buf();
+    }
+  }
   CO_TRY(co_await group->repair_chunk(request.meta.chunk, std::move(pages), context.cancel));
   co_return Reply();
 }

@@ -7,6 +7,7 @@
 #include "engine/geometry.h"
 #include "replica/audit/page_search.h"
 #include "replica/group_host.h"
+#include "replica/peers/stale_pages.h"
 
 namespace cairn::replica {
 namespace {
@@ -16,6 +17,21 @@ constexpr size_t kMostUnrepairedChunks = 256;
 // A salvage outlasts an election or a change of the map.
 constexpr int kSalvageAttempts = 10;
 constexpr Duration kSalvageRetryPause = milliseconds(300);
+
+// Names the last applied entry, if the chunk is known to be exactly as that entry left it.
+methods::AuditRequest offer_header(const engine::Shard& shard, engine::GroupId group, engine::ChunkId chunk) {
+  methods::AuditRequest header{.chunk = chunk};
+  const auto stat = shard.stat(chunk);
+  if (!stat || stat->group != group) return header;
+  const Result<ReplicaState> state = ReplicaState::decode(shard.group_state(group));
+  const engine::Index applied = shard.applied_index(group);
+  if (!state || state->copying || applied < std::max(state->begin_local, stat->last_change) ||
+      state->of_group(applied) < state->copied_until)
+    return header;
+  header.applied = state->of_group(applied).value;
+  header.applied_term = applied == state->begin_local ? state->begin_term.value : shard.applied_term(group).value;
+  return header;
+}
 
 }  // namespace
 
@@ -56,12 +72,15 @@ Task<Result<void>> CopyAudit::offer(const Damage* damage, CancelToken token) {
   static_assert(methods::kMaxOfferedPages % engine::kPagesPerUnit == 0);
   Result<void> outcome;
   for (auto next = damage->pages.begin(); next != damage->pages.end();) {
-    Request request{.meta = {.chunk = damage->chunk}};
+    Request request{.meta = offer_header(shard_, group_, damage->chunk)};
     const size_t batch = next->page / methods::kMaxOfferedPages;
     for (; next != damage->pages.end() && next->page / methods::kMaxOfferedPages == batch; ++next) {
-      auto page = co_await find_page(&shard_, damage->chunk, {.page = next->page, .crc = next->crc}, token);
+      bool is_from_chunk = false;
+      auto page =
+          co_await find_page(&shard_, damage->chunk, {.page = next->page, .crc = next->crc}, &is_from_chunk, token);
       if (!page) outcome = page.error();
       if (!page || page->empty()) continue;
+      if (!is_from_chunk && is_crc_residue(next->crc)) request.meta.applied = 0;
       request.data.append(*std::move(page));
       request.tail.append(reinterpret_cast<const char*>(&*next), sizeof *next);
     }

@@ -59,7 +59,7 @@ Result<bool> fill_and_compare(mem::Pool& pool, const Result<mem::BufChain>& data
 }  // namespace
 
 Task<Result<mem::Buf>> find_page(engine::Shard* shard, engine::ChunkId chunk, engine::CorruptPage wanted,
-                                 CancelToken token) {
+                                 bool* is_from_chunk, CancelToken token) {
   const uint32_t offset = wanted.page * engine::kPageBytes;
   CO_TRY(mem::Buf page, co_await shard->pool().alloc(engine::kPageBytes, mem::Purpose::client, token));
   // The shard may forget these entries during a read.
@@ -74,6 +74,7 @@ Task<Result<mem::Buf>> find_page(engine::Shard* shard, engine::ChunkId chunk, en
   for (const engine::ChunkId& version : versions_on(*shard, chunk)) {
     const auto data = co_await shard->read(version, offset, engine::kPageBytes, token, mem::Purpose::request);
     CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, 0, page, wanted.crc));
+    *is_from_chunk = matches && version == chunk;
     if (matches) co_return page;
   }
   co_return mem::Buf();

@@ -8,6 +8,7 @@
 #include "mem/copy.h"
 #include "reactor/deadline.h"
 #include "replica/member_tail.h"
+#include "replica/peers/stale_pages.h"
 
 namespace cairn::replica {
 namespace {
@@ -66,13 +67,21 @@ Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t fi
   request.meta.chunk = chunk;
   request.meta.offset = first_page * kPageBytes;
   request.meta.length = static_cast<uint32_t>(crcs.size() * kPageBytes);
+  if (std::ranges::any_of(crcs, &is_crc_residue)) {
+    // Any replica on this reactor may be the one that asks.
+    host_.for_each([&](const Group& own, const control::ReplicaEntry&) {
+      if (own.id() != group || own.raft() == nullptr) return;
+      request.meta.seen = std::max<uint64_t>({1, request.meta.seen, last_change_bound(own, chunk).value});
+    });
+  }
   Best best;
   const Time until = host_.loop().now() + kRepairPatience;
   (void)co_await ask_all(&request, crcs, &best, token);
   if (best.matches == crcs.size()) co_return std::move(best.pages);
   // Followers apply a write or a clone after the leader, so only the answer of one that has caught up is final.
   if (const Group* own = host_.own(group); own != nullptr && own->raft() != nullptr && own->serves_here()) {
-    request.meta.seen = own->raft()->state().of_group(own->raft()->applied_index()).value;
+    request.meta.seen =
+        std::max<uint64_t>(request.meta.seen, own->raft()->state().of_group(own->raft()->applied_index()).value);
   }
   while (!co_await ask_all(&request, crcs, &best, token) && host_.loop().now() < until) {
     CO_TRY(co_await host_.loop().sleep(kRest, token));

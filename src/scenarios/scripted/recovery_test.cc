@@ -586,6 +586,14 @@ struct DroppedCopyTest : RecoveryTest, ::testing::WithParamInterface<bool> {
     a.start();
     recover();
   }
+  void write_with_own_crc(char fill) {
+    mem::Buf page = *world.gateway_pool().try_alloc(4096);
+    std::ranges::fill(page.writable_bytes(), static_cast<std::byte>(fill));
+    const uint32_t crc = crc32c(page.bytes().first(4092));
+    for (size_t i = 0; i < 4; ++i) page.writable_bytes()[4092 + i] = static_cast<std::byte>(crc >> (8 * i));
+    EXPECT_TRUE(call(&client::Client::chunk_write, chunk(1), 0U, mem::BufChain(std::move(page))));
+    wait();
+  }
   void drop_b() {
     const auto tell_the_others = [this] {
       for (ClusterMachine* one : {&a, &c}) one->give_map(world.map);
@@ -637,14 +645,6 @@ TEST_P(DroppedCopyTest, RepairsALaterCloneAndIsErased) {
 }
 
 TEST_P(DroppedCopyTest, DoesNotRestoreAnOlderPageWithTheSameChecksum) {
-  const auto write_with_own_crc = [this](char fill) {
-    mem::Buf page = *world.gateway_pool().try_alloc(4096);
-    std::ranges::fill(page.writable_bytes(), static_cast<std::byte>(fill));
-    const uint32_t crc = crc32c(page.bytes().first(4092));
-    for (size_t i = 0; i < 4; ++i) page.writable_bytes()[4092 + i] = static_cast<std::byte>(crc >> (8 * i));
-    EXPECT_TRUE(call(&client::Client::chunk_write, chunk(1), 0U, mem::BufChain(std::move(page))));
-    wait();
-  };
   make_leader(a);
   write_with_own_crc('o');
   b.stop(End::kill);
@@ -654,6 +654,17 @@ TEST_P(DroppedCopyTest, DoesNotRestoreAnOlderPageWithTheSameChecksum) {
   start_b();
   EXPECT_EQ(kept_on_b(), 0U);
   EXPECT_EQ(read(1), "n");
+}
+
+TEST_P(DroppedCopyTest, LeavesAPageCorruptRatherThanOutdated) {
+  make_leader(a);
+  write_with_own_crc('o');
+  b.stop(End::kill);
+  write_with_own_crc('n');
+  drop_b();
+  for (ClusterMachine* one : {&a, &c}) corrupt_silently(world, *one, one->drives().front(), chunk(1));
+  start_b();
+  EXPECT_NE(read(1), "o");
 }
 
 TEST_P(DroppedCopyTest, IsErasedIfItHasTheSameCorruption) {
