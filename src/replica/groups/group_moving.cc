@@ -176,8 +176,11 @@ std::optional<engine::ChunkStat> Group::chunk_stat(engine::ChunkId chunk) const 
 
 Task<uint64_t> Group::bytes_to_copy(engine::ChunkId after, engine::Index since) {
   const UnderWay under_way(*this);
-  uint64_t bytes = kv_ == nullptr ? 0 : co_await kv_->approximate_bytes();
-  for (;;) {
+  // All groups of a shard may be asked at once, and walking a large shard for each would outlast the calls.
+  constexpr size_t kMaxCountingSteps = 32;
+  const uint64_t key_bytes = kv_ == nullptr ? 0 : co_await kv_->approximate_bytes();
+  uint64_t bytes = key_bytes;
+  for (size_t steps = 0; steps < kMaxCountingSteps; ++steps) {
     const std::vector<engine::ChunkId> step = context_.shard.list(after, kStep);
     for (const engine::ChunkId& chunk : step) {
       if (const auto stat = chunk_stat(chunk); stat && stat->last_change > since) bytes += stat->size;
@@ -186,6 +189,7 @@ Task<uint64_t> Group::bytes_to_copy(engine::ChunkId after, engine::Index since) 
     after = step.back();
     co_await context_.loop.yield();
   }
+  co_return key_bytes + stored_bytes();
 }
 
 Task<Result<void>> Group::clear(CancelToken cancel) {
