@@ -13,6 +13,7 @@ namespace cairn::replica {
 namespace {
 
 constexpr Duration kAuditCallTimeout = seconds(60);
+constexpr Duration kAuditProbeTimeout = seconds(2);
 constexpr size_t kMostUnrepairedChunks = 256;
 // A salvage outlasts an election or a change of the map.
 constexpr int kSalvageAttempts = 10;
@@ -56,6 +57,13 @@ Task<Result<CopyAudit::Reply>> CopyAudit::call(Request request, CancelToken toke
     request.meta.device = place.device;
     request.meta.shard = place.shard;
     CO_TRY(srpc::Channel * channel, host_.peers()->channel_to(place));
+    // A call to a dead node lasts until its deadline, which must allow for slow disks. No chunk follows this id.
+    Request probe{.meta = request.meta};
+    probe.meta.chunk.bytes.fill(0xff);
+    reply = co_await channel->call<methods::AuditChunks>(
+        std::move(probe), {.deadline = host_.loop().now() + kAuditProbeTimeout, .cancel = token});
+    if (reply.code() == Errc::condition_failed) break;
+    if (!reply) continue;
     reply = co_await channel->call<Method>(Request(request),
                                            {.deadline = host_.loop().now() + kAuditCallTimeout, .cancel = token});
     if (reply) {

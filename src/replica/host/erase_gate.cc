@@ -143,7 +143,7 @@ Task<Result<void>> EraseGate::audit(Case* one, CancelToken token) {
 
 Task<Result<EraseGate::Verdict>> EraseGate::decide(Case* one, CancelToken token) {
   Loop& loop = host_.loop();
-  Duration paused_for{};
+  Time blocked_at = Time::never();
   for (Duration pause = kShortestAuditPause;; pause = std::min(pause * 2, kLongestAuditPause)) {
     Result<void> done = co_await find_groups(one, token);
     if (done) {
@@ -158,10 +158,9 @@ Task<Result<EraseGate::Verdict>> EraseGate::decide(Case* one, CancelToken token)
       --running_audits_;
     }
     if (done && one->group_count == host_.map().group_count()) co_return verdict_of_map(*one).value_or(Verdict::erase);
-    if (!done && (paused_for >= kAuditBlockedAfter || one->kept.diverged))
-      one->kept.obstacle = done.error().to_string();
+    blocked_at = std::min(blocked_at, loop.now() + kAuditBlockedAfter);
+    if (!done && (loop.now() >= blocked_at || one->kept.diverged)) one->kept.obstacle = done.error().to_string();
     CO_TRY(co_await loop.sleep(pause, token));
-    paused_for = paused_for + pause;
   }
 }
 
