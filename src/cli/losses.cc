@@ -57,7 +57,7 @@ std::string render_unverified(const json& plan, const Style& style) {
   }
   if (text.empty()) return text;
   return text +
-         "  from cluster format 4 on, a dropped device repairs such pages when it rejoins or is salvaged\n"
+         "  a dropped device that rejoins erases its replicas; in cluster format 4 it first repairs such pages\n"
          "  to verify first: cairn check scrub --all; this command then names the corruption that was found\n";
 }
 
