@@ -60,26 +60,24 @@ class DroppedCopies(unittest.TestCase):
     def test_a_removed_disk_repairs_the_survivor_in_a_salvage(self):
         node, objects = self.mirror_with_one_intact_disk()
         node.answer("device", "remove", node.disks[1])
-        self.assertEqual(node.restart_without().answer("device", "salvage", node.disks[1])["repaired_pages"], 4)
+        self.assertEqual(node.answer("device", "salvage", node.disks[1] + ".out")["repaired_pages"], 4)
         objects.check(node.s3())
 
     def test_a_loss_plan_names_the_pool_that_a_bucket_is_converted_from(self):
         node = self.enterContext(coded.Disks(4, 256))
         coded.new_bucket(node, "2+1")
-        node.answer("pool", "create", "weak", "--replicas", "1")
+        for pool in ("weak", "cold"):
+            node.answer("pool", "create", pool, "--replicas", "1")
         node.answer("bucket", "create", "old", "--pool", "weak")
-        node.answer("bucket", "convert", "old", "--pool", "ec", "--wait")
-        objects = coded.Objects("old").add(node.s3(), "o", 1)
-        node.answer("bucket", "convert", "old", "--pool", "weak", "--wait")
-        objects.check(node.s3())
+        node.answer("bucket", "convert", "old", "--pool", "cold", "--wait")
         coded.settle(node)
-        # Without the bucket's index, nothing tells that the conversion has finished.
-        plans = []
-        for number, disk in enumerate(node.disks):
-            node.restart_without(number)
-            eventually(lambda: node.s3().list_buckets(), "the buckets are listed")
-            plans.append(node.cli("device", "remove", disk, "--lost"))
-        self.assertIn("pool 'ec'", "".join(plan.stdout + plan.stderr for plan in plans))
+        # The conversion has to leave an unreadable object behind.
+        corrupt_on(node, node.disks, coded.Objects("old").add(node.s3(), "o", 1))
+        node.answer("bucket", "convert", "old", "--pool", "weak")
+        node.restart_without(3)
+        eventually(lambda: node.cli("key", "list").returncode == 0, "the system group has a leader")
+        plan = node.cli("device", "remove", node.disks[3], "--lost")
+        self.assertRegex(plan.stdout + plan.stderr, "pool 'cold'.*whose index pool loses data")
 
 
 class DeviceFiles(unittest.TestCase):

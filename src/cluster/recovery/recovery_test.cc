@@ -361,6 +361,7 @@ TEST(Recovery, NamesTheWritesThatAnOnlyReplicaHasLostInARollback) {
 
 TEST(Recovery, TheMapRemembersADivergedReplicaAndItsDiscard) {
   ModelCluster model = cluster_of(3, 1);
+  control::upgrade_format(model.map);
   Survey survey = model.survey();
   const ReplicaCondition follower = assess(survey).front().replicas.back();
   diverge_in(survey, follower);
