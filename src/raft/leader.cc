@@ -14,6 +14,11 @@ uint64_t bytes_of(const Append& request) {
   return bytes;
 }
 
+Index lowest_match(const auto& members, Index limit) {
+  for (const auto& [member, progress] : members) limit = std::min(limit, progress.match);
+  return limit;
+}
+
 }  // namespace
 
 void Raft::lead(Time now, std::shared_ptr<const Members> members) {
@@ -130,9 +135,7 @@ void Raft::advance_commit() {
   };
   const Index agreed = has(PlantedBug::commit_without_quorum) ? persisted_ : log_.members().agreed<Index>(match);
   if (agreed > commit_ && log_.term_at(agreed) == ballot_.term) commit_ = agreed;
-  Index settled = commit_;
-  for (const auto& [member, progress] : progress_) settled = std::min(settled, progress.match);
-  raise_settled(settled);
+  raise_settled(lowest_match(progress_, commit_));
 
   if (log_.members_since() > commit_) return;
   const Members& members = log_.members();
@@ -166,6 +169,7 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
   }
   progress.match = std::max(progress.match, std::min(reply.commit, commit_));
   progress.next = std::max(progress.next, progress.match + 1);
+  raise_settled(lowest_match(progress_, commit_));
   // It has copied the state, or there was nothing to try.
   const bool idle = progress.state == Progress::State::probe && progress.next > log_.last();
   if ((progress.state == Progress::State::copy || idle) && progress.match >= log_.base()) {
