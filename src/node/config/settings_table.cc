@@ -122,7 +122,7 @@ const Setting kTable[] = {
      .min = 0,
      .max = 1 * kTiB,
      .help = "what each group may store about the changes that an absent replica has missed; auto: a thousandth of its "
-             "data, at least 16 MiB"},
+             "data, at least 64 MiB"},
     {.name = "store.cache",
      .member = &S::store_cache,
      .unit = Unit::bytes,

@@ -5,9 +5,15 @@
 #include "base/units.h"
 
 namespace cairn::replica {
+namespace {
+
+// Also on a small machine: a copy starts over if the change log overflows before it has slowed the writes down.
+constexpr uint64_t kChangeLogBytes = 32 * kMiB;
+
+}  // namespace
 
 LogBudget::LogBudget(uint64_t pool_bytes)
-    : entry_limit_(std::clamp<uint64_t>(pool_bytes / 4, 4 * kMiB, 64 * kMiB)), change_limit_(entry_limit_ / 2) {}
+    : entry_limit_(std::clamp<uint64_t>(pool_bytes / 4, 4 * kMiB, 64 * kMiB)), change_limit_(kChangeLogBytes) {}
 
 void LogBudget::forget_entries() {
   const uint64_t step = entry_limit_ / 8;

@@ -13,7 +13,7 @@ namespace {
 constexpr Duration kChangeSaveInterval = milliseconds(500);
 // A group's stored changes may take this share of its data, or this much. Beyond that, a scan costs less.
 constexpr uint64_t kDataPerStoredChangeByte = 1024;
-constexpr uint64_t kLeastStoredChangeBytes = 16 * kMiB;
+constexpr uint64_t kLeastStoredChangeBytes = 64 * kMiB;
 
 }  // namespace
 

@@ -299,7 +299,7 @@ TEST_F(LongAbsenceTest, MemoryStaysInTheBudgetAndOnlyChangedPagesMove) {
   stop_third();
   ASSERT_TRUE(write(0, 'b'));
   const raft::Index missed = machine(0).log(kGroup)->raft().commit();
-  for (uint64_t i = 0; i < 50; ++i) {
+  for (uint64_t i = 0; i < 260; ++i) {
     ASSERT_TRUE(call(&client::Client::kv_batch, kGroup, keys(0, 100, 1500, "v"), mem::Purpose::client));
     replica::LogBudget& budget = machine(0).node().groups().peers()->log_budget();
     ASSERT_LE(budget.usage().entries + budget.usage().changes, budget.limit_bytes());
