@@ -91,7 +91,8 @@ class Life(Alone):
     def test_hard_disks_have_one_shard_by_default_and_serve_all_reactors(self):
         objects = {f"key {n}": payload.make(n, n * 70_000 + 1) for n in range(8)}
         for setting, shards in (("auto", 1), (2, 2)):
-            node = self.make_node(settings={"reactors": 2, "device.shards": setting, "device.rotational": "true"}).start()
+            settings = {"reactors": 2, "device.shards": setting, "device.rotational": "true"}
+            node = self.make_node(settings=settings).start()
             self.assertRegex(node.log(), f" {shards} shards, .* a hard disk")
             node.s3().create_bucket("bucket")
             for key, body in objects.items():

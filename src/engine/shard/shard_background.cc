@@ -191,6 +191,7 @@ Task<void> ShardImpl::close() {
   reader_.refuse();
   state_.cache.clear();  // before: a read may be waiting for memory
   co_await state_.slots.stop();
+  co_await write_gate_.close();
   co_await reader_.stop();
   co_await state_.signatures.close();
 }

@@ -140,6 +140,8 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
                                   id.to_string(), found->second.group.value));
     }
   }
+  if (purpose != mem::Purpose::internal && write_gate_.applies_to(entry))
+    CO_TRY(co_await write_gate_.wait(entry.group, token));
   CO_TRY(Permit permit,
          co_await admission_.admit(Admission::need_of(entry), admission_.lane_of(entry, purpose), token));
   permit.hold(std::move(pins));
@@ -148,7 +150,7 @@ Task<Result<Permit>> ShardImpl::admit(const Entry& entry, mem::Purpose purpose, 
 
 Permit ShardImpl::try_admit(const Entry& entry) {
   if (entry.kind != EntryKind::chunk_write || !check(entry) || !state_.slots.has(entry.chunk)) return {};
-  if (state_.slots.is_overfull()) return {};
+  if (state_.slots.is_overfull() || write_gate_.applies_to(entry)) return {};
   Permit permit = admission_.try_admit(Admission::need_of(entry));
   if (!permit) return {};
   permit.hold({state_.slots.pin(entry.chunk)});

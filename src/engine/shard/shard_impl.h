@@ -16,6 +16,7 @@
 #include "engine/space/gatherer.h"
 #include "engine/space/recycler.h"
 #include "engine/space/space_walk.h"
+#include "engine/space/write_gate.h"
 #include "engine/unit_loan.h"
 #include "engine/writes/applier.h"
 #include "mem/pool.h"
@@ -146,6 +147,7 @@ class ShardImpl final : public Shard,
   Applier applier_;
   Reader reader_;
   Admission admission_;
+  WriteGate write_gate_{state_.context.loop, state_};
   Checkpointer checkpointer_;
   Gatherer gatherer_;
   Defragmenter defragmenter_;

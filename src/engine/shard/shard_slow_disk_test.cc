@@ -37,6 +37,11 @@ class SlowDiskTest : public testing::Test {
     if (!bytes && is_overload(bytes.error())) ++*refused;
   }
 
+  static Task<void> write_unit(test::Rig* its_rig, uint64_t chunk) {
+    Entry entry = its_rig->write_entry(test::chunk_id(chunk), 0, test::pattern(kUnitBytes, chunk));
+    EXPECT_EQ((co_await test::Rig::propose(its_rig, std::move(entry), mem::Purpose::client)).code(), Errc::ok);
+  }
+
   ScrubTurns turns;
   std::vector<uint64_t> scrubbed;
   test::Rig rig;
@@ -65,6 +70,15 @@ TEST_F(SlowDiskTest, TheScrubWaitsForTheTurnAndTheRestOfAnotherShard) {
   finish_scrub();
   rig.loop.run_for(milliseconds(1));
   EXPECT_EQ(turns.ask(this, rig.loop.now()), Duration{}) << "without clients, a requested scrub needs no rest";
+}
+
+TEST_F(SlowDiskTest, ASmallWriteOvertakesABacklogOfLargeOnes) {
+  rig.device->overloaded = true;
+  Scope scope(rig.loop);
+  for (uint64_t chunk = 100; chunk < 200; ++chunk) scope.spawn(&write_unit, &rig, chunk);
+  EXPECT_TRUE(rig.write(test::chunk_id(50), 0, test::pattern(kPageBytes, 1)));
+  EXPECT_GE(scope.running(), 60U);
+  rig.loop.run_until([&] { return scope.running() == 0; });
 }
 
 TEST_F(SlowDiskTest, ReadsWaitWithoutBuffersAndAreToldOfTheOverload) {
