@@ -337,7 +337,13 @@ FollowerReport RaftLog::report() const {
 Task<void> RaftLog::send(raft::Request request, uint64_t saves) {
   if (!co_await state_.saved(saves)) co_return;
   if (const auto* vote = std::get_if<raft::VoteRequest>(&request.what)) {
-    const auto reply = co_await peers_.ask(group_, request.to, *vote);
+    auto reply = co_await peers_.ask(group_, request.to, *vote);
+    // A voter on a busy disk may still be storing its vote. A new term would only make it store another.
+    constexpr int kMaxRepeats = 6;
+    for (int i = 0; i < kMaxRepeats && reply.code() == Errc::busy && !status_.is_stopping(); ++i) {
+      if (raft_->role() != raft::Role::candidate || raft_->term() != vote->term) break;
+      reply = co_await peers_.ask(group_, request.to, *vote);
+    }
     if (!reply || status_.is_stopping()) co_return;
     raft_->on_reply(request.to, *vote, *reply, now());
   } else {

@@ -96,6 +96,15 @@ struct CatchUpTest : ClusterTestBase {
   uint64_t written = 0;
 };
 
+TEST_F(CatchUpTest, FollowersOnBusyDisksElectALeader) {
+  ASSERT_TRUE(put("key", "1"));
+  slow_down(machine(1), milliseconds(250));
+  slow_down(machine(2), milliseconds(250));
+  machine(0).stop(End::kill);
+  world.sim.run_for(seconds(15));
+  EXPECT_TRUE(put("key", "2"));
+}
+
 TEST_F(CatchUpTest, AReturningFollowerCopiesOnlyWhatChanged) {
   fill_chunks(16);
   for (uint64_t i = 0; i < 4; ++i)
