@@ -346,7 +346,7 @@ class Corruption(unittest.TestCase):
         node.restart_without(1).answer("cluster", "recover", "--yes")
         self.assertRaisesRegex(NodeError, "--allow-missing-devices", node.restart_without, 0)
         shutil.rmtree(node.data)
-        node.settings["device.path"] = node.disks[1]
+        node.settings |= {"device.path": node.disks[1], "reactors": "auto"}
         node._command.append("--allow-missing-devices")
         node.start().answer("cluster", "recover", "--yes")
         objects.check(node.s3())

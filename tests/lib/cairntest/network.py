@@ -12,6 +12,7 @@ import sys
 from cairntest import node as nodes
 from cairntest import suite
 from cairntest.cluster import Cluster, Member, eventually
+from cairntest.shape import SHAPE
 
 SUBNET = "10.77.0"
 
@@ -62,10 +63,12 @@ class NetworkCluster(Cluster):
 
     def make_node(self, settings=None):
         machine = Machine(len(self.nodes) + 1)
+        # Unequal nodes, of which the third has enough reactors to share connections.
+        reactors = max(SHAPE.reactors - 1, 1) + len(self.nodes) % 3
         node = Member(self._device_size,
                       {"cluster.address": machine.address, "listen.default": machine.address, "ports.base": 9000,
-                       "volumes.open_networks": f"{SUBNET}.0/24", "reactors": 1 + len(self.nodes) % 2,
-                       "memory.arena": "128MiB", **self._settings, **(settings or {})},
+                       "volumes.open_networks": f"{SUBNET}.0/24", "reactors": reactors,
+                       "memory.arena": f"{64 * max(reactors, 2)}MiB", **self._settings, **(settings or {})},
                       self.token, command=[*machine.enter, str(nodes.bin_folder() / "cairnd")])
         node.machine = machine
         return node
