@@ -30,10 +30,16 @@ TEST(SmartReport, IsJudgedByItsProtocol) {
       {"ATA", attribute(R"("name":"Current_Pending_Sector","raw":{"string":"8"})"), DiskState::warning},
       {"ATA", attribute(R"x("name":"Reallocated_Sector_Ct","raw":{"value":65536,"string":"0 (0 1)"})x"), DiskState::ok},
       {"ATA", attribute(R"("name":"Wear_Leveling_Count","value":97)"), DiskState::ok, 3},
+      {"ATA", attribute(R"("id":233,"name":"Media_Wearout_Indicator","value":2)"), DiskState::warning, 98},
+      {"ATA", attribute(R"("id":230,"name":"Media_Wearout_Indicator","value":2)"), DiskState::ok},
+      {"ATA", attribute(R"("name":"Uncorrectable_Error_Cnt","raw":{"string":"3"})"), DiskState::warning},
+      {"ATA", attribute(R"("name":"Pending_Sector_Count","raw":{"string":"3"})"), DiskState::warning},
+      {"ATA", attribute(R"("name":"Reallocate_NAND_Blk_Cnt","raw":{"string":"60"})"), DiskState::warning},
       {"ATA", R"("ata_device_statistics":{"pages":[{"number":7,"table":[{"offset":8,"value":5}]}]})", DiskState::ok, 5},
       {"ATA", R"("ata_smart_attributes":{"table":[1,{"name":2,"raw":[]}]},"temperature":"x")", DiskState::ok},
       {"SCSI", R"("scsi_percentage_used_endurance_indicator":7)", DiskState::ok, 7},
       {"SCSI", R"("endurance_used":{"current_percent":95})", DiskState::warning, 95},
+      {"SCSI", R"("scsi_pending_defects":{"count":2})", DiskState::warning},
       {"SCSI", R"("scsi_grown_defect_list":300)", DiskState::warning},
       {"SCSI", R"("scsi_error_counter_log":{"read":{"total_uncorrected_errors":1}})", DiskState::warning},
       {"SCSI", R"("smart_status":{"passed":false,"scsi":{"asc":93,"ascq":16}})", DiskState::failing},
@@ -88,6 +94,10 @@ TEST_F(SysfsDiskTest, RefusesZones) {
   }
   put("sda/queue/zoned", "none");
   EXPECT_TRUE(disk("sda").check_usable("/dev/sda"));
+  put("sda/device/vpd_pgb1", "........\x12");
+  EXPECT_EQ(disk("sda").zoned, "host-aware");
+  put("sda/device/vpd_pgb1", "........\xa2");  // drive-managed
+  EXPECT_TRUE(disk("sda").check_usable("/dev/sda"));
 }
 
 TEST_F(SysfsDiskTest, NoticesALargeWriteUnit) {
@@ -106,6 +116,8 @@ TEST_F(SysfsDiskTest, FindsTheDiskBelowAnEncryptedPartition) {
   EXPECT_THAT(smartctl_arguments(disk("dm-0")), testing::IsSupersetOf({"--device=sat", "/dev/sda"}));
   put("dm-0/slaves/sdb/size", "1");
   EXPECT_EQ(disk("dm-0").name, "dm-0");
+  put("dm-0/dm/uuid", "mpath-35000");
+  EXPECT_THAT(disk("dm-0").name, testing::StartsWith("sd"));
 }
 
 }  // namespace

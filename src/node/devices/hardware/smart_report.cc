@@ -25,6 +25,8 @@ constexpr int64_t kWornPercent = 90;
 constexpr int64_t kManyRemappedSectors = 50;
 // ATA disks don't report their limit with the attributes.
 constexpr int64_t kHotHardDiskCelsius = 60;
+// WD's Media_Wearout_Indicator counts up, unlike the attribute 233 of the same name.
+constexpr int64_t kRisingWearAttribute = 230;
 
 // A part of the report, which may be missing or have any type.
 class SmartField {
@@ -69,9 +71,12 @@ void read_ata_report(SmartField report, admin::SmartStatus& smart) {
     std::string_view what;
     int64_t limit;
   };
-  constexpr std::array<ErrorCounter, 4> kCounters{
+  constexpr std::array<ErrorCounter, 7> kCounters{
       {{"Reallocated_Sector_Ct", "reallocated sectors", kManyRemappedSectors},
+       {"Reallocate_NAND_Blk_Cnt", "reallocated blocks", kManyRemappedSectors},
        {"Current_Pending_Sector", "pending sectors", 1},
+       {"Pending_Sector_Count", "pending sectors", 1},
+       {"Uncorrectable_Error_Cnt", "uncorrected errors", 1},
        {"Offline_Uncorrectable", "uncorrectable sectors", 1},
        {"Reported_Uncorrect", "uncorrected errors", 1}}};
   constexpr std::array kLifeLeft = {"SSD_Life_Left", "Wear_Leveling_Count", "Media_Wearout_Indicator",
@@ -84,7 +89,8 @@ void read_ata_report(SmartField report, admin::SmartStatus& smart) {
                         counter->limit);
     // Drives that don't normalize the attribute report 0.
     const int64_t value = attribute["value"].number().value_or(0);
-    if (std::count(kLifeLeft.begin(), kLifeLeft.end(), name) > 0 && value >= 1 && value <= 100)
+    if (std::count(kLifeLeft.begin(), kLifeLeft.end(), name) > 0 && attribute["id"].number() != kRisingWearAttribute &&
+        value >= 1 && value <= 100)
       smart.wear_percent = 100 - value;
     if (attribute["when_failed"].text() == "now") {
       add_finding(smart, name.contains("Temperature") ? SmartState::hot : SmartState::warning,
@@ -102,6 +108,7 @@ void read_ata_report(SmartField report, admin::SmartStatus& smart) {
 
 void read_scsi_report(SmartField report, admin::SmartStatus& smart) {
   check_error_count(smart, "grown defects", report["scsi_grown_defect_list"].number(), kManyRemappedSectors);
+  check_error_count(smart, "pending defects", report["scsi_pending_defects"]["count"].number(), 1);
   for (const char* kind : {"read", "write", "verify"}) {
     check_error_count(smart, fmt::format("uncorrected {} errors", kind),
                       report["scsi_error_counter_log"][kind]["total_uncorrected_errors"].number(), 1);

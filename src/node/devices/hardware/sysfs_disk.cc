@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <fstream>
 
@@ -41,7 +42,18 @@ std::filesystem::path lowest_disk_of(const std::filesystem::path& disk) {
   std::filesystem::directory_iterator below(disk / "slaves", error);
   if (below == end) return disk;
   const std::filesystem::path first = below->path();
-  return below.increment(error) == end ? lowest_disk_of(whole_disk_of(first)) : disk;
+  // All paths of a multipath device lead to the same disk.
+  const bool is_one_disk = below.increment(error) == end || sysfs_text(disk / "dm/uuid").starts_with("mpath-");
+  return is_one_disk ? lowest_disk_of(whole_disk_of(first)) : disk;
+}
+
+// Empty for a conventional disk.
+std::string zone_model_of(const std::filesystem::path& disk) {
+  if (std::string model = sysfs_text(disk / "queue/zoned"); model != "none") return model;
+  // Newer kernels report "none" for a host-aware disk, but its Block Device Characteristics page has the ZONED field.
+  std::array<char, 9> page{};
+  std::ifstream(disk / "device/vpd_pgb1", std::ios::binary).read(page.data(), std::ssize(page));
+  return (page[8] & 0x30) == 0x10 ? "host-aware" : "";
 }
 
 }  // namespace
@@ -50,12 +62,11 @@ std::optional<SysfsDisk> SysfsDisk::read(const std::filesystem::path& folder) {
   const std::filesystem::path top = whole_disk_of(folder);
   const std::string rotates = sysfs_text(top / "queue/rotational");
   if (rotates.empty()) return std::nullopt;
-  const std::string zones = sysfs_text(top / "queue/zoned");
   const std::filesystem::path lowest = lowest_disk_of(top);
   // The NVMe driver caps the physical block at the atomic write unit, so only the minimum I/O size shows the write
   // granularity of a large QLC drive.
   return SysfsDisk{.rotational = rotates == "1",
-                   .zoned = zones == "none" ? "" : zones,
+                   .zoned = zone_model_of(top),
                    .write_unit_bytes = std::max(sysfs_number(top / "queue/physical_block_size"),
                                                 sysfs_number(top / "queue/minimum_io_size")),
                    .name = lowest.filename(),
