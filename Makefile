@@ -17,7 +17,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
+.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full test-shapes unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
 
 help:
 	@echo "Targets:"
@@ -74,7 +74,13 @@ test-full: setup build
 	@scripts/npm-install
 	@scripts/fuzz --build-only
 	@CAIRN_TEST_FULL=1 ctest --test-dir $(BUILD) --output-on-failure -j3
-	@$(MAKE) asan tsan
+	@$(MAKE) test-shapes asan tsan
+
+## make test-shapes         the end-to-end and cluster tests on nodes with 8 reactors and 6 slow disks
+test-shapes: setup build
+	@scripts/npm-install
+	@CAIRN_TEST_SHAPE=reactors=8 ctest --test-dir $(BUILD) --output-on-failure -L device_file
+	@CAIRN_TEST_SHAPE=reactors=8,disks=6,slow=1 ctest --test-dir $(BUILD) --output-on-failure -R '^(e2e|cluster)_' -LE device_file
 
 ## make unit                only the unit tests
 unit: setup-test configure

@@ -166,6 +166,16 @@ foreach(part model looper volume_model version_model)
   set_tests_properties(crash_${part}_selftest PROPERTIES LABELS checks TIMEOUT 120 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
+# These read, damage or count a node's default device file, so `make test-shapes` gives them no other disks.
+if(TARGET cairnd)
+  set_property(TEST
+    e2e_admin e2e_bit_rot e2e_cluster_devices e2e_cluster_healing e2e_devices e2e_enlarged_device e2e_full_device e2e_inspect
+    e2e_metadata_corruption e2e_node e2e_node_start e2e_pools e2e_self_contained e2e_volume_devices e2e_volume_scrub e2e_volume_space
+    cluster_corruption_sweep cluster_downgrade cluster_health_cures cluster_metadata_loss cluster_partial_failures cluster_pools
+    cluster_rollback cluster_stale_survivor
+    APPEND PROPERTY LABELS device_file)
+endif()
+
 list(JOIN full_only "|" full_pattern)
 get_property(all_tests DIRECTORY PROPERTY TESTS)
 list(FILTER all_tests INCLUDE REGEX "^(${full_pattern})$")
