@@ -4,7 +4,8 @@ import concurrent.futures
 import time
 from collections.abc import Iterator
 
-from cairntest import coded, nvme
+from cairntest import coded, nvme, suite
+from cairntest.node import bin_folder
 from cairntest.scale.rig import (CHUNK, GIB, KIB, MIB, PAGE, TB, TIB, Count, Rig, Volume, replicate_across_disks,
                                  scattered)
 
@@ -31,6 +32,22 @@ def start(rig: Rig) -> Iterator[Count]:
     for name in reversed(clones[len(clones) // 4:]):
         rig.volume(node, name).read_all(range(0, size, CHUNK))
     yield Count("maps under a limit of 8 MiB", "MiB", node.metric("engine_map_bytes") / MIB, 9)
+
+
+def start_of_a_full_disk(rig: Rig) -> Iterator[Count]:
+    """The fragments of a coded pool make the most metadata for each TiB. add_maps writes only this build's format."""
+    if rig.command:
+        return
+    tib, node = 2, rig.node(1, 20 * TB, settings={"device.rotational": "true"})
+    node.stop()
+    suite.run([bin_folder() / "bench/add_maps", node.counting_disks.paths[0], tib, "--fragments", "--random-checksums"],
+              timeout=1200)
+    node.start().kill()
+    with node.counting_disks.measure() as used:
+        node.start()
+    yield Count("crash, read for each coded TiB", "MiB", used["read_bytes"] / MIB / tib, 256)
+    yield Count("crash, hard disk time for each TiB", "s", used["busy_us"] / 1e6 / tib, 10)
+    yield Count("chunk index for each coded TiB", "MiB", node.metric("engine_index_bytes") / MIB / tib, 32)
 
 
 def start_after_crash(rig: Rig) -> Iterator[Count]:
