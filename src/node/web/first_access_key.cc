@@ -23,7 +23,15 @@ Task<Result<void>> FirstAccessKey::start() {
     valid = co_await ensure();
   }
   CO_TRY(valid_, std::move(valid));
+  if (awaits_quorum_) scope_.spawn(&FirstAccessKey::ensure_later, this);
   co_return Result<void>();
+}
+
+Task<void> FirstAccessKey::ensure_later() {
+  while (co_await node_.home().sleep(seconds(1), scope_.token())) {
+    const Result<bool> checked = co_await ensure();
+    if (checked && !awaits_quorum_) break;
+  }
 }
 
 Task<Result<bool>> FirstAccessKey::ensure() {
@@ -34,8 +42,9 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   // Otherwise the key was stored before the system group got its replicas.
   const bool began_protected = !map.is_cluster() && map.groups.front().founders > 1;
   const Duration timeout = map.is_cluster() ? kClusterKeyCheckTime : clustered ? kLocalElectionTime : seconds(30);
-  const object::CallContext context{.deadline = node_.home().now() + timeout, .cancel = {}};
+  const object::CallContext context{.deadline = node_.home().now() + timeout, .cancel = scope_.token()};
   auto keys = co_await storage.objects().list_access_keys(context);
+  awaits_quorum_ = began_protected && client::is_unreachable(keys.code());
   // The node must start without a quorum: it may be the one that is missing.
   if (clustered && !keys) co_return true;
   // They lie on a missing device. What works must not wait for it.
