@@ -158,8 +158,9 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   }
   // Hard disks have one shard each. The remaining reactors serve gateways, and the disks that are added later.
   const bool has_hard_disk = std::ranges::any_of(devices_, [](const auto& own) { return own->disk.is_rotational(); });
-  // A node whose hard disks all await a rebuild must still start with the number of reactors that is set.
-  const bool may_exceed_shards = has_hard_disk || (devices_.empty() && line_.settings.values().reactors.has_value());
+  // A node whose hard disks are all missing must still start with the number of reactors that is set.
+  const bool lacks_devices = devices_.empty() || !missing_devices_.empty();
+  const bool may_exceed_shards = has_hard_disk || (lacks_devices && line_.settings.values().reactors.has_value());
   TRY(resources_,
       resolve_resources(line_.settings.values(), machine_, may_exceed_shards ? engine::kMaxShards : shard_count(),
                         capacity_of(devices_, missing_devices_.size())));
