@@ -246,7 +246,11 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   measured.start();
   if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
   const uint64_t began = tenure();
-  co_return checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
+  auto data = checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
+  // The shard fetches a corrupt page from the other replicas by its checksum, which it lacks without the chunk's map.
+  if (data.code() == Errc::corrupt && data.error().message().starts_with("the map of chunk"))
+    co_return on_corrupt_keys(std::move(data).error());
+  co_return data;
 }
 
 Task<Result<engine::ChunkStat>> Group::read_stat(engine::ChunkId chunk, CancelToken cancel) {
