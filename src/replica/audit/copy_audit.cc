@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/geometry.h"
+#include "engine/placement_hash.h"
 #include "replica/audit/page_search.h"
 #include "replica/group_host.h"
 #include "replica/peers/stale_pages.h"
@@ -32,6 +33,27 @@ methods::AuditRequest offer_header(const engine::Shard& shard, engine::GroupId g
   header.applied = state->of_group(applied).value;
   header.applied_term = applied == state->begin_local ? state->begin_term.value : shard.applied_term(group).value;
   return header;
+}
+
+// Where an audit continues that has verified `after`. A copy repairs an unversioned chunk only if it has that chunk, so
+// later uploads are skipped: they may arrive faster than they can be verified.
+engine::ChunkId skip_new_chunks(const control::ClusterMap& map, const engine::Shard& shard, engine::GroupId group,
+                                engine::ChunkId after) {
+  constexpr size_t kLookAhead = 1000;
+  engine::ChunkId next{.bytes = {engine::kFirstVersionedTag}};
+  if (after >= next || shard.stat(after)) return after;
+  const std::vector<engine::ChunkId> chunks = shard.list(after, kLookAhead);
+  if (chunks.size() == kLookAhead) next = std::min(next, chunks.back());
+  const auto stop_at = [&](const engine::ChunkId& chunk) {
+    if (chunk > after && chunk < next && map.group_of_chunk(chunk) == group) next = chunk;
+  };
+  for (const engine::ChunkId& chunk : chunks) stop_at(chunk);
+  for (const engine::Entry& entry : shard.recovered()) stop_at(entry.chunk);
+  // The listing is exclusive, so subtract one.
+  for (size_t i = next.bytes.size(); i > 0; --i) {
+    if (next.bytes[i - 1]-- != 0) break;
+  }
+  return next;
 }
 
 }  // namespace
@@ -120,7 +142,7 @@ Task<Result<void>> CopyAudit::audit_chunks(CancelToken token) {
     reply.data.copy_metadata_to(std::as_writable_bytes(std::span(pages)));
     waiting.push_back({.chunk = reply.meta.chunk, .pages = std::move(pages)});
     advancing_ = true;
-    progress_.after = reply.meta.chunk;
+    progress_.after = skip_new_chunks(host_.map(), shard_, group_, reply.meta.chunk);
     progress_.chunks_done = reply.meta.more == 0;
   }
 }
