@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/decimal.h"
@@ -20,6 +21,24 @@ constexpr Duration kTick = milliseconds(100);
 constexpr Duration kHandOverTime = milliseconds(500);
 constexpr Duration kHandOverPoll = milliseconds(5);
 constexpr Duration kConvertRetry = seconds(1);
+constexpr Duration kMaintenanceFallbackInterval = seconds(3);
+
+// For a demoted leader without a fit successor. A node in maintenance is demoted too, but for no fault, and it may be
+// the only one that all others can reach.
+void fall_back_on_maintenance(RaftLog& log, const control::ClusterMap& map, const control::GroupEntry& entry) {
+  if (!log.takes_part() || !log.raft().leads() || log.now() < log.transferred_at() + kMaintenanceFallbackInterval)
+    return;
+  if (std::ranges::none_of(map.nodes, &control::NodeEntry::in_maintenance)) return;
+  std::vector<uint32_t> except = entry.leaving;
+  for (size_t i = 0; i < entry.members.size(); ++i) {
+    if (!map.find_node(map.find_device(entry.replicas[i].device)->node)->in_maintenance()) {
+      except.push_back(entry.members[i]);
+    } else if (entry.members[i] == log.raft().self().value) {
+      return;
+    }
+  }
+  (void)log.hand_over(except);
+}
 
 }  // namespace
 
@@ -135,6 +154,7 @@ void GroupHost::tick(void* self) {
     // A single node is never demoted.
     const bool stalls = host.map_.nodes.size() == 1 && host.fitness_.stalled_devices.contains(copy.place.device);
     if (host.fitness_.demoted || stalls) copy.group->raft()->shed_leadership(entry);
+    if (host.fitness_.demoted) fall_back_on_maintenance(*copy.group->raft(), host.map_, entry);
     if (!copy.group->raft()->state().suspect_keys.empty()) {
       host.scope_.spawn(&Group::recheck_suspect_keys, copy.group.get());
     }

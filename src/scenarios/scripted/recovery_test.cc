@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/units.h"
 #include "file/catalog.h"
+#include "node/faults/fault_detector.h"
 #include "scenarios/cluster/cluster_recovery.h"
 #include "scenarios/cluster/cluster_test_base.h"
 #include "scenarios/cluster/latent_corruption.h"
@@ -572,6 +573,19 @@ TEST_F(OneReplicaRecoveryTest, TheSecondOfThreeReplicasVotesOnlyWithTheThird) {
   EXPECT_TRUE(world.wait_until([this] { return world.has_members_of_map(kGroup); }, seconds(30)));
 }
 
+TEST_F(RecoveryTest, ANodeInMaintenanceLeadsWhileTheLinkBetweenTheOthersIsCut) {
+  make_leader(b);
+  ASSERT_TRUE(write(1, 'x'));
+  std::ranges::find(world.map.nodes, a.id(), &control::NodeEntry::id)->maintenance_until_unix_s = 1;
+  ++world.map.epoch;
+  world.publish_map();
+  for (ClusterMachine* one : {&a, &b, &c}) one->node().faults().start();
+  wait();
+  world.net.cut(b.address(), c.address());
+  wait(20);
+  EXPECT_EQ(world.leader_of(kGroup), &a);
+}
+
 // The parameter: whether B learns of the drop before it starts, or while it runs.
 struct DroppedCopyTest : RecoveryTest, ::testing::WithParamInterface<bool> {
   void start_b() {
@@ -629,6 +643,18 @@ TEST_P(DroppedCopyTest, RepairsTheSurvivorDurablyBeforeItsPlaceIsReused) {
   b.start();
   expect_level();
   EXPECT_EQ(read(1), "x");
+}
+
+TEST_P(DroppedCopyTest, SkipsNewChunksButNotItsOwnBehindThem) {
+  ASSERT_TRUE(write(256, 'x'));
+  recover_from_a();
+  ASSERT_TRUE(write(1, 'n'));
+  wait();
+  // A step of the audit ends at a corrupt chunk.
+  for (const uint32_t number : {1U, 256U}) corrupt_silently(world, a, a.drives().front(), chunk(number));
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+  EXPECT_EQ(read(256), "x");
 }
 
 TEST_P(DroppedCopyTest, RepairsALaterCloneAndIsErased) {
