@@ -2,12 +2,14 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <thread>
 
+#include "base/time.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/device_hardware.h"
@@ -81,10 +83,17 @@ std::string store_note(const json& device, const Style& style) {
                      bar(total - left, std::max<uint64_t>(total, 1), 30), format_size(left));
 }
 
+// A restart of another node or a slow disk blocks the audit of a dropped copy only briefly.
+Duration grace_for_drain_problem(const std::string& problem) {
+  return problem.starts_with("its data has moved") ? seconds(30) : Duration();
+}
+
 // Until the device is empty. On a terminal with a bar, which goes to standard error, like everything that isn't the
 // answer.
 Outcome follow_drain(const Session& session, const std::string& id, const std::string& path, const std::string& node) {
   const bool live = !session.json && ::isatty(STDERR_FILENO) == 1;
+  const SystemClock clock;
+  Time blocked_since = Time::never();
   uint64_t first_left = 0;
   for (;;) {
     const auto device = find_device(session, id, node);
@@ -96,7 +105,9 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
     if (text_of(*device, "state") == "active") {
       return std::unexpected(Failure{Exit::error, "cancelled", fmt::format("draining {} was stopped", path)});
     }
-    if (const std::string problem = text_of(drain, "problem"); !problem.empty()) {
+    const std::string problem = text_of(drain, "problem");
+    blocked_since = problem.empty() ? Time::never() : std::min(blocked_since, clock.now());
+    if (!problem.empty() && clock.now() >= blocked_since + grace_for_drain_problem(problem)) {
       if (live) fmt::print(stderr, "\n");
       return std::unexpected(
           Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)});

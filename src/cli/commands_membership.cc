@@ -37,11 +37,14 @@ std::string release_of(const json& node) {
   return fmt::format("{} (format {})", version.empty() ? "older" : version, format);
 }
 
-// Why replicas can't move now, or "".
-std::string obstacle_of(const json& health) {
+// Why replicas can't leave the node now, or "".
+std::string obstacle_of(const json& health, const json& node) {
   for (const auto& problem : list_of(health, "problems")) {
     const std::string code = text_of(problem, "code");
-    if (code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable" ||
+    const bool keeps_copies = (code == "copies_kept" || code == "replica_diverged") &&
+                              number_of(node, "replica_bytes") == 0 &&
+                              text_of(problem, "what").starts_with("node " + text_of(node, "name"));
+    if (keeps_copies || code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable" ||
         code == "sets_unavailable" || code == "sets_incomplete") {
       return text_of(problem, "what") + "; " + text_of(problem, "cure");
     }
@@ -68,7 +71,7 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
     const uint64_t left = number_of(*node, "replicas");
     if (left == 0 && !removed) return {};
     if (!is_set(*node, "draining")) return std::unexpected(Failure{Exit::error, "cancelled", "the drain was stopped"});
-    const std::string obstacle = obstacle_of(*health);
+    const std::string obstacle = obstacle_of(*health, *node);
     blocked_since = obstacle.empty() ? Time::never() : std::min(blocked_since, clock.now());
     if (clock.now() >= blocked_since + kBlockedTime) {
       return std::unexpected(Failure{Exit::error, "unavailable",
@@ -77,7 +80,9 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
     first = std::max(first, left);
     std::string line = fmt::format("{}  {} replicas, {} left", bar(first - left, first, 30), left,
                                    format_size(number_of(*node, "replica_bytes")));
-    if (left > 0 && left < first) {
+    if (left > 0 && number_of(*node, "replica_bytes") == 0) {
+      line += ", verifying the new copies";
+    } else if (left > 0 && left < first) {
       const Duration eta = (clock.now() - began) / static_cast<int64_t>(first - left) * static_cast<int64_t>(left);
       line += ", about " + format_duration(eta);
     }

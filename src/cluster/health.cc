@@ -45,6 +45,18 @@ std::vector<NodeSummary> summarise_nodes(const Survey& survey, const std::vector
   return nodes;
 }
 
+// Clients take a drain for complete when the node has no replicas, and its removal waits for the audits.
+void count_dropped_copies(const Survey& survey, Health& health) {
+  for (NodeSummary& node : health.nodes) {
+    const auto& report = survey.nodes.at(node.entry.id).report;
+    if (!node.entry.draining || !report) continue;
+    // A report from before a drop still lists the copy as a replica.
+    if (report->epoch < survey.map.epoch && node.replicas == 0)
+      node.replicas = static_cast<uint32_t>(report->replicas.size());
+    node.replicas += static_cast<uint32_t>(report->dropped.size());
+  }
+}
+
 // The replicas of a node that has formed a cluster share it until other nodes join.
 bool waits_for_nodes(const control::ClusterMap& map, engine::GroupId id, const GroupCondition& group) {
   return map.rule_of(id).domain != control::FailureDomain::device &&
@@ -149,6 +161,7 @@ Health health_of(const Survey& survey) {
   explain_links(survey, health);
   explain_alarms(survey, health);
   const bool audits = explain_dropped_copies(survey, health);
+  count_dropped_copies(survey, health);
   qualify_cures_of_losses(groups, health);
   // A slow node may stay demoted for good.
   const bool has_slow =

@@ -211,6 +211,14 @@ TEST(NodeReport, SurvivesItsEncoding) {
   EXPECT_EQ(NodeReport::decode(report.encode().substr(1)).code(), Errc::corrupt);
 }
 
+TEST(Health, ADrainingNodeCountsItsDroppedCopiesAsReplicas) {
+  Survey survey = cluster_of(3, 1).survey();
+  survey.nodes[survey.map.nodes.front().id].report->dropped.resize(2);
+  EXPECT_EQ(health_of(survey).nodes.front().replicas, 1U);
+  survey.map.nodes.front().draining = true;
+  EXPECT_EQ(health_of(survey).nodes.front().replicas, 3U);
+}
+
 TEST(Health, MirrorsThatHaveFormedAClusterLackNodesAndNotRoom) {
   ModelCluster model = cluster_of(1, 8);
   control::upgrade_format(model.map);

@@ -63,6 +63,14 @@ class DroppedCopies(unittest.TestCase):
         self.assertEqual(node.answer("device", "salvage", node.disks[1] + ".out")["repaired_pages"], 4)
         objects.check(node.s3())
 
+    def test_a_drain_ends_only_when_the_device_can_be_erased(self):
+        node = self.enterContext(coded.Disks(4, 256))
+        objects = coded.new_bucket(node, "2+1").add(node.s3(), "o", 4)
+        node.answer("device", "drain", node.disks[0])
+        # With --lost, the removal does not wait for audits, and erases the device only if none is left.
+        self.assertTrue(node.answer("device", "remove", node.disks[0], "--lost")["blank"])
+        objects.check(node.s3())
+
     def test_a_loss_plan_names_the_pool_that_a_bucket_is_converted_from(self):
         node = self.enterContext(coded.Disks(4, 256))
         coded.new_bucket(node, "2+1")
@@ -85,6 +93,11 @@ class DeviceFiles(unittest.TestCase):
         node = self.enterContext(coded.Disks(disks, 256))
         node.answer("bucket", "create", "data")
         return node, coded.Objects("data").add(node.s3(), "o", 4)
+
+    def test_a_missing_disk_may_be_the_hard_disk_that_allows_more_reactors_than_shards(self):
+        node = self.enterContext(coded.Disks(2, 256, {"memory.arena": "192MiB"}))
+        node.settings["reactors"] = 3
+        self.assertTrue(node.restart_without(1).alive())
 
     def test_deleted_disk_files_are_reported_and_a_drain_saves_their_data(self):
         for code in ("2+1", None):

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "control/placement.h"
 #include "node/faults/fault_detector.h"
@@ -15,6 +17,48 @@ namespace {
 
 // Checking a full node takes hours. The limit ends a check whose client has left; each call has its own timeout.
 constexpr Duration kOrphanTime = seconds(86'400);
+// Longer than a disk takes to spin up, or to retry a bad sector.
+constexpr Duration kDrainHangsAfter = seconds(30);
+
+// What keeps a draining device from being removed: its replicas, and the dropped copies that await their audits.
+struct DrainRemainder {
+  std::set<engine::GroupId> groups;
+  bool advances = false;
+  std::string obstacle;
+};
+
+void add_drain_remainder(StorageNode& storage, Id128 device, DrainRemainder& remainder) {
+  // This reactor may not have the map that drops a copy yet.
+  const control::ClusterMap& map = storage.groups().map();
+  for (uint32_t group = 0; group < map.group_count(); ++group) {
+    if (std::ranges::count(map.groups[group].replicas, device, &control::ReplicaEntry::device) == 0) continue;
+    remainder.groups.insert(engine::GroupId(group));
+    remainder.advances = true;
+  }
+  const auto& stalled = storage.groups().fitness().stalled_devices;
+  const bool hangs = stalled.contains(device) && stalled.at(device) >= kDrainHangsAfter;
+  for (const replica::KeptCopy& copy : storage.groups().kept_copies()) {
+    if (copy.place.device != device) continue;
+    remainder.groups.insert(copy.group);
+    if (copy.obstacle.empty() && !hangs) {
+      remainder.advances = true;
+    } else {
+      remainder.obstacle =
+          fmt::format("group {}: {}", copy.group.value, hangs ? "the device does not respond" : copy.obstacle);
+    }
+  }
+}
+
+// Clients take a drain for complete when the device has no groups.
+void apply_drain_remainder(const DrainRemainder& remainder, admin::DeviceStatus& device) {
+  device.groups = std::max(device.groups, static_cast<uint32_t>(remainder.groups.size()));
+  if (remainder.advances || remainder.obstacle.empty()) return;
+  // The CLI recognizes this problem by its first words.
+  device.drain.problem = fmt::format(
+      "its data has moved, but it keeps old copies until the remaining ones are verified ({}). See cairn health, or "
+      "remove it without erasing it: cairn device remove {} --lost",
+      remainder.obstacle, device.id.to_string().substr(0, 8));
+}
 
 void add_scrub_status(StorageNode& storage, bool start, admin::ScrubReport& report) {
   constexpr size_t kChunksToName = 100;
@@ -68,7 +112,11 @@ Task<Result<admin::NodeStatus>> AdminView::status() {
   status.devices = devices_.status();
   status.store.corruption = devices_.corruption().describe();
   status.store.disk_bytes += devices_.store_bytes();
-  co_await node_.parts.visit([&status](Part& part) {
+  std::map<Id128, DrainRemainder> remainders;
+  co_await node_.parts.visit([&status, &remainders](Part& part) {
+    for (const admin::DeviceStatus& device : status.devices) {
+      if (device.state == "draining") add_drain_remainder(part.storage(), device.id, remainders[device.id]);
+    }
     PartStatus of_part = status_of(part);
     status.reactors.push_back(std::move(of_part.reactor));
     for (auto& [id, shard] : of_part.shards) {
@@ -79,12 +127,14 @@ Task<Result<admin::NodeStatus>> AdminView::status() {
   });
   for (auto& device : status.devices) {
     std::ranges::sort(device.shards, {}, &admin::ShardStatus::id);
+    const bool is_stalled = device.groups > 0 && status.cluster.stalled_moves > 0;
+    apply_drain_remainder(remainders[device.id], device);
     if (!status.cluster.is_redundant || device.state != "draining" || device.groups == 0) continue;
     device.drain = {.left_bytes = 0,
                     .eta_seconds = static_cast<uint64_t>(status.cluster.eta.seconds()),
-                    .problem = status.cluster.stalled_moves == 0 ? device.drain.problem
-                               : status.cluster.is_cluster       ? "no node has room for its replicas"
-                                                                 : "no device has room for its replicas"};
+                    .problem = !is_stalled                 ? device.drain.problem
+                               : status.cluster.is_cluster ? "no node has room for its replicas"
+                                                           : "no device has room for its replicas"};
     for (const auto& shard : device.shards) device.drain.left_bytes += shard.used_bytes;
   }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);

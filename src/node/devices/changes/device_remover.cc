@@ -101,8 +101,8 @@ Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string 
     const Result<void> erasable = co_await devices_.check_erasable(device);
     if (erasable) co_return erasable;
     if (node_.home().now() >= until) {
-      co_return Error(Errc::busy, fmt::format("device {} can't be erased yet: {}. Run this again after cairn health "
-                                              "--wait 1h, or add --lost to remove it without erasing it",
+      co_return Error(Errc::busy, fmt::format("device {} can't be erased yet: {}. Run this again after cairn device "
+                                              "drain has finished, or add --lost to remove it without erasing it",
                                               path, erasable.error().message()));
     }
     CO_TRY(co_await node_.home().sleep(milliseconds(50), map_.stopping()));
