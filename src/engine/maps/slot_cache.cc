@@ -81,7 +81,7 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
     loading_.erase(chunk);
     arrived_.set();
     if (!fetched) {
-      // replica::Group::chunk_read() recognizes this context.
+      // replica::has_corrupt_map() recognizes this context.
       co_return std::move(fetched).error().with_context(fmt::format("the map of chunk {}", chunk.to_string()));
     }
   }

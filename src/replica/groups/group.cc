@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "replica/groups/corrupt_map.h"
 #include "replica/solo_log.h"
 
 namespace cairn::replica {
@@ -247,9 +248,7 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose);
   const uint64_t began = tenure();
   auto data = checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose), began);
-  // The shard fetches a corrupt page from the other replicas by its checksum, which it lacks without the chunk's map.
-  if (data.code() == Errc::corrupt && data.error().message().starts_with("the map of chunk"))
-    co_return on_corrupt_keys(std::move(data).error());
+  if (has_corrupt_map(data)) co_return on_corrupt_keys(std::move(data).error());
   co_return data;
 }
 

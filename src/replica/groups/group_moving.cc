@@ -6,6 +6,7 @@
 #include "kv/batch.h"
 #include "reactor/scope.h"
 #include "replica/group.h"
+#include "replica/groups/corrupt_map.h"
 
 namespace cairn::replica {
 namespace {
@@ -30,7 +31,9 @@ Task<Result<mem::BufChain>> Group::copy_read(engine::ChunkId chunk, uint32_t off
                                              CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_copy(cancel));
-  co_return co_await context_.shard.read(chunk, offset, length, cancel, mem::Purpose::request);
+  auto data = co_await context_.shard.read(chunk, offset, length, cancel, mem::Purpose::request);
+  if (has_corrupt_map(data)) (void)on_corrupt_keys(data.error());
+  co_return data;
 }
 
 Task<Result<std::vector<engine::ChunkId>>> Group::copy_list(engine::ChunkId after, size_t limit, CancelToken cancel) {
@@ -66,7 +69,9 @@ Task<std::optional<ChangeLog::Batch>> Group::copy_changes(raft::Index after, raf
 Task<Result<std::vector<engine::CorruptPage>>> Group::verify_chunk(engine::ChunkId chunk, engine::Verification* series,
                                                                    CancelToken cancel) {
   const UnderWay under_way(*this);
-  co_return co_await context_.shard.verify(chunk, series, cancel);
+  auto pages = co_await context_.shard.verify(chunk, series, cancel);
+  if (has_corrupt_map(pages)) (void)on_corrupt_keys(pages.error());
+  co_return pages;
 }
 
 Task<Result<void>> Group::repair_chunk(engine::ChunkId chunk, engine::OfferedPages pages, CancelToken cancel) {
