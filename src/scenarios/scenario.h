@@ -44,6 +44,7 @@ struct RunInput {
   std::FILE* trace = nullptr;  // prints every event
   Sabotage sabotage = Sabotage::none;
   raft::PlantedBug bug = raft::PlantedBug::none;  // for the cluster scenario
+  bool fixed_shape = false;                       // nothing of cluster/machine_shape.h is drawn
 };
 
 struct RunOutcome {

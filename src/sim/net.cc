@@ -10,8 +10,13 @@ namespace cairn::sim {
 
 class NetConnector final : public srpc::Connector {
  public:
-  NetConnector(Net& net, Net::Node from, Net::Node to)
-      : net_(net), from_(from), to_(to), address_("sim:" + std::to_string(to)) {}
+  NetConnector(Net& net, Net::Node from, Net::Node to, uint16_t from_group, uint16_t to_group)
+      : net_(net),
+        from_(from),
+        to_(to),
+        from_group_(from_group),
+        to_group_(to_group),
+        address_("sim:" + std::to_string(to)) {}
 
   Task<Result<std::unique_ptr<srpc::Endpoint>>> connect(CancelToken token) override;
   const std::string& address() const override { return address_; }
@@ -20,6 +25,7 @@ class NetConnector final : public srpc::Connector {
   struct Arrival {
     Net* net;
     Net::Node node;
+    uint16_t poll_group;
     std::shared_ptr<NetWire> wire;
   };
   static void arrive(void* argument);
@@ -27,6 +33,8 @@ class NetConnector final : public srpc::Connector {
   Net& net_;
   Net::Node from_;
   Net::Node to_;
+  uint16_t from_group_;
+  uint16_t to_group_;
   std::string address_;
 };
 
@@ -49,34 +57,39 @@ Task<Result<std::unique_ptr<srpc::Endpoint>>> NetConnector::connect(CancelToken 
   if (net_.is_cut(from_, to_) || net_.blocked_.contains({from_, to_})) {
     CO_TRY(co_await place.loop->sleep_until(Time::never(), token));
   }
-  if (net_.places_[to_].server == nullptr) co_return Error(Errc::unavailable, "connect: Connection refused");
+  if (net_.places_[to_].poll_groups.at(to_group_).server == nullptr)
+    co_return Error(Errc::unavailable, "connect: Connection refused");
   const uint64_t number = net_.next_wire_++;
   auto wire = std::make_shared<NetWire>(net_, number, from_, to_);
   net_.wires_.emplace(number, wire);
   net_.simulator_.trace().event("net.connect", number, from_, to_);
   // The server's side begins on its own loop. Until then the wire has one end; closing it early is no harm.
-  net_.places_[to_].loop->post(&arrive, new Arrival{&net_, to_, wire});
-  co_return make_endpoint(wire, 0, *place.loop, *place.pool, *place.scope, net_.has_planted_bug);
+  net_.places_[to_].loop->post(&arrive, new Arrival{&net_, to_, to_group_, wire});
+  co_return make_endpoint(wire, 0, *place.loop, *place.poll_groups.at(from_group_).pool, *place.scope,
+                          net_.has_planted_bug);
 }
 
 void NetConnector::arrive(void* argument) {
   const std::unique_ptr<Arrival> arrival(static_cast<Arrival*>(argument));
   const Net::Place& place = arrival->net->places_[arrival->node];
-  if (place.server == nullptr) return arrival->wire->lose();
-  place.server->accept(make_endpoint(arrival->wire, 1, *place.loop, *place.pool, *place.scope));
+  const Net::PollGroup& group = place.poll_groups[arrival->poll_group];
+  if (group.server == nullptr) return arrival->wire->lose();
+  group.server->accept(make_endpoint(arrival->wire, 1, *place.loop, *group.pool, *place.scope));
 }
 
 Net::~Net() { ASSERT(wires_.empty()); }
 
 Net::Node Net::add_node(SimLoop& loop, mem::Pool& pool, Scope& scope) {
-  places_.push_back({&loop, &pool, &scope});
+  places_.push_back({&loop, &scope, {PollGroup{&pool}}});
   return static_cast<Node>(places_.size() - 1);
 }
 
-void Net::listen(Node node, srpc::Server* server) { places_.at(node).server = server; }
+void Net::listen(Node node, srpc::Server* server, uint16_t poll_group) {
+  places_.at(node).poll_groups.at(poll_group).server = server;
+}
 
-std::unique_ptr<srpc::Connector> Net::connector(Node from, Node to) {
-  return std::make_unique<NetConnector>(*this, from, to);
+std::unique_ptr<srpc::Connector> Net::connector(Node from, Node to, uint16_t from_group, uint16_t to_group) {
+  return std::make_unique<NetConnector>(*this, from, to, from_group, to_group);
 }
 
 void Net::cut_changed(Node a, Node b) {

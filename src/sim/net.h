@@ -65,10 +65,12 @@ class Net {
 
   // Makes a reactor known; all that is handed in outlives its endpoints.
   Node add_node(SimLoop& loop, mem::Pool& pool, Scope& scope);
+  // A further reactor of the node, on the same loop. It shares the node's faults.
+  void add_poll_group(Node node, mem::Pool& pool) { places_.at(node).poll_groups.push_back({&pool}); }
   // Connections to the node go to the server, until it is nullptr.
-  void listen(Node node, srpc::Server* server);
+  void listen(Node node, srpc::Server* server, uint16_t poll_group = 0);
   // From a node to a node.
-  std::unique_ptr<srpc::Connector> connector(Node from, Node to);
+  std::unique_ptr<srpc::Connector> connector(Node from, Node to, uint16_t from_group = 0, uint16_t to_group = 0);
 
   void cut(Node a, Node b);
   void cut_one_way(Node from, Node to);
@@ -83,7 +85,7 @@ class Net {
   // In either direction.
   bool is_cut(Node a, Node b) const { return !passes(a, b) || !passes(b, a); }
   bool passes(Node from, Node to) const {
-    return !cuts_.contains({from, to}) && !places_[from].unplugged && !places_[to].unplugged;
+    return !cuts_.contains({from, to}) && (from == to || (!places_[from].unplugged && !places_[to].unplugged));
   }
   // All its present connections are dead from now on, and the other ends don't know.
   void silence(Node node);
@@ -101,11 +103,14 @@ class Net {
   friend class NetStream;
   friend class NetWire;
 
+  struct PollGroup {
+    mem::Pool* pool;
+    srpc::Server* server = nullptr;
+  };
   struct Place {
     SimLoop* loop;
-    mem::Pool* pool;
     Scope* scope;
-    srpc::Server* server = nullptr;
+    std::vector<PollGroup> poll_groups;
     bool unplugged = false;
   };
 

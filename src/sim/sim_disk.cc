@@ -86,6 +86,8 @@ SimDisk::SimDisk(SimLoop& loop, Options options)
       simulator_(loop.simulator()),
       rng_(simulator_.rng().next()),
       faults_(options.faults),
+      seeks_(options.seeks),
+      rotational_(options.rotational),
       media_(options.size_bytes, options.garbage_seed),
       cache_(options.size_bytes),
       cached_(options.size_bytes / DiskImage::kPageBytes, 0),
@@ -101,7 +103,19 @@ Duration SimDisk::draw_latency(const IoRequest& request) {
     ++stats_.slow;
     latency = latency + nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(faults_.slow_max.ns))));
   }
-  return latency;
+  return seeks_ ? latency + queue_for_head(request) : latency;
+}
+
+Duration SimDisk::queue_for_head(const IoRequest& request) {
+  if (request.op == IoRequest::Op::discard) return {};
+  const bool is_flush = request.op == IoRequest::Op::flush;
+  Duration busy = nanoseconds(is_flush ? 0 : static_cast<int64_t>(request.length) * 4);
+  // A sequential write that must be durable waits for the platter to come round.
+  if (is_flush || request.durable || request.offset != head_offset_)
+    busy = busy + microseconds(static_cast<int64_t>(2000 + rng_.below(8000)));
+  if (!is_flush) head_offset_ = request.offset + request.length;
+  head_free_at_ = std::max(head_free_at_, loop_->now()) + busy;
+  return head_free_at_ - loop_->now();
 }
 
 void SimDisk::submit(IoRequest& request) {
@@ -359,6 +373,7 @@ Errc SimDisk::perform_discard(IoRequest& request) {
 void SimDisk::power_off() {
   ASSERT(powered_);
   powered_ = false;
+  head_free_at_ = {};
   ++stats_.crashes;
   simulator_.trace().event("disk.power_off", unflushed_.size(), operations_.size());
   // Completed ones first, in order: whatever stays of a later write lies over what stays of an earlier one. Since each

@@ -40,6 +40,9 @@ class SimDisk final : public engine::BlockDevice {
     uint64_t size_bytes = 0;
     uint64_t garbage_seed = 0;  // what was on it before: see DiskImage
     DiskFaults faults{};
+    // A hard disk's timing: one request at a time, at 250 MB/s, after 2 to 10 ms unless it continues the previous one.
+    bool seeks = false;
+    bool rotational = false;  // what it reports
   };
   struct Stats {
     uint64_t reads = 0, writes = 0, flushes = 0, discards = 0;
@@ -59,6 +62,7 @@ class SimDisk final : public engine::BlockDevice {
   bool supports_discard() const override { return true; }
   Loop& loop() override { return *loop_; }
   engine::DeviceProgress progress() const override;
+  bool is_rotational() const override { return rotational_; }
   // While it delays operations, shards treat it as a slow disk with a short queue.
   bool is_slow() const override { return is_rotational() || faults_.slow_ppm > 0; }
   bool has_read_backlog() const override { return is_slow() && in_flight() >= 4; }
@@ -109,6 +113,7 @@ class SimDisk final : public engine::BlockDevice {
   Errc perform_flush(Operation& operation);
   Errc perform_discard(engine::IoRequest& request);
   Duration draw_latency(const engine::IoRequest& request);
+  Duration queue_for_head(const engine::IoRequest& request);
   bool strikes(uint32_t ppm) { return ppm != 0 && rng_.chance(ppm, 1'000'000); }
   bool may_lie(const engine::IoRequest& request) const;
   void add_unflushed(uint64_t offset, std::unique_ptr<std::byte[]> bytes, size_t size);
@@ -128,6 +133,11 @@ class SimDisk final : public engine::BlockDevice {
   Simulator& simulator_;
   SeededRng rng_;
   DiskFaults faults_;
+  const bool seeks_;
+  const bool rotational_;
+  // When and where the last queued request leaves the head.
+  Time head_free_at_{};
+  uint64_t head_offset_ = 0;
   Stats stats_;
   engine::DeviceProgress completed_;
   engine::ScrubTurns scrub_turns_;

@@ -20,11 +20,11 @@ struct SimDiskTest : ::testing::Test {
 
 // A world with one disk, and blocking-looking helpers for it.
 struct World {
-  World(mem::Arena& arena, uint64_t seed, DiskFaults faults = {})
+  World(mem::Arena& arena, uint64_t seed, DiskFaults faults = {}, bool seeks = false)
       : sim(seed),
         loop(sim),
         pool(loop, registry, arena.memory(), 0),
-        disk(loop, {.size_bytes = kDiskBytes, .faults = faults}) {}
+        disk(loop, {.size_bytes = kDiskBytes, .faults = faults, .seeks = seeks}) {}
 
   static Task<Result<void>> write_task(World* w, uint64_t offset, size_t size, char fill, bool durable = false) {
     CO_TRY(auto chain, co_await w->pool.alloc_chain(size));
@@ -69,6 +69,15 @@ struct World {
 };
 
 bool all(const std::string& bytes, char c) { return bytes.find_first_not_of(c) == std::string::npos; }
+
+TEST_F(SimDiskTest, AHardDiskSeeksUnlessItReadsInOrder) {
+  World w(arena, 1, {}, true);
+  const Time began = w.sim.now();
+  for (uint64_t page = 0; page < 10; ++page) ASSERT_TRUE(w.read(page * 4096, 4096));
+  EXPECT_LT((w.sim.now() - began).ms(), 2);
+  for (uint64_t page = 0; page < 10; ++page) ASSERT_TRUE(w.read(page * 8192, 4096));
+  EXPECT_GE((w.sim.now() - began).ms(), 20);
+}
 
 TEST_F(SimDiskTest, ReadsWhatWasWritten) {
   World w(arena, 1);

@@ -12,14 +12,18 @@ cluster::Survey survey_for_recovery(const ClusterWorld& world) {
     seen.state = machine->running() ? cluster::NodeState::up : cluster::NodeState::down;
     if (!machine->running()) continue;
     cluster::NodeReport& report = seen.report.emplace(cluster::NodeReport{.epoch = machine->map().epoch});
-    report.shards.push_back({.place = {.device = machine->device()},
-                             .total_bytes = machine->shard().usage().total_bytes,
-                             .problem = machine->shard().health() ? "" : "failed"});
-    for (const replica::KeptCopy& copy : machine->node().groups().kept_copies())
-      report.dropped.push_back(cluster::report_of(copy));
-    for (const replica::Group* group : machine->node().groups().groups()) {
-      report.replicas.emplace_back(cluster::report_of(*group)).membership_committed &=
-          world.has_members_of_map(group->id());
+    for (const auto* own : machine->shards()) {
+      report.shards.push_back({.place = {.device = own->device, .shard = own->number},
+                               .total_bytes = own->shard->usage().total_bytes,
+                               .problem = own->shard->health() ? "" : "failed"});
+    }
+    for (const SimReactor& reactor : machine->reactors()) {
+      for (const replica::KeptCopy& copy : reactor.node->groups().kept_copies())
+        report.dropped.push_back(cluster::report_of(copy));
+      for (const replica::Group* group : reactor.node->groups().groups()) {
+        report.replicas.emplace_back(cluster::report_of(*group)).membership_committed &=
+            world.has_members_of_map(group->id());
+      }
     }
   }
   return survey;

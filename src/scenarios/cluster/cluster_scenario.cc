@@ -16,18 +16,19 @@ constexpr Duration kFailoverTime = seconds(3);
 
 bool fails_one_at_a_time(uint64_t seed) { return seed % 4 == 0; }
 
-ClusterWorld::Shape draw_cluster_shape(uint64_t seed) {
-  SeededRng rng(seed);
+ClusterWorld::Shape draw_cluster_shape(const RunInput& input) {
+  SeededRng rng(input.seed);
   constexpr std::array<uint32_t, 12> kMachines = {3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9};
   constexpr std::array<uint32_t, 10> kReplicas = {3, 3, 3, 3, 3, 5, 2, 1, 0, 0};
   ClusterWorld::Shape shape;
   shape.machines = kMachines.at(rng.below(kMachines.size()));
   shape.groups = static_cast<uint32_t>(1 + rng.below(3));
-  shape.replicas = kReplicas.at(rng.below(fails_one_at_a_time(seed) ? 6 : kReplicas.size()));
+  shape.replicas = kReplicas.at(rng.below(fails_one_at_a_time(input.seed) ? 6 : kReplicas.size()));
   if (shape.replicas > shape.machines) shape.replicas = 3;
   shape.data_bytes = uint64_t{8} << 20;
   shape.checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30);
-  shape.format = rng.chance(1, 8) ? control::kFirstFormat : control::kLatestFormat;
+  shape.format = rng.chance(1, 8) ? control::kFirstFormat : draw_recent_format(input);
+  shape.machine = MachineShape::draw(input);
   shape.witnesses = true;
   return shape;
 }
@@ -36,7 +37,7 @@ class ClusterScenario {
  public:
   explicit ClusterScenario(const RunInput& input)
       : single_(fails_one_at_a_time(input.seed)),
-        world_(input, draw_cluster_shape(input.seed)),
+        world_(input, draw_cluster_shape(input)),
         workload_(world_),
         troubles_(world_, &workload_, single_) {}
   RunOutcome run();
@@ -44,6 +45,7 @@ class ClusterScenario {
  private:
   void work_for(Duration time);
   void let_time_pass(Duration time);
+  void upgrade();
   void idle();
   void storm();
   void calm();
@@ -109,14 +111,16 @@ void ClusterScenario::check_leaders() {
   }
 }
 
+void ClusterScenario::upgrade() {
+  control::upgrade_format(world_.map);
+  ++world_.map.epoch;
+  troubles_.control(false);
+  world_.coverage.hit("cluster.format_step");
+}
+
 // Long enough for groups to go quiet, or to be on their way there.
 void ClusterScenario::idle() {
-  if (world_.map.format == control::kFirstFormat && world_.rng.chance(1, 3)) {
-    control::upgrade_format(world_.map);
-    ++world_.map.epoch;
-    troubles_.control(false);
-    world_.coverage.hit("cluster.format_step");
-  }
+  if (world_.map.format == control::kFirstFormat && world_.rng.chance(1, 3)) upgrade();
   world_.sim.run_for(milliseconds(static_cast<int64_t>(2000 + world_.rng.below(2000))));
   for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
     const ClusterMachine* leader = world_.leader_of(engine::GroupId(group));
@@ -133,6 +137,7 @@ void ClusterScenario::storm() {
     const bool stays_idle = idles && rng.chance(2, 3);
     // Writes are at every stage of their way when it strikes.
     if (!stays_idle) workload_.fire(4 + rng.below(8));
+    if (world_.map.format == control::kLatestFormat - 1 && rng.chance(1, 4)) upgrade();
     world_.sim.run_for(microseconds(static_cast<int64_t>(rng.below(600))));
     troubles_.strike();
     // A quiet group has to notice by itself.
@@ -173,17 +178,19 @@ void ClusterScenario::compare_replicas(engine::GroupId group) {
 // A chunk that a split has left with the wrong group would take space for good, or come back.
 void ClusterScenario::check_chunk_owners() {
   for (const auto& machine : world_.machines) {
-    engine::Shard& shard = *machine->node().shards().front().shard;
-    const auto is_misplaced = [&](const engine::ChunkId& chunk) {
-      const engine::GroupId group = shard.stat(chunk)->group;
-      return group != world_.map.group_of_chunk(chunk) || world_.member_of(group, *machine) == 0;
-    };
-    const bool clean =
-        world_.wait_until([&] { return std::ranges::none_of(shard.list({}, SIZE_MAX), is_misplaced); }, seconds(10));
-    world_.check.that(clean, "machine {} keeps a chunk under the wrong group:{}", machine->number(),
-                      clean ? "" : world_.describe());
-    const Result<void> space = world_.sim.run(machine->loop(), &engine::Shard::check_space, &shard);
-    world_.check.that(space.has_value(), "machine {}: {}", machine->number(), space ? "" : space.error().to_string());
+    for (const auto* own : machine->shards()) {
+      engine::Shard& shard = *own->shard;
+      const auto is_misplaced = [&](const engine::ChunkId& chunk) {
+        const engine::GroupId group = shard.stat(chunk)->group;
+        return group != world_.map.group_of_chunk(chunk) || world_.member_of(group, *machine) == 0;
+      };
+      const bool clean =
+          world_.wait_until([&] { return std::ranges::none_of(shard.list({}, SIZE_MAX), is_misplaced); }, seconds(10));
+      world_.check.that(clean, "machine {} keeps a chunk under the wrong group:{}", machine->number(),
+                        clean ? "" : world_.describe());
+      const Result<void> space = world_.sim.run(machine->loop(), &engine::Shard::check_space, &shard);
+      world_.check.that(space.has_value(), "machine {}: {}", machine->number(), space ? "" : space.error().to_string());
+    }
   }
 }
 
@@ -204,6 +211,7 @@ void ClusterScenario::calm() {
 }
 
 void ClusterScenario::count_what_happened() {
+  world_.count_formats();
   for (const auto& machine : world_.machines) {
     if (machine->running() && machine->registry().counter("client_follower_reads_total", "").value() > 0) {
       world_.coverage.hit("cluster.follower_read");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/units.h"
 #include "scenarios/cluster/cluster_recovery.h"
@@ -73,13 +74,15 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
 }
 
 std::string ClusterTroubles::to_string() const {
-  std::string text = fmt::format("{} machines, {} groups, {} replicas;{}{}", world_.shape.machines, world_.shape.groups,
+  std::string text = fmt::format("{} machines ({}), format {}, {} groups, {} replicas;{}{}", world_.shape.machines,
+                                 world_.shape.machine.to_string(), world_.shape.format, world_.shape.groups,
                                  world_.shape.replicas, single_ ? " one at a time;" : "", drift_ ? " drift" : "");
   for (const Kind* kind : chosen_) text.append(" ").append(kind->name.substr(kind->name.find('.') + 1));
   return text;
 }
 
 void ClusterTroubles::prepare() {
+  world_.shape.machine.count_in(world_.coverage);
   // Raft's leases allow two clocks to differ by 5 %.
   for (const auto& machine : world_.machines) {
     if (drift_) machine->set_drift(static_cast<int64_t>(world_.rng.below(48'001)) - 24'000);
@@ -88,12 +91,15 @@ void ClusterTroubles::prepare() {
   convert_at_ = world_.sim.now() + milliseconds(static_cast<int64_t>(world_.rng.below(1500)));
   if (std::ranges::find(chosen_, "trouble.full_disk", &Kind::name) == chosen_.end()) return;
   ClusterMachine& small = *world_.machines[1];
-  const Id128 old = small.device();
   small.replace_disk(2 * kMiB);
-  std::ranges::find(world_.map.devices, old, &control::DeviceEntry::id)->id = small.device();
-  for (control::GroupEntry& group : world_.map.groups) {
-    for (control::ReplicaEntry& replica : group.replicas) {
-      if (replica.device == old) replica.device = small.device();
+  auto drive = small.drives().begin();
+  for (control::DeviceEntry& device : world_.map.devices) {
+    if (device.node != small.id()) continue;
+    const Id128 old = std::exchange(device.id, (drive++)->id);
+    for (control::GroupEntry& group : world_.map.groups) {
+      for (control::ReplicaEntry& replica : group.replicas) {
+        if (replica.device == old) replica.device = device.id;
+      }
     }
   }
   ++world_.map.epoch;
@@ -130,7 +136,7 @@ bool ClusterTroubles::end(MachineEnd how) {
   machine.stop(broken_[machine.number()] ? MachineEnd::power_loss : how);
   // As a supervisor would.
   if (!single_ && world_.rng.chance(1, 4)) {
-    machine.disk().faults() = {};
+    machine.clear_disk_faults();
     broken_[machine.number()] = false;
     machine.start();
   }
@@ -198,13 +204,14 @@ bool ClusterTroubles::lose_connection() {
 bool ClusterTroubles::fail_disk() {
   ClusterMachine& machine = victim();
   if (!machine.running()) return false;
-  machine.disk().faults().write_error_ppm = machine.disk().faults().flush_error_ppm = 1'000'000;
+  DiskFaults& faults = world_.any_of(machine.drives()).disk->faults();
+  faults.write_error_ppm = faults.flush_error_ppm = 1'000'000;
   broken_[machine.number()] = true;
   return true;
 }
 
 bool ClusterTroubles::slow_disk() {
-  DiskFaults& faults = victim().disk().faults();
+  DiskFaults& faults = world_.any_of(victim().drives()).disk->faults();
   faults.slow_ppm = 200'000;
   faults.slow_max = milliseconds(world_.rng.chance(1, 2) ? 50 : 1500);
   return true;
@@ -227,17 +234,18 @@ bool ClusterTroubles::can_lose_state() const {
 
 bool ClusterTroubles::roll_back() {
   // More than a few restarts write before the machine has heard from anybody.
-  constexpr uint64_t kMarginBytes = 32 * kKiB;
+  const uint64_t margin_bytes = 32 * kKiB * world_.shape.machine.shards;
+  if (world_.shape.machine.disks > 1) return false;
   if (wanted_replicas_ < 3 || !can_lose_state()) return false;
-  if (backup_ && !is_witnessed_beyond(world_, *backup_->machine, backup_->position + kMarginBytes)) return false;
+  if (backup_ && !is_witnessed_beyond(world_, *backup_->machine, backup_->position + margin_bytes)) return false;
   ClusterMachine& machine = backup_ ? *backup_->machine : victim();
   machine.stop(MachineEnd::power_loss);
-  machine.disk().faults() = {};
+  machine.clear_disk_faults();
   broken_[machine.number()] = false;
   if (!backup_) {
     backup_ = {.machine = &machine, .snapshot = machine.snapshot()};
     machine.start();
-    backup_->position = machine.shard().journal_position().at_open;
+    for (const auto* own : machine.shards()) backup_->position += own->shard->journal_position().at_open;
     for (int step = 0; step < 14; ++step) {
       if (filler_ != nullptr) filler_->fire(2);
       if (splits_ && step == 2) (void)split();
@@ -295,8 +303,7 @@ bool ClusterTroubles::lose_disk() {
     if (world_.member_of(engine::GroupId(group), machine) != 0) world_.mark_leaving(engine::GroupId(group), machine);
   }
   machine.replace_disk(world_.shape.data_bytes);
-  world_.map.devices.push_back(
-      {.id = machine.device(), .node = machine.id(), .shards = 1, .first_shard = world_.map.next_shard(machine.id())});
+  world_.add_devices(machine);
   ++world_.map.epoch;
   broken_[machine.number()] = false;
   machine.start();
@@ -373,9 +380,11 @@ bool ClusterTroubles::hold_map() {
 // Leaders forget the entries that they keep for absent followers, which must catch up by copying then.
 void ClusterTroubles::squeeze_memory() {
   for (const auto& machine : world_.machines) {
-    std::vector<mem::Buf> all;
-    for (const size_t size : {mem::kMaxBlock, size_t{engine::kUnitBytes}}) {
-      while (auto block = machine->pool().try_alloc(size, mem::Purpose::internal)) all.push_back(*std::move(block));
+    for (SimReactor& reactor : machine->reactors()) {
+      std::vector<mem::Buf> all;
+      for (const size_t size : {mem::kMaxBlock, size_t{engine::kUnitBytes}}) {
+        while (auto block = reactor.pool.try_alloc(size, mem::Purpose::internal)) all.push_back(*std::move(block));
+      }
     }
   }
 }
@@ -389,7 +398,7 @@ void ClusterTroubles::repair() {
     // What a failed flush has doomed must not look durable to the next incarnation.
     if (broken_[machine->number()]) machine->stop(MachineEnd::power_loss);
     broken_[machine->number()] = false;
-    machine->disk().faults() = {};
+    machine->clear_disk_faults();
   }
   world_.start();
 }

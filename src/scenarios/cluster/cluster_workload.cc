@@ -65,7 +65,8 @@ void ClusterWorkload::make_bucket() {
 ClusterWorkload::Caller ClusterWorkload::caller_of(ClusterMachine* machine) {
   if (machine == nullptr)
     return {nullptr, &world_.gateway_loop(), &world_.gateway(), &world_.gateway_pool(), &gateway_scope_};
-  return {machine, &machine->loop(), &machine->client(), &machine->pool(), &machine->users()};
+  SimReactor& reactor = world_.any_of(machine->reactors());
+  return {machine, &machine->loop(), &reactor.client(), &reactor.pool, &machine->users(), &reactor.node->objects()};
 }
 
 void ClusterWorkload::fire(uint64_t count) {
@@ -248,8 +249,7 @@ Task<ClusterWorkload::Answer> ClusterWorkload::on_key(const Subject* subject, Op
 
 Task<ClusterWorkload::Answer> ClusterWorkload::get_object(const Subject* subject, Caller caller,
                                                           object::CallContext context) {
-  auto reader =
-      co_await caller.machine->node().objects().open(kSharedBucket, std::to_string(subject->number), nullptr, context);
+  auto reader = co_await caller.objects->open(kSharedBucket, std::to_string(subject->number), nullptr, context);
   if (!reader) co_return Answer{.code = reader.code() == Errc::not_found ? Errc::ok : reader.code()};
   const uint64_t value = std::stoull((*reader)->info().etag);
   const auto data = co_await (*reader)->next();
@@ -265,7 +265,7 @@ Task<ClusterWorkload::Answer> ClusterWorkload::get_object(const Subject* subject
 
 Task<ClusterWorkload::Answer> ClusterWorkload::change_object(const Subject* subject, Operation operation, Caller caller,
                                                              object::CallContext context) {
-  object::ObjectStore& objects = caller.machine->node().objects();
+  object::ObjectStore& objects = *caller.objects;
   const std::string key = std::to_string(subject->number);
   if (operation.value == 0) co_return Answer{.code = (co_await objects.remove(kSharedBucket, key, {}, context)).code()};
   const bool large = large_objects_ < kMostLargeObjects && world_.rng.chance(1, 2);

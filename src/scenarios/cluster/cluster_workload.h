@@ -52,6 +52,7 @@ class ClusterWorkload {
     client::SrpcClient* client = nullptr;
     mem::Pool* pool = nullptr;
     Scope* scope = nullptr;
+    object::ObjectStore* objects = nullptr;
   };
   struct Answer {
     Errc code = Errc::ok;

@@ -61,19 +61,41 @@ void ClusterWorld::make_first_map() {
   map.epoch = 1;
   for (const auto& machine : machines) {
     const std::string number = std::to_string(machine->number());
-    map.nodes.push_back({.id = machine->id(), .name = "m" + number, .address = std::to_string(machine->address())});
-    map.devices.push_back({.id = machine->device(), .node = machine->id(), .shards = 1});
+    map.nodes.push_back({.id = machine->id(),
+                         .name = "m" + number,
+                         .address = std::to_string(machine->address()),
+                         .poll_groups = shape.machine.reactors});
+    add_devices(*machine);
   }
   for (uint32_t group = 0; group < shape.groups; ++group) {
     control::GroupEntry entry{.epoch = 1, .replicas = {}, .founders = shape.replicas, .last_member = shape.replicas};
-    if (shape.replicas == 0) entry.replicas.push_back({.device = machines.front()->device(), .shard = 0});
+    if (shape.replicas == 0) entry.replicas.push_back(machines.front()->place_for(engine::GroupId(group), 1));
     for (uint32_t i = 0; i < shape.replicas; ++i) {
-      entry.replicas.push_back({.device = machines[(group + i) % shape.machines]->device(), .shard = 0});
+      entry.replicas.push_back(machines[(group + i) % shape.machines]->place_for(engine::GroupId(group), i + 1));
       entry.members.push_back(i + 1);
     }
     map.groups.push_back(std::move(entry));
   }
   if (shape.format >= control::kGrowthFormat) control::upgrade_format(map);
+  map.format = shape.format;
+}
+
+void ClusterWorld::add_devices(ClusterMachine& machine) {
+  for (const SimDrive& drive : machine.drives()) {
+    map.devices.push_back(
+        {.id = drive.id, .node = machine.id(), .shards = drive.shards, .first_shard = map.next_shard(machine.id())});
+  }
+}
+
+void ClusterWorld::count_formats() {
+  const auto name = [](uint32_t first, uint32_t last) {
+    return first == last ? fmt::format("format.{}", first) : fmt::format("format.{}_to_{}", first, last);
+  };
+  constexpr uint32_t kLatest = control::kLatestFormat;
+  coverage.expect(name(kLatest - 1, kLatest - 1));
+  coverage.expect(name(kLatest - 1, kLatest));
+  coverage.expect(name(kLatest, kLatest));
+  coverage.hit(name(shape.format, map.format));
 }
 
 void ClusterWorld::start() {
@@ -131,7 +153,7 @@ void ClusterWorld::add_replica(engine::GroupId group, const ClusterMachine& mach
     entry.members = {1};
     entry.founders = entry.last_member = 1;
   }
-  entry.replicas.push_back({.device = machine.device(), .shard = 0});
+  entry.replicas.push_back(machine.place_for(group, entry.last_member + 1));
   entry.members.push_back(++entry.last_member);
 }
 
@@ -163,7 +185,7 @@ const raft::Members* settled_members(const ClusterMachine* leader, engine::Group
 bool ClusterWorld::is_in_split(engine::GroupId group) {
   std::erase_if(leaderless_children_, [this](engine::GroupId child) {
     const auto serves = [child](const auto& machine) {
-      const replica::Group* own = machine->running() ? machine->node().groups().own(child) : nullptr;
+      const replica::Group* own = machine->replica_of(child);
       return own != nullptr && own->status().leads && own->status().health;
     };
     return std::ranges::any_of(machines, serves);
@@ -259,7 +281,7 @@ std::optional<std::string> ClusterWorld::difference_of_replicas(engine::GroupId 
   std::optional<ReplicaDigest> first;
   for (const auto& machine : machines) {
     if (member_of(group, *machine) == 0) continue;
-    auto digest = sim.run(machine->loop(), &digest_of_replica, machine->node().groups().own(group));
+    auto digest = sim.run(machine->loop(), &digest_of_replica, machine->replica_of(group));
     if (!digest) return fmt::format("machine {} can't be read: {}", machine->number(), digest.error().to_string());
     if (!first) first = *digest;
     const auto [here, there] = std::ranges::mismatch(*digest, *first);
@@ -297,10 +319,11 @@ std::string ClusterWorld::describe() const {
     }
   }
   for (const auto& machine : machines) {
-    if (!machine->running()) continue;
-    const engine::SpaceUsage usage = machine->shard().usage();
-    text += fmt::format("\n  machine {}: {} bytes free, {} being freed, reserve {}", machine->number(),
-                        usage.free_bytes, usage.freeing_bytes, usage.reserve_bytes);
+    for (const auto* own : machine->shards()) {
+      const engine::SpaceUsage usage = own->shard->usage();
+      text += fmt::format("\n  machine {}: {} bytes free, {} being freed, reserve {}", machine->number(),
+                          usage.free_bytes, usage.freeing_bytes, usage.reserve_bytes);
+    }
   }
   return text;
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "scenarios/cluster/cluster_machine.h"
+#include "scenarios/cluster/machine_shape.h"
 
 namespace cairn::scenarios {
 
@@ -19,12 +20,13 @@ class ClusterWorld {
     uint32_t groups = 1;
     // Group g begins on machines g, g + 1, ... 0: all groups begin on machine 0, as those of a single node.
     uint32_t replicas = 3;
-    uint64_t data_bytes = uint64_t{24} << 20;  // for which each disk has room
+    uint64_t data_bytes = uint64_t{24} << 20;  // for which each shard has room
     Duration checkpoint_interval = milliseconds(500);
     uint32_t format = control::kFirstFormat;
     bool witnesses = false;      // each machine runs a cluster::Witness, which rollbacks and recoveries need
     bool quorum_clocks = false;  // services go by ClusterMachine::calendar(), which the scenario must update
     uint32_t fragment_bytes = engine::kUnitBytes;
+    MachineShape machine{};
   };
 
   ClusterWorld(const RunInput& run_input, const Shape& world_shape);
@@ -48,6 +50,12 @@ class ClusterWorld {
   }
   void isolate(const ClusterMachine& machine);  // from the other machines, not from the gateway
   void heal();
+  // One of a machine's reactors or drives. It draws no number if there is no choice.
+  auto& any_of(auto& parts) { return parts[parts.size() == 1 ? 0 : rng.below(parts.size())]; }
+  // Adds the machine's drives to `map`, in its current epoch.
+  void add_devices(ClusterMachine& machine);
+  // Counts the cluster format that `map` has at the end of a run, and how it got there.
+  void count_formats();
 
   // Each of these makes a new epoch of `map`, which nobody has yet. Members are given by their machines.
   void add_replica(engine::GroupId group, const ClusterMachine& machine);

@@ -16,20 +16,21 @@ namespace {
 
 constexpr const char* kSimulatedFileSystem = "files";
 
-ClusterWorld::Shape draw_file_shape(uint64_t seed) {
-  SeededRng rng(seed);
+ClusterWorld::Shape draw_file_shape(const RunInput& input) {
+  SeededRng rng(input.seed);
   return {.machines = static_cast<uint32_t>(rng.chance(2, 3) ? 3 : 4 + rng.below(2)),
           .groups = static_cast<uint32_t>(1 + rng.below(3)),
           .replicas = 3,
           .data_bytes = uint64_t{48} << 20,
           .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30),
-          .format = seed % 4 == 0 ? control::kFirstFormat : control::kLatestFormat};
+          .format = input.seed % 4 == 0 ? control::kFirstFormat : control::kLatestFormat,
+          .machine = MachineShape::draw(input)};
 }
 
 class FileScenario {
  public:
   explicit FileScenario(const RunInput& input)
-      : world_(input, draw_file_shape(input.seed)), troubles_(world_, nullptr, false) {}
+      : world_(input, draw_file_shape(input)), troubles_(world_, nullptr, false) {}
   RunOutcome run();
 
  private:

@@ -33,8 +33,8 @@ control::ClusterMap map_of(uint32_t machines, uint32_t groups) {
 
 }  // namespace
 
-std::unique_ptr<srpc::Connector> SimConnectors::make(const control::NodeEntry& node, uint16_t /*poll_group*/) {
-  return net_.connector(own_, static_cast<Net::Node>(std::stoul(node.address)));
+std::unique_ptr<srpc::Connector> SimConnectors::make(const control::NodeEntry& node, uint16_t poll_group) {
+  return net_.connector(own_, static_cast<Net::Node>(std::stoul(node.address)), poll_group_, poll_group);
 }
 
 SimMachine::SimMachine(ReplicaWorld& world, uint32_t number, std::span<std::byte> memory)

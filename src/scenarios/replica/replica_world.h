@@ -31,12 +31,13 @@ class ReplicaWorld;
 // Ways from one machine to the others.
 class SimConnectors final : public replica::Connectors {
  public:
-  SimConnectors(Net& net, Net::Node own) : net_(net), own_(own) {}
+  SimConnectors(Net& net, Net::Node own, uint16_t poll_group = 0) : net_(net), own_(own), poll_group_(poll_group) {}
   std::unique_ptr<srpc::Connector> make(const control::NodeEntry& node, uint16_t poll_group) override;
 
  private:
   Net& net_;
   Net::Node own_;
+  uint16_t poll_group_;
 };
 
 // One machine, through crashes and restarts.

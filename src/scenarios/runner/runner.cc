@@ -17,11 +17,13 @@ void RunnerResult::add(RunnerResult other) {
 }
 
 RunnerResult run_seed(const Scenario& scenario, const RunnerOptions& options, uint64_t i, mem::Arena& arena) {
+  const bool must_fail = options.sabotage != Sabotage::none || options.bug != raft::PlantedBug::none;
   const RunInput input{.seed = options.first_seed + i,
                        .arena = arena,
                        .trace = options.trace,
                        .sabotage = options.sabotage,
-                       .bug = options.bug};
+                       .bug = options.bug,
+                       .fixed_shape = options.fixed_shape || must_fail};
   RunOutcome outcome = scenario.run(input);
   RunnerResult result{.seeds_run = 1,
                       .events = outcome.events,

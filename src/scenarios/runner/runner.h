@@ -21,6 +21,7 @@ struct RunnerOptions {
   std::FILE* trace = nullptr;  // every event of every seed
   Sabotage sabotage = Sabotage::none;
   raft::PlantedBug bug = raft::PlantedBug::none;
+  bool fixed_shape = false;  // see RunInput; a sabotage or a bug implies it
 };
 
 struct SeedFailure {

@@ -238,7 +238,7 @@ TEST_F(CatchUpTest, ARepairWaitsForFollowersThatHaveNotAppliedAClone) {
 
 // From cluster format 3 on, a copy also records which chunks are half copied.
 struct TrackedCatchUpTest : CatchUpTest {
-  TrackedCatchUpTest() : CatchUpTest(control::kRecoveryFormat) {}
+  TrackedCatchUpTest() : CatchUpTest(control::kLatestFormat) {}
 };
 
 TEST_F(TrackedCatchUpTest, EndsOnASlowDiskWhileChunksAreCreatedAndUpdated) {

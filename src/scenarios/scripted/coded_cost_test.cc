@@ -28,7 +28,6 @@ class CodedCostTest : public ::testing::Test {
                       .format = format,
                       .fragment_bytes = 2 * engine::kUnitBytes}),
         pool(controller.add_coded_pool({.name = "coded", .code = kCode}, 0)) {
-    world.map.format = format;
     ++world.map.epoch;
     world.publish_map();
     world.start();

@@ -35,7 +35,7 @@ TEST_P(PlantedBugTest, IsFound) {
     failure = planted.failures.front();
   } while (!failure.message.contains(GetParam().found_as));
   std::printf("seed %lu: %s\n", failure.seed, failure.message.substr(0, failure.message.find('\n')).c_str());
-  EXPECT_TRUE(run({.first_seed = failure.seed, .seeds = 1, .twice_every = 0}).failures.empty())
+  EXPECT_TRUE(run({.first_seed = failure.seed, .seeds = 1, .twice_every = 0, .fixed_shape = true}).failures.empty())
       << "it fails without the bug, too";
 }
 

@@ -14,19 +14,20 @@
 namespace cairn::scenarios {
 namespace {
 
-ClusterWorld::Shape draw_version_shape(uint64_t seed) {
-  SeededRng rng(seed);
+ClusterWorld::Shape draw_version_shape(const RunInput& input) {
+  SeededRng rng(input.seed);
   return {.machines = static_cast<uint32_t>(rng.chance(2, 3) ? 3 : 4 + rng.below(2)),
           .groups = static_cast<uint32_t>(1 + rng.below(2)),
           .replicas = 3,
           .data_bytes = uint64_t{8} << 20,
-          .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30)};
+          .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30),
+          .machine = MachineShape::draw(input)};
 }
 
 class VersionScenario {
  public:
   explicit VersionScenario(const RunInput& input)
-      : world_(input, draw_version_shape(input.seed)), workload_(world_), troubles_(world_, nullptr, false) {}
+      : world_(input, draw_version_shape(input)), workload_(world_), troubles_(world_, nullptr, false) {}
   RunOutcome run();
 
  private:

@@ -73,7 +73,7 @@ Task<void> VolumeNode::close(ClusterMachine::End how) {
 }
 
 Task<void> VolumeNode::serve_until(Id128 client, Time until) {
-  storage_.server().serve_until(client, until);
+  for (const SimReactor& reactor : machine_.reactors()) reactor.node->server().serve_until(client, until);
   co_return;
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "control/pools.h"
 #include "scenarios/guests/guest_workload.h"
 #include "scenarios/runner/run_outcome.h"
 #include "scenarios/volumes/volume_hosts.h"
@@ -15,24 +16,28 @@ namespace {
 struct VolumePlan {
   uint32_t machines = 3;
   bool overlapping = false;  // faults don't wait until the cluster has recovered from the last one
-  bool guest = false;        // it needs the latest cluster format
+  bool guest = false;        // it needs cluster format 3
+  uint32_t format = control::kFirstFormat;
+  MachineShape machine{};
 
-  static VolumePlan draw(uint64_t seed) {
-    SeededRng rng(seed);
-    return {.machines = rng.chance(1, 4) ? 5U : 3U, .overlapping = rng.chance(1, 2), .guest = rng.chance(1, 2)};
+  static VolumePlan draw(const RunInput& input) {
+    SeededRng rng(input.seed);
+    VolumePlan plan{.machines = rng.chance(1, 4) ? 5U : 3U, .overlapping = rng.chance(1, 2), .guest = rng.chance(1, 2)};
+    if (plan.guest || rng.chance(1, 2)) plan.format = draw_recent_format(input);
+    plan.machine = MachineShape::draw(input);
+    return plan;
   }
   std::string to_string() const {
-    return fmt::format("{} machines, overlapping faults {}, guest {}", machines, overlapping, guest);
+    return fmt::format("{} machines ({}), format {}, overlapping faults {}, guest {}", machines, machine.to_string(),
+                       format, overlapping, guest);
   }
 };
 
 class VolumeScenario {
  public:
   explicit VolumeScenario(const RunInput& input)
-      : plan_(VolumePlan::draw(input.seed)),
-        world_(input, {.machines = plan_.machines,
-                       .groups = 3,
-                       .format = plan_.guest ? control::kLatestFormat : control::kFirstFormat}),
+      : plan_(VolumePlan::draw(input)),
+        world_(input, {.machines = plan_.machines, .groups = 3, .format = plan_.format, .machine = plan_.machine}),
         sim_(world_.cluster.sim),
         rng_(world_.cluster.rng),
         check_(world_.cluster.check) {}
@@ -42,6 +47,7 @@ class VolumeScenario {
   Duration up_to(int64_t ms) { return milliseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(ms)))); }
   uint32_t any_node() { return static_cast<uint32_t>(rng_.below(plan_.machines)); }
   uint32_t pick_victim();
+  void maybe_upgrade();
   void strike(uint32_t victim, Duration length);
   void disturb_network(uint32_t victim);
   void recover();
@@ -64,7 +70,21 @@ uint32_t VolumeScenario::pick_victim() {
   return choice == 2 && leader != nullptr ? leader->number() : any_node();
 }
 
+// The nodes learn of the new format one after another, while hosts write.
+void VolumeScenario::maybe_upgrade() {
+  ClusterWorld& cluster = world_.cluster;
+  if (cluster.map.format != control::kLatestFormat - 1 || !rng_.chance(1, 3)) return;
+  control::upgrade_format(cluster.map);
+  ++cluster.map.epoch;
+  for (const auto& machine : cluster.machines) {
+    sim_.run_for(up_to(200));
+    machine->give_map(cluster.map);
+  }
+  cluster.gateway().set_map(cluster.map);
+}
+
 void VolumeScenario::strike(uint32_t victim, Duration length) {
+  maybe_upgrade();
   ClusterMachine& machine = *world_.cluster.machines[victim];
   if (!machine.running()) return;
   // Reservations may be lost once no node is left that has known them.
@@ -160,6 +180,8 @@ RunOutcome VolumeScenario::run() {
     if (guest_) guest_->finish();
     hosts.expect_layers_cleaned();
   }
+  plan_.machine.count_in(coverage);
+  world_.cluster.count_formats();
   return outcome_of(check_, plan_, sim_, coverage);
 }
 
