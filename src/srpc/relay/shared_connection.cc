@@ -51,6 +51,7 @@ class OpaqueCall final : private detail::PendingCall {
 
  private:
   size_t request_metadata_bytes() const override { return metadata_.size(); }
+  // cairn-allow(memcpy): metadata, never payload
   void encode_request(std::span<std::byte> out) const override { std::ranges::copy(metadata_, out.begin()); }
   mem::BufChain& request_data() override { return data_; }
   bool decode_reply(std::span<const std::byte> metadata, mem::BufChain&& data) override {
