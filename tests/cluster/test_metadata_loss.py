@@ -13,6 +13,7 @@ sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
 from cairntest import coded, corruption, device_files, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.crc32c import crc32c  # noqa: E402
 from cairntest.recovery import commands_in, problem  # noqa: E402
 from test_metadata_corruption import (  # noqa: E402
     BODIES, codes, damage_object, fill, unreadable, write_through_compactions)
@@ -219,6 +220,59 @@ class OfTheRelease(unittest.TestCase):
             self.assertEqual(self.files().generation, before.generation)
             damaged.undo()
         self.assertEqual(unreadable(self.start()), [])
+
+
+class CorruptChunkMaps(unittest.TestCase):
+    """The first disk has lost a table block with chunk maps, and that block's parity."""
+
+    def start_damaged(self, copies):
+        node = self.enterContext(coded.Disks(copies, 256))
+        if copies > 1:
+            node.answer("pool", "set", "default", "--replicas", str(copies), "--failure-domain", "device")
+            coded.settle(node)
+        node.answer("bucket", "create", "data")
+        objects = coded.Objects("data").add(node.s3(), "o", 64)
+        node.answer("checkpoint")
+        node.stop()
+        disk = pathlib.Path(node.disks[0])
+        store = device_files.DeviceFiles(disk)
+        tables = [(file, store.content(name)) for name, file in store.files.items() if name.endswith(".sst")]
+        # Only a chunk's map contains the checksums of its pages.
+        checksums = (struct.pack("<I", crc32c(objects.body(f"o{number}")[4096:8192])) for number in range(32, 64))
+        offsets = next(file.with_redundancy(content.find(checksum))
+                       for checksum in checksums for file, content in tables if checksum in content)
+        corruption.ZeroedBlock(node, disk, offsets)
+        return node.start(), objects
+
+    def lost_keys(self, node):
+        return [name["key"] for name in node.answer("check", "lost")["names"]]
+
+    def test_a_scrub_names_the_objects_of_the_only_copy(self):
+        node, objects = self.start_damaged(copies=1)
+        node.cli("check", "scrub")
+        named = self.lost_keys(node)
+        self.assertTrue(named)
+        eventually(lambda: "objects_lost" in codes(node), "health names the objects")
+        self.assertCountEqual(named, objects.unreadable(node.s3()))
+
+    def test_deleting_the_lost_objects_clears_the_list_and_keeps_the_others(self):
+        node, objects = self.start_damaged(copies=1)
+        lost = objects.unreadable(node.s3())
+        self.assertTrue(lost)
+        self.assertCountEqual(self.lost_keys(node), lost)
+        for key in lost:
+            node.s3().delete("data", key)
+            del objects.sizes[key]
+        self.assertEqual(self.lost_keys(node), [])
+        self.assertFalse(objects.unreadable(node.s3()))
+
+    def test_a_second_copy_serves_reads_and_the_drain(self):
+        node, objects = self.start_damaged(copies=2)
+        eventually(lambda: not objects.unreadable(node.s3()), "the intact copy serves all objects")
+        self.assertEqual(self.lost_keys(node), [])
+        node.answer("device", "add", node.new_disk())
+        node.answer("device", "drain", node.disks[0])
+        self.assertFalse(objects.unreadable(node.s3()))
 
 
 if __name__ == "__main__":

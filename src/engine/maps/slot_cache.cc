@@ -81,6 +81,7 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
     loading_.erase(chunk);
     arrived_.set();
     if (!fetched) {
+      if (fetched.code() == Errc::corrupt) map_.damaged.add_corrupt_map(chunk);
       // replica::has_corrupt_map() recognizes this context.
       co_return std::move(fetched).error().with_context(fmt::format("the map of chunk {}", chunk.to_string()));
     }
@@ -123,6 +124,7 @@ Task<Result<void>> SlotCache::fetch(ChunkId id) {
   chunk.slots = std::move(stored->slots);
   chunk.delta_slots = stored->delta_slots;
   count(chunk);
+  map_.damaged.forget_corrupt_map(id);
   metrics_.loads.add();
   co_return Result<void>{};
 }

@@ -37,7 +37,7 @@ class SlotCache final : public ChunkPinOwner {
     ChunkMap& chunks;
     const MapImage& image;
     StoredIndex& index;
-    const DamagedPages& damaged;
+    DamagedPages& damaged;
     uint32_t unit_count = 0;
   };
   struct Metrics {

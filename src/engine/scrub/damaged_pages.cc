@@ -1,6 +1,12 @@
 #include "engine/scrub/damaged_pages.h"
 
 namespace cairn::engine {
+namespace {
+
+// No page has this location.
+constexpr HomePage kHomeOfCorruptMap(UINT64_MAX);
+
+}  // namespace
 
 bool DamagedPages::add(ChunkId chunk, uint32_t page, HomePage home, uint32_t crc) {
   if (pages_.size() >= kMostPages) prune();
@@ -13,9 +19,17 @@ bool DamagedPages::add(ChunkId chunk, uint32_t page, HomePage home, uint32_t crc
   return !known;
 }
 
+void DamagedPages::add_corrupt_map(ChunkId chunk) { (void)add(chunk, 0, kHomeOfCorruptMap, 0); }
+
+void DamagedPages::forget_corrupt_map(ChunkId chunk) {
+  const auto found = pages_.find({chunk, 0});
+  if (found != pages_.end() && found->second.home == kHomeOfCorruptMap) pages_.erase(found);
+}
+
 bool DamagedPages::still_damaged(const Key& key, const Found& found) const {
   const auto chunk = chunks_.find(key.chunk);
   if (chunk == chunks_.end()) return false;
+  if (found.home == kHomeOfCorruptMap) return !chunk->second.slots.loaded();
   const UnitSlot* slot = chunk->second.find_slot(key.page / kPagesPerUnit);
   const uint32_t of_unit = key.page % kPagesPerUnit;
   if (slot == nullptr || !slot->mapped() || !slot->is_present(of_unit) || slot->crc[of_unit] != found.crc) return false;

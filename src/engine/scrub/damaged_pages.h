@@ -28,6 +28,9 @@ class DamagedPages {
 
   // False when it is known already.
   bool add(ChunkId chunk, uint32_t page, HomePage home, uint32_t crc);
+  // A chunk whose map can't be loaded is listed by its first page, although none of its pages can be read.
+  void add_corrupt_map(ChunkId chunk);
+  void forget_corrupt_map(ChunkId chunk);
   // The unit is whole.
   void forget_unit(ChunkId chunk, uint32_t index);
   // Forgets what isn't damaged any more.
