@@ -15,7 +15,8 @@ PEER = f"release {release.FORMAT_3_COMMIT}"
 
 def measure(job: Callable[[Rig], Iterator[Count]], program: str | None = None) -> dict[str, Count]:
     with Rig(program) as rig:
-        return {count.case: count for count in job(rig)}
+        counts = list(job(rig))
+    return {count.case: count for count in counts}
 
 
 def run(ctx: lib.Context) -> list[dict[str, Any]]:

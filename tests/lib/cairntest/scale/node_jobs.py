@@ -42,7 +42,8 @@ def snapshot_removal(rig: Rig) -> Iterator[Count]:
 
 def metrics(rig: Rig) -> Iterator[Count]:
     node = rig.node(24, 1536 * MIB, reactors=16)
-    yield Count("metrics of 24 devices, 16 reactors", "series", len(re.findall(r"(?m)^\w", node.metrics_text())), 20_000)
+    series = re.findall(r"(?m)^\w", node.metrics_text())
+    yield Count("metrics of 24 devices, 16 reactors", "series", len(series), 20_000)
 
 
 def connections(rig: Rig) -> Iterator[Count]:
