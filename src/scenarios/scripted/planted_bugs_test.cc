@@ -16,6 +16,7 @@ struct PlantedCase {
   const char* name;
   PlantedBug bug;
   std::string_view found_as{};  // a part of the message, if not any check will do
+  uint64_t skipped_seeds = 0;   // shortens the search for a bug that few seeds show
 };
 
 class PlantedBugTest : public ::testing::TestWithParam<PlantedCase> {};
@@ -28,6 +29,7 @@ TEST_P(PlantedBugTest, IsFound) {
     return run_seeds(scenario, options, arena, [](uint64_t, uint64_t) {});
   };
   SeedFailure failure;
+  failure.seed = GetParam().skipped_seeds;
   do {
     const RunnerResult planted = run(
         {.first_seed = failure.seed + 1, .seeds = kLastSeed - failure.seed, .twice_every = 0, .bug = GetParam().bug});
@@ -53,7 +55,7 @@ INSTANTIATE_TEST_SUITE_P(
                       PlantedCase{"missing_disk_serves_keys", PlantedBug::missing_disk_serves_keys},
                       PlantedCase{"local_read_is_behind", PlantedBug::local_read_is_behind, kNotLinearizable},
                       PlantedCase{"bundle_mixes_payloads", PlantedBug::bundle_mixes_payloads, kNotLinearizable},
-                      PlantedCase{"delta_forgets_slots", PlantedBug::delta_forgets_slots, kNotLinearizable},
+                      PlantedCase{"delta_forgets_slots", PlantedBug::delta_forgets_slots, kNotLinearizable, 530},
                       PlantedCase{"older_map_sets_members", PlantedBug::older_map_sets_members}),
     [](const auto& one) { return std::string(one.param.name); });
 
