@@ -31,7 +31,8 @@ class Maintenance(unittest.TestCase):
         node, other, *_ = sorted(cluster.nodes, key=lambda one: not cluster.listed()[one.id]["controller"])
 
         def listed(field):
-            return cluster.listed()[node.id][field]
+            """From the node that takes the command, since each learns of a new controller by itself."""
+            return next(one[field] for one in other.answer("node", "list")["nodes"] if one["id"] == node.id)
 
         other.s3().create_bucket("data")
         objects = coded.Objects("data").add(other.s3(), "before", 4)
