@@ -1,0 +1,154 @@
+// A copy that the map has dropped is erased only when the remaining ones are known to be intact.
+#include <algorithm>
+
+#include "base/crc32c.h"
+#include "scenarios/cluster/latent_corruption.h"
+#include "scenarios/scripted/recovery_test_base.h"
+
+namespace cairn::scenarios {
+namespace {
+
+// The parameter: whether B learns of the drop before it starts, or while it runs.
+struct DroppedCopyTest : RecoveryTest, ::testing::WithParamInterface<bool> {
+  void start_b() {
+    if (GetParam()) b.give_map(world.map);
+    b.start();
+    b.give_map(world.map);
+    wait(10);
+  }
+  void recover_from_a() {
+    wait();
+    world.kill_all();
+    a.start();
+    recover();
+  }
+  void write_with_own_crc(char fill) {
+    mem::Buf page = *world.gateway_pool().try_alloc(4096);
+    std::ranges::fill(page.writable_bytes(), static_cast<std::byte>(fill));
+    const uint32_t crc = crc32c(page.bytes().first(4092));
+    for (size_t i = 0; i < 4; ++i) page.writable_bytes()[4092 + i] = static_cast<std::byte>(crc >> (8 * i));
+    EXPECT_TRUE(call(&client::Client::chunk_write, chunk(1), 0U, mem::BufChain(std::move(page))));
+    wait();
+  }
+  void drop_b() {
+    const auto tell_the_others = [this] {
+      for (ClusterMachine* one : {&a, &c}) one->give_map(world.map);
+      wait();
+    };
+    world.mark_leaving(kGroup, b);
+    tell_the_others();
+    ASSERT_TRUE(world.drop_departed());
+    tell_the_others();
+  }
+  void drop_b_with_its_own_write() {
+    lose_a_write(false);
+    drop_b();
+    start_b();
+    ASSERT_EQ(kept_on_b(), 1U);
+    EXPECT_TRUE(recover().empty()) << "it needs a decision";
+  }
+  size_t kept_on_b() { return b.node().groups().leftovers().size(); }
+};
+INSTANTIATE_TEST_SUITE_P(, DroppedCopyTest, ::testing::Bool());
+
+TEST_P(DroppedCopyTest, RepairsTheSurvivorDurablyBeforeItsPlaceIsReused) {
+  ASSERT_TRUE(write(1, 'x', 0, 100'000));
+  wait();
+  corrupt_silently(world, a, a.drives().front(), chunk(1));
+  recover_from_a();
+  world.add_replica(kGroup, b);
+  a.give_map(world.map);
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+  world.kill_all();
+  a.start();
+  b.start();
+  expect_level();
+  EXPECT_EQ(read(1), "x");
+}
+
+TEST_P(DroppedCopyTest, SkipsNewChunksButNotItsOwnBehindThem) {
+  ASSERT_TRUE(write(256, 'x'));
+  recover_from_a();
+  ASSERT_TRUE(write(1, 'n'));
+  wait();
+  // A step of the audit ends at a corrupt chunk.
+  for (const uint32_t number : {1U, 256U}) corrupt_silently(world, a, a.drives().front(), chunk(number));
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+  EXPECT_EQ(read(256), "x");
+}
+
+TEST_P(DroppedCopyTest, RepairsALaterCloneAndIsErased) {
+  const auto version = [](uint32_t number) { return control::VersionedChunk{.family = 1, .version = number}.id(); };
+  ASSERT_TRUE(call(&client::Client::chunk_write, version(1), 0U, bytes(100, 'x')));
+  wait();
+  corrupt_silently(world, a, a.drives().front(), version(1));
+  recover_from_a();
+  ASSERT_TRUE(world.sim.run(a.loop(), &replica::Group::chunk_clone, a.node().groups().own(kGroup), version(1),
+                            version(2), replica::Group::CloneTo::any, CancelToken()));
+  start_b();
+  EXPECT_FALSE(b.shard().stat(version(1)));
+  EXPECT_TRUE(call(&client::Client::chunk_read, version(2), 0U, 100U));
+}
+
+TEST_P(DroppedCopyTest, DoesNotRestoreAnOlderPageWithTheSameChecksum) {
+  make_leader(a);
+  write_with_own_crc('o');
+  b.stop(End::kill);
+  write_with_own_crc('n');
+  drop_b();
+  corrupt_silently(world, a, a.drives().front(), chunk(1));
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+  EXPECT_EQ(read(1), "n");
+}
+
+TEST_P(DroppedCopyTest, LeavesAPageCorruptRatherThanOutdated) {
+  make_leader(a);
+  write_with_own_crc('o');
+  b.stop(End::kill);
+  write_with_own_crc('n');
+  drop_b();
+  for (ClusterMachine* one : {&a, &c}) corrupt_silently(world, *one, one->drives().front(), chunk(1));
+  start_b();
+  EXPECT_NE(read(1), "o");
+}
+
+TEST_P(DroppedCopyTest, IsErasedIfItHasTheSameCorruption) {
+  ASSERT_TRUE(write(1, 'x'));
+  wait();
+  for (ClusterMachine* one : {&a, &b}) corrupt_silently(world, *one, one->drives().front(), chunk(1));
+  recover_from_a();
+  start_b();
+  EXPECT_EQ(kept_on_b(), 0U);
+}
+
+TEST_P(DroppedCopyTest, RestartsAGroupWhoseSurvivorIsLost) {
+  ASSERT_TRUE(write(1, 'x'));
+  ASSERT_TRUE(put("key", "value"));
+  recover_from_a();
+  a.stop(End::kill);
+  start_b();
+  ASSERT_EQ(kept_on_b(), 1U);
+  EXPECT_NE(b.node().groups().kept_copies().front().obstacle, "");
+  recover();
+  EXPECT_EQ(read(1), "x");
+  EXPECT_EQ(get("key"), "value");
+}
+
+TEST_P(DroppedCopyTest, KeepsWritesThatTheGroupHasLost) {
+  drop_b_with_its_own_write();
+  recover({.keep = b.id()});
+  EXPECT_EQ(read(1), "n");
+}
+
+TEST_P(DroppedCopyTest, IsErasedWhenItsWritesAreDiscarded) {
+  drop_b_with_its_own_write();
+  recover({.discard_diverged = true});
+  wait();
+  EXPECT_EQ(kept_on_b(), 0U);
+}
+
+}  // namespace
+}  // namespace cairn::scenarios
