@@ -5,7 +5,9 @@
 #include <array>
 #include <bit>
 #include <cstdint>
+#include <optional>
 
+#include "base/big_endian.h"
 #include "base/endian.h"
 #include "engine/types.h"
 
@@ -43,13 +45,47 @@ inline constexpr size_t kPositionByte = 12;
 
 // The versions of a chunk share units, so they must stay in one group: the version is not hashed. Neither is the
 // position, so that the fragments of a stripe are in one set of groups.
-inline uint32_t chunk_hash(ChunkId chunk) {
+inline uint32_t versionless_hash(ChunkId chunk) {
   if (chunk.bytes[0] >= kFirstVersionedTag) {
     for (size_t i = 8; i < 12; ++i) chunk.bytes[i] = 0;
   } else {
     chunk.bytes[kPositionByte] = 0;
   }
   return placement_hash(chunk);
+}
+
+// The upper 16 bits of a hash. From cluster format 4 on, all chunks of a narrow volume are in one window:
+//
+//   tag (8) | family: 1 1, window (16), random (38) | version (32) | number: 1, chunk of the volume (31)
+//
+// No other id has both marks. A wide volume's numbers are below 2^28, and a file system's families below 2^55 + 2^32.
+using Window = uint16_t;
+inline constexpr int kWindowShiftInFamily = 38;
+inline constexpr uint64_t kNarrowFamilyMark = uint64_t{3} << 54;
+inline constexpr uint32_t kNarrowNumberMark = uint32_t{1} << 31;
+
+constexpr HashRange range_of_window(Window window) { return {uint32_t{window} << 16, uint32_t{window} << 16 | 0xffff}; }
+
+// None: the chunk is not a narrow volume's.
+inline std::optional<Window> window_of(const ChunkId& chunk) {
+  const auto halves = std::bit_cast<std::array<Be64, 2>>(chunk.bytes);
+  const uint64_t family = halves[0];
+  const uint64_t number = halves[1];
+  if (chunk.bytes[0] < kFirstVersionedTag || (family & kNarrowFamilyMark) != kNarrowFamilyMark ||
+      (number & kNarrowNumberMark) == 0) {
+    return std::nullopt;
+  }
+  return static_cast<Window>(family >> kWindowShiftInFamily);
+}
+
+// Decides the chunk's group. The chunks of a window have few different values, so hash tables use versionless_hash().
+inline uint32_t chunk_hash(ChunkId chunk) {
+  const std::optional<Window> window = window_of(chunk);
+  if (!window) return versionless_hash(chunk);
+  // Fibonacci hashing spreads consecutive numbers evenly. Unlike bit reversal, it also spreads the power-of-two strides
+  // at which file systems put their metadata. Each family begins at its own offset.
+  const auto words = std::bit_cast<std::array<Be32, 4>>(chunk.bytes);
+  return range_of_window(*window).first | (uint32_t{words[3]} * 0x9e3779b9U + uint32_t{words[1]}) >> 16;
 }
 
 }  // namespace cairn::engine

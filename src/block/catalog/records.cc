@@ -92,7 +92,7 @@ Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
   if (!in.source_id().empty()) {
     TRY(out.source_id, parse_id(in.source_id(), kWhat));
   }
-  if (!is_size(out.bytes, out.block_bytes) || out.layer.family > kMaxFamily || out.layer.number == 0 ||
+  if (!is_size(out.bytes, out.block_bytes) || !is_valid_family(out.layer.family) || out.layer.number == 0 ||
       !check(out.limits)) {
     return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
@@ -149,7 +149,7 @@ Result<LayerRecord> LayerRecord::decode(std::string_view bytes) {
   TRY(const auto in, unseal<proto::Layer>(RecordType::layer, kWhat, bytes));
   const LayerRecord out{.id = {in.family(), in.number()}, .parent = in.parent(), .since = in.since()};
   // Parents are older: so nobody is their own ancestor.
-  if (out.id.family > kMaxFamily || out.parent >= out.id.number) {
+  if (!is_valid_family(out.id.family) || out.parent >= out.id.number) {
     return Error(Errc::corrupt, fmt::format("{}: invalid field values", kWhat));
   }
   return out;

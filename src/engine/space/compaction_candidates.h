@@ -13,11 +13,11 @@ namespace cairn::engine {
 class CompactionCandidates {
  public:
   bool empty() const { return !has_all_ && hashes_.empty(); }
-  bool contains(ChunkId id) const { return has_all_ || hashes_.contains(chunk_hash(id)); }
+  bool contains(ChunkId id) const { return has_all_ || hashes_.contains(versionless_hash(id)); }
 
   void add(ChunkId id) {
     if (!is_versioned(id) || hashes_.size() == kMaxHashes) add_all();
-    if (!has_all_) hashes_.insert(chunk_hash(id));
+    if (!has_all_) hashes_.insert(versionless_hash(id));
   }
   void add_all() {
     has_all_ = true;

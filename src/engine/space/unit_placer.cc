@@ -42,7 +42,7 @@ Unit UnitPlacer::choose(ChunkId id, const Chunk* chunk, uint32_t slot, uint32_t 
   if (!is_versioned(id)) return kNoUnit;
   RegionUses uses = chunk != nullptr ? regions_of(*chunk) : RegionUses();
   if (uses.empty() && slot == 0 && count < kManyUnits) return kNoUnit;
-  const uint32_t hash = chunk_hash(id);
+  const uint32_t hash = versionless_hash(id);
   Opened& opened = opened_[hash % opened_.size()];
   if (opened.chunk_hash == hash && opened.unit != kNoUnit) count_region_use(uses, opened.unit);
 
