@@ -239,6 +239,11 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_fragments_per_domain(pool.fragments_per_domain);
     out.set_index_pool(pool.index_pool.value);
     out.set_had_storage_classes(pool.had_storage_classes);
+    for (const auto& [window, groups] : pool.pending_widths) {
+      proto::Width& width = *out.add_pending_widths();
+      width.set_window(window);
+      width.set_groups(groups);
+    }
   }
   for (const NodeEntry& node : map.nodes) {
     proto::Node& out = *message.add_nodes();
@@ -334,6 +339,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                          .fragments_per_domain = pool.fragments_per_domain(),
                          .index_pool = pool_number(pool.index_pool()),
                          .had_storage_classes = pool.had_storage_classes()});
+    for (const proto::Width& width : pool.pending_widths())
+      map.pools.back().pending_widths[static_cast<engine::Window>(width.window())] = width.groups();
   }
   for (const proto::Node& node : message.nodes()) {
     if (node.poll_groups() > UINT16_MAX) return Error(Errc::corrupt, "cluster map: too many poll groups");

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -166,6 +167,8 @@ struct PoolEntry {
   PoolId index_pool = {};             // for the indexes and the small objects of buckets that are created in it
   // From format 4 on: a storage class was taken from it, and objects of that class may remain.
   bool had_storage_classes = false;
+  // From format 4 on: the windows that have fewer groups than they are to have (windows.h).
+  std::map<engine::Window, uint32_t> pending_widths = {};
 
   bool operator==(const PoolEntry&) const = default;
 };
