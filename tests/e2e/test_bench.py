@@ -11,7 +11,7 @@ import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import srpc  # noqa: E402
+from cairntest import nvme, srpc  # noqa: E402
 
 MIB = 1 << 20
 IC_RESP = struct.pack("<BBBBI4xI", 1, 0, 128, 0, 128, MIB).ljust(128, b"\0")
@@ -71,6 +71,18 @@ class OfANode(srpc.ProgramTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         written = json.loads(done.stdout)["runs"][0]["operations"] * 4 * MIB
         self.assertEqual(self.node.metrics()["nvmf_bytes_written_total"] - before, written)
+
+    def test_one_pass_with_a_stride(self):
+        def pages(host):
+            return [host.read(offset, 4096) for offset in (0, 4096, 63 * MIB)]
+        with nvme.Host(self.node.endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1) as host:
+            before = pages(host)
+            done = self.bench("--op", "write", "--overwrite", "--depth", "8", "--stride", "3MiB", "--one-pass",
+                              "--seed", "77", "--json")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual([old != new for old, new in zip(before, pages(host))], [True, False, True])
+        self.assertEqual(json.loads(done.stdout)["runs"][0]["operations"], 22)
+        self.assert_fails(self.bench("--stride", "6KiB"), 2, "multiple of --size")
 
     def test_beside_a_local_disk(self):
         disk = self.node.folder / "disk"

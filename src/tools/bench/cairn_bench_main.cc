@@ -67,6 +67,8 @@ struct Words {
   uint64_t seed = 1;
   double seconds = 3;
   std::string span;
+  std::string stride;
+  bool one_pass = false;
   std::string local;
   bool overwrite = false;
   bool json = false;
@@ -77,7 +79,8 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
                 .near = words.near,
                 .sequential = words.sequential,
                 .sleeps = words.sleeps,
-                .seconds = words.seconds};
+                .seconds = words.seconds,
+                .one_pass = words.one_pass};
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
     return Error(Errc::invalid_argument, fmt::format("--size {}: must be between 512 and 16MiB", words.size));
@@ -85,6 +88,13 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
   base.size = static_cast<uint32_t>(size);
   if (!words.span.empty()) {
     TRY(base.span, parse_size(words.span));
+  }
+  if (!words.stride.empty()) {
+    TRY(base.stride, parse_size(words.stride));
+    if (base.stride == 0 || base.stride % size != 0) {
+      return Error(Errc::invalid_argument,
+                   fmt::format("--stride {}: must be a multiple of --size ({})", words.stride, words.size));
+    }
   }
   std::vector<Workload> plan;
   for (const std::string& operation : words.operations) {
@@ -207,6 +217,11 @@ void add_nvme(CLI::App& app, Words& words) {
           "--against-local", words.local,
           "run the same workload on this local device or file, alternating with the target, and report the difference")
       ->type_name("DEVICE");
+  nvme->add_option("--stride", words.stride,
+                   "use only offsets that are multiples of this, to spread little data over a large volume (--size)")
+      ->type_name("SIZE");
+  nvme->add_flag("--one-pass", words.one_pass, "use each offset once, in order, instead of running for --seconds")
+      ->excludes("--against-local");
 }
 
 const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {

@@ -82,7 +82,8 @@ class LocalRunner {
   void submit(uint32_t slot) {
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);
     std::byte* const memory = memory_.get() + size_t{slot} * workload_.size;
-    const uint64_t offset = (workload_.sequential ? next_place_++ % places_ : random_.below(places_)) * workload_.size;
+    const uint64_t offset =
+        (workload_.sequential ? next_place_++ % places_ : random_.below(places_)) * workload_.step();
     if (workload_.writes) {
       io_uring_prep_write(entry, file_.get(), memory, workload_.size, offset);
       entry->rw_flags = RWF_DSYNC;
@@ -112,7 +113,7 @@ Result<Measured> run_local(const std::string& device, const Workload& workload) 
   if (!file) return error_from_errno(errno, "open " + device);
   const off_t end = lseek(file.get(), 0, SEEK_END);
   if (end < 0) return error_from_errno(errno, "size of " + device);
-  const uint64_t places = std::min(workload.span, static_cast<uint64_t>(end)) / workload.size;
+  const uint64_t places = workload.places(static_cast<uint64_t>(end));
   if (places == 0) return Error(Errc::invalid_argument, fmt::format("{} is smaller than one operation", device));
   return LocalRunner(std::move(file), places, workload).run();
 }

@@ -1,6 +1,7 @@
 // A workload, and what it came to. The same for a target and for a local disk.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "tools/srpc/latency_histogram.h"
@@ -19,6 +20,14 @@ struct Workload {
   uint64_t span = UINT64_MAX;  // of the disk's beginning, or all of it
   uint64_t seed = 1;
   bool one_pass = false;  // over the span in order, however long it takes, instead of at random for `seconds`
+  uint64_t stride = 0;    // between the offsets at which commands begin; 0: their size
+
+  uint64_t step() const { return stride == 0 ? size : stride; }
+  // How many such offsets a disk has.
+  uint64_t places(uint64_t disk_bytes) const {
+    const uint64_t bytes = std::min(span, disk_bytes);
+    return bytes < size ? 0 : (bytes - size) / step() + 1;
+  }
 };
 
 struct Measured {

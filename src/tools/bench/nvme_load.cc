@@ -71,7 +71,7 @@ class Runner {
     uint32_t namespace_id;
     uint32_t block;
     uint32_t capsule_data;
-    uint64_t places;  // where a command may begin, in steps of its size
+    uint64_t places;  // where a command may begin
     uint64_t stripe_bytes;
     std::vector<uint8_t> near{};  // the queue for each stripe; empty: any
   };
@@ -127,7 +127,7 @@ class Runner {
     if (workload_.one_pass && next_place_ == disk_.places) return;
     const bool in_order = workload_.one_pass || workload_.sequential;
     const uint64_t place = in_order ? next_place_++ % disk_.places : random_.below(disk_.places);
-    const uint64_t first = place * (workload_.size / disk_.block);
+    const uint64_t first = place * (workload_.step() / disk_.block);
     Command command{.opcode = workload_.writes ? Nvm::write : Nvm::read, .cid = id, .nsid = disk_.namespace_id};
     command.cdw10 = static_cast<uint32_t>(first);
     command.cdw11 = static_cast<uint32_t>(first >> 32);
@@ -304,7 +304,7 @@ Result<Measured> NvmeTarget::run(const Workload& workload) {
     TRY(join(queue, name_, static_cast<uint16_t>(id), controller_, queue_depth(workload) + 1));
     queues.push_back(std::move(queue));
   }
-  Runner::Disk disk{name_.namespace_id, block_, capsule_data_, span / workload.size, stripe_bytes_};
+  Runner::Disk disk{name_.namespace_id, block_, capsule_data_, workload.places(bytes_), stripe_bytes_};
   if (workload.near) {
     TRY(disk.near, find_near(queues, span));
   }
