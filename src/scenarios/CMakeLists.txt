@@ -20,7 +20,9 @@ foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srp
   if(scenario MATCHES "combined|operator")
     set(sample 60)  # their seeds take the longest
   endif()
-  add_test(NAME simulation_${scenario}_sample COMMAND cairn-sim --scenario ${scenario} --seeds ${sample} --from 1 --quiet)
+  math(EXPR tenth "${sample} / 10")
+  add_test(NAME simulation_${scenario}_sample COMMAND cairn-sim --scenario ${scenario} --seeds ${sample} --from 1 --quiet
+    --twice-every ${tenth})
   set_tests_properties(simulation_${scenario}_sample PROPERTIES LABELS simulation PROCESSORS 2 TIMEOUT 600)
 endforeach()
 
@@ -36,4 +38,6 @@ if(TEST scenarios)
     set_tests_properties(scenarios_${part} PROPERTIES TIMEOUT ${timeout} LABELS unit COST 100)
   endforeach()
   cairn_halve_test(scenarios_determinism COMMAND scenarios_test --gtest_filter=${determinism})
+  # For the sanitizers, which run only unit tests. In `make test`, the samples run as many seeds twice.
+  set_property(TEST scenarios_determinism scenarios_determinism_second_half APPEND PROPERTY LABELS full)
 endif()
