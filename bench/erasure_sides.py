@@ -19,6 +19,7 @@ from cairntest import s3 as clients  # noqa: E402
 from cairntest.cluster import Member  # noqa: E402
 
 DISKS, LOST = 6, 2
+MAX_REACTORS = 64
 
 
 class Side(Protocol):
@@ -53,7 +54,9 @@ class CairnSide:
         for device in devices:
             blank(device)
         self.node = Member()
-        self.node.settings = {"ports.base": 0, "device.path": ",".join(map(str, devices))}
+        # MinIO uses every core, and Cairn's default leaves one free.
+        self.node.settings = {"ports.base": 0, "device.path": ",".join(map(str, devices)),
+                              "reactors": min(len(os.sched_getaffinity(0)), MAX_REACTORS)}
         stack.callback(self.node.close)
         self.node.start().answer("pool", "create", "coded", "--erasure", "4+2", "--default-for-buckets")
         del self.node.settings["device.path"]

@@ -14,15 +14,16 @@ from typing import Any
 
 import bluestore
 import lib
+import replication_placement
 import storage
-from replication_sides import Cairn, Ceph, Figures, fast_devices, resident_mib
+from replication_placement import RELEASE
+from replication_sides import Cairn, Ceph, Figures, Volumes, fast_devices, resident_mib
 from storage import KIB, MIB
 
 from cairntest import release  # replication_sides has put it on the path
 
 Case = dict[str, Any]
 Side = Callable[[str, int, int, float], Figures]
-RELEASE = f"release {release.FORMAT_2_COMMIT}"
 LARGE_DEVICE_MIB, SPAN_MIB = 16 * 1024, 1024
 JOURNALS_MIB = LARGE_DEVICE_MIB // 16 * 9 // 8  # Journals take at most a sixteenth, and fill unevenly.
 SMALL_DEVICE_MIB, SMALL_CEPH_DEVICE_MIB, SMALL_SPAN_MIB = 1024, 1536, 256
@@ -36,6 +37,7 @@ METRICS = (("", "op/s", "higher", "iops"), (", p50", "us", "lower", "p50_us"), (
            (", CPU of the servers", "us/op", "lower", "server_cpu_us"),
            (", CPU of the client", "us/op", "lower", "client_cpu_us"))
 SECONDS, IDLE_SECONDS = 2.0, 20.0
+WIDE = Volumes(width="all")
 
 
 def case(*arguments: Any) -> Case:
@@ -107,7 +109,7 @@ def steady_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str
     peers: dict[str, Cairn | Ceph] = {}
     released = None
     if not ctx.quick:
-        peers[RELEASE] = released = on_large_devices(ctx, stack, program=release.cairnd(release.FORMAT_2_COMMIT))
+        peers[RELEASE] = released = on_large_devices(ctx, stack, program=release.cairnd(release.FORMAT_3_COMMIT))
         shards[RELEASE] = released.shards()
     if has_ceph(ctx):
         devices = stack.enter_context(fast_devices(3, LARGE_DEVICE_MIB, sparse=True))
@@ -129,8 +131,9 @@ def steady_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str
 
 
 def group_cases(ctx: lib.Context, stack: contextlib.ExitStack) -> list[Case]:
-    sides: dict[str, Side] = {count: on_large_devices(ctx, stack, settings={"cluster.groups": count}).run
-                              for count in ("256", "16")}
+    sides: dict[str, Side] = {
+        count: on_large_devices(ctx, stack, settings={"cluster.groups": count}, volumes=WIDE).run
+        for count in ("256", "16")}
     found = take_turns(ctx, sides, "write", 4 * KIB, 32)
     many, few = ([run["server_cpu_us"] for run in runs] for runs in found.values())
     return [case("write 4 KiB depth 32 with 256 groups, CPU of the servers", "us/op", "lower", many, few, "16 groups")]
@@ -139,12 +142,14 @@ def group_cases(ctx: lib.Context, stack: contextlib.ExitStack) -> list[Case]:
 def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str, int]) -> list[Case]:
     def cluster(name: str, program: str | None = None) -> Cairn:
         devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
-        return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program)
+        # Wide, so that every node leads some of the data, and a new one copies some.
+        return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program,
+                     Volumes() if program else WIDE)
     spare, = stack.enter_context(fast_devices(1, SMALL_DEVICE_MIB))
     cairn = cluster("ours")
     cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
                   "without etcd")]
-    released = None if ctx.quick else cluster(RELEASE, release.cairnd(release.FORMAT_2_COMMIT))
+    released = None if ctx.quick else cluster(RELEASE, release.cairnd(release.FORMAT_3_COMMIT))
     ceph = None
     if has_ceph(ctx):
         ceph = Ceph(ctx, stack.enter_context(fast_devices(3, SMALL_CEPH_DEVICE_MIB)), stack, SMALL_SPAN_MIB)
@@ -173,4 +178,4 @@ def run(ctx: lib.Context) -> list[Case]:
         cases += group_cases(ctx, stack)
     with contextlib.ExitStack() as stack:
         cases += small_device_cases(ctx, stack, shards)
-    return cases
+    return cases + replication_placement.run(ctx)

@@ -1,7 +1,8 @@
-"""What bench/replication.py measures: a cluster of Cairn and one of Ceph, each with one written volume."""
+"""What bench/replication.py measures: a cluster of Cairn and one of Ceph, each with written volumes."""
 
 import concurrent.futures
 import contextlib
+import dataclasses
 import json
 import os
 import pathlib
@@ -23,7 +24,8 @@ from cairntest import cluster as clusters  # noqa: E402
 from cairntest import nvme  # noqa: E402
 
 Figures = dict[str, float]
-CHUNK = 4 * MIB
+CHUNK, PAGE = 4 * MIB, 4 * KIB
+ANA_OPTIMIZED = 1
 NQN = "nqn.2026-12.io.cairn:default"
 TRACEPOINTS = {"raw_syscalls:sys_enter": "system_calls",
                "syscalls:sys_enter_sendto": "sends", "syscalls:sys_enter_sendmsg": "sends",
@@ -65,32 +67,71 @@ def system_calls(pids: Sequence[int]) -> Iterator[Figures]:
             counted[TRACEPOINTS[event]] = counted.get(TRACEPOINTS[event], 0) + int(count)
 
 
+@dataclasses.dataclass(frozen=True)
+class Volumes:
+    count: int = 1  # Each has a host of its own.
+    spread: int = 1  # Only every so many pages one is used.
+    width: str | None = None
+
+
 class Cairn:
-    """One node for each device, with default settings but for shared memory and discards. The host talks to the first.
+    """One node for each device, with default settings but for shared memory and discards. Hosts follow ANA.
 
     A discard would free the memory below a loop device, and the next write would pay for its allocation."""
 
     def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack, span_mib: int,
-                 settings: dict[str, Any] | None = None, program: str | None = None) -> None:
+                 settings: dict[str, Any] | None = None, program: str | None = None,
+                 volumes: Volumes = Volumes()) -> None:
         os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
-        self.ctx, self.span_mib, self.runs = ctx, span_mib, 0
+        self.ctx, self.span_mib, self.volumes, self.runs = ctx, span_mib, volumes, 0
         defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic",
                     "engine.discard": "off", "nfs.rpcbind_socket": ""}
         self.cluster = clusters.Cluster(1, settings=defaults | (settings or {}), replicas=len(devices),
                                         command=[program] if program else None)
         stack.callback(self.cluster.__exit__, None)
-        first = self.cluster.add({"device.path": devices[0]})
+        self.cluster.add({"device.path": devices[0]})
         if len(devices) > 1:
             self.cluster.start()
             for device in devices[1:]:
                 self.cluster.add({"device.path": device})
             self.wait_for_leaders()
-        image = ctx.scratch / "image"
+        self.create_volumes()
+
+    def create_volumes(self) -> None:
+        first, width = self.cluster.nodes[0], ["--width", self.volumes.width] if self.volumes.width else []
+        names = [f"bench{number}" for number in range(self.volumes.count)]
+        if self.volumes.spread > 1:
+            for name in names:
+                first.answer("volume", "create", name, f"{self.span_mib * self.volumes.spread}MiB", *width)
+            self.load("--op", "write", "--depth", 32, "--one-pass")
+            return
+        image = self.ctx.scratch / "image"
         with open(image, "wb") as out:
-            for _ in range(span_mib):
+            for _ in range(self.span_mib):
                 out.write(os.urandom(MIB))
-        first.answer("volume", "import", "bench", str(image), "--format", "raw")
+        for name in names:
+            first.answer("volume", "import", name, str(image), "--format", "raw", *width)
         image.unlink()
+
+    def preferred_path(self, namespace: int) -> str:
+        for node in self.cluster.nodes:
+            with nvme.Host(node.endpoint("nvmf"), NQN, namespace, 1) as host:
+                _, states, groups = host.ana_log()
+            if states[groups[namespace]] == ANA_OPTIMIZED:
+                return str(node.endpoint("nvmf"))
+        raise SystemExit(f"bench: namespace {namespace} has no optimized path")
+
+    def load(self, *options: object) -> list[Figures]:
+        """Runs all hosts at once."""
+        def host(namespace: int) -> Figures:
+            stride = ["--stride", PAGE * self.volumes.spread] if self.volumes.spread > 1 else []
+            report = self.ctx.json(self.ctx.program("cairn-bench"), "nvme", self.preferred_path(namespace),
+                                   "--namespace", namespace, "--sleep", "--overwrite", "--json", "--seed", self.runs,
+                                   *stride, *options, timeout=600)
+            return dict(report["runs"][0])
+        self.runs += 1
+        with concurrent.futures.ThreadPoolExecutor(self.volumes.count) as pool:
+            return list(pool.map(host, range(1, self.volumes.count + 1)))
 
     def shards(self) -> int:
         return len(self.cluster.nodes[0].answer("status")["devices"][0]["shards"])
@@ -101,7 +142,7 @@ class Cairn:
     def fill_journals(self, mib: int) -> None:
         """Writes so much to each device's journals, after which the memory below them is allocated."""
         while self.total("engine_written_bytes_total", kind="journal") < mib * MIB * len(self.cluster.nodes):
-            self.run("write", 32 * KIB, 32, 1)
+            self.run("write", PAGE if self.volumes.spread > 1 else 32 * KIB, 32, 1)
 
     def counts(self, op: str, size: int, depth: int, seconds: float) -> Figures:
         """For each operation, over all nodes. A run of its own, since counting system calls slows them."""
@@ -111,7 +152,7 @@ class Cairn:
         with system_calls([node.process.pid for node in self.cluster.nodes]) as calls:
             operations = self.run(op, size, depth, seconds)["operations"]
         found = {name: value - before[name] for name, value in totals().items()}
-        found["messages"] = 2 * found.pop("calls")  # Those that share a bundle count one by one.
+        found["messages"] = 2 * found["calls"]  # Those that share a bundle count one by one.
         found["device_kib"] = (found.pop("read") + found.pop("written")) / KIB
         found |= calls
         return {name: value / operations for name, value in found.items()}
@@ -129,13 +170,12 @@ class Cairn:
 
     def run(self, op: str, size: int, depth: int, seconds: float) -> Figures:
         def measure() -> tuple[Figures, float]:
-            command = [self.ctx.program("cairn-bench"), "nvme", self.cluster.nodes[0].endpoint("nvmf"), "--op", op,
-                       "--size", size, "--depth", depth, "--seconds", seconds, "--sleep", "--overwrite", "--json",
-                       "--seed", self.runs]
-            run = self.ctx.json(*command, *(["--sequential"] if size >= MIB else []), timeout=120)["runs"][0]
-            return ({"iops": run["per_second"], "p50_us": run["p50_us"], "p99_us": run["p99_us"],
-                     "client_cpu_us": run["cpu_us"]}, run["operations"])
-        self.runs += 1
+            hosts = self.load("--op", op, "--size", size, "--depth", depth, "--seconds", seconds,
+                              *(["--sequential"] if size >= MIB else []))
+            slowest = max(hosts, key=lambda host: host["p99_us"])
+            return ({"iops": sum(host["per_second"] for host in hosts), "p50_us": slowest["p50_us"],
+                     "p99_us": slowest["p99_us"], "client_cpu_us": slowest["cpu_us"]},
+                    sum(host["operations"] for host in hosts))
         return with_servers(self.pids(), measure)
 
     def idle_percent(self, seconds: float) -> list[float]:

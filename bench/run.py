@@ -14,6 +14,8 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import lib  # noqa: E402
 
+PARTS = ("file_tree", "replication_placement")  # "file" and "replication" include them.
+
 
 def names():
     for path in sorted(pathlib.Path(__file__).resolve().parent.glob("*.py")):
@@ -66,7 +68,7 @@ def main():
     parser.add_argument("only", nargs="*", help=f"of: {', '.join(names())}")
     args = parser.parse_args()
 
-    wanted = args.only or [name for name in names() if name != "file_tree"]  # That is a part of "file".
+    wanted = args.only or [name for name in names() if name not in PARTS]
     unknown = sorted(set(wanted) - set(names()))
     if unknown:
         parser.error(f"no benchmark named {', '.join(unknown)}; there are: {', '.join(names())}")
