@@ -35,6 +35,9 @@ class MemoryVolume final : public Volume {
   // As if a change were under way, until go_on().
   void hang() { hanging_.emplace(changes_); }
   void go_on() { hanging_.reset(); }
+  // Changes wait, as during a snapshot, until resume().
+  void pause() { changes_.hold(); }
+  void resume() { changes_.open(); }
   // Followed by MemoryExports::tell_changed().
   void resize(uint64_t bytes);
   std::vector<std::byte>& bytes() { return bytes_; }

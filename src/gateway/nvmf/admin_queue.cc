@@ -77,6 +77,7 @@ Answer AdminQueue::run(const Command& command, const std::vector<std::byte>& dat
     case Admin::set_features:
       return controller_.set_features(command, data);
     case Admin::keep_alive:
+      controller_.note_keep_alive();
       return answer_to(command, status::success);
     default:
       return answer_to(command, status::invalid_opcode);

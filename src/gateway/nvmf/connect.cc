@@ -7,7 +7,6 @@
 #include "gateway/nvmf/admin_queue.h"
 #include "gateway/nvmf/connection.h"
 #include "gateway/nvmf/io_queue.h"
-#include "gateway/nvmf/queue_state.h"
 #include "gateway/nvmf/wire_bytes.h"
 
 namespace cairn::nvmf {
@@ -133,7 +132,7 @@ JoinAnswer Connection::connect_admin(const ConnectData& data, Host host, uint32_
 Task<JoinAnswer> Connection::connect_io(ConnectData data, Host host, uint16_t queue_id) {
   const auto nqn = read_nqn(data.subsystem_nqn);
   if (!nqn) co_return invalid_data(offsetof(ConnectData, subsystem_nqn));
-  const std::shared_ptr<QueueCounts> counts = std::make_shared<QueueState>();
+  const auto counts = std::make_shared<QueueCounts>();
   JoinAnswer answer = co_await server_.join({.controller_id = data.controller_id,
                                              .queue_id = queue_id,
                                              .nqn = *nqn,

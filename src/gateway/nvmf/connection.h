@@ -45,6 +45,8 @@ class Connection : public HostMemory {
   // Only the first reason counts.
   void end(CloseReason reason);
   bool is_open() const { return reason_ == CloseReason::count_; }
+  // The host's transport has acknowledged all responses. Only while it is open.
+  virtual bool is_acknowledged() const { return !busy(); }
 
  protected:
   // What the host has said of its queue before Connect, which must be true.

@@ -8,7 +8,6 @@
 #include "gateway/nvmf/connection.h"
 #include "gateway/nvmf/features.h"
 #include "gateway/nvmf/metrics.h"
-#include "gateway/nvmf/queue_state.h"
 #include "gateway/nvmf/server.h"
 
 namespace cairn::nvmf {
@@ -32,13 +31,7 @@ constexpr uint32_t kNamespaceNoticesEnabled = 1U << 8;
 
 // Hosts may be this late: what they count in, and a little for the way.
 constexpr Duration kKeepAliveSlack = seconds(1);
-constexpr Duration kFailoverMargin = milliseconds(500);
-
-// A host can fail over as early as one keep-alive timeout after its last admin command.
-void renew_host_deadline(const QueueCounts& counts, Time now, Duration keep_alive) {
-  const Duration valid_for = keep_alive - std::min(kFailoverMargin, keep_alive / 10);
-  QueueState::of(counts).overdue_at.store(keep_alive == Duration{} ? Time{} : now + valid_for);
-}
+constexpr Duration kAcknowledgementPoll = milliseconds(250);
 
 uint64_t capabilities(const Limits& limits) {
   return uint64_t{limits.queue_entries} - 1  // MQES
@@ -56,17 +49,19 @@ Controller::Controller(Server& server, Identity identity)
       since_(server.context_.loop.now()),
       events_(server.context_.loop),
       path_states_(path_states()),
-      silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this) {
+      silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this),
+      acknowledgement_poll_([](void* self) { static_cast<Controller*>(self)->check_acknowledgement(); }, this) {
   if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
   visible_ = known_.visible_part(looked_at_);
   seen_ = namespaces();
   server_.controllers_.emplace(std::pair(identity_.id, identity_.target), this);
   server_.metrics_->controllers.add(1);
-  arm_keep_alive();
+  restart_keep_alive();
 }
 
 Controller::~Controller() {
   server_.context_.loop.disarm(silence_);
+  server_.context_.loop.disarm(acknowledgement_poll_);
   end_io_queues();
   server_.controllers_.erase({identity_.id, identity_.target});
   server_.metrics_->controllers.add(-1);
@@ -127,9 +122,30 @@ IdentifyResult Controller::list_without_new_namespaces(const IdentifyRequest& re
 
 void Controller::note_life() { arm_keep_alive(); }
 
+void Controller::note_keep_alive() {
+  failover_.note_keep_alive(server_.context_.loop.now());
+  publish_failover_deadline();
+}
+
+void Controller::restart_keep_alive() {
+  arm_keep_alive();
+  failover_.restart(server_.context_.loop.now(), identity_.keep_alive);
+  publish_failover_deadline();
+}
+
+void Controller::publish_failover_deadline() {
+  for (const auto& [id, queue] : io_queues_) queue.counts->overdue_at.store(failover_.at(), std::memory_order_relaxed);
+  if (failover_.needs_acknowledgement()) server_.context_.loop.arm_in(acknowledgement_poll_, kAcknowledgementPoll);
+}
+
+void Controller::check_acknowledgement() {
+  const auto at = server_.connections_.find(identity_.connection);
+  if (at == server_.connections_.end() || !at->second->is_open()) return;
+  if (at->second->is_acknowledged()) failover_.note_acknowledgement();
+  publish_failover_deadline();
+}
+
 void Controller::arm_keep_alive() {
-  for (const auto& [id, queue] : io_queues_)
-    renew_host_deadline(*queue.counts, server_.context_.loop.now(), identity_.keep_alive);
   if (identity_.keep_alive == Duration{}) return server_.context_.loop.disarm(silence_);
   server_.context_.loop.arm_in(silence_, identity_.keep_alive + kKeepAliveSlack);
 }
@@ -198,7 +214,8 @@ JoinAnswer Controller::join(const JoinRequest& request) {
   const auto [at, is_new] =
       io_queues_.try_emplace(request.queue_id, IoQueue{request.server, request.connection, request.counts});
   if (!is_new) return {status::sequence_error};
-  renew_host_deadline(*request.counts, server_.context_.loop.now(), identity_.keep_alive);
+  failover_.note_queue(server_.context_.loop.now());
+  publish_failover_deadline();
   return {.result = identity_.id,
           .target = identity_.target,
           .known = known_,

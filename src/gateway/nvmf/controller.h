@@ -15,25 +15,18 @@
 #include <string>
 #include <vector>
 
-#include "base/metrics.h"
 #include "block/known_volumes.h"
 #include "gateway/nvmf/events.h"
+#include "gateway/nvmf/failover_deadline.h"
 #include "gateway/nvmf/log_pages.h"
 #include "gateway/nvmf/queue.h"
+#include "gateway/nvmf/queue_counts.h"
 #include "gateway/nvmf/subsystem.h"
 #include "reactor/timer.h"
 
 namespace cairn::nvmf {
 
 class Server;
-
-// Written by the queue's reactor, read by the controller's.
-struct QueueCounts {
-  Counter reads;
-  Counter writes;
-  Counter bytes_read;
-  Counter bytes_written;
-};
 
 // An I/O queue that wants to belong to a controller.
 struct JoinRequest {
@@ -43,7 +36,7 @@ struct JoinRequest {
   Host host{};
   size_t server = 0;        // where its connection is
   uint64_t connection = 0;  // its number there
-  std::shared_ptr<const QueueCounts> counts{};
+  std::shared_ptr<QueueCounts> counts{};
 };
 // Status, and for invalid parameters which one it was.
 struct JoinAnswer {
@@ -101,6 +94,7 @@ class Controller {
   AsyncEvents& events() { return events_; }
   // Any command tells that the host is alive.
   void note_life();
+  void note_keep_alive();
 
   JoinAnswer join(const JoinRequest& request);
   void left(uint16_t queue_id, size_t server, uint64_t connection);
@@ -117,7 +111,7 @@ class Controller {
   struct IoQueue {
     size_t server;
     uint64_t connection;
-    std::shared_ptr<const QueueCounts> counts;
+    std::shared_ptr<QueueCounts> counts;
   };
   struct Seen {
     Id128 id;
@@ -133,6 +127,9 @@ class Controller {
   // Where hosts find what this server serves.
   std::vector<Port> ports() const;
   void arm_keep_alive();
+  void restart_keep_alive();
+  void publish_failover_deadline();
+  void check_acknowledgement();
   void on_silence();
   // Less one.
   uint32_t queue_count() const;
@@ -164,6 +161,8 @@ class Controller {
   std::deque<ReservationEntry> reservations_;
   uint64_t reservation_number_ = 0;
   Timer silence_;
+  FailoverDeadline failover_;
+  Timer acknowledgement_poll_;
 };
 
 }  // namespace cairn::nvmf

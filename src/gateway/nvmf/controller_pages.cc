@@ -178,7 +178,7 @@ Answer Controller::set_features(const Command& command, const std::vector<std::b
       return answer_to(command, status::success);
     case Feature::keep_alive:
       identity_.keep_alive = milliseconds(value);
-      arm_keep_alive();
+      restart_keep_alive();
       return answer_to(command, status::success);
     case Feature::host_behavior:
       if (data.size() < 512) return answer_to(command, status::invalid_sgl_length);

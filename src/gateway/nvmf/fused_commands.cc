@@ -55,10 +55,12 @@ Task<Status> IoQueue::swap(Place place, Request& first, Request& second) {
   mem::copy_payload(server_.context_.pool.copied(), expected, std::as_bytes(std::span(first.bytes)));
   mem::copy_payload(server_.context_.pool.copied(), data, std::as_bytes(std::span(second.bytes)));
   place = find_again(place, first.command, Access::write);
+  if (place.status.ok() && expiry_.host_is_overdue()) co_await wait_for_host(place, first.command);
   if (!place.status.ok()) co_return place.status;
-  const auto written =
-      co_await place.volume->compare_and_write(place.range.offset, std::move(expected), std::move(data), context());
-  co_return status_of(written.code(), true);
+  const WriteExpiry::Write change(expiry_);
+  const auto written = co_await place.volume->compare_and_write(place.range.offset, std::move(expected),
+                                                                std::move(data), change.context());
+  co_return change.status_for(written.code());
 }
 
 }  // namespace cairn::nvmf

@@ -4,7 +4,6 @@
 #include <bit>
 #include <utility>
 
-#include "gateway/nvmf/queue_state.h"
 #include "gateway/nvmf/server.h"
 #include "gateway/nvmf/wire_bytes.h"
 #include "mem/heap_chain.h"
@@ -60,6 +59,7 @@ IoQueue::IoQueue(Server& server, Identity identity, std::shared_ptr<QueueCounts>
       registrant_(identity_.host.registrant()),
       counts_(std::move(counts)),
       host_(host),
+      expiry_(server.context_.loop, *counts_, host.serving()),
       known_(identity_.known),
       comparing_(server.context_.loop, 1) {
   server_.context_.exports.add(*this);
@@ -153,12 +153,17 @@ IoQueue::Place IoQueue::find_again(const Place& before, const Command& command, 
 Task<void> IoQueue::wait_for_turn(Place& place, uint64_t bytes, const Command& command, Access access) const {
   Abortable waiting(host_.abortables(), command.cid, host_.listening());
   if (!co_await place.volume->wait_for_turn(bytes, waiting.token())) place.status = status::unanswered;
-  // The host may have repeated this write on another path. Its next admin command or its timeout ends the wait.
-  while (access == Access::write && place.status.ok() && QueueState::of(*counts_).host_is_overdue(now())) {
+  if (waiting.aborted()) place.status = status::aborted;
+  if (place.status.ok()) place = find_again(place, command, access);
+}
+
+Task<void> IoQueue::wait_for_host(Place& place, const Command& command) const {
+  Abortable waiting(host_.abortables(), command.cid, host_.listening());
+  while (place.status.ok() && expiry_.host_is_overdue()) {
     if (!co_await server_.context_.loop.sleep(kOverdueHostPoll, waiting.token())) place.status = status::unanswered;
   }
   if (waiting.aborted()) place.status = status::aborted;
-  if (place.status.ok()) place = find_again(place, command, access);
+  if (place.status.ok()) place = find_again(place, command, Access::write);
 }
 
 Task<Status> IoQueue::fetch(Request& request, uint32_t length, Landing landing) {
@@ -255,10 +260,12 @@ Task<Answer> IoQueue::write(Request request) {
     if (fetched == status::unanswered) co_return answer_to(command, fetched);
     if (!fetched.ok()) co_return end(fetched);
     place = find_again(place, command, Access::write);
-    if (!place.status.ok()) co_return end(place.status);
   }
-  const auto written = co_await place.volume->write(place.range.offset, std::move(request.payload), context());
-  co_return end(status_of(written.code(), true));
+  if (place.status.ok() && expiry_.host_is_overdue()) co_await wait_for_host(place, command);
+  if (!place.status.ok()) co_return end(place.status);
+  const WriteExpiry::Write change(expiry_);
+  const auto written = co_await place.volume->write(place.range.offset, std::move(request.payload), change.context());
+  co_return end(change.status_for(written.code()));
 }
 
 Task<Answer> IoQueue::compare(Request request) {
@@ -300,10 +307,12 @@ Task<Answer> IoQueue::write_zeroes(Request request) {
   const Time begun = now();
   Place place = find_blocks(command, Access::write);
   if (place.status.ok() && !place.volume->try_turn(0)) co_await wait_for_turn(place, 0, command, Access::write);
+  if (place.status.ok() && expiry_.host_is_overdue()) co_await wait_for_host(place, command);
   if (!place.status.ok()) co_return done(command, CommandKind::zero, begun, place, place.status);
-  const auto zeroed = (command.cdw12 & kDeallocate) != 0 ? co_await place.volume->discard(place.range, context())
-                                                         : co_await place.volume->zero(place.range, context());
-  co_return done(command, CommandKind::zero, begun, place, status_of(zeroed.code(), true));
+  const WriteExpiry::Write change(expiry_);
+  const auto zeroed = (command.cdw12 & kDeallocate) != 0 ? co_await place.volume->discard(place.range, change.context())
+                                                         : co_await place.volume->zero(place.range, change.context());
+  co_return done(command, CommandKind::zero, begun, place, change.status_for(zeroed.code()));
 }
 
 Task<Answer> IoQueue::manage_dataset(Request request) {
@@ -333,10 +342,12 @@ Task<Answer> IoQueue::manage_dataset(Request request) {
   for (const DsmRange& range : ranges) {
     if (range.blocks == 0) continue;
     place = find_again(place, command, Access::write);
+    if (place.status.ok() && expiry_.host_is_overdue()) co_await wait_for_host(place, command);
     if (!place.status.ok()) co_return end(place.status);
+    const WriteExpiry::Write change(expiry_);
     const Range bytes{range.first * info.block_bytes, uint64_t{range.blocks} * info.block_bytes};
-    const auto discarded = co_await place.volume->discard(bytes, context());
-    if (!discarded) co_return end(status_of(discarded.code(), true));
+    const auto discarded = co_await place.volume->discard(bytes, change.context());
+    if (!discarded) co_return end(change.status_for(discarded.code()));
   }
   co_return end(status::success);
 }

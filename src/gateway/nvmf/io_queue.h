@@ -15,6 +15,7 @@
 #include "gateway/nvmf/controller.h"
 #include "gateway/nvmf/metrics.h"
 #include "gateway/nvmf/queue.h"
+#include "gateway/nvmf/write_expiry.h"
 #include "reactor/sync.h"
 
 namespace cairn::nvmf {
@@ -68,12 +69,12 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   // Waits for the volume's turn, before there is memory for the command's data, and finds the place again. Status
   // `unanswered`: the connection ends. May be aborted, too.
   Task<void> wait_for_turn(Place& place, uint64_t bytes, const Command& command, Access access) const;
+  // The last step before a write, which an overdue host may have repeated on another path. The host's next Keep Alive
+  // or the end of its controller ends the wait. Sets the place as wait_for_turn() does.
+  Task<void> wait_for_host(Place& place, const Command& command) const;
 
   // For reservations: see reservation_commands.cc.
   Place find_registrable(const Command& command) const;
-  // For whatever changes a volume, which isn't given up once it has begun, whoever has gone
-  // (docs/decisions/0034-aborts-wait-for-writes.md).
-  block::Volume::CallContext context() const { return {.cancel = host_.serving()}; }
   Answer done(const Command& command, CommandKind kind, Time begun, const Place& place, Status status);
   Time now() const;
 
@@ -102,6 +103,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   const std::string registrant_;
   const std::shared_ptr<QueueCounts> counts_;
   HostMemory& host_;
+  WriteExpiry expiry_;
   block::KnownVolumes known_;
   mutable block::NewMembers unverified_;  // each stays until the host is found in it
   bool shut_out_ = false;

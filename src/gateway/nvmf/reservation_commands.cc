@@ -131,7 +131,7 @@ Task<Answer> IoQueue::reserve(Request request, uint32_t bytes,
   ReservationCommand command{.host = registrant_};
   const Status parsed = parse(request, place.volume->reservations(), command);
   if (!parsed.ok()) co_return end(parsed);
-  const auto reserved = co_await place.volume->reserve(std::move(command), context());
+  const auto reserved = co_await place.volume->reserve(std::move(command), {.cancel = host_.serving()});
   switch (reserved.code()) {
     case Errc::condition_failed:
       co_return end(status::reservation_conflict);

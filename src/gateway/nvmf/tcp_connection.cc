@@ -1,6 +1,8 @@
 #include "gateway/nvmf/tcp_connection.h"
 
 #include <fmt/format.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 
 #include <algorithm>
 #include <array>
@@ -36,7 +38,15 @@ std::string for_log(std::string_view said) {
 TcpConnection::TcpConnection(Server& server, std::unique_ptr<Stream> stream, block::Origin from, Address reached_at)
     : Connection(server, {.transport = Transport::tcp, .peer = stream->peer(), .from = from, .reached_at = reached_at}),
       stream_(std::move(stream)),
-      reader_(pool_, {.capsule_data = kAdminCapsuleData, .h2c_data = options_.limits.h2c_data}) {}
+      reader_(pool_, {.capsule_data = kAdminCapsuleData, .h2c_data = options_.limits.h2c_data}) {
+  if (auto* plain = dynamic_cast<SocketStream*>(stream_.get())) socket_fd_ = plain->socket().fd();
+}
+
+bool TcpConnection::is_acknowledged() const {
+  int unacknowledged_bytes = 0;
+  if (socket_fd_ >= 0 && ::ioctl(socket_fd_, SIOCOUTQ, &unacknowledged_bytes) != 0) return false;
+  return !busy() && unacknowledged_bytes == 0;
+}
 
 Task<bool> TcpConnection::look_for_tls() {
   std::byte first{};

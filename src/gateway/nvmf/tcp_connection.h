@@ -19,6 +19,8 @@ class TcpConnection final : public Connection {
  public:
   TcpConnection(Server& server, std::unique_ptr<Stream> stream, block::Origin from, Address reached_at);
 
+  bool is_acknowledged() const override;
+
  private:
   // HostMemory
   bool reaches(const SglDescriptor& descriptor) const override { return descriptor.type == SglDescriptor::transport; }
@@ -50,6 +52,7 @@ class TcpConnection final : public Connection {
   static void on_sent(Result<void> result, void* self);
 
   std::unique_ptr<Stream> stream_;
+  int socket_fd_ = -1;  // below stream_ and any TLS; -1 for a stream in memory
   PduReader reader_;
   Batch::Format format_;
   Request incoming_;             // whose data is being received
