@@ -1,60 +1,62 @@
 #include "gateway/s3/chain_aligner.h"
 
-#include <algorithm>
 #include <cstdint>
+#include <span>
+#include <utility>
 
 #include "mem/copy.h"
-#include "reactor/deadline.h"
+#include "mem/heap_chain.h"
 
 namespace cairn::s3 {
 namespace {
 
-// Blocks for what must be copied: large enough to be written at once, small enough to find a place.
+// The size of the blocks for what must be copied. Fewer bytes wait for more, because a writer keeps the bytes of a
+// small object in the pool until it has all of them.
 constexpr size_t kBlock = 256 * 1024;
 
-constexpr Duration kPatience = seconds(10);
-
-bool page_aligned(const std::byte* data) { return reinterpret_cast<uintptr_t>(data) % mem::kPage == 0; }
+// The leading bytes that are whole, aligned pages of a pool.
+size_t aligned_prefix_bytes(const mem::BufChain& chain) {
+  size_t bytes = 0;
+  for (const mem::Buf& buf : chain.slices()) {
+    if (buf.block()->pool == nullptr || reinterpret_cast<uintptr_t>(buf.data()) % mem::kPage != 0) break;
+    bytes += buf.size();
+    if (bytes % mem::kPage != 0) break;
+  }
+  return bytes / mem::kPage * mem::kPage;
+}
 
 }  // namespace
 
-Task<Result<mem::Buf>> ChainAligner::take_block(CancelToken cancel) {
-  if (auto now = pool_.try_alloc(kBlock, mem::Purpose::client)) co_return now;
-  Deadline patience(pool_.loop(), pool_.loop().now() + kPatience, cancel);
-  auto block = co_await pool_.alloc(kBlock, mem::Purpose::client, patience.token());
-  if (block.code() == Errc::timed_out) co_return Error(Errc::busy, "not enough buffer memory for the copy: try again");
-  co_return block;
-}
-
-Task<Result<void>> ChainAligner::copy_in(std::span<const std::byte> bytes, mem::BufChain& out, CancelToken cancel) {
-  while (!bytes.empty()) {
-    if (!tail_) {
-      CO_TRY(tail_, co_await take_block(cancel));
-      tail_.truncate(0);
-    }
-    const size_t n = std::min(bytes.size(), tail_.tailroom());
-    const size_t before = tail_.size();
-    tail_.extend(n);
-    mem::copy_payload(pool_.copied(), tail_.writable_bytes().subspan(before), bytes.first(n));
-    bytes = bytes.subspan(n);
-    if (tail_.tailroom() == 0) out.append(std::exchange(tail_, {}));
+Task<Result<mem::BufChain>> ChainAligner::align(mem::BufChain chain, CancelToken cancel) {
+  mem::BufChain out = chain.split_front(aligned_prefix_bytes(chain));
+  if (chain.empty()) co_return out;
+  mem::BufChain copy = pool_.try_alloc_blocks(chain.size(), kBlock, mem::Purpose::client);
+  if (copy.empty()) {
+    out.append(std::move(chain));
+    chain = mem::copy_to_heap(pool_, out);
+    out.clear();
+    CO_TRY(copy, co_await pool_.alloc_blocks(chain.size(), kBlock, mem::Purpose::client, cancel));
   }
-  co_return Result<void>();
+  size_t at = 0;
+  chain.for_each([&](std::span<const std::byte> bytes) {
+    mem::copy_payload(pool_.copied(), copy.slice(at, bytes.size()), bytes);
+    at += bytes.size();
+  });
+  out.append(std::move(copy));
+  co_return out;
 }
 
 Task<Result<mem::BufChain>> ChainAligner::push(mem::BufChain chain, CancelToken cancel) {
-  mem::BufChain out;
-  for (const mem::Buf& buf : chain.slices()) {
-    size_t at = 0;
-    // A block that ends on a page boundary needn't be filled: what follows can pass by reference again.
-    if (tail_ && tail_.size() % mem::kPage == 0 && page_aligned(buf.data())) out.append(std::exchange(tail_, {}));
-    if (!tail_ && page_aligned(buf.data())) {
-      at = buf.size() / mem::kPage * mem::kPage;
-      out.append(buf.slice(0, at));
-    }
-    CO_TRY(co_await copy_in(buf.bytes().subspan(at), out, cancel));
-  }
-  co_return out;
+  pending_.append(std::move(chain));
+  mem::BufChain pages = pending_.split_front(pending_.size() < kBlock ? 0 : pending_.size() / mem::kPage * mem::kPage);
+  spill_.reset();
+  if (!pending_.empty()) spill_.emplace(pool_, pending_);
+  co_return co_await align(std::move(pages), cancel);
+}
+
+Task<Result<mem::BufChain>> ChainAligner::finish(CancelToken cancel) {
+  spill_.reset();
+  return align(std::exchange(pending_, {}), cancel);
 }
 
 }  // namespace cairn::s3

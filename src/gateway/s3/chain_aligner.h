@@ -1,16 +1,16 @@
-// ChainAligner: makes of any sequence of chains one that object::Writer takes: all but the last a multiple of 4 KiB, in
-// 4 KiB-aligned slices. Whole aligned pages pass by reference; bytes are copied (and counted) only behind an odd edge,
-// as when a copy begins in the midst of a page. When there is no memory for that for long, it gives up (Errc::busy):
-// what it holds itself may be what others like it wait for.
+// ChainAligner: turns any sequence of chains into one that object::Writer takes: all but the last a multiple of 4 KiB,
+// in 4 KiB-aligned slices. Whole aligned pages pass by reference; bytes are copied (and counted) only behind an odd
+// edge, as when a copy begins in the middle of a page.
+//
+// It keeps no pool memory from others while it, or its caller, waits for more: those bytes move to the heap.
 #pragma once
 
-#include <cstddef>
-#include <span>
-#include <utility>
+#include <optional>
 
 #include "base/status.h"
 #include "mem/buf_chain.h"
 #include "mem/pool.h"
+#include "mem/spill_guard.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
 
@@ -22,16 +22,15 @@ class ChainAligner {
 
   // The aligned bytes that `chain` completes; may be empty when they still wait for more.
   Task<Result<mem::BufChain>> push(mem::BufChain chain, CancelToken cancel);
-  // What is left at the end: less than a block.
-  mem::BufChain finish() { return mem::BufChain(std::exchange(tail_, {})); }
+  // What is left at the end.
+  Task<Result<mem::BufChain>> finish(CancelToken cancel);
 
  private:
-  Task<Result<mem::Buf>> take_block(CancelToken cancel);
-  // Invariant between calls: tail_ is empty or starts a block of its own that isn't full yet.
-  Task<Result<void>> copy_in(std::span<const std::byte> bytes, mem::BufChain& out, CancelToken cancel);
+  Task<Result<mem::BufChain>> align(mem::BufChain chain, CancelToken cancel);
 
   mem::Pool& pool_;
-  mem::Buf tail_;
+  mem::BufChain pending_;
+  std::optional<mem::SpillGuard> spill_;  // Invariant: it guards `pending_` while that has bytes
 };
 
 }  // namespace cairn::s3

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <optional>
 #include <vector>
 
 #include "mem/arena.h"
@@ -13,62 +12,80 @@ namespace {
 
 class ChainAlignerTest : public ::testing::Test {
  protected:
-  ChainAlignerTest() {
-    // Unaligned: it must be copied, which takes a block. All others are taken.
-    chain = mem::BufChain(pool.try_alloc(mem::kPage)->slice(100, 1000));
-    while (auto buf = pool.try_alloc(mem::kPage)) hoard.push_back(*std::move(buf));
-    scope.spawn(&push, this);
-  }
+  struct Copy {
+    std::vector<mem::BufChain> pieces;
+    std::vector<std::byte> in;
+    std::vector<std::byte> out;
+    Errc error = Errc::ok;
+  };
+
   ~ChainAlignerTest() override {
-    chain.clear();
-    hoard.clear();
+    cancel.cancel();
     loop.run(+[](Scope* its) -> Task<void> { co_await its->close(); }, &scope);
   }
-  static Task<void> push(ChainAlignerTest* self) {
-    self->result.emplace(co_await self->aligner.push(self->chain, self->cancel));
+  void add_piece(Copy& copy, size_t offset, size_t size) {
+    mem::Buf piece = pool.try_alloc(offset + size)->slice(offset, size);
+    loop.rng().fill(piece.writable_bytes());
+    copy.in.insert(copy.in.end(), piece.bytes().begin(), piece.bytes().end());
+    copy.pieces.emplace_back(std::move(piece));
+  }
+  static void collect(Copy* copy, const Result<mem::BufChain>& aligned) {
+    copy->error = aligned.code();
+    if (!aligned) return;
+    aligned->for_each([copy](std::span<const std::byte> bytes) {
+      EXPECT_EQ((copy->out.size() | reinterpret_cast<uintptr_t>(bytes.data())) % mem::kPage, 0U);
+      copy->out.insert(copy->out.end(), bytes.begin(), bytes.end());
+    });
+  }
+  static Task<void> run(ChainAlignerTest* self, Copy* copy) {
+    ChainAligner aligner(self->pool);
+    for (mem::BufChain& piece : copy->pieces) collect(copy, co_await aligner.push(std::move(piece), self->cancel));
+    collect(copy, co_await aligner.finish(self->cancel));
+  }
+  void run_both() {
+    scope.spawn(&run, this, &first);
+    scope.spawn(&run, this, &second);
+    for (int i = 0; i < 20; ++i) loop.advance(milliseconds(10));
   }
 
   TestLoop loop;
   Registry registry;
   mem::Arena arena = *mem::Arena::create(size_t{2} << 20);
   mem::Pool pool{loop, registry, arena.memory(), 0};
-  mem::BufChain chain;
-  std::vector<mem::Buf> hoard;
+  Copy first;
+  Copy second;
   CancelSource cancel;
-  ChainAligner aligner{pool};
-  std::optional<Result<mem::BufChain>> result;
   Scope scope{loop};
 };
 
-// What it and others like it hold may be what all of them wait for.
-TEST_F(ChainAlignerTest, GivesUpWhenMemoryStaysShort) {
-  loop.advance(milliseconds(9999));
-  EXPECT_FALSE(result) << "it waits for a while";
-  loop.advance(milliseconds(2));
-  ASSERT_TRUE(result);
-  EXPECT_EQ(result->code(), Errc::busy);
-  // Nor is it in the queue any more: what becomes free is for others.
-  hoard.clear();
-  chain.clear();
-  loop.run_ready_only();
+TEST_F(ChainAlignerTest, CopiesWhoseSourcesFillThePoolDoNotStall) {
+  add_piece(first, 100, mem::kMaxBlock - 100);
+  add_piece(second, 7, mem::kMaxBlock - 5000);
+  run_both();
+  EXPECT_TRUE(first.out == first.in);
+  EXPECT_TRUE(second.out == second.in);
   EXPECT_EQ(pool.free_bytes(), pool.total_bytes());
 }
 
-TEST_F(ChainAlignerTest, GoesOnWhenMemoryComesInTime) {
-  loop.advance(milliseconds(9999));
-  hoard.clear();
-  loop.run_ready_only();
-  ASSERT_TRUE(result);
-  ASSERT_TRUE(*result) << result->error().to_string();
-  EXPECT_EQ(aligner.finish().size(), 1000u);
+TEST_F(ChainAlignerTest, CopiesOnlyWhatFollowsAnOddEdge) {
+  add_piece(first, 0, 100 * mem::kPage + 10);
+  add_piece(first, 0, 5000);
+  run_both();
+  EXPECT_TRUE(first.out == first.in);
+  EXPECT_EQ(pool.copied().value(), 5010U);
 }
 
-TEST_F(ChainAlignerTest, ACancelledCopyIsNotBusy) {
-  loop.advance(seconds(5));
+TEST_F(ChainAlignerTest, WaitsForMemoryUntilItIsCancelled) {
+  add_piece(first, 100, 1000);
+  std::vector<mem::Buf> hoard{first.pieces.front().slices().front()};
+  while (auto buf = pool.try_alloc(mem::kPage)) hoard.push_back(*std::move(buf));
+  run_both();
+  loop.advance(seconds(30));
+  EXPECT_EQ(scope.running(), 1U);
   cancel.cancel();
-  loop.run_ready_only();
-  ASSERT_TRUE(result);
-  EXPECT_EQ(result->code(), Errc::cancelled);
+  loop.advance(milliseconds(1));
+  EXPECT_EQ(first.error, Errc::cancelled);
+  EXPECT_FALSE(pool.has_waiters());
 }
 
 }  // namespace

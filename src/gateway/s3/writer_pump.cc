@@ -29,16 +29,10 @@ Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reade
     if (!piece) co_return to_s3_error(piece.error());
     ended = piece->empty();
     piece->for_each(hash);
-    mem::BufChain out;
-    if (ended) {
-      out = aligner.finish();
-    } else {
-      auto aligned = co_await aligner.push(*std::move(piece), request.cancel());
-      if (!aligned) co_return to_s3_error(aligned.error());
-      out = *std::move(aligned);
-    }
-    if (out.empty()) continue;
-    const auto written = co_await writer.write(std::move(out));
+    auto out = co_await (ended ? aligner.finish(request.cancel()) : aligner.push(*std::move(piece), request.cancel()));
+    if (!out) co_return to_s3_error(out.error());
+    if (out->empty()) continue;
+    const auto written = co_await writer.write(*std::move(out));
     if (!written) co_return to_s3_error(written.error());
   }
   const std::string raw = md5.finish();
