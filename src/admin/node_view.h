@@ -176,7 +176,7 @@ struct ScrubReport {
   std::vector<Chunk> damaged;                 // the first ones
   uint64_t metadata_bytes = 0;                // verified in the current or last pass
   std::vector<std::string> damaged_metadata;  // files, each with its device
-  uint64_t parity_mismatches = 0;             // since the last requested pass began
+  uint64_t parity_mismatches = 0;             // found since the last requested pass began, or still on record
   std::string parity_incomplete{};            // why that pass left parity unchecked, if it did
 };
 

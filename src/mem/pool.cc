@@ -9,6 +9,9 @@
 namespace cairn::mem {
 namespace {
 
+// Waiters that time out and come back within this time continue their stall.
+constexpr Duration kStallRetryGap = seconds(5);
+
 Error too_large() { return Error(Errc::too_large, "the allocation is too large for the arena (raise memory.arena)"); }
 
 }  // namespace
@@ -155,6 +158,18 @@ bool Pool::has_waiters() const {
   return std::ranges::any_of(queues_, [](const auto& waiters) { return !waiters.empty(); });
 }
 
+bool Pool::is_waited_for(size_t purpose) const {
+  return !queues_[purpose].empty() || loop_.now() < stalls_[purpose].retry_expected_until;
+}
+
+Duration Pool::stalled_for() const {
+  Duration longest{};
+  for (size_t purpose = 0; purpose < kPurposes; ++purpose) {
+    if (is_waited_for(purpose)) longest = std::max(longest, loop_.now() - stalls_[purpose].since);
+  }
+  return longest;
+}
+
 size_t Pool::kept_from(Purpose purpose) const {
   switch (purpose) {
     case Purpose::client:
@@ -214,6 +229,7 @@ void Pool::serve(Purpose purpose) {
   for (auto& waiters = queue(purpose); !waiters.empty(); waiters.pop_front()) {
     Waiter& waiter = *waiters.front();
     if (!try_take_reclaiming(waiter.size, purpose, waiter.shape, waiter.out)) return;
+    stalls_[static_cast<size_t>(purpose)] = {.since = loop_.now()};
     waiter.woken.set();
   }
 }
@@ -222,6 +238,9 @@ Task<Result<void>> Pool::wait_and_take(size_t size, Purpose purpose, Shape shape
   ASSERT(size > 0 && out.empty());
   waits_.add();
   Waiter waiter{.size = size, .shape = shape, .out = out, .woken{loop_}};
+  Stall& stall = stalls_[static_cast<size_t>(purpose)];
+  if (!is_waited_for(static_cast<size_t>(purpose))) stall.since = loop_.now();
+  const Time began = loop_.now();
   queue(purpose).push_back(&waiter);
   Result<void> waited;
   while (waited && out.empty()) {
@@ -232,6 +251,8 @@ Task<Result<void>> Pool::wait_and_take(size_t size, Purpose purpose, Shape shape
   }
   if (out.empty()) {
     std::erase(queue(purpose), &waiter);
+    // Short waits with long gaps between them are no stall.
+    stall.retry_expected_until = loop_.now() + std::min(kStallRetryGap, loop_.now() - began);
     serve(purpose);  // the next may need less
   }
   co_return waited;

@@ -38,7 +38,7 @@ inline constexpr size_t kMaxBlock = kClassBytes.back();
 //
 // So memory can't run out in a circle, also not through two nodes that are each other's clients: whoever waits for
 // memory waits for somebody further down to end, and nobody holds memory of one purpose while waiting for more of the
-// same. (Who must do that, such as a copy of unaligned bytes, is limited in number.)
+// same. (Who must do that, such as the encoder of a stripe, has a budget.)
 enum class Purpose : uint8_t { client, request, internal };
 inline constexpr size_t kPurposes = 3;
 
@@ -95,6 +95,8 @@ class Pool {
   size_t free_bytes() const { return free_bytes_; }
   // Somebody waits for memory: a cache takes nothing in now.
   bool has_waiters() const;
+  // The longest time for which the waiters of one purpose have got nothing. Zero without waiters.
+  Duration stalled_for() const;
   size_t total_bytes() const { return memory_.size(); }
   // What clients leave alone for requests.
   size_t request_bytes() const { return request_bytes_; }
@@ -138,6 +140,7 @@ class Pool {
   };
   std::deque<Waiter*>& queue(Purpose purpose) { return queues_[static_cast<size_t>(purpose)]; }
   void serve(Purpose purpose);
+  bool is_waited_for(size_t purpose) const;
   Task<Result<void>> wait_and_take(size_t size, Purpose purpose, Shape shape, CancelToken token, BufChain& out);
   bool is_own(const Block* block) const {
     return block->pool == this && block >= blocks_.get() && block < blocks_.get() + memory_.size() / kPage;
@@ -169,6 +172,11 @@ class Pool {
   // The first of a queue is woken when something is freed. A queue for each purpose, because nobody may stand behind
   // those who wait for him.
   std::array<std::deque<Waiter*>, kPurposes> queues_;
+  struct Stall {
+    Time since{};
+    Time retry_expected_until{};  // of a waiter that has given up
+  };
+  std::array<Stall, kPurposes> stalls_{};
   Counter& copied_;
   Gauge& free_gauge_;
   Counter& waits_;

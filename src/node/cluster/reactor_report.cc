@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/faults/lost_data.h"
+#include "node/machine/buffer_alarm.h"
 #include "node/machine/index_alarm.h"
 #include "node/storage_node.h"
 #include "replica/catch_ups.h"
@@ -75,6 +76,10 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
   }
   if (std::optional<Alarm> lost = node->janitor().losses().alarm()) report->alarms.push_back(*std::move(lost));
   if (auto alarm = node->index_quota() != nullptr ? index_alarm(*node->index_quota()) : std::nullopt;
+      alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0) {
+    report->alarms.push_back(*std::move(alarm));
+  }
+  if (auto alarm = buffer_alarm(node->pool());
       alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0) {
     report->alarms.push_back(*std::move(alarm));
   }

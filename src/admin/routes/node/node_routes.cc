@@ -39,7 +39,7 @@ bool is_known_only_to_health(const std::string& code, const cluster::Health& hea
   // A device that still takes writes is only a warning.
   if (code == "nearly_full") return !health.healthy;
   return code == "clock_jumped" || code == "data_lost" || code == "device_wiped" || code == "index_memory" ||
-         code == "pool_removed";
+         code == "memory_stalled" || code == "pool_removed";
 }
 
 json problems_of(const NodeStatus& status) {
