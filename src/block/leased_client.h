@@ -57,6 +57,8 @@ class LeasedClient final : public client::Client {
   std::vector<engine::GroupId> all_groups() const override { return direct_.all_groups(); }
   bool is_near(engine::GroupId group) const override { return direct_.is_near(group); }
   uint64_t epoch() const override { return direct_.epoch(); }
+  // Only of calls under a lease, because no others ask the leader about an overdue write.
+  bool has_met_overload() const override { return clustered_ && leased_.has_met_overload(); }
   void note_lost_data() override { direct_.note_lost_data(); }
   uint64_t lost_chunks(engine::GroupId group) const override { return direct_.lost_chunks(group); }
 

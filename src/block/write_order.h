@@ -9,6 +9,7 @@
 
 #include <array>
 #include <atomic>
+#include <boost/intrusive/list.hpp>
 #include <cstdint>
 #include <mutex>
 #include <vector>
@@ -27,31 +28,50 @@ class WriteOrder {
   // Far below any host's timeout, and above the latency of an SSD.
   static constexpr Duration kSlowAfter = milliseconds(50);
 
+  class RecentWrites;
+
   // One write, discard or copy, from its arrival to its completion.
-  class Write {
+  class Write : public boost::intrusive::list_base_hook<> {
    public:
-    Write(WriteOrder& order, Loop& loop, Id128 volume, Range range, CancelToken host);
+    Write(WriteOrder& order, RecentWrites& recent, Id128 volume, Range range, CancelToken host);
     Write(const Write&) = delete;
     Write& operator=(const Write&) = delete;
     ~Write();
 
     bool must_wait() const { return newest_awaited_ != 0; }
-    // Errors: the token's reason; busy at the deadline.
-    Task<Result<void>> wait(client::CallContext context);
+    // Errors: the token's reason; busy at the deadline, and from `retry_until` on unless `storage` meets overload.
+    Task<Result<void>> wait(const client::Client* storage, client::CallContext context);
 
    private:
+    friend class RecentWrites;
     static void list(void* self);
     // The highest ticket up to `limit` of a listed write that overlaps this one, or 0.
     uint64_t find_overlap(uint64_t limit) const;
 
     Bucket& bucket_;
-    Loop& loop_;
+    RecentWrites& recent_;
+    const Time slow_at_;
     const Id128 volume_;
     const Range range_;
     uint64_t ticket_ = 0;  // 0: it is not listed
     uint64_t newest_awaited_ = 0;
-    Timer slow_;
     CancelCallback abandoned_;
+  };
+
+  // One reactor's writes that are not slow yet. They share a timer, which is armed only while there are any.
+  class RecentWrites {
+   public:
+    explicit RecentWrites(Loop& loop) : loop_(loop), timer_(&list_slow, this) {}
+
+   private:
+    friend class Write;
+    void add(Write& write);
+    void remove(Write& write);
+    static void list_slow(void* self);
+
+    Loop& loop_;
+    boost::intrusive::list<Write, boost::intrusive::constant_time_size<false>> writes_;  // oldest first
+    Timer timer_;
   };
 
  private:

@@ -326,6 +326,9 @@ Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
     if (!usable()) CO_TRY(co_await wait_usable(context));
     const Id128 name = lease_.name;
     Result<T> found = co_await attempt(context);
+    // A read that has used up its timeout at a busy disk must still outlast a renewal of the lease, or a new name.
+    if ((!usable() || name != lease_.name) && has_met_overload())
+      context.deadline = std::min(context.last_deadline(), loop_.now() + kLeasedCallTime);
     if (found.code() != Errc::closed && (found.code() != Errc::unavailable || name == lease_.name)) {
       // Without a lease, the layer that was read may have become a snapshot meanwhile.
       if (!usable()) CO_TRY(co_await wait_usable(context));

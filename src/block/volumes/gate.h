@@ -8,6 +8,7 @@
 //   gate.open();
 #pragma once
 
+#include <optional>
 #include <utility>
 
 #include "reactor/cancel.h"
@@ -67,9 +68,13 @@ class Gate {
     co_return Result<void>{};
   }
 
+  bool is_open() const { return opened_.is_set(); }
+  // Only for a CancelCallback, which runs when the gate next begins to close.
+  CancelToken closing() { return *closing_; }
+
   // Errors: the token's reason; the gate is open then.
   Task<Result<void>> close(CancelToken token) {
-    opened_.reset();
+    shut();
     auto emptied = co_await empty_.wait(token);
     if (!emptied && !held_) opened_.set();
     co_return emptied;
@@ -77,7 +82,7 @@ class Gate {
   // The same without waiting: somebody may still be inside. No close() that fails opens it then.
   void hold() {
     held_ = true;
-    opened_.reset();
+    shut();
   }
   void open() {
     held_ = barred_ = false;
@@ -91,6 +96,13 @@ class Gate {
   }
 
  private:
+  void shut() {
+    opened_.reset();
+    closing_->cancel();
+    closing_.emplace();
+  }
+
+  std::optional<CancelSource> closing_{std::in_place};
   Event opened_;
   Event empty_;
   size_t inside_ = 0;

@@ -63,16 +63,6 @@ Error reservations_changed() { return {Errc::busy, "the volume's reservations ha
 
 Error access_changed() { return {Errc::busy, "a host has lost its access to the volume: try again"}; }
 
-// The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
-Result<void> commit_to(client::CallContext& context, Time now) {
-  if (context.cancel.cancelled()) return Error(context.cancel.reason());
-  // The host may have repeated it before a snapshot, and leaders compare only the writes to one layer.
-  if (now >= context.retry_until) return Error(Errc::busy, "the write has waited too long: send it again");
-  context.abandoned = context.cancel;
-  context.cancel = {};
-  return {};
-}
-
 // The pieces of a large range can outlast the time for which leaders recognize late writes.
 Result<void> check_host_waits(const client::CallContext& context) {
   if (context.abandoned.cancelled()) return Error(Errc::busy, "the host no longer waits for this request");
@@ -98,7 +88,9 @@ StoredVolume::StoredVolume(const Context& context, VolumeInfo info, std::vector<
 
 void StoredVolume::set(VolumeInfo info, std::vector<LayerRecord> layers) {
   info_ = std::move(info);
-  if (layers != data_.layers()) data_.set_layers(std::move(layers));
+  if (layers == data_.layers()) return;
+  data_.set_layers(std::move(layers));
+  layers_changed_at_ = context_.loop.now();
 }
 
 void StoredVolume::remove() {
@@ -151,22 +143,28 @@ Result<void> StoredVolume::check_change(Range range, uint64_t most) const {
 }
 
 // Whoever sent the call has looked at the reservations before. If others hold them now, it must look again.
-Task<Result<void>> StoredVolume::wait(Gate::Pass* pass, CancelToken cancel) {
+template <typename Waiter, typename... Arguments>
+Task<Result<void>> StoredVolume::wait(Waiter* waiter, Arguments... arguments) {
   const ReservationState before = reservations_;
   const uint64_t revocations = revocations_;
-  CO_TRY(co_await pass->wait(cancel));
+  CO_TRY(co_await waiter->wait(arguments...));
   if (revocations_ != revocations && !removed_) co_return access_changed();
   if (reservations_ != before) co_return reservations_changed();
   co_return Result<void>{};
 }
 
-Task<Result<void>> StoredVolume::wait(WriteOrder::Write* write, CallContext context) {
-  const ReservationState before = reservations_;
-  const uint64_t revocations = revocations_;
-  CO_TRY(co_await write->wait(context));
-  if (revocations_ != revocations && !removed_) co_return access_changed();
-  if (reservations_ != before) co_return reservations_changed();
-  co_return Result<void>{};
+// The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
+Result<void> StoredVolume::commit_to(CallContext& context) const {
+  if (context.cancel.cancelled()) return Error(context.cancel.reason());
+  // The host may have repeated an overdue write on another path. Under overload, LeasedClient asks the leader about
+  // that. But leaders compare only the writes to one layer, so they would miss a repetition before a snapshot.
+  if (context_.loop.now() >= context.retry_until &&
+      (layers_changed_at_ >= context.retry_until || !context_.client.has_met_overload())) {
+    return Error(Errc::busy, "the write has waited too long: send it again");
+  }
+  context.abandoned = context.cancel;
+  context.cancel = {};
+  return {};
 }
 
 replica::PageLatches::Hold StoredVolume::turn_of(Piece piece) const {
@@ -227,19 +225,15 @@ Task<Result<mem::BufChain>> StoredVolume::read(uint64_t offset, uint32_t length,
   while (left.length > 0) {
     const auto [chunk, extent] = first_piece(left);
     const engine::ChunkId own = data_.layers().front().id.chunk(chunk);
-    std::unique_ptr<ReadInterrupter> interrupter;
-    // A large read may become the first waiter itself. Small ones are spared the cost of a timer.
-    if (extent.length >= engine::kUnitBytes || context_.pool.has_waiters()) {
-      interrupter = std::make_unique<ReadInterrupter>(context_.pool, gate_, cancel);
-      context.cancel = interrupter->token();
-    }
+    ReadInterrupter interrupter(context_.pool, gate_, cancel);
+    context.cancel = interrupter.token();
     auto spill = all.empty() ? nullptr : std::make_unique<mem::SpillGuard>(context_.pool, all);
     auto data =
         co_await (data_.is_settled(chunk) ? context_.client.chunk_read(own, extent.offset, extent.length, context)
                                           : data_.read(chunk, extent, context));
     spill.reset();
     context.cancel = cancel;
-    if (!data && interrupter && interrupter->interrupted()) {
+    if (!data && interrupter.interrupted()) {
       all.clear();
       left = {offset, length};
       pass.leave();
@@ -267,11 +261,11 @@ Task<Result<mem::BufChain>> StoredVolume::read(uint64_t offset, uint32_t length,
 Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, CallContext context) {
   Counted counted(*this, Operation::write, data.size());
   limit_age(context_, data.size(), context);
-  WriteOrder::Write ordered(*context_.order, context_.loop, info_.id, {offset, data.size()}, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, context));
+  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, {offset, data.size()}, context.cancel);
+  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  CO_TRY(commit_to(context, context_.loop.now()));
+  CO_TRY(commit_to(context));
   Range left{offset, data.size()};
   CO_TRY(check_change(left, kMaxTransfer));
   Result<void> written;
@@ -306,11 +300,11 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
                                                    CallContext context) {
   Counted counted(*this, Operation::write, data.size());
   limit_age(context_, data.size(), context);
-  WriteOrder::Write ordered(*context_.order, context_.loop, info_.id, {offset, data.size()}, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, context));
+  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, {offset, data.size()}, context.cancel);
+  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  CO_TRY(commit_to(context, context_.loop.now()));
+  CO_TRY(commit_to(context));
   const Range range{offset, data.size()};
   CO_TRY(check_change(range, kMaxTransfer));
   if (expected.size() != data.size())
@@ -379,11 +373,11 @@ Task<Result<void>> StoredVolume::for_each_piece(Range range, F what, CallContext
 Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
   Counted counted(*this, Operation::discard, range.length);
   limit_age(context_, range.length, context);
-  WriteOrder::Write ordered(*context_.order, context_.loop, info_.id, range, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, context));
+  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, range, context.cancel);
+  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  CO_TRY(commit_to(context, context_.loop.now()));
+  CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return zero_piece(piece, context); }, context);
@@ -403,11 +397,11 @@ Task<Result<void>> StoredVolume::zero_piece(Piece piece, CallContext context) {
 Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
   Counted counted(*this, Operation::discard, range.length);
   limit_age(context_, range.length, context);
-  WriteOrder::Write ordered(*context_.order, context_.loop, info_.id, range, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, context));
+  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, range, context.cancel);
+  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  CO_TRY(commit_to(context, context_.loop.now()));
+  CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return discard_piece(piece, context); }, context);
@@ -443,8 +437,8 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   const std::pair before(reservations_, other->reservations_);
   const uint64_t revocations = revocations_;
   if (data_.layers().front().id.pool() != other->data_.layers().front().id.pool()) co_return Error(Errc::unsupported);
-  WriteOrder::Write ordered(*context_.order, context_.loop, info_.id, range, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, context));
+  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, range, context.cancel);
+  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
   if (family() != other->family()) co_await try_to_join(other->info_.id, context);
 
   CO_TRY(co_await Gate::both_open(&gate_, &other->gate_, context.cancel));
@@ -455,7 +449,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   Counted counted(*this, Operation::write, range.length);
   if (before != std::pair(reservations_, other->reservations_)) co_return reservations_changed();
   if (revocations_ != revocations && !removed_) co_return access_changed();
-  CO_TRY(commit_to(context, context_.loop.now()));
+  CO_TRY(commit_to(context));
   CO_TRY(check_change(range, UINT64_MAX));
   CO_TRY(other->check(range, UINT64_MAX));
   const uint64_t first = range.offset / kChunkBytes;

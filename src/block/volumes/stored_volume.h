@@ -44,6 +44,7 @@ class StoredVolume final : public Volume {
     std::shared_ptr<WriteOrder> order = std::make_shared<WriteOrder>();  // of all reactors that serve hosts
     std::shared_ptr<LayeredData::Shared> shared = std::make_shared<LayeredData::Shared>();
     std::shared_ptr<replica::PageLatches> latches = std::make_shared<replica::PageLatches>(loop);
+    std::shared_ptr<WriteOrder::RecentWrites> recent_writes = std::make_shared<WriteOrder::RecentWrites>(loop);
   };
   StoredVolume(const Context& context, VolumeInfo info, std::vector<LayerRecord> layers);
 
@@ -121,9 +122,11 @@ class StoredVolume final : public Volume {
   // Changes that begin at the same byte take turns, or a leader could take one for the repetition of the other
   // (replica/late_writes.h).
   replica::PageLatches::Hold turn_of(Piece piece) const;
-  Task<Result<void>> wait(Gate::Pass* pass, CancelToken cancel);
-  // Outside the gate: the earlier write may wait at the closed gate of another reactor.
-  Task<Result<void>> wait(WriteOrder::Write* write, CallContext context);
+  // For a Gate::Pass or a WriteOrder::Write. The latter waits outside the gate, because the earlier write may wait at
+  // the closed gate of another reactor.
+  template <typename Waiter, typename... Arguments>
+  Task<Result<void>> wait(Waiter* waiter, Arguments... arguments);
+  Result<void> commit_to(CallContext& context) const;
   void note_outcome(uint32_t chunk, Errc code);
   // The answer to a change that failed so.
   Task<Result<void>> answer(Error error, Gate::Pass* pass);
@@ -149,6 +152,7 @@ class StoredVolume final : public Volume {
   Context context_;
   VolumeInfo info_;
   LayeredData data_;
+  Time layers_changed_at_{};
   Gate gate_;
   std::set<engine::ChunkId> overdue_;  // a change of theirs has left the gate, and may still be under way
   ReservationState reservations_;

@@ -53,8 +53,6 @@ TEST(Volume, ReadsAcrossChunksDoNotDeadlockOnMemory) {
   EXPECT_THAT(results, ::testing::Each(bytes));
 }
 
-Task<void> wait_for_a_page(mem::Pool* pool) { (void)co_await pool->alloc(mem::kPage); }
-
 TEST(Volume, AReadThatWaitsForMemoryDoesNotBlockAPause) {
   BlockWorld world;
   ASSERT_TRUE(world.create("v", 2 * kChunk));
@@ -65,7 +63,6 @@ TEST(Volume, AReadThatWaitsForMemoryDoesNotBlockAPause) {
   while (auto page = world.pool.try_alloc(mem::kPage)) taken.push_back(*std::move(page));
   std::string result;
   Scope scope(world.loop);
-  scope.spawn(&wait_for_a_page, &world.pool);
   scope.spawn(&read_across_chunks, volume.get(), &result);
   world.loop.run_for(seconds(1));
   Deadline deadline(world.loop, world.loop.now() + seconds(1));

@@ -14,19 +14,19 @@ constexpr Duration kLongestOrderPoll = milliseconds(8);
 
 }  // namespace
 
-WriteOrder::Write::Write(WriteOrder& order, Loop& loop, Id128 volume, Range range, CancelToken host)
+WriteOrder::Write::Write(WriteOrder& order, RecentWrites& recent, Id128 volume, Range range, CancelToken host)
     : bucket_(order.buckets_[std::hash<Id128>{}(volume) % order.buckets_.size()]),
-      loop_(loop),
+      recent_(recent),
+      slow_at_(recent.loop_.now() + kSlowAfter),
       volume_(volume),
       range_(range),
-      slow_(&list, this),
       abandoned_(host, &list, this) {
   if (bucket_.has_writes) newest_awaited_ = find_overlap(UINT64_MAX);
-  loop_.arm_in(slow_, kSlowAfter);
+  recent_.add(*this);
 }
 
 WriteOrder::Write::~Write() {
-  loop_.disarm(slow_);
+  if (is_linked()) recent_.remove(*this);
   if (ticket_ == 0) return;
   const WriteListLock lock(bucket_.mutex);
   std::erase(bucket_.writes, this);
@@ -52,14 +52,34 @@ uint64_t WriteOrder::Write::find_overlap(uint64_t limit) const {
 }
 
 // It polls, because the other writes may end on any thread.
-Task<Result<void>> WriteOrder::Write::wait(client::CallContext context) {
+Task<Result<void>> WriteOrder::Write::wait(const client::Client* storage, client::CallContext context) {
   for (Duration pause = milliseconds(1); must_wait(); pause = std::min(pause * 2, kLongestOrderPoll)) {
-    if (loop_.now() >= std::min(context.last_deadline(), context.retry_until))
+    const Time now = recent_.loop_.now();
+    if (now >= context.last_deadline() || (now >= context.retry_until && !storage->has_met_overload()))
       co_return Error(Errc::busy, "an earlier write to the same blocks is still in flight: try again");
-    CO_TRY(co_await loop_.sleep(pause, context.cancel));
+    CO_TRY(co_await recent_.loop_.sleep(pause, context.cancel));
     newest_awaited_ = find_overlap(newest_awaited_);
   }
   co_return Result<void>{};
+}
+
+void WriteOrder::RecentWrites::add(Write& write) {
+  if (writes_.empty()) loop_.arm(timer_, write.slow_at_);
+  writes_.push_back(write);
+}
+
+void WriteOrder::RecentWrites::remove(Write& write) {
+  writes_.erase(writes_.iterator_to(write));
+  if (writes_.empty()) loop_.disarm(timer_);
+}
+
+void WriteOrder::RecentWrites::list_slow(void* self) {
+  auto& recent = *static_cast<RecentWrites*>(self);
+  for (; !recent.writes_.empty(); recent.writes_.pop_front()) {
+    Write& oldest = recent.writes_.front();
+    if (recent.loop_.now() < oldest.slow_at_) return recent.loop_.arm(recent.timer_, oldest.slow_at_);
+    Write::list(&oldest);
+  }
 }
 
 }  // namespace cairn::block

@@ -63,6 +63,7 @@ class MemoryClient final : public Client {
   engine::GroupId system_group() const override { return engine::GroupId(0); }
   std::vector<engine::GroupId> all_groups() const override;
   bool is_near(engine::GroupId group) const override { return !remote_.contains(group); }
+  bool has_met_overload() const override { return overloaded_; }
   uint64_t epoch() const override { return epoch_; }
   uint64_t lost_chunks(engine::GroupId group) const override { return groups_[group.value].lost_chunks; }
 
@@ -98,6 +99,7 @@ class MemoryClient final : public Client {
   bool powered() const { return powered_; }
   // Asked before each call. Empty: no faults.
   void set_fault_hook(std::function<Fault(Operation)> hook) { fault_hook_ = std::move(hook); }
+  void set_overloaded(bool overloaded) { overloaded_ = overloaded; }
   void set_capacity(uint64_t bytes) { options_.capacity = bytes; }
   // Batches that bring data are refused with Errc::no_space, as they are when no chunk has room.
   void set_keys_full(bool full) { keys_full_ = full; }
@@ -177,6 +179,7 @@ class MemoryClient final : public Client {
   std::set<engine::GroupId> remote_;
   std::set<engine::GroupId> leaderless_;
   std::set<engine::GroupId> lagging_;
+  bool overloaded_ = false;
   bool keys_full_ = false;
   std::array<uint64_t, 9> calls_{};
 };

@@ -2,6 +2,7 @@
 #include "block/leased_client.h"
 
 #include <array>
+#include <vector>
 
 #include "block/cluster/cluster_records.h"
 #include "client/srpc_client_call.h"
@@ -242,6 +243,22 @@ TEST_F(OverloadedCalls, OverdueWriteDoesNotFollowAChangeOfItsGroup) {
   client->set_map(next);
   EXPECT_EQ(end_overload(), Errc::busy);
   EXPECT_FALSE(is_written());
+}
+
+TEST_F(OverloadedCalls, ReadOutlastsALapseOfTheLeaseBeyondItsTimeout) {
+  ASSERT_EQ(end_overload(), Errc::ok);
+  renew();
+  std::vector<mem::Buf> taken;
+  while (auto page = home->pool().try_alloc(mem::kPage, mem::Purpose::request)) taken.push_back(*std::move(page));
+  Pending reading;
+  begin(&reading, &client::Client::chunk_read, &*client, chunk(2), 0U, 1U << 20,
+        client::CallContext{.deadline = home->loop().now() + seconds(6), .overload_deadline = Time::never()});
+  world.sim.run_for(seconds(5));
+  taken.clear();
+  world.sim.run_for(seconds(2));
+  EXPECT_EQ(reading.result, std::nullopt);
+  renew();
+  EXPECT_EQ(finish(reading), Errc::ok);
 }
 
 TEST_F(OverloadedCalls, WriteEndsWithItsHost) {
