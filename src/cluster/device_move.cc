@@ -28,6 +28,21 @@ std::optional<size_t> conflicting_replica(const control::ClusterMap& map, engine
   return static_cast<size_t>(replica - replicas.begin());
 }
 
+// A second node can't start from the disk while its own runs, or without that node's other disks.
+std::string advice_instead_of_move(const Survey& survey, Id128 device) {
+  const control::NodeEntry& owner = *survey.map.find_node(survey.map.find_device(device)->node);
+  if (survey.is_up(owner.id)) {
+    return fmt::format(
+        "Put the disk back into node {}, which uses it again with its data; if its path has changed, run there: cairn "
+        "device add PATH",
+        owner.name);
+  }
+  return fmt::format(
+      "Put the disk back into node {} and start that node. If its machine is lost, start a node from all its disks: "
+      "cairnd --data EMPTY_DIRECTORY --set device.path=DISKS",
+      owner.name);
+}
+
 }  // namespace
 
 Result<void> check_device_move(const Survey& survey, Id128 device, Id128 node) {
@@ -43,9 +58,8 @@ Result<void> check_device_move(const Survey& survey, Id128 device, Id128 node) {
   return Error(
       Errc::condition_failed,
       fmt::format("the move would erase the device's replicas of groups that this node has too, and in pool '{}' "
-                  "such groups lack a quorum or two other intact replicas. Start a node from the disks "
-                  "instead: cairnd --data EMPTY_DIRECTORY --set device.path=DISKS",
-                  fmt::join(pools, "', '")));
+                  "such groups lack a quorum or two other intact replicas. {}",
+                  fmt::join(pools, "', '"), advice_instead_of_move(survey, device)));
 }
 
 void cancel_device_move(control::ClusterMap& map, const control::ClusterMap& before, Id128 device) {

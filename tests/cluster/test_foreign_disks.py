@@ -193,6 +193,35 @@ class ClientSignatures(unittest.TestCase):
         self.assertEqual(node.start().s3().get("data", "key").body, body)
 
 
+class SwappedDisks(unittest.TestCase):
+    def test_the_advice_of_the_refused_move_brings_both_back(self):
+        one = coded.Disks(2, 256).start()
+        cluster = self.enterContext(Cluster(1, replicas=2, first=one))
+        other = coded.Disks(2, 256, token=cluster.token)
+        cluster.nodes.append(other)
+        other.start()
+        cluster.wait_healthy()
+        one.s3().create_bucket("data")
+        objects = coded.Objects("data").add(one.s3(), "a", 3)
+        name = cluster.listed()[other.id]["name"]
+        here, there = one.disks[1], other.disks[1]
+        for node in cluster.nodes:
+            node.stop()
+        for old, new in ((here, here + ".out"), (there, here), (here + ".out", there)):
+            os.rename(old, new)
+        for node in cluster.nodes:
+            node.start()
+
+        refusal = one.cli("device", "add", here, timeout=120).stderr
+        self.assertRegex(refusal, f"back into node {name},.*cairn device add PATH")
+        self.assertNotIn("EMPTY_DIRECTORY", refusal)
+        os.rename(here, there + ".new")
+        os.rename(there, here)
+        self.assertIn("all its data", other.answer("device", "add", there + ".new")["warning"])
+        cluster.wait_healthy()
+        objects.check(other.s3())
+
+
 class Joining(unittest.TestCase):
     def test_one_refused_disk_leaves_the_others_blank(self):
         cluster = self.enterContext(Cluster(1, "256MiB", replicas=1))
