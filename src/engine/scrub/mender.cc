@@ -8,6 +8,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "engine/placement_hash.h"
 #include "engine/scrub/refetch.h"
 #include "engine/scrub/slot_watch.h"
 #include "engine/scrub/unit_check.h"
@@ -60,6 +61,24 @@ void list_remaining_pages(ShardState& state, ChunkId chunk, uint32_t index, uint
   }
 }
 
+// The pages of the replacement that `chunk` may share. Chunks that share a unit must stay in one group after any split.
+uint16_t sharable_pages(const ShardState& state, const RepairedUnits::Replacement& replacement, ChunkId chunk) {
+  const auto ours = state.chunks.stat(chunk);
+  const auto theirs = state.chunks.stat(replacement.chunk);
+  if (!ours || !theirs || ours->group != theirs->group || chunk_hash(chunk) != chunk_hash(replacement.chunk)) return 0;
+  const auto places = places_of(state, replacement.chunk, replacement.slot);
+  if (places.empty() || places.front().unit != replacement.unit || !state.dirty.none_of(replacement.unit)) return 0;
+  return places.front().present;
+}
+
+bool have_equal_pages(const UnitSlot& slot, const mem::Buf& first, const mem::Buf& second) {
+  for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
+    const size_t at = size_t{page} * kPageBytes;
+    if (slot.is_present(page) && std::memcmp(&first.bytes()[at], &second.bytes()[at], kPageBytes) != 0) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 // Pages that are on their way home know only their unit: it can't be replaced under them.
@@ -99,34 +118,28 @@ Task<uint16_t> Mender::mend(ChunkId chunk, uint32_t index, CancelToken token, co
   if (co_await has_irreplaceable_page(&state_, chunk, index, token) || !co_await settle(chunk, index))
     co_return kUnitNotRepaired;
   SlotWatch watch(state_.slot_watches, chunk, index);
-  auto memory = co_await state_.context.pool.alloc(kUnitBytes, mem::Purpose::internal, token);
+  // One allocation has both buffers, because waiting for memory while holding some can deadlock.
+  auto memory = co_await state_.context.pool.alloc(size_t{2} * kUnitBytes, mem::Purpose::internal, token);
   const auto places = places_of(state_, chunk, index);
   if (places.empty() || !memory) co_return kUnitNotRepaired;
   UnitSlot whole = places.front();
   for (const UnitSlot& place : places) whole.present |= place.present;
   // Pages that the unit doesn't have are written, too, and must not tell what the memory held before.
   std::memset(memory->writable(), 0, kUnitBytes);
-  const uint16_t spoiled = co_await gather(places, *memory);
+  const mem::Buf content = memory->slice(0, kUnitBytes);
+  const uint16_t spoiled = co_await gather(places, content);
   if (spoiled == 0) co_return spoiled;
-  const uint16_t corrupt = co_await fill_in(chunk, index, places, spoiled, *memory, offered, token);
+  const uint16_t corrupt = co_await fill_in(chunk, index, places, spoiled, content, offered, token);
   if (corrupt == spoiled) co_return corrupt;
   whole.present = static_cast<uint16_t>(whole.present & ~corrupt);
 
   // The reserve is there for this, too, but not for a partial repair, which keeps the old unit.
   const uint64_t keep_free = corrupt == 0 ? 0 : state_.space.reserve_units();
-  if (journal_.fenced() || !state_.space.try_reserve(1, keep_free)) co_return kUnitNotRepaired;
-  const Unit fresh = state_.space.take_home();
-  state_.cache.erase_unit(fresh);  // what a checkpoint kept of its former contents
-  whole.unit = fresh;
-  ++state_.units_in_hand;
-  const bool written = co_await write_and_check(whole, *memory);
-  const auto owner = state_.chunks.find(chunk);
-  const GroupUnits counted(state_, owner == state_.chunks.end() ? GroupId() : owner->second.group);
-  --state_.units_in_hand;
-  if (!written || watch.has_changed() || !take_over(chunk, index, places, whole)) {
-    (void)state_.space.drop(fresh, journal_.next());
-    co_return kUnitNotRepaired;
-  }
+  const Repair repair{
+      .chunk = chunk, .index = index, .places = places, .whole = whole, .content = content, .watch = watch};
+  bool moved = co_await share_replacement(&repair, memory->slice(kUnitBytes, kUnitBytes));
+  if (!moved) moved = co_await write_replacement(&repair, keep_free);
+  if (!moved) co_return kUnitNotRepaired;
   if (corrupt != 0) list_remaining_pages(state_, chunk, index, corrupt);
   const int repaired = std::popcount(spoiled) - std::popcount(corrupt);
   state_.metrics.repaired_pages.add(static_cast<uint64_t>(repaired));
@@ -176,20 +189,69 @@ Task<bool> Mender::write_and_check(UnitSlot slot, mem::Buf memory) {
   co_return co_await read_and_check(state_, slot, slot.present, std::move(memory)) == 0;
 }
 
-bool Mender::take_over(ChunkId chunk, uint32_t index, const std::vector<UnitSlot>& before, const UnitSlot& whole) {
+// Bytes are compared, because different pages can have one checksum. That also verifies the replacement.
+Task<bool> Mender::share_replacement(const Repair* repair, mem::Buf scratch) {
+  const Unit replaced = repair->places.front().unit;
+  const auto earlier = state_.repaired.find(replaced);
+  if (!earlier) co_return false;
+  const ChunkPin pin = state_.slots.pin(earlier->chunk);
+  if (!co_await state_.slots.load(earlier->chunk)) co_return false;
+  const uint16_t pages = sharable_pages(state_, *earlier, repair->chunk);
+  if ((repair->whole.present & ~pages) != 0) co_return false;
+  SlotWatch watch(state_.slot_watches, earlier->chunk, earlier->slot);
+  state_.metrics.read_bytes.add(kUnitBytes);
+  if (!co_await read(state_.context.device, state_.layout.unit_offset(earlier->unit), scratch)) co_return false;
+  if (watch.has_changed() || sharable_pages(state_, *earlier, repair->chunk) != pages) co_return false;
+  if (journal_.fenced() || !is_current(*repair) || !have_equal_pages(repair->whole, repair->content, scratch))
+    co_return false;
+  const GroupUnits counted(state_, state_.chunks.find(repair->chunk)->second.group);
+  state_.space.share(earlier->unit);
+  // The first chunk to be repaired is often the one that clients write to.
+  if (repair->whole.present == pages) state_.repaired.add(replaced, {repair->chunk, repair->index, earlier->unit});
+  take_over(*repair, earlier->unit);
+  co_return true;
+}
+
+Task<bool> Mender::write_replacement(const Repair* repair, uint64_t keep_free) {
+  if (journal_.fenced() || !state_.space.try_reserve(1, keep_free)) co_return false;
+  UnitSlot fresh = repair->whole;
+  fresh.unit = state_.space.take_home();
+  state_.cache.erase_unit(fresh.unit);  // what a checkpoint kept of its former contents
+  ++state_.units_in_hand;
+  const bool written = co_await write_and_check(fresh, repair->content);
+  const auto owner = state_.chunks.find(repair->chunk);
+  const GroupUnits counted(state_, owner == state_.chunks.end() ? GroupId() : owner->second.group);
+  --state_.units_in_hand;
+  if (!written || !is_current(*repair)) {
+    (void)state_.space.drop(fresh.unit, journal_.next());
+    co_return false;
+  }
+  if (const Unit replaced = repair->places.front().unit; state_.space.is_shared(replaced))
+    state_.repaired.add(replaced, {repair->chunk, repair->index, fresh.unit});
+  take_over(*repair, fresh.unit);
+  co_return true;
+}
+
+bool Mender::is_current(const Repair& repair) const {
   const auto same = [](const UnitSlot& a, const UnitSlot& b) {
     return a.unit == b.unit && a.present == b.present && a.crc == b.crc;
   };
-  if (!std::ranges::equal(places_of(state_, chunk, index), before, same) || !all_at_home(before)) return false;
+  return !repair.watch.has_changed() && all_at_home(repair.places) &&
+         std::ranges::equal(places_of(state_, repair.chunk, repair.index), repair.places, same);
+}
+
+void Mender::take_over(const Repair& repair, Unit unit) {
+  const ChunkId chunk = repair.chunk;
+  UnitSlot whole = repair.whole;
+  whole.unit = unit;
   state_.image.before_change(chunk);
   Chunk& found = state_.chunks.find(chunk)->second;
   // Free once a later batch than all that may name them is below the journal's tail. A checkpoint that is under way now
   // has an older tail than that, and the old map.
-  SlotUnits(state_).relocate(found, index, whole, journal_.next());
+  SlotUnits(state_).relocate(found, repair.index, whole, journal_.next());
   if (!found.slots.inherited().empty()) state_.chunks.note_scattered(chunk);
   state_.to_compact.add(chunk);
   listener_.on_unit_moved();
-  return true;
 }
 
 }  // namespace cairn::engine

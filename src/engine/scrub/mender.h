@@ -8,6 +8,8 @@
 //
 // Until that checkpoint the store and the journal speak of the old unit, which stays as it is until then. Afterwards it
 // is free like any other: the drive gives failing sectors another place when they are written.
+//
+// Each user of a shared unit is repaired by itself, but takes the replacement of an earlier one if the bytes are equal.
 #pragma once
 
 #include <vector>
@@ -40,13 +42,27 @@ class Mender {
   Task<uint16_t> mend(ChunkId chunk, uint32_t index, CancelToken token, const OfferedPages* offered = nullptr);
 
  private:
+  // A slot whose repaired content is in memory.
+  struct Repair {
+    ChunkId chunk;
+    uint32_t index = 0;
+    std::vector<UnitSlot> places;  // before the repair
+    UnitSlot whole;                // the pages that move
+    mem::Buf content;
+    const SlotWatch& watch;
+  };
+
   Task<bool> settle(ChunkId chunk, uint32_t index);
   bool all_at_home(const std::vector<UnitSlot>& places) const;
   Task<uint16_t> gather(std::vector<UnitSlot> places, mem::Buf memory);
   Task<uint16_t> fill_in(ChunkId chunk, uint32_t index, std::vector<UnitSlot> places, uint16_t spoiled, mem::Buf memory,
                          const OfferedPages* offered, CancelToken token);
   Task<bool> write_and_check(UnitSlot slot, mem::Buf memory);
-  bool take_over(ChunkId chunk, uint32_t index, const std::vector<UnitSlot>& before, const UnitSlot& whole);
+  Task<bool> share_replacement(const Repair* repair, mem::Buf scratch);
+  Task<bool> write_replacement(const Repair* repair, uint64_t keep_free);
+  bool is_current(const Repair& repair) const;
+  // The slot takes over the caller's reference to `unit`.
+  void take_over(const Repair& repair, Unit unit);
 
   ShardState& state_;
   Journal& journal_;

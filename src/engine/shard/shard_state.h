@@ -24,6 +24,7 @@
 #include "engine/reads/page_cache.h"
 #include "engine/recovery/replay_cases.h"
 #include "engine/scrub/damaged_pages.h"
+#include "engine/scrub/repaired_units.h"
 #include "engine/scrub/scrub_mark.h"
 #include "engine/scrub/signature_table.h"
 #include "engine/scrub/slot_watch.h"
@@ -131,6 +132,7 @@ struct ShardState {
   bool has_damage_record = false;  // the store may have one
   bool has_new_damage = false;     // for which no checkpoint is scheduled yet
   SuspectUnits suspects;
+  RepairedUnits repaired;
   SlotCache slots;
   CheckpointPace pace;
   GroupLogs groups;
