@@ -87,6 +87,15 @@ struct ListStep {
   ChunkId reached{};
 };
 
+// Selects the first `limit` versions of `chunk` whose numbers are in (after, until].
+struct VersionQuery {
+  ChunkId chunk{};                 // need not exist
+  std::optional<GroupId> group{};  // none: any
+  uint32_t after = 0;
+  uint32_t until = UINT32_MAX;
+  size_t limit = SIZE_MAX;
+};
+
 // Adds up: total = free + used + shared + pending + freeing.
 struct SpaceUsage {
   uint64_t total_bytes = 0;    // data area
@@ -234,6 +243,9 @@ class Shard {
   // Up to `limit` (not zero) of the group's ids in (after, until]. The work is bounded, so a step may be short or
   // empty: continue after `reached` until that is `until`.
   virtual ListStep list_group(GroupId group, ChunkId after, ChunkId until, size_t limit) const = 0;
+  // Returns them in ascending order. It may yield, so some may have been deleted, but it skips none that exists when it
+  // returns. The caller keeps the shard open meanwhile.
+  virtual Task<std::vector<ChunkId>> versions(VersionQuery /*query*/) { co_return std::vector<ChunkId>(); }
 
   virtual SpaceUsage usage() const = 0;
   // The group's part of used_bytes and shared_bytes.

@@ -228,6 +228,8 @@ class Group final : private StateMachine {
   // The earlier version of a chunk that it shares most with (control::VersionedChunk); 0: with none, as far as a look
   // at the latest ones tells.
   Task<uint32_t> find_parent(engine::ChunkId chunk);
+  // Calls nearest_versions(), and keeps the shard open meanwhile.
+  Task<std::vector<engine::ChunkId>> find_versions(engine::ChunkId chunk);
   // What the shard says about a chunk of this group.
   std::optional<engine::ChunkStat> chunk_stat(engine::ChunkId chunk) const;
   // What its chunks take on the device: holes nothing, what clones share once.

@@ -58,6 +58,7 @@ ChunkMap::Iterator ChunkMap::look_up(const ChunkId& id) {
 Chunk& ChunkMap::operator[](const ChunkId& id) {
   if (const auto found = find(id); found != end()) return found->second;
   erased_.erase(id);
+  if (on_create_) on_create_(id);
   return resident_[id];
 }
 

@@ -5,10 +5,12 @@
 #include <array>
 #include <bit>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "base/assert.h"
@@ -171,6 +173,7 @@ class ChunkMap {
   Resident::const_iterator end() const { return resident_.end(); }
   // Creates the chunk if there is none.
   Chunk& operator[](const ChunkId& id);
+  void set_on_create(std::function<void(ChunkId)> listener) { on_create_ = std::move(listener); }
   void erase(Iterator chunk);
   void erase(const ChunkId& id) {
     if (const auto found = find(id); found != end()) erase(found);
@@ -206,6 +209,7 @@ class ChunkMap {
   std::optional<ChunkStat> stat_in_index(const ChunkId& id) const;
 
   const Splits* splits_;
+  std::function<void(ChunkId)> on_create_;
   ChunkIndex index_;
   Resident resident_;
   // Both only until the chunk is saved.

@@ -5,6 +5,7 @@
 
 #include "engine/checkpoints/checkpointer.h"
 #include "engine/journal/journal.h"
+#include "engine/maps/version_finder.h"
 #include "engine/reads/reader.h"
 #include "engine/scrub/chunk_verifier.h"
 #include "engine/scrub/scrubber.h"
@@ -72,6 +73,7 @@ class ShardImpl final : public Shard,
   ListStep list_group(GroupId group, ChunkId after, ChunkId until, size_t limit) const override {
     return state_.chunks.list_group(group, after, until, limit);
   }
+  Task<std::vector<ChunkId>> versions(VersionQuery query) override { return versions_.find(query); }
 
   mem::Pool& pool() const override { return state_.context.pool; }
   SpaceUsage usage() const override;
@@ -164,6 +166,7 @@ class ShardImpl final : public Shard,
   Recycler recycler_;
   Scrubber scrubber_;
   ChunkVerifier verifier_{state_, journal_, static_cast<Scrubber::Listener&>(*this)};
+  VersionFinder versions_{state_.context.loop, state_.chunks};
   std::vector<Entry> recovered_;
   UnitLoan* loan_ = nullptr;
 

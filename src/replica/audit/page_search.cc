@@ -6,29 +6,10 @@
 #include <vector>
 
 #include "base/crc32c.h"
-#include "control/placement.h"
 #include "mem/copy.h"
+#include "replica/groups/parent_search.h"
 
 namespace cairn::replica {
-
-std::vector<engine::ChunkId> versions_on(const engine::Shard& shard, engine::ChunkId chunk) {
-  using control::VersionedChunk;
-  std::vector<engine::ChunkId> versions{chunk};
-  if (!VersionedChunk::is(chunk)) return versions;
-  VersionedChunk version = VersionedChunk::of(chunk);
-  for (version.version = 0;;) {
-    VersionedChunk last = version;
-    last.number = UINT32_MAX;
-    const std::vector<engine::ChunkId> next = shard.list(last.id(), 1);
-    last.version = UINT32_MAX;
-    if (next.empty() || next.front() > last.id()) break;
-    version.version = VersionedChunk::of(next.front()).version;
-    if (version.id() != chunk) versions.push_back(version.id());
-  }
-  std::reverse(versions.begin() + 1, std::lower_bound(versions.begin() + 1, versions.end(), chunk));
-  return versions;
-}
-
 namespace {
 
 // Where the entry's payload has the byte at `offset` of its chunk.
@@ -72,7 +53,8 @@ Task<Result<mem::Buf>> find_page(engine::Shard* shard, engine::ChunkId chunk, en
     CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, *at, page, wanted.crc));
     if (matches) co_return page;
   }
-  for (const engine::ChunkId& version : versions_on(*shard, chunk)) {
+  const std::vector<engine::ChunkId> versions = co_await nearest_versions(shard, chunk);
+  for (const engine::ChunkId& version : versions) {
     const auto data = co_await shard->read(version, offset, engine::kPageBytes, token, mem::Purpose::request);
     CO_TRY(const bool matches, fill_and_compare(shard->pool(), data, 0, page, wanted.crc));
     *is_from_chunk = matches && version == chunk;

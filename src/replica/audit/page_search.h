@@ -2,15 +2,9 @@
 // search begins with the newest.
 #pragma once
 
-#include <vector>
-
 #include "engine/shard.h"
 
 namespace cairn::replica {
-
-// The chunk itself comes first, then its earlier versions and then its later ones, each from the nearest on.
-// Some of them may not exist.
-std::vector<engine::ChunkId> versions_on(const engine::Shard& shard, engine::ChunkId chunk);
 
 // Looks in recovered writes that are not applied, in the chunk, and in the other versions that it may be a clone of.
 // Returns an empty buffer if the shard does not have the page. After an error it may have it.

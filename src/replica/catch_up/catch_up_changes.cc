@@ -8,7 +8,6 @@
 #include "replica/catch_up/catch_up.h"
 #include "replica/catch_up/change_frames.h"
 #include "replica/catch_up/unit_sharing.h"
-#include "replica/groups/parent_search.h"
 #include "replica/small_or_data.h"
 
 namespace cairn::replica {
@@ -41,7 +40,7 @@ Task<std::vector<engine::ChunkId>> assign_local_parents(const CatchUp::Context* 
     if (!control::VersionedChunk::is(clone.id)) continue;
     co_await context->loop.yield();  // Many short walks add up.
     const uint32_t version = control::VersionedChunk::of(clone.id).version;
-    auto earlier = co_await scan_versions(&context->loop, &copy.shard(), copy.id(), clone.id, 0, version, SIZE_MAX);
+    auto earlier = co_await copy.shard().versions({.chunk = clone.id, .group = copy.id(), .until = version});
     std::ranges::reverse(earlier);
     if (earlier.empty()) continue;
     const auto deleted = std::ranges::find_if(earlier, is_gone);

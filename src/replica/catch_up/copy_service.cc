@@ -5,7 +5,6 @@
 
 #include "base/sha256.h"
 #include "kv/batch.h"
-#include "replica/audit/page_search.h"
 #include "replica/catch_up/change_frames.h"
 #include "replica/catch_up/unit_digests.h"
 #include "replica/group_copy.h"
@@ -222,9 +221,11 @@ CopyService::Reply<methods::CopyVersions> CopyService::versions(srpc::CallContex
   while (listed < chunks.size() && frames.size() < kFullResponseBytes) {
     const engine::ChunkId chunk = chunks[listed++];
     co_await context.loop.yield();
-    CO_TRY(const Group* group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
+    CO_TRY(Group * group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
+    const std::vector<engine::ChunkId> found = co_await group->find_versions(chunk);
+    CO_TRY(group, leading(request.meta.group, request.meta.term, raft::Index(request.meta.seen)));
     const engine::Index since = group->raft()->state().changed_after(raft::Index(request.meta.since));
-    for (const engine::ChunkId& version : versions_on(group->shard(), chunk)) {
+    for (const engine::ChunkId& version : found) {
       const auto stat = group->chunk_stat(version);
       if (!stat) continue;
       methods::VersionFrame frame{};

@@ -12,7 +12,6 @@
 #include "reactor/sync.h"
 #include "replica/catch_up/unit_digests.h"
 #include "replica/catch_up/unit_sharing.h"
-#include "replica/groups/parent_search.h"
 
 namespace cairn::replica {
 namespace {
@@ -72,7 +71,7 @@ Task<engine::ChunkId> most_similar_version(const CopyTarget::Context* context, G
   constexpr size_t kMaxEarlierVersions = 4;
   constexpr size_t kMaxVersions = 5;
   std::vector<engine::ChunkId> versions;
-  auto all = co_await scan_versions(&context->loop, &copy->shard(), copy->id(), chunk.id, 0, UINT32_MAX, SIZE_MAX);
+  auto all = co_await copy->shard().versions({.chunk = chunk.id, .group = copy->id()});
   std::reverse(all.begin(), std::ranges::lower_bound(all, chunk.id));
   for (const engine::ChunkId& id : all) {
     if (versions.size() < (id < chunk.id ? kMaxEarlierVersions : kMaxVersions) && copy->chunk_stat(id))
@@ -409,7 +408,8 @@ Task<Result<bool>> CopyTarget::begin_chunk(ListedChunk chunk) {
   // The source names only earlier versions, but a range clone can also come from a later one.
   if (parent.is_zero() && chunk.size > 0 && context_.source.has_digests() && control::VersionedChunk::is(chunk.id)) {
     const uint32_t version = control::VersionedChunk::of(chunk.id).version;
-    const auto later = versions_between(copy_.shard(), copy_.id(), chunk.id, version, UINT32_MAX, 1);
+    const auto later =
+        co_await copy_.shard().versions({.chunk = chunk.id, .group = copy_.id(), .after = version, .limit = 1});
     if (!later.empty()) parent = later.front();
   }
   const auto stat = copy_.chunk_stat(parent);
@@ -430,7 +430,7 @@ Task<Result<void>> CopyTarget::take_what_differs(Piece piece) {
   const std::string ours = co_await local_digests(&context_, &copy_, piece);
   const std::vector<engine::Extent> differing = differing_ranges(piece.range, ours, *theirs);
   if (differing.empty()) co_return Result<void>{};
-  const std::vector<engine::ChunkId> candidates = sharing_candidates(copy_, piece.chunk);
+  const std::vector<engine::ChunkId> candidates = co_await sharing_candidates(&copy_, piece.chunk);
   for (const engine::Extent& range : differing) {
     const Piece part{piece.chunk, range};
     std::string digests = digests_from(*theirs, range.offset - piece.range.offset);
@@ -441,7 +441,7 @@ Task<Result<void>> CopyTarget::take_what_differs(Piece piece) {
 }
 
 Task<Result<void>> CopyTarget::write_what_differs(engine::ChunkId chunk, uint32_t offset, mem::BufChain data) {
-  const std::vector<engine::ChunkId> candidates = sharing_candidates(copy_, chunk);
+  const std::vector<engine::ChunkId> candidates = co_await sharing_candidates(&copy_, chunk);
   for (size_t at = 0; at < data.size(); at += engine::kUnitBytes) {
     const size_t length = std::min<size_t>(engine::kUnitBytes, data.size() - at);
     const uint32_t position = offset + static_cast<uint32_t>(at);

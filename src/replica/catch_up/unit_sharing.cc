@@ -51,21 +51,21 @@ Task<Result<void>> share_with_candidate(const CopyTarget::Context* context, Grou
 
 }  // namespace
 
-std::vector<engine::ChunkId> sharing_candidates(Group& copy, engine::ChunkId chunk, engine::ChunkId hint) {
+Task<std::vector<engine::ChunkId>> sharing_candidates(Group* copy, engine::ChunkId chunk, engine::ChunkId hint) {
   std::vector<engine::ChunkId> candidates;
-  if (!control::VersionedChunk::is(chunk)) return candidates;
+  if (!control::VersionedChunk::is(chunk)) co_return candidates;
   const auto add = [&](const std::vector<engine::ChunkId>& versions) {
     for (const engine::ChunkId& id : versions) {
       if (id != chunk && std::ranges::count(candidates, id) == 0) candidates.push_back(id);
     }
   };
-  if (!hint.is_zero() && copy.chunk_stat(hint)) add({hint});
+  if (!hint.is_zero() && copy->chunk_stat(hint)) add({hint});
   // Each candidate costs a read. The oldest version is often a template, and the neighbours are siblings.
   const uint32_t version = control::VersionedChunk::of(chunk).version;
-  add(versions_between(copy.shard(), copy.id(), chunk, 0, version, 1));
-  add(preceding_versions(copy.shard(), copy.id(), chunk, 2));
-  add(versions_between(copy.shard(), copy.id(), chunk, version, UINT32_MAX, 1));
-  return candidates;
+  add(co_await copy->shard().versions({.chunk = chunk, .group = copy->id(), .until = version, .limit = 1}));
+  add(co_await preceding_versions(&copy->shard(), copy->id(), chunk, 2));
+  add(co_await copy->shard().versions({.chunk = chunk, .group = copy->id(), .after = version, .limit = 1}));
+  co_return candidates;
 }
 
 Task<Result<std::vector<engine::Extent>>> share_units(const CopyTarget::Context* context, Group* copy,
@@ -87,7 +87,7 @@ Task<Result<std::vector<engine::Extent>>> share_units(const CopyTarget::Context*
 Task<Result<std::vector<CopyTarget::Piece>>> share_pieces(const CopyTarget::Context* context, Group* copy,
                                                           engine::ChunkId hint, std::vector<CopyTarget::Piece> pieces) {
   if (pieces.empty()) co_return pieces;
-  const std::vector<engine::ChunkId> candidates = sharing_candidates(*copy, pieces.front().chunk, hint);
+  const std::vector<engine::ChunkId> candidates = co_await sharing_candidates(copy, pieces.front().chunk, hint);
   std::vector<CopyTarget::Piece> remaining;
   for (CopyTarget::Piece piece : pieces) {
     const uint32_t head = (engine::kUnitBytes - piece.range.offset % engine::kUnitBytes) % engine::kUnitBytes;

@@ -13,7 +13,7 @@
 namespace cairn::replica {
 
 // Returns the few local versions that are most likely to have units of `chunk`, beginning with `hint` if that exists.
-std::vector<engine::ChunkId> sharing_candidates(Group& copy, engine::ChunkId chunk, engine::ChunkId hint = {});
+Task<std::vector<engine::ChunkId>> sharing_candidates(Group* copy, engine::ChunkId chunk, engine::ChunkId hint = {});
 
 // Clones each unit of `piece` that a candidate has, and returns the remaining ranges. The piece begins at a unit, and
 // `digests` are the source's unit_digests() from there on.

@@ -169,6 +169,11 @@ Task<uint32_t> Group::find_parent(engine::ChunkId chunk) {
   co_return co_await search_parent(&context_.loop, &context_.shard, id_, chunk);
 }
 
+Task<std::vector<engine::ChunkId>> Group::find_versions(engine::ChunkId chunk) {
+  const UnderWay under_way(*this);
+  co_return co_await nearest_versions(&context_.shard, chunk);
+}
+
 std::optional<engine::ChunkStat> Group::chunk_stat(engine::ChunkId chunk) const {
   auto stat = context_.shard.stat(chunk);
   if (stat && stat->group != id_) return std::nullopt;

@@ -2,47 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
-#include <utility>
 #include <vector>
 
 #include "control/placement.h"
 
 namespace cairn::replica {
 namespace {
-
-// A file system has a version for each chunk that it has copied, so a walk can be very long.
-constexpr size_t kVersionLookupsPerTurn = 512;
-
-// Collects the first `limit` versions of `chunk` in `group` whose numbers are in (after, until].
-struct VersionWalk {
-  engine::GroupId group;
-  engine::ChunkId chunk;
-  uint32_t after;
-  uint32_t until;
-  size_t limit;
-  std::vector<engine::ChunkId> found{};
-
-  // Returns false if the budget of lookups runs out first. Another call continues the walk.
-  bool advance(const engine::Shard& shard, size_t& budget) {
-    auto version = control::VersionedChunk::of(chunk);
-    const auto last_id_of = [&version](uint32_t layer) {
-      control::VersionedChunk last = version;
-      last.version = layer;
-      last.number = UINT32_MAX;
-      return last.id();
-    };
-    for (; after < until && found.size() < limit; --budget) {
-      if (budget == 0) return false;
-      // Most version numbers belong to deleted layers, so this skips to the next one that has a chunk.
-      const auto next = shard.list(last_id_of(after), 1);
-      if (next.empty() || next.front() > last_id_of(until)) break;
-      after = control::VersionedChunk::of(next.front()).version;
-      version.version = after;
-      if (const auto stat = shard.stat(version.id()); stat && stat->group == group) found.push_back(version.id());
-    }
-    return true;
-  }
-};
 
 uint32_t version_number_before(engine::ChunkId chunk) {
   return std::max<uint32_t>(control::VersionedChunk::of(chunk).version, 1) - 1;
@@ -55,36 +20,26 @@ uint32_t version_window_start(uint32_t until, uint64_t width) {
 
 }  // namespace
 
-Task<std::vector<engine::ChunkId>> scan_versions(Loop* loop, const engine::Shard* shard, engine::GroupId group,
-                                                 engine::ChunkId chunk, uint32_t after, uint32_t until, size_t limit) {
-  VersionWalk walk{.group = group, .chunk = chunk, .after = after, .until = until, .limit = limit};
-  for (size_t budget = kVersionLookupsPerTurn; !walk.advance(*shard, budget); budget = kVersionLookupsPerTurn)
-    co_await loop->yield();
-  co_return std::move(walk.found);
+Task<std::vector<engine::ChunkId>> nearest_versions(engine::Shard* shard, engine::ChunkId chunk) {
+  std::vector<engine::ChunkId> versions = co_await shard->versions({.chunk = chunk});
+  std::erase(versions, chunk);
+  std::reverse(versions.begin(), std::ranges::lower_bound(versions, chunk));
+  versions.insert(versions.begin(), chunk);
+  co_return versions;
 }
 
-std::vector<engine::ChunkId> versions_between(const engine::Shard& shard, engine::GroupId group, engine::ChunkId chunk,
-                                              uint32_t after, uint32_t until, size_t limit) {
-  VersionWalk walk{.group = group, .chunk = chunk, .after = after, .until = until, .limit = limit};
-  size_t budget = kVersionLookupsPerTurn;
-  walk.advance(shard, budget);
-  return std::move(walk.found);
-}
-
-std::vector<engine::ChunkId> preceding_versions(const engine::Shard& shard, engine::GroupId group,
-                                                engine::ChunkId chunk, size_t limit) {
+Task<std::vector<engine::ChunkId>> preceding_versions(engine::Shard* shard, engine::GroupId group,
+                                                      engine::ChunkId chunk, size_t limit) {
   std::vector<engine::ChunkId> found;
   uint32_t until = version_number_before(chunk);
-  size_t budget = kVersionLookupsPerTurn;
-  for (uint64_t width = limit; until > 0 && found.size() < limit && budget > 0; width *= 2) {
+  for (uint64_t width = limit; until > 0 && found.size() < limit; width *= 2) {
     const uint32_t after = version_window_start(until, width);
-    VersionWalk walk{.group = group, .chunk = chunk, .after = after, .until = until, .limit = SIZE_MAX};
-    walk.advance(shard, budget);
-    found.insert(found.end(), walk.found.rbegin(), walk.found.rend());
+    const auto window = co_await shard->versions({.chunk = chunk, .group = group, .after = after, .until = until});
+    found.insert(found.end(), window.rbegin(), window.rend());
     until = after;
   }
   if (found.size() > limit) found.resize(limit);
-  return found;
+  co_return found;
 }
 
 Task<uint32_t> search_parent(Loop* loop, engine::Shard* shard, engine::GroupId group, engine::ChunkId chunk) {
@@ -106,7 +61,7 @@ Task<uint32_t> search_parent(Loop* loop, engine::Shard* shard, engine::GroupId g
     if (compared < std::min(kMaxNearestVersions, (own.size() - most) * kVersionsPerMissingUnit)) {
       for (; until > 0 && earlier.size() < compared + kVersionsPerStep; width *= 2) {
         const uint32_t after = version_window_start(until, width);
-        const auto window = co_await scan_versions(loop, shard, group, chunk, after, until, SIZE_MAX);
+        const auto window = co_await shard->versions({.chunk = chunk, .group = group, .after = after, .until = until});
         earlier.insert(earlier.end(), window.rbegin(), window.rend());
         until = after;
       }
@@ -114,7 +69,7 @@ Task<uint32_t> search_parent(Loop* loop, engine::Shard* shard, engine::GroupId g
         candidates.push_back(earlier[i]);
     } else {
       // Any number of siblings may lie between a clone and its template.
-      candidates = co_await scan_versions(loop, shard, group, chunk, 0, until, kOldestVersions);
+      candidates = co_await shard->versions({.chunk = chunk, .group = group, .until = until, .limit = kOldestVersions});
       for (size_t i = earlier.size(); i > compared && candidates.size() < kOldestVersions; --i)
         candidates.push_back(earlier[i - 1]);
     }

@@ -10,7 +10,6 @@
 #include "engine/own_crc.h"
 #include "mem/copy.h"
 #include "reactor/deadline.h"
-#include "replica/audit/page_search.h"
 #include "replica/member_tail.h"
 #include "replica/peers/stale_pages.h"
 #include "replica/small_or_data.h"
@@ -83,7 +82,8 @@ Task<Result<mem::BufChain>> read_best_version(GroupHost* host, srpc::Message<met
   const auto group = [&] { return host->addressed(engine::GroupId(meta.group), request->tail); };
   engine::ChunkId best = meta.chunk;
   size_t most = 0;
-  const std::vector<engine::ChunkId> versions = versions_on(group()->shard(), meta.chunk);
+  const std::vector<engine::ChunkId> versions = co_await group()->find_versions(meta.chunk);
+  if (group() == nullptr) co_return Error(Errc::unavailable, "the replica is being removed");
   for (const engine::ChunkId& version : versions) {
     auto data = co_await group()->copy_read(version, meta.offset, meta.length, token);
     if (data) data = co_await fill_up(&host->peers()->pool(), *std::move(data), meta.length, token);
