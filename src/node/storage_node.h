@@ -40,6 +40,7 @@
 #include "reactor/loop.h"
 #include "reactor/task.h"
 #include "replica/audit_service.h"
+#include "replica/copying_reactors.h"
 #include "replica/group_host.h"
 #include "replica/peer_repair.h"
 #include "replica/raft_service.h"
@@ -73,7 +74,8 @@ class StorageNode {
     raft::PlantedBug bug = raft::PlantedBug::none;  // set by the simulator alone
     std::optional<uid_t> owner{};                   // see srpc::ServerOptions
     uint32_t fragment_bytes = erasure::kFragmentBytes;
-    std::optional<uint64_t> change_log_bytes{};  // see replica::Peers::Context
+    std::optional<uint64_t> change_log_bytes{};            // see replica::Peers::Context
+    replica::CopyingReactors* copying_reactors = nullptr;  // see replica::CopyRate
   };
   // A shard of this reactor with its own part of a store. Both outlive the node.
   struct Seat {

@@ -32,7 +32,7 @@ class CatchUps {
   using OpenCopy = std::function<Task<std::unique_ptr<Group>>(Group& group)>;
 
   // The host has peers, and outlives it.
-  CatchUps(GroupHost& host, OpenCopy open_copy);
+  CatchUps(GroupHost& host, CopyingReactors* reactors, OpenCopy open_copy);
 
   // The group's replica here must copy, and does from now on. Nothing happens if it does already.
   void begin(Group& group);
@@ -44,7 +44,7 @@ class CatchUps {
   Task<void> close();
 
   CopyStatus status() const;
-  // What all of them may copy in a second, from now on. 0: they yield to clients by themselves.
+  // What the node may copy in a second, from now on. 0: they yield to clients by themselves.
   void set_rate(uint64_t bytes) { rate_.set(bytes); }
   CopyRate& rate() { return rate_; }
 

@@ -9,14 +9,19 @@
 #include "reactor/loop.h"
 #include "reactor/task.h"
 #include "replica/client_load.h"
+#include "replica/copying_reactors.h"
 
 namespace cairn::replica {
 
 class CopyRate {
  public:
-  explicit CopyRate(Loop& loop) : loop_(loop) {}
+  // `reactors` outlives it. Null: no other reactor shares the limit.
+  explicit CopyRate(Loop& loop, CopyingReactors* reactors = nullptr) : loop_(loop), reactors_(reactors) {}
+  CopyRate(const CopyRate&) = delete;
+  CopyRate& operator=(const CopyRate&) = delete;
+  ~CopyRate();
 
-  // 0: no limit.
+  // Sets the node's limit, of which each reactor that is copying gets an equal share. 0: no limit.
   void set(uint64_t bytes_per_second) {
     pay_off();
     rate_ = static_cast<double>(bytes_per_second);
@@ -24,15 +29,7 @@ class CopyRate {
   bool is_limited() const { return rate_ > 0; }
 
   // Waits until what was taken before is paid for. Errors: the token's reason.
-  Task<Result<void>> take(uint64_t bytes, CancelToken cancel) {
-    constexpr double kLongestWaitSeconds = 0.1;
-    for (pay_off(); owed_ > 0; pay_off()) {
-      const double wait = std::min(owed_ / rate_, kLongestWaitSeconds);
-      CO_TRY(co_await loop_.sleep(microseconds(1 + static_cast<int64_t>(wait * 1e6)), cancel));
-    }
-    owed_ = static_cast<double>(bytes);
-    co_return Result<void>{};
-  }
+  Task<Result<void>> take(uint64_t bytes, CancelToken cancel);
 
   // Clients that saturate a node must not starve its rebuild.
   static constexpr double kFloorBytesPerSecond = 32 << 20;
@@ -49,12 +46,18 @@ class CopyRate {
 
  private:
   void adjust();
+  double share() const;
+  void leave_if_idle();
   void pay_off() {
-    owed_ = is_limited() ? std::max(0.0, owed_ - rate_ * (loop_.now() - paid_).seconds()) : 0;
+    owed_ = is_limited() ? std::max(0.0, owed_ - share() * (loop_.now() - paid_).seconds()) : 0;
     paid_ = loop_.now();
   }
 
   Loop& loop_;
+  CopyingReactors* const reactors_;
+  // Invariant: it is armed exactly while this reactor counts in `reactors_`.
+  Timer idle_check_{[](void* self) { static_cast<CopyRate*>(self)->leave_if_idle(); }, this};
+  bool has_taken_ = false;  // since the last idle check
   double rate_ = 0;
   double owed_ = 0;  // bytes, as of `paid_`
   Time paid_{};

@@ -142,7 +142,6 @@ class GroupHost {
   bool holds_earlier_member(const ShardRef& ref, engine::GroupId group) const;
   static void tick(void* self);
   void keep_ticking();
-  void share_rebuild_rate();
   void follow_format(engine::Shard& shard) const;
   static void give_up(void* self);
   // Brings the replicated groups here to what the map says: some are new here, some have gone, some were alone before.

@@ -234,6 +234,7 @@ Result<void> Process::make_parts() {
                                .wall_clock = wall_clock_,
                                .file_cache = file_cache_.emplace(resources_.file_cache_bytes),
                                .index_quota = index_quota_.emplace(resources_.index_limit_bytes),
+                               .copying_reactors = copying_reactors_,
                                .life = Id128::random(rng_)});
   TRY(parts_, Parts::create(*shared_, numa));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),

@@ -33,7 +33,8 @@ StorageNode::Options storage_options(const Part::Shared& shared, uint32_t index,
                     .index_quota = &shared.index_quota},
           .keys = keys,
           .owner = shared.settings.srpc_keys == "auto" ? std::optional(::geteuid()) : std::nullopt,
-          .change_log_bytes = shared.settings.store_change_log};
+          .change_log_bytes = shared.settings.store_change_log,
+          .copying_reactors = &shared.copying_reactors};
 }
 
 }  // namespace

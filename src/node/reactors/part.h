@@ -23,6 +23,7 @@
 #include "node/storage_node.h"
 #include "reactor/offload.h"
 #include "reactor/worker.h"
+#include "replica/copying_reactors.h"
 #include "srpc/key_ring.h"
 
 namespace cairn::node {
@@ -43,6 +44,7 @@ class Part {
     const WallClock& wall_clock;
     CacheBudget& file_cache;
     engine::IndexQuota& index_quota;
+    replica::CopyingReactors& copying_reactors;
     Id128 life;  // of this process
   };
 

@@ -24,12 +24,12 @@ constexpr Duration kGatherAtMost = seconds(3);
 
 }  // namespace
 
-CatchUps::CatchUps(GroupHost& host, OpenCopy open_copy)
+CatchUps::CatchUps(GroupHost& host, CopyingReactors* reactors, OpenCopy open_copy)
     : host_(host),
       loop_(host.loop()),
       peers_(*host.peers()),
       open_copy_(std::move(open_copy)),
-      rate_(loop_),
+      rate_(loop_, reactors),
       changed_(loop_),
       scope_(loop_) {}
 

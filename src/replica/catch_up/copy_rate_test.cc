@@ -57,7 +57,8 @@ struct CopyRateTest : ::testing::Test {
 
   TestLoop loop{1};
   ClientLoad load{loop};
-  CopyRate rate{loop};
+  CopyingReactors reactors;
+  CopyRate rate{loop, &reactors};
   Duration seek = microseconds(10);
   uint32_t bytes_per_us = 1000;
   Duration elsewhere = milliseconds(1);  // the part of a client's latency that the device does not cause
@@ -94,6 +95,18 @@ TEST_F(CopyRateTest, AnOperatorsLimitOverridesTheClients) {
   at_source = ClientState::delayed;
   rate.set(200 * kMiB);
   EXPECT_NEAR(static_cast<double>(mib_per_second(1, 2)), 200, 5);
+}
+
+TEST_F(CopyRateTest, OnlyTheReactorsThatCopyShareTheLimit) {
+  CopyRate other(loop, &reactors);
+  rate.set(200 * kMiB);
+  other.set(200 * kMiB);
+  EXPECT_NEAR(static_cast<double>(mib_per_second(0, 2)), 200, 5);
+  // At half of the limit, this lasts for four seconds.
+  ASSERT_TRUE(loop.run(&CopyRate::take, &other, 400 * kMiB, CancelToken()));
+  EXPECT_NEAR(static_cast<double>(mib_per_second(0, 3)), 100, 5);
+  (void)mib_per_second(0, 2);
+  EXPECT_NEAR(static_cast<double>(mib_per_second(0, 2)), 200, 5);
 }
 
 }  // namespace

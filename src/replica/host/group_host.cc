@@ -55,7 +55,7 @@ GroupHost::GroupHost(Loop& loop, Registry& registry)
 GroupHost::GroupHost(const Peers::Context& context) : GroupHost(context.loop, context.registry) {
   if (context.clock != nullptr) clock_ = context.clock;
   peers_ = std::make_unique<Peers>(context);
-  catch_ups_ = std::make_unique<CatchUps>(*this, [this](Group& group) {
+  catch_ups_ = std::make_unique<CatchUps>(*this, context.copying_reactors, [this](Group& group) {
     const auto found = find_copy(group.id(), [&](const Copy& copy) { return copy.group.get() == &group; });
     ASSERT(found != groups_.end());
     return open_group(*find_shard(found->second.place), group.id(), As::copy);
@@ -241,16 +241,9 @@ const GroupHost::ShardRef* GroupHost::find_shard(const control::ReplicaEntry& pl
   return found == shards_.end() ? nullptr : &*found;
 }
 
-// The map's rate is that of the node, whose reactors copy side by side.
-void GroupHost::share_rebuild_rate() {
-  const control::DeviceEntry* device = map_.find_device(shards_.front().device);
-  const uint64_t reactors = device == nullptr ? 1 : map_.find_node(device->node)->poll_groups;
-  catch_ups_->set_rate(map_.rebuild_rate == 0 ? 0 : std::max<uint64_t>(1, map_.rebuild_rate / reactors));
-}
-
 void GroupHost::begin_settling() {
   if (shards_.empty() || scope_.token().cancelled()) return;
-  if (peers_ != nullptr) share_rebuild_rate();
+  if (peers_ != nullptr) catch_ups_->set_rate(map_.rebuild_rate);
   settle_again_ = true;
   if (std::exchange(settling_, true)) return;
   settled_.reset();

@@ -24,6 +24,7 @@
 #include "reactor/scope.h"
 #include "reactor/sync.h"
 #include "replica/connectors.h"
+#include "replica/copying_reactors.h"
 #include "replica/peers/entry_frames.h"
 #include "replica/peers/quiet_session.h"
 #include "replica/peers/raft_methods.h"
@@ -61,7 +62,8 @@ class Peers {
     const srpc::KeyRing* keys = nullptr;  // of the cluster
     const Clock* clock = nullptr;         // that never stands still (RaftLog::Context); null: the loop's
     raft::PlantedBug bug = raft::PlantedBug::none;
-    std::optional<uint64_t> change_log_bytes{};  // the limit of each group's StoredChanges; none: by its size
+    std::optional<uint64_t> change_log_bytes{};   // the limit of each group's StoredChanges; none: by its size
+    CopyingReactors* copying_reactors = nullptr;  // see CopyRate
   };
   explicit Peers(const Context& context);
   Peers(const Peers&) = delete;

@@ -196,6 +196,7 @@ void ClusterMachine::start(Disk disk) {
   ASSERT(!running());
   users_ = std::make_unique<Scope>(loop_);
   node::StorageNode::Options options;
+  options.copying_reactors = &copying_reactors_;
   options.node = id();
   options.life = Id128::random(world_.sim.rng());
   options.map = map_;

@@ -20,6 +20,7 @@
 #include "mem/arena.h"
 #include "node/storage_node.h"
 #include "reactor/scope.h"
+#include "replica/copying_reactors.h"
 #include "scenarios/replica/replica_world.h"
 
 namespace cairn::scenarios {
@@ -173,6 +174,7 @@ class ClusterMachine final : private cluster::Witness::Node {
   DriftingClock clock_{loop_};
   SystemCalendar system_calendar_{world_};
   std::optional<mem::Arena> arena_;  // for all reactors but the first
+  replica::CopyingReactors copying_reactors_;
   std::deque<SimReactor> reactors_;
   Scope scope_;
   Net::Node address_ = 0;
