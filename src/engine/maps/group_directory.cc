@@ -12,11 +12,20 @@ namespace {
 constexpr size_t kMaxGroupsPerRange = 512;
 constexpr uint64_t kDirectoryNodeBytes = 112;  // with the allocator's overhead
 
+void include_hashes(HashRange& range, HashRange more) {
+  range = {std::min(range.first, more.first), std::max(range.last, more.last)};
+}
+
+void include_hash_of(HashRange& range, ChunkId id) {
+  const uint32_t hash = chunk_hash(id);
+  include_hashes(range, {hash, hash});
+}
+
 }  // namespace
 
-bool GroupDirectory::Range::may_have_any(std::span<const GroupId> groups) const {
-  const auto has = [this](GroupId group) { return std::ranges::binary_search(counts, group, {}, &Count::group); };
-  return has_overflowed || std::ranges::any_of(groups, has);
+bool GroupDirectory::Range::may_have(GroupId group, HashRange wanted) const {
+  if (wanted.last < hashes.first || hashes.last < wanted.first) return false;
+  return has_overflowed || std::ranges::binary_search(counts, group, {}, &Count::group);
 }
 
 uint64_t GroupDirectory::memory_bytes() const {
@@ -26,12 +35,14 @@ uint64_t GroupDirectory::memory_bytes() const {
 bool GroupDirectory::add(ChunkId id, GroupId group) {
   Range& range = ranges_.lower_bound(id)->second;
   count(range, {.group = group, .entries = 1});
+  include_hash_of(range.hashes, id);
   return ++range.entries == kMaxRangeEntries + 1;
 }
 
 void GroupDirectory::append(ChunkId id, GroupId group) {
   auto& [last, range] = *ranges_.lower_bound(id);
   count(range, {.group = group, .entries = 1});
+  include_hash_of(range.hashes, id);
   if (++range.entries >= kRangeEntries && id != last) ranges_.emplace(id, std::exchange(range, {}));
 }
 
@@ -74,6 +85,7 @@ void GroupDirectory::merge_into_next_if_small(Ranges::iterator range) {
   const auto next = std::next(range);
   if (next == ranges_.end() || range->second.entries + next->second.entries > kRangeEntries) return;
   next->second.entries += range->second.entries;
+  include_hashes(next->second.hashes, range->second.hashes);
   if (range->second.has_overflowed) drop_counts(next->second);
   for (const Count one : range->second.counts) count(next->second, one);
   clear(range->second);

@@ -9,9 +9,9 @@
 #include <bit>
 #include <cstdint>
 #include <map>
-#include <span>
 #include <vector>
 
+#include "engine/placement_hash.h"
 #include "engine/types.h"
 
 namespace cairn::engine {
@@ -29,10 +29,12 @@ class GroupDirectory {
   };
   struct Range {
     uint32_t entries = 0;
-    bool has_overflowed = false;  // It has too many groups to count, so no listing skips it.
+    bool has_overflowed = false;  // It has too many groups to count, so it may have any.
     std::vector<Count> counts;    // ascending by group; none is zero
+    // It contains the hashes of all entries, and does not shrink when one is removed.
+    HashRange hashes{.first = UINT32_MAX, .last = 0};
 
-    bool may_have_any(std::span<const GroupId> groups) const;
+    bool may_have(GroupId group, HashRange wanted) const;
   };
   using Ranges = std::map<ChunkId, Range>;
 

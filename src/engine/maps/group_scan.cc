@@ -34,13 +34,18 @@ GroupScanStep scan_group(const ChunkIndex& index, const Splits& splits, GroupSca
   ASSERT(scan.limit > 0);
   GroupScanStep step{.reached = scan.until};
   if (scan.after && !(*scan.after < scan.until)) return step;
-  const std::vector<GroupId> lineage = splits.lineage(scan.group);
+  const std::vector<Splits::Origin> lineage = splits.lineage(scan.group);
+  std::vector<GroupId> present;
   const GroupDirectory::Ranges& ranges = index.directory().ranges();
   for (auto range = scan.after ? ranges.upper_bound(*scan.after) : ranges.begin();; ++range) {
     ASSERT(range != ranges.end());
     step.reached = std::min(range->first, scan.until);
     step.cost += kDirectoryRangeCost;
-    if (range->second.may_have_any(lineage)) scan_pages(index, splits, scan, lineage, step);
+    present.clear();
+    for (const Splits::Origin& origin : lineage) {
+      if (range->second.may_have(origin.group, origin.hashes)) present.push_back(origin.group);
+    }
+    if (!present.empty()) scan_pages(index, splits, scan, present, step);
     if (step.reached == scan.until || step.entries.size() == scan.limit || step.cost >= kScanStepCost) return step;
     scan.after = step.reached;
   }

@@ -38,6 +38,29 @@ TEST(GroupScanTest, ASmallGroupCostsAboutTheSameOnAShardOfTenTimesTheSize) {
   EXPECT_LT(cost_of_listing_a_small_group(120'000), cost_of_listing_a_small_group(12'000) * 5 / 4);
 }
 
+TEST(GroupScanTest, GroupsThatSplitAtWindowsSkipEachOthersEntries) {
+  constexpr Window kWindows = 16;
+  constexpr uint32_t kIdsPerWindow = 3000;
+  ChunkIndex index;
+  Splits splits;
+  for (Window window = 0; window < kWindows; ++window) {
+    const uint64_t family = uint64_t{0xff} << 56 | kNarrowFamilyMark | uint64_t{window} << kWindowShiftInFamily;
+    for (uint64_t number = 0; number < kIdsPerWindow; ++number) {
+      const auto id = std::bit_cast<ChunkId>(std::array<Be64, 2>{family, kNarrowNumberMark | number});
+      (void)index.exchange(id, IndexEntry{.id = id, .group = GroupId(0)});
+    }
+    // The splits halve the windows again and again.
+    if (window > 0) splits.add(GroupId(window & (window - 1U)), GroupId(window), range_of_window(window).first);
+  }
+  (void)index.seal();
+  for (uint32_t group = 0; group < kWindows; ++group) {
+    const GroupScanStep step = scan_group(index, splits, {.group = GroupId(group)});
+    EXPECT_EQ(step.entries.size(), kIdsPerWindow);
+    EXPECT_TRUE(step.reached == kMaxChunkId);
+    EXPECT_LT(step.cost, 3 * kIdsPerWindow);
+  }
+}
+
 void expect_listing(const ChunkMap& chunks, const std::map<ChunkId, GroupId>& owners, GroupScan scan) {
   std::vector<ChunkId> expected;
   for (const auto& [id, owner] : owners) {

@@ -1,5 +1,7 @@
 #include "engine/shard/splits.h"
 
+#include <algorithm>
+
 #include "engine/maps/chunk_record.h"
 #include "kv/prefix_store.h"
 
@@ -36,12 +38,22 @@ GroupId Splits::owner(GroupId stored, const ChunkId& chunk) const {
 }
 
 // A parent has a lower number than its child, so one descending pass finds all ancestors.
-std::vector<GroupId> Splits::lineage(GroupId group) const {
-  std::vector<GroupId> groups{group};
+std::vector<Splits::Origin> Splits::lineage(GroupId group) const {
+  HashRange hashes;
+  const auto end_before = [&](auto split, GroupId parent) {
+    if (split != by_parent_.end() && split->first.first == parent)
+      hashes.last = std::min(hashes.last, std::max(split->first.second, 1U) - 1);
+  };
+  end_before(by_parent_.lower_bound({group, 0}), group);
+  std::vector<Origin> origins{{group, hashes}};
   for (auto split = by_parent_.rbegin(); split != by_parent_.rend(); ++split) {
-    if (split->second == groups.back()) groups.push_back(split->first.first);
+    if (split->second != origins.back().group) continue;
+    const auto [parent, first_hash] = split->first;
+    hashes.first = std::max(hashes.first, first_hash);
+    end_before(split.base(), parent);
+    origins.push_back({parent, hashes});
   }
-  return groups;
+  return origins;
 }
 
 }  // namespace cairn::engine

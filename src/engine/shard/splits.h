@@ -26,8 +26,12 @@ class Splits {
 
   // The group of a chunk whose record names `stored`.
   GroupId owner(GroupId stored, const ChunkId& chunk) const;
+  struct Origin {
+    GroupId group;
+    HashRange hashes;  // The chunks outside it that name `group` belong to others.
+  };
   // The groups that the records of this group's chunks may name: itself and its ancestors.
-  std::vector<GroupId> lineage(GroupId group) const;
+  std::vector<Origin> lineage(GroupId group) const;
   const std::set<GroupId>& children() const { return children_; }
 
  private:
