@@ -178,6 +178,7 @@ struct ScrubReport {
   std::vector<std::string> damaged_metadata;  // files, each with its device
   uint64_t parity_mismatches = 0;             // found since the last requested pass began, or still on record
   std::string parity_incomplete{};            // why that pass left parity unchecked, if it did
+  uint64_t parity_groups_left = 0;            // that the requested pass has yet to check
 };
 
 class NodeView {

@@ -30,6 +30,8 @@ std::string progress(const json& answer) {
   if (const uint64_t left = number_of(answer, "seconds_left"); left > 0) {
     text += fmt::format(", {} left", format_duration(seconds(static_cast<int64_t>(left))));
   }
+  if (const uint64_t groups = number_of(answer, "parity_groups_left"); groups > 0 && checked == total)
+    text += fmt::format(", checking parity: {} {} left", groups, groups == 1 ? "group" : "groups");
   return text;
 }
 

@@ -110,13 +110,15 @@ struct SpaceUsage {
 
 // The pass of the scrub that is under way, or the one that begins when it is due.
 struct ScrubStatus {
-  uint64_t passes = 0;          // completed, ever
-  uint64_t checked_bytes = 0;   // in this one
-  uint64_t total_bytes = 0;     // that it has to read, about
-  bool asked = false;           // by start_scrub()
-  Duration left;                // until its end; zero: not known
-  uint64_t damaged_pages = 0;   // known now
-  uint64_t repaired_pages = 0;  // since the shard was opened
+  uint64_t passes = 0;              // completed, ever
+  uint64_t checked_bytes = 0;       // in this one
+  uint64_t total_bytes = 0;         // that it has to read, about
+  bool asked = false;               // by start_scrub()
+  Duration left;                    // until its end; zero: not known
+  uint64_t damaged_pages = 0;       // known now
+  uint64_t repaired_pages = 0;      // since the shard was opened
+  bool is_resumed = false;          // It was requested before the shard was opened.
+  bool was_last_requested = false;  // The last completed pass was requested.
 };
 
 // How far the journal is durable, in bytes since the shard was formatted. It is lower than at an earlier time only if

@@ -10,6 +10,8 @@ namespace cairn::engine {
 std::string encode_scrub_mark(const ScrubMark& mark) {
   ScrubMarkOnDisk disk{};
   disk.version = ScrubMarkOnDisk::kVersion;
+  disk.flags = static_cast<uint16_t>((mark.is_requested ? ScrubMarkOnDisk::kRequested : 0) |
+                                     (mark.was_last_requested ? ScrubMarkOnDisk::kLastRequested : 0));
   disk.after = mark.after;
   disk.passes = mark.passes;
   disk.checked_units = mark.checked_units;
@@ -31,7 +33,9 @@ Result<ScrubMark> decode_scrub_mark(std::string_view value) {
   return ScrubMark{.passes = disk.passes,
                    .after = disk.after,
                    .checked_units = disk.checked_units,
-                   .elapsed = milliseconds(static_cast<int64_t>(std::min<uint64_t>(disk.elapsed_ms, kMostMs)))};
+                   .elapsed = milliseconds(static_cast<int64_t>(std::min<uint64_t>(disk.elapsed_ms, kMostMs))),
+                   .is_requested = (disk.flags.get() & ScrubMarkOnDisk::kRequested) != 0,
+                   .was_last_requested = (disk.flags.get() & ScrubMarkOnDisk::kLastRequested) != 0};
 }
 
 }  // namespace cairn::engine

@@ -18,12 +18,17 @@ struct ScrubMark {
   ChunkId after;               // chunks up to this one are done in the pass under way
   uint64_t checked_units = 0;  // in it
   Duration elapsed;            // since it began, without the time that the shard was closed
+  // Whether an operator has requested this pass, and the last completed one. Set from cluster format 4 on.
+  bool is_requested = false;
+  bool was_last_requested = false;
 };
 
 struct ScrubMarkOnDisk {
   static constexpr uint16_t kVersion = 1;
+  static constexpr uint16_t kRequested = 1;
+  static constexpr uint16_t kLastRequested = 2;
   Le16 version;
-  Le16 reserved;
+  Le16 flags;
   Le32 crc;  // of the whole value, this field as zero
   Id128 after;
   Le64 passes;

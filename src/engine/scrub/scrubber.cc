@@ -20,6 +20,8 @@ constexpr ScrubBatch::Shape kSlowDiskStep{.reads = 24, .reads_in_flight = 3, .un
 constexpr uint32_t kMapsPerStep = 64;
 constexpr Duration kLongestWait = seconds(60);  // what a pass has to read changes meanwhile
 constexpr Duration kSaveInterval = seconds(600);
+// A requested pass would compete with the start of the node, and find no replica to repair from.
+constexpr Duration kScrubResumeDelay = seconds(10);
 // Elapsed time alone justifies this many checkpoints at most, so an idle disk is rarely written to.
 constexpr int64_t kTimeSavesPerInterval = 1024;
 constexpr size_t kMostToMend = 4096;
@@ -50,12 +52,18 @@ Scrubber::Scrubber(ShardState& state, Journal& journal, Listener& listener)
       pace_(state, [&listener] { return listener.has_client_io(); }) {}
 
 void Scrubber::start_now() {
-  if (asked_ || state_.damage) return;
+  if ((asked_ && !resume_at_) || state_.damage) return;
+  resume_at_.reset();
   asked_ = true;
   ++begun_;
   late_clones_.clear();
   count_time();
   state_.scrub = {.passes = state_.scrub.passes, .after = {}, .checked_units = 0, .elapsed = {}};
+  if (state_.has_scale_formats) {
+    state_.scrub.is_requested = true;
+    state_.scrub_moved = true;
+    listener_.on_scrub_request_changed();
+  }
   wake_.set();
 }
 
@@ -99,7 +107,7 @@ void Scrubber::count_time() {
 }
 
 std::optional<Time> Scrubber::due() const {
-  if (asked_ || batch_) return counted_;
+  if (asked_ || batch_) return resume_at_.value_or(counted_);
   const uint64_t total = state_.space.used();
   const Duration goal = goal_of(state_.options.scrub_interval);
   if (total == 0 || goal.ns <= 0) return std::nullopt;
@@ -112,6 +120,7 @@ Task<void> Scrubber::run(CancelToken token) {
   is_started_ = true;
   counted_ = state_.context.loop.now();
   save_due_ = counted_ + kSaveInterval;
+  if (state_.scrub.is_requested && !std::exchange(asked_, true)) resume_at_ = counted_ + kScrubResumeDelay;
   while (!token.cancelled() && !state_.damage) {
     count_time();
     if (std::exchange(state_.has_new_damage, false)) listener_.on_damage_listed();
@@ -137,11 +146,14 @@ Task<void> Scrubber::run(CancelToken token) {
   asked_ = false;
 }
 
+void Scrubber::save_if_due() {
+  if (!state_.scrub_moved || counted_ < save_due_) return;
+  save_due_ = counted_ + kSaveInterval;
+  listener_.want_checkpoint();
+}
+
 Task<void> Scrubber::wait(CancelToken token) {
-  if (state_.scrub_moved && counted_ >= save_due_) {
-    save_due_ = counted_ + kSaveInterval;
-    listener_.want_checkpoint();
-  }
+  save_if_due();
   const Duration interval = state_.options.scrub_interval;
   const Time latest = counted_ + (interval.ns > 0 ? std::clamp(interval, milliseconds(1), kLongestWait) : kLongestWait);
   Deadline deadline(state_.context.loop, std::min({due().value_or(latest), latest, retry_at_}), token);
@@ -178,6 +190,7 @@ Task<void> Scrubber::step(CancelToken token) {
     mark.checked_units += batch_->read_units();
     state_.scrub_moved = true;
     batch_.reset();
+    if (asked_) save_if_due();
   }
   co_await state_.context.loop.yield();
 }
@@ -190,7 +203,10 @@ void Scrubber::finish_pass() {
     LOG(info, "shard {}: the scrub verified {} MiB and found {} corrupt pages", state_.extent.shard,
         state_.scrub.checked_units * kUnitBytes / kMiB, state_.damaged.pages());
   }
-  state_.scrub = {.passes = state_.scrub.passes + 1, .after = {}, .checked_units = 0, .elapsed = {}};
+  const bool was_requested = state_.scrub.is_requested;
+  state_.scrub = {.passes = state_.scrub.passes + 1, .after = {}, .elapsed = {}, .was_last_requested = was_requested};
+  if (was_requested) listener_.on_scrub_request_changed();
+  resume_at_.reset();
   state_.scrub_moved = true;
   asked_ = false;
   ++begun_;
@@ -352,7 +368,9 @@ ScrubStatus Scrubber::status() const {
                      .asked = asked_,
                      .left = {},
                      .damaged_pages = state_.damaged.pages(),
-                     .repaired_pages = state_.metrics.repaired_pages.value()};
+                     .repaired_pages = state_.metrics.repaired_pages.value(),
+                     .is_resumed = asked_ && resume_at_.has_value(),
+                     .was_last_requested = mark.was_last_requested};
   const Duration elapsed = mark.elapsed + (state_.context.loop.now() - counted_);
   if (!asked_) {
     const Duration goal = goal_of(state_.options.scrub_interval);

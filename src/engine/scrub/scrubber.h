@@ -34,6 +34,8 @@ class Scrubber {
     virtual void want_checkpoint() = 0;
     // The list of corrupt pages has grown, and a checkpoint should save it.
     virtual void on_damage_listed() = 0;
+    // A requested pass has begun or ended, and a checkpoint should save that.
+    virtual void on_scrub_request_changed() = 0;
 
    protected:
     ~Listener() = default;
@@ -43,7 +45,7 @@ class Scrubber {
 
   // Until the token is cancelled; spawn it once.
   Task<void> run(CancelToken token);
-  // A pass from the beginning, now, unless one that was asked for is under way.
+  // A pass from the beginning, now, unless one that was requested since the shard opened is running.
   void start_now();
   // A read met damage: it is to be repaired soon, and not only when the pass comes by.
   void look_after(ChunkId chunk, uint32_t page);
@@ -57,6 +59,7 @@ class Scrubber {
 
  private:
   void count_time();
+  void save_if_due();
   std::optional<Time> due() const;  // the next chunk; none: not before something changes
   Task<void> wait(CancelToken token);
   Task<void> step(CancelToken token);
@@ -89,6 +92,7 @@ class Scrubber {
   bool is_started_ = false;
   uint32_t load_retries_ = 0;  // since the last map that the store has returned
   bool asked_ = false;
+  std::optional<Time> resume_at_;                   // set while the requested pass is one from before the shard opened
   uint64_t begun_ = 0;                              // passes, in this life
   std::set<std::pair<ChunkId, uint32_t>> to_mend_;  // unit of the chunk
   // A repair reads the other replicas, which then try their own repair. So a unit whose repair has failed waits until

@@ -125,6 +125,7 @@ class ShardImpl final : public Shard,
     scrubber_.wake();
   }
   void on_damage_listed() override { note_change(); }
+  void on_scrub_request_changed() override { note_change(); }
   void want_checkpoint() override;
   bool has_checkpoint_pending() const override { return checkpoints_wanted_ > checkpoints_done_; }
   void on_checkpoint(bool succeeded) override;

@@ -457,6 +457,30 @@ TEST_F(ShardScrubTest, ThePassIsSpreadOverTheIntervalAndSurvivesRestarts) {
   EXPECT_EQ(rig.shard->scrub_status().passes, 1u);
 }
 
+TEST_F(ShardScrubTest, ARequestedPassResumesAfterARestartUnlessItIsRequestedAgain) {
+  constexpr uint64_t kChunks = 40;
+  rig.options.has_scale_formats = true;
+  rig.start();
+  for (uint64_t i = 1; i <= kChunks; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, pattern(kUnitBytes, i)));
+  ASSERT_TRUE(rig.checkpoint());
+  for (const bool is_requested_again : {false, true}) {
+    rig.shard->start_scrub();
+    rig.loop.run_until([this] { return rig.shard->scrub_status().checked_bytes > 2 * kUnitBytes; });
+    rig.reopen();
+    const ScrubStatus resumed = rig.shard->scrub_status();
+    ASSERT_TRUE(resumed.asked);
+    EXPECT_GT(resumed.checked_bytes, 0U);
+    if (is_requested_again) rig.shard->start_scrub();
+    rig.loop.run_for(seconds(60));
+    EXPECT_EQ(rig.counter("engine_scrubbed_bytes_total"),
+              kChunks * kUnitBytes - (is_requested_again ? 0 : resumed.checked_bytes));
+    rig.crash();
+    rig.open();
+    EXPECT_FALSE(rig.shard->scrub_status().asked);
+    EXPECT_TRUE(rig.shard->scrub_status().was_last_requested);
+  }
+}
+
 TEST_F(ShardScrubTest, AnIdleShardSavesTheTimeThatItHasWaited) {
   rig.options.shard.scrub_interval = seconds(1000);
   rig.start();

@@ -58,11 +58,14 @@ void ParityScrub::follow_scrubs() {
     owned.insert(group.id());
     if (!checks_.contains(group.id())) record_.request_load();
     const engine::ScrubStatus scrub = shard->scrub_status();
-    Check& check = checks_.try_emplace(group.id(), Check{.passes = scrub.passes, .may_be_pending = true}).first->second;
+    const Check first{.passes = scrub.passes, .may_be_pending = true, .starts_over = scrub.is_resumed};
+    Check& check = checks_.try_emplace(group.id(), first).first->second;
     bool is_due = std::exchange(check.passes, scrub.passes) < scrub.passes;
     if (check.may_be_pending) {
       const std::optional<uint64_t> checked = checked_.get(place);
-      is_due |= checked && *checked < scrub.passes;
+      const bool was_interrupted = !is_due && checked && *checked < scrub.passes;
+      check.starts_over |= was_interrupted && scrub.was_last_requested;
+      is_due |= was_interrupted;
       check.may_be_pending = !checked && !is_due;
     }
     if (is_due && !check.after) check.after.emplace();
@@ -98,10 +101,11 @@ void ParityScrub::request() {
   for (auto& [group, check] : checks_) check.starts_over = true;
 }
 
-bool ParityScrub::is_requested() const {
-  if (record_.is_saving()) return true;
-  return std::ranges::any_of(checks_,
-                             [](const auto& entry) { return entry.second.is_requested || entry.second.starts_over; });
+bool ParityScrub::is_requested() const { return record_.is_saving() || requested_positions() > 0; }
+
+uint64_t ParityScrub::requested_positions() const {
+  const auto is_left = [](const auto& entry) { return entry.second.is_requested || entry.second.starts_over; };
+  return static_cast<uint64_t>(std::ranges::count_if(checks_, is_left));
 }
 
 std::set<engine::GroupId> ParityScrub::mismatched_groups() const {

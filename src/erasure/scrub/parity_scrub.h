@@ -37,6 +37,8 @@ class ParityScrub {
   void request();
   // A requested check has not ended.
   bool is_requested() const;
+  // The positions that it has yet to finish.
+  uint64_t requested_positions() const;
   // Since the last request, or the start.
   uint64_t mismatches() const { return mismatches_.value() - mismatches_at_request_; }
   // Why the last requested check left parity unchecked. Empty if it did not.

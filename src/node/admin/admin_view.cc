@@ -9,6 +9,7 @@
 #include "base/alarms.h"
 #include "cluster/recovery/hidden_writes.h"
 #include "control/placement.h"
+#include "node/admin/scrub_progress.h"
 #include "node/faults/fault_detector.h"
 #include "node/monitoring/metrics_page.h"
 #include "node/reactors/part_status.h"
@@ -79,28 +80,27 @@ bool start_owed_scrubs(StorageNode& storage, std::map<std::pair<Id128, uint32_t>
     const auto status = own.shard->scrub_status();
     const uint64_t wanted =
         wanted_passes.try_emplace(std::pair(own.device, own.number), status.passes + 1).first->second;
-    if (status.asked || status.passes >= wanted) continue;
+    if ((status.asked && !status.is_resumed) || status.passes >= wanted) continue;
     own.shard->start_scrub();
     started |= own.shard->scrub_status().asked;
   }
   return started;
 }
 
-void add_scrub_status(StorageNode& storage, admin::ScrubReport& report) {
+void add_scrub_status(StorageNode& storage, admin::ScrubReport& report, std::vector<engine::ScrubStatus>& shards) {
   constexpr size_t kChunksToName = 100;
   for (const auto& own : storage.shards()) {
     const auto status = own.shard->scrub_status();
     report.asked |= status.asked;
     report.passes = std::min(report.passes, status.passes);
-    report.checked_bytes += status.checked_bytes;
-    report.total_bytes += status.total_bytes;
-    report.seconds_left = std::max(report.seconds_left, static_cast<uint64_t>(status.left.seconds()));
+    shards.push_back(status);
     report.damaged_pages += status.damaged_pages;
     report.repaired_pages += status.repaired_pages;
     for (auto& chunk : own.shard->damaged(kChunksToName)) {
       report.damaged.push_back({.shard = own.number, .id = chunk.chunk.to_string(), .pages = std::move(chunk.pages)});
     }
   }
+  report.parity_groups_left += storage.parity_scrub().requested_positions();
   report.asked |= storage.parity_scrub().is_requested();
   // A pass does not find a recorded mismatch again if the stripe lacks a fragment, or a rebuild has made them agree.
   const bool has_recorded = std::ranges::count(storage.alarms().list(), "parity_mismatch", &Alarm::code) > 0;
@@ -216,13 +216,15 @@ Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) {
   if (start) scrub_ = {.number = scrub_.number + 1, .is_pending = true, .wanted_passes = {}};
   RequestedScrub request = scrub_;  // A copy, because other reactors change it.
   bool started_any = start;
+  std::vector<engine::ScrubStatus> shards;
   co_await node_.parts.visit([&](Part& part) {
     const bool started = request.is_pending && start_owed_scrubs(part.storage(), request.wanted_passes);
     if (start || started) part.storage().parity_scrub().request();
     started_any |= started;
-    add_scrub_status(part.storage(), report);
+    add_scrub_status(part.storage(), report, shards);
   });
   devices_.corruption().scrub(started_any, report);
+  add_scrub_progress(shards, report);
   request.is_pending &= report.asked;
   if (request.number == scrub_.number) scrub_ = std::move(request);
   co_return report;

@@ -211,6 +211,18 @@ TEST_F(CodedCostTest, APendingParityCheckSurvivesARestart) {
   EXPECT_TRUE(world.wait_until([&] { return mismatches() == 1; }, seconds(20)));
 }
 
+TEST_F(CodedCostTest, ARequestedParityCheckStaysRequestedAfterARestart) {
+  world.sim.run_for(seconds(2));
+  for (const size_t number : {3U, 4U, 5U}) world.machines[number]->stop(ClusterMachine::End::stop);
+  ClusterMachine& machine = *world.machines[6];
+  machine.shard().start_scrub();
+  machine.node().parity_scrub().request();
+  ASSERT_TRUE(world.wait_until([&] { return !machine.shard().scrub_status().asked; }, seconds(10)));
+  machine.stop(ClusterMachine::End::stop);
+  machine.start();
+  EXPECT_TRUE(world.wait_until([&] { return machine.node().parity_scrub().requested_positions() > 0; }, seconds(10)));
+}
+
 TEST_F(CodedCostTest, APageThatCannotBeDecodedDoesNotHoldUpItsNeighbour) {
   const auto corrupt = [this](uint32_t position, uint32_t page) {
     ClusterMachine& machine = *world.machines[position];
