@@ -423,9 +423,14 @@ Task<Result<void>> LeasedClient::chunk_delete(engine::ChunkId chunk, CallContext
 
 Task<Result<std::vector<engine::ChunkId>>> LeasedClient::chunk_list(engine::GroupId group, engine::ChunkId after,
                                                                     size_t limit, CallContext context) {
-  if (!clustered_) return direct_.chunk_list(group, after, limit, context);
-  return read<std::vector<engine::ChunkId>>(
+  if (!clustered_) co_return co_await direct_.chunk_list(group, after, limit, context);
+  auto listed = co_await read<std::vector<engine::ChunkId>>(
       [=, this](CallContext call) { return leased_.chunk_list(group, after, limit, call); }, context);
+  if (!listed || leased_.map().range_of(group).last >= direct_.map().range_of(group).last) co_return listed;
+  // The list omits the chunks of a split that map() lacks, so the caller would not look for them in the new group.
+  // The direct client learns of the split from its own request.
+  co_return co_await read<std::vector<engine::ChunkId>>(
+      [=, this](CallContext call) { return direct_.chunk_list(group, after, limit, call); }, context);
 }
 
 }  // namespace cairn::block

@@ -51,6 +51,24 @@ class LeasedCalls : public ClusterTestBase {
   int unknown_outcomes = 0;
 };
 
+class LeasedLists : public LeasedCalls {
+ protected:
+  LeasedLists() : LeasedCalls({.format = control::kLatestFormat}) {}
+};
+
+TEST_F(LeasedLists, TheCallerLearnsOfTheSplitWhoseChunksAreOmitted) {
+  make_leader(machine(0));
+  open_on(machine(2));
+  ASSERT_TRUE(world.split(kGroup));
+  for (const uint32_t number : {0U, 1U}) machine(number).give_map(world.map);
+  client->set_map(world.map);
+  ASSERT_LT(client->group_count(), world.map.group_count());
+  Pending listing;
+  begin(&listing, &client::Client::chunk_list, &*client, kGroup, engine::ChunkId(), size_t{10}, client::CallContext{});
+  ASSERT_EQ(finish(listing), Errc::ok);
+  EXPECT_EQ(client->group_count(), world.map.group_count());
+}
+
 TEST_F(LeasedCalls, OwnGroupIsNeitherWrittenNorReadWithoutALease) {
   open_on(leader());
   Pending first;
