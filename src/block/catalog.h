@@ -54,6 +54,16 @@ class Catalog {
   bool is_last_of_family(LayerId layer) const;
   // Layers that neither a volume nor a snapshot refers to.
   const std::set<LayerId>& unwanted_layers() const { return unwanted_; }
+  struct WindowUse {
+    std::multiset<uint32_t> widths;  // one for each volume; never empty
+    uint64_t chunks = 0;             // provisioned
+
+    uint32_t width() const { return *widths.rbegin(); }
+    bool operator==(const WindowUse&) const = default;
+  };
+  using Windows = std::map<std::pair<control::PoolId, engine::Window>, WindowUse>;
+  // Those of the narrow volumes.
+  const Windows& windows() const { return windows_; }
   // Volumes for which a change that led here makes a difference, also those that are gone.
   std::set<Id128> volumes_in(const CatalogChange& change) const;
 
@@ -88,6 +98,7 @@ class Catalog {
   std::map<std::pair<Id128, std::string>, uint32_t> places_;  // volumes' numbers in targets
   std::map<LayerId, LayerUse> uses_;
   std::set<LayerId> unwanted_;
+  Windows windows_;
 };
 
 CatalogChange difference(const Catalog& from, const Catalog& to);

@@ -52,6 +52,7 @@
 #include "block/manager/target_edits.h"
 #include "block/manager/volume_edits.h"
 #include "block/manager/volume_resizer.h"
+#include "block/placement/volume_widths.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 
@@ -69,6 +70,7 @@ class VolumeManager final : public CatalogKeeper {
     const WallClock& wall;
     VolumeHosts& hosts;
     Gateway own{.number = 1};  // what these hosts' gateways are to others
+    PoolSurveyor* surveyor = nullptr;
   };
   explicit VolumeManager(const Context& context);
   VolumeManager(const VolumeManager&) = delete;
@@ -105,6 +107,11 @@ class VolumeManager final : public CatalogKeeper {
   using NewVolume = block::NewVolume;
   Task<Result<void>> create(NewVolume wanted, CallContext context);
   std::string_view pool_of(const VolumeRecord& volume) const;
+  VolumePlacement placement_of(const VolumeRecord& volume) const { return widths_.placement_of(volume); }
+  // Also widens the other volumes of its window. The groups split in the background.
+  Task<Result<void>> widen(std::string name, uint32_t width, CallContext context);
+  // The widths that the catalog has and the cluster map does not.
+  std::vector<WindowWidth> missing_widths() const { return widths_.missing(); }
   // What is beyond a smaller size is lost, so that must be meant.
   Task<Result<void>> resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
   Task<Result<void>> rename(std::string name, std::string to, CallContext context);
@@ -125,7 +132,7 @@ class VolumeManager final : public CatalogKeeper {
 
   // Whether something of the volume may have been lost in a recovery, or with a device, which fails I/O there.
   bool may_have_lost(const VolumeRecord& volume) const;
-  // The names of those volumes, and of the ones in the pools of `unavailable`. On any node.
+  // The names of those volumes, and of the ones that may have data in `unavailable`. On any node.
   Task<Result<std::vector<std::string>>> find_lost(std::set<engine::GroupId> unavailable, CallContext context);
   // See find_corrupt_ranges(). On any node.
   Task<Result<std::vector<CorruptRange>>> find_corrupt(std::set<engine::ChunkId> suspects,
@@ -193,6 +200,7 @@ class VolumeManager final : public CatalogKeeper {
   NumberGuard numbers_;
   HostAdmission admission_;
   ChangeQueue changes_;
+  VolumeWidths widths_;
   VolumeEdits volumes_;
   TargetEdits targets_;
   InitiatorEdits initiators_;

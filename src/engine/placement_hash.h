@@ -19,6 +19,7 @@ struct HashRange {
   uint32_t last = UINT32_MAX;
 
   bool contains(uint32_t hash) const { return first <= hash && hash <= last; }
+  bool overlaps(HashRange other) const { return first <= other.last && other.first <= last; }
   uint64_t size() const { return uint64_t{last} - first + 1; }
   bool operator==(const HashRange&) const = default;
 };

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "block/catalog/pagers.h"
+#include "engine/geometry.h"
 
 namespace cairn::block {
 namespace {
@@ -54,6 +55,10 @@ void add_difference(CatalogChange& change, const Map& from, const Map& to) {
   }
 }
 
+uint64_t provisioned_chunks(const VolumeRecord& volume) {
+  return (volume.bytes + engine::kChunkBytes - 1) / engine::kChunkBytes;
+}
+
 }  // namespace
 
 std::optional<Record> Catalog::put(Record record) {
@@ -101,11 +106,22 @@ void Catalog::follow(const VolumeRecord* before, const VolumeRecord* after) {
     names_.erase(before->id);
     uses_[before->layer].writers.erase(before->id);
     weigh(before->layer);
+    if (const auto window = before->layer.window()) {
+      const auto use = windows_.find({before->layer.pool(), *window});
+      use->second.widths.erase(use->second.widths.find(before->width));
+      use->second.chunks -= provisioned_chunks(*before);
+      if (use->second.widths.empty()) windows_.erase(use);
+    }
   }
   if (after != nullptr) {
     names_[after->id] = after->name;
     uses_[after->layer].writers.insert(after->id);
     weigh(after->layer);
+    if (const auto window = after->layer.window()) {
+      WindowUse& use = windows_[{after->layer.pool(), *window}];
+      use.widths.insert(after->width);
+      use.chunks += provisioned_chunks(*after);
+    }
   }
 }
 

@@ -17,19 +17,22 @@ enum class RecordType : uint8_t { volume = 32, snapshot = 33, layer = 34, target
 constexpr uint8_t kRecordVersion = 1;
 // Of volumes and layers outside the default pool, whose family is too large for a release that has no pools.
 constexpr uint8_t kPooledRecordVersion = 2;
+// Of narrow volumes and their layers, whose chunks an earlier release would look for in the wrong groups.
+constexpr uint8_t kNarrowRecordVersion = 3;
 // Of closed targets, which a gateway that ignored the field would open.
 constexpr uint8_t kClosedTargetVersion = 2;
 
-std::string seal(RecordType type, const google::protobuf::MessageLite& message,
-                 control::PoolId pool = control::kDefaultPool) {
-  return control::seal_message(type, pool == control::kDefaultPool ? kRecordVersion : kPooledRecordVersion, message);
+std::string seal(RecordType type, const google::protobuf::MessageLite& message, LayerId layer = {}) {
+  if (layer.window()) return control::seal_message(type, kNarrowRecordVersion, message);
+  return control::seal_message(type, layer.pool() == control::kDefaultPool ? kRecordVersion : kPooledRecordVersion,
+                               message);
 }
 
 template <typename Message>
 Result<Message> unseal(RecordType type, std::string_view what, std::string_view bytes) {
   const bool has_pool = type == RecordType::volume || type == RecordType::layer;
   const uint8_t otherwise = type == RecordType::target ? kClosedTargetVersion : kRecordVersion;
-  return control::unseal_message<Message>(type, has_pool ? kPooledRecordVersion : otherwise, what, bytes);
+  return control::unseal_message<Message>(type, has_pool ? kNarrowRecordVersion : otherwise, what, bytes);
 }
 
 template <typename Message>
@@ -71,7 +74,9 @@ std::string VolumeRecord::encode() const {
   out.set_bytes_per_second(limits.bytes_per_second);
   out.set_burst_bytes_per_second(limits.burst_bytes_per_second);
   encode_labels(labels, out);
-  return seal(RecordType::volume, out, layer.pool());
+  out.set_width(width);
+  out.set_has_explicit_width(has_explicit_width);
+  return seal(RecordType::volume, out, layer);
 }
 
 Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
@@ -87,7 +92,9 @@ Result<VolumeRecord> VolumeRecord::decode(std::string_view bytes) {
                               .burst_iops = in.burst_iops(),
                               .bytes_per_second = in.bytes_per_second(),
                               .burst_bytes_per_second = in.burst_bytes_per_second()},
-                   .labels = decode_labels(in)};
+                   .labels = decode_labels(in),
+                   .width = in.width(),
+                   .has_explicit_width = in.has_explicit_width()};
   TRY(out.id, parse_id(in.id(), kWhat));
   if (!in.source_id().empty()) {
     TRY(out.source_id, parse_id(in.source_id(), kWhat));
@@ -141,7 +148,7 @@ std::string LayerRecord::encode() const {
   out.set_number(id.number);
   out.set_parent(parent);
   out.set_since(since);
-  return seal(RecordType::layer, out, id.pool());
+  return seal(RecordType::layer, out, id);
 }
 
 Result<LayerRecord> LayerRecord::decode(std::string_view bytes) {

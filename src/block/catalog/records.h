@@ -40,7 +40,9 @@ struct VolumeRecord {
   std::string source{};
   Limits limits{};
   ResourceLabels labels{};
-  Id128 source_id{};  // zero: it is no clone, or was made before cluster format 4
+  Id128 source_id{};   // zero: it is no clone, or was made before cluster format 4
+  uint32_t width = 0;  // the least number of groups that its window is to have
+  bool has_explicit_width = false;
 
   bool operator==(const VolumeRecord&) const = default;
   std::string key() const { return "vv/" + name; }

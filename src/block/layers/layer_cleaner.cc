@@ -134,15 +134,15 @@ Task<Result<void>> LayerCleaner::clean_all(CancelToken token) {
   // Any change has the catalog read again.
   if (backup_.is_outdated()) CO_TRY(co_await changer_.change([](CatalogEdit&) { return Result<void>(); }, call(token)));
   Result<void> first_error;
-  std::set<control::PoolId> lagging;
+  std::set<std::pair<control::PoolId, std::optional<engine::Window>>> lagging;
   const std::vector<LayerId> layers = pending_layers();
   // The youngest first: those without children need no clones.
   for (const LayerId layer : std::views::reverse(layers)) {
     if (token.cancelled()) co_return Error(token.reason());
     if (!changer_.settled() || !changer_.catalog().unwanted_layers().contains(layer)) continue;
     if (kept_.contains(layer) && loop_.now() < kept_.at(layer) && is_visible(layer)) {
-      if (lagging.contains(layer.pool()) || !co_await has_all_copies(layer, token)) {
-        lagging.insert(layer.pool());
+      if (lagging.contains({layer.pool(), layer.window()}) || !co_await has_all_copies(layer, token)) {
+        lagging.emplace(layer.pool(), layer.window());
         continue;
       }
     }

@@ -36,6 +36,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
       if (!pages.more()) break;
       // What is beyond the range is skipped, and what is between the layers: a family may have many clones.
       const LayerId last = LayerId::of_chunk(chunks.back());
+      if (last.family != layers.front().id.family) break;
       auto next = std::ranges::lower_bound(layers, last, {}, &LayerRecord::id);
       if (next != layers.end() && next->id == last && LayerId::number_of_chunk(chunks.back()) >= range.last) ++next;
       if (next == layers.end()) break;

@@ -8,7 +8,9 @@
 namespace cairn::block {
 
 inline bool may_hold(const client::Client& client, engine::GroupId group, LayerId layer) {
-  return client.map().find_group(group)->pool == layer.pool();
+  if (client.map().find_group(group)->pool != layer.pool()) return false;
+  const auto window = layer.window();
+  return !window || client.map().range_of(group).overlaps(engine::range_of_window(*window));
 }
 
 // Before a search: a map that is older than the layer's pool has none of its groups, and the layer would seem empty.

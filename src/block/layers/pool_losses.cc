@@ -16,16 +16,30 @@ PoolLosses::PoolLosses(const client::Client& client, const std::set<engine::Grou
                                ? UINT64_MAX
                                : std::max({client.lost_chunks(group), entry.lost_writes, catalog->lost_writes});
     if (epoch == 0) continue;
-    uint64_t& last = epochs_[entry.pool];
-    last = std::max(last, epoch);
+    PoolLoss& pool = pools_[entry.pool];
+    const engine::HashRange range = client.map().range_of(group);
+    pool.epoch = std::max(pool.epoch, epoch);
+    pool.groups[range.last] = {range.first, epoch};
   }
+}
+
+uint64_t PoolLosses::last_loss_of(LayerId layer) const {
+  const auto pool = pools_.find(layer.pool());
+  if (pool == pools_.end()) return 0;
+  const auto window = layer.window();
+  if (!window) return pool->second.epoch;
+  const engine::HashRange range = engine::range_of_window(*window);
+  const auto& groups = pool->second.groups;
+  uint64_t last = 0;
+  for (auto at = groups.lower_bound(range.first); at != groups.end() && at->second.first_hash <= range.last; ++at)
+    last = std::max(last, at->second.epoch);
+  return last;
 }
 
 bool PoolLosses::affect(const std::vector<LayerRecord>& chain) const {
   ASSERT(!chain.empty());
-  const auto loss = epochs_.find(chain.front().id.pool());
-  return loss != epochs_.end() &&
-         std::ranges::any_of(chain, [&](const LayerRecord& layer) { return layer.since < loss->second; });
+  const uint64_t loss = last_loss_of(chain.front().id);
+  return std::ranges::any_of(chain, [&](const LayerRecord& layer) { return layer.since < loss; });
 }
 
 }  // namespace cairn::block

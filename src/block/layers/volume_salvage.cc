@@ -93,7 +93,9 @@ Task<Result<VolumeSalvage::Position>> VolumeSalvage::begin() {
                    .bytes = planned.bytes,
                    .block_bytes = source.block_bytes,
                    .target = std::nullopt,
-                   .pool = std::string(manager_.pool_of(source))};
+                   .pool = std::string(manager_.pool_of(source)),
+                   // It joins the source's family next, and needs no groups of its own.
+                   .width = source.layer.window() ? 1 : kWidthAll};
   CO_TRY(co_await manager_.create(std::move(wanted), context_));
   CO_TRY(const VolumeRecord created, find(request_.destination));
   CO_TRY(co_await manager_.join_family(created.id, source.id, context_));

@@ -64,11 +64,16 @@ Task<Result<void>> InitiatorEdits::join_family(Id128 volume, Id128 relative, Cal
         if (found->layer.pool() != other->layer.pool()) {
           return Error(Errc::condition_failed, "the volumes are in different pools");
         }
+        const bool is_narrow = other->layer.window().has_value();
+        if (found->has_explicit_width && found->layer.window().has_value() != is_narrow) {
+          return Error(Errc::condition_failed, "only one of the volumes has the width 'all'");
+        }
         edit.if_empty = edit.next().layers.at(found->layer);
         if (edit.if_empty->parent != 0 || !edit.next().snapshots_of(volume).empty()) {
           return Error(Errc::condition_failed, "the volume has snapshots, or is a clone");
         }
         VolumeRecord joined = *found;
+        if (!is_narrow) joined.width = 0;
         TRY(joined.layer, add_layer(edit, other->layer.family, 0));
         // It may be empty only because a recovery has lost its writes, and then it must still be reported.
         edit.put(LayerRecord{.id = joined.layer, .since = edit.if_empty->since});

@@ -16,6 +16,9 @@ namespace cairn::block {
 template <typename T>
 using Revise = std::function<Result<T>(T)>;
 
+// The width of a volume that is spread over all groups of its pool.
+inline constexpr uint32_t kWidthAll = UINT32_MAX;
+
 struct NewVolume {
   std::string name{};
   uint64_t bytes = 0;  // 0: as the source
@@ -25,6 +28,7 @@ struct NewVolume {
   std::optional<std::string> target = "default";  // made if it doesn't exist; none: served by nobody yet
   std::string pool{};                             // empty: the default pool, or the source's
   ResourceLabels labels{};
+  std::optional<uint32_t> width{};  // none: by its size, or the source's
 };
 
 struct NewSnapshot {

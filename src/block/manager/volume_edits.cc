@@ -45,6 +45,8 @@ Result<void> make_clone(CatalogEdit& edit, const NewVolume& wanted, uint32_t for
     return Error(Errc::invalid_argument, "a clone is created with the size of its source: resize it afterwards");
   }
   clone.bytes = state.bytes;
+  clone.width = source.width;
+  clone.has_explicit_width = source.has_explicit_width;
   clone.block_bytes = source.block_bytes;
   TRY(clone.layer, add_layer(edit, source.layer.family, state.layer));
   return {};
@@ -58,11 +60,12 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
   const Id128 id = Id128::random(loop_.rng());
   const Id128 target_id = Id128::random(loop_.rng());
   CO_TRY(const control::PoolId pool, control::replicated_pool_named(client_.map(), wanted.pool));
-  const uint64_t family = family_in(pool, loop_.rng().next());
+  const uint64_t random = loop_.rng().next();
+  const PoolSurvey survey = co_await widths_.survey_for(&wanted, pool);
   const uint32_t format = client_.map().format;
   const int64_t now = wall_.unix_ns();
-  co_return co_await changes_.change(
-      [=, wanted = std::move(wanted)](CatalogEdit& edit) -> Result<void> {
+  Result<void> created = co_await changes_.change(
+      [&](CatalogEdit& edit) -> Result<void> {
         TRY(check_name("volume", wanted.name));
         if (edit.next().volumes.contains(wanted.name)) {
           return Error(Errc::already_exists, fmt::format("volume '{}' already exists", wanted.name));
@@ -74,7 +77,7 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
                             .created_unix_ns = now,
                             .labels = wanted.labels};
         if (wanted.source_volume.empty()) {
-          TRY(volume.layer, add_layer(edit, family, 0));
+          TRY(widths_.place(edit, volume, wanted.width, pool, survey, random));
         } else {
           TRY(make_clone(edit, wanted, format, volume));
           if (!wanted.pool.empty() && pool != volume.layer.pool()) {
@@ -83,6 +86,7 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
                          "volume to another pool, use cairn volume export and import");
           }
         }
+        if (wanted.width) TRY(widths_.set_explicit(volume, *wanted.width));
         TRY(check_size(volume.bytes, volume.block_bytes));
         edit.put(std::move(volume));
         if (!wanted.target) return {};
@@ -90,6 +94,8 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
         return add_member(edit, *wanted.target, id, 0, stale);
       },
       context);
+  if (created) widths_.announce();
+  co_return created;
 }
 
 Task<Result<void>> VolumeEdits::accept_loss(std::string name, CallContext context) {

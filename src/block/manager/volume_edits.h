@@ -12,6 +12,7 @@
 #include "block/catalog/catalog_change.h"
 #include "block/manager/number_guard.h"
 #include "block/manager/requests.h"
+#include "block/placement/volume_widths.h"
 
 namespace cairn::block {
 
@@ -20,8 +21,9 @@ class VolumeEdits {
   using CallContext = client::CallContext;
 
   // The referenced objects outlive this one.
-  VolumeEdits(Loop& loop, client::Client& client, const WallClock& wall, CatalogChanger& changes, NumberGuard& numbers)
-      : loop_(loop), client_(client), wall_(wall), changes_(changes), numbers_(numbers) {}
+  VolumeEdits(Loop& loop, client::Client& client, const WallClock& wall, CatalogChanger& changes, NumberGuard& numbers,
+              VolumeWidths& widths)
+      : loop_(loop), client_(client), wall_(wall), changes_(changes), numbers_(numbers), widths_(widths) {}
 
   Task<Result<void>> create(NewVolume wanted, CallContext context);
   Task<Result<void>> accept_loss(std::string name, CallContext context);
@@ -41,6 +43,7 @@ class VolumeEdits {
   const WallClock& wall_;
   CatalogChanger& changes_;
   NumberGuard& numbers_;
+  VolumeWidths& widths_;
 };
 
 }  // namespace cairn::block

@@ -29,7 +29,8 @@ VolumeManager::VolumeManager(const Context& context)
       numbers_(loop_, client_, context.wall, term_, hosts_, committer_),
       admission_(loop_, client_, term_, hosts_, committer_, change_lock_),
       changes_(loop_, term_, committer_, numbers_, backup_, change_lock_, [this] { cleaner_.look(); }),
-      volumes_(loop_, client_, context.wall, changes_, numbers_),
+      widths_(client_, changes_, context.surveyor),
+      volumes_(loop_, client_, context.wall, changes_, numbers_, widths_),
       targets_(loop_, client_, changes_, numbers_),
       initiators_(loop_, client_, term_, changes_, change_lock_),
       resizer_(loop_, client_, context.pool, term_, changes_, initiators_, resize_lock_),
@@ -216,7 +217,14 @@ Task<Result<void>> VolumeManager::roll_back(std::string volume, std::string snap
 }
 
 Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
-  return resizer_.resize(std::move(name), bytes, may_shrink, context);
+  CO_TRY(co_await resizer_.resize(name, bytes, may_shrink, context));
+  // If this fails, the groups still split as they fill.
+  (void)co_await widths_.follow_size(std::move(name), context);
+  co_return Result<void>();
+}
+
+Task<Result<void>> VolumeManager::widen(std::string name, uint32_t width, CallContext context) {
+  return widths_.widen(std::move(name), width, context);
 }
 
 Task<Result<void>> VolumeManager::create_target(std::string name, TargetSettings settings, CallContext context) {

@@ -39,7 +39,8 @@ class BlockWorld final : private VolumeHosts, private CatalogKeeper {
     const auto order = std::make_shared<WriteOrder>();
     for (auto& host : hosts)
       host = std::make_unique<VolumeHost>(StoredVolume::Context{loop, client, pool, *this, nullptr, order});
-    manager = std::make_unique<VolumeManager>(VolumeManager::Context{loop, client, pool, wall, *this});
+    manager = std::make_unique<VolumeManager>(
+        VolumeManager::Context{loop, client, pool, wall, *this, {.number = 1}, surveyor});
     return run(&VolumeManager::start);
   }
   void stop() {
@@ -104,6 +105,7 @@ class BlockWorld final : private VolumeHosts, private CatalogKeeper {
   client::MemoryClient client;
   std::array<std::unique_ptr<VolumeHost>, 2> hosts;
   std::unique_ptr<VolumeManager> manager;
+  PoolSurveyor* surveyor = nullptr;  // for the next start()
 
  private:
   Task<Result<void>> on_all(Step step) override {
