@@ -220,6 +220,7 @@ std::string NodeReport::encode() const {
     out.set_failed_ms(shard.failed_for.ms());
     out.set_hangs(shard.hangs);
     out.set_slow_latency_ms(shard.slow_latency.ms());
+    out.set_rotational(shard.rotational);
   }
   for (const ReplicaReport& replica : replicas) {
     proto::Replica& out = *message.add_replicas();
@@ -283,7 +284,8 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                              .problem = shard.problem(),
                              .failed_for = duration_of(shard.failed_ms()),
                              .hangs = shard.hangs(),
-                             .slow_latency = duration_of(shard.slow_latency_ms())});
+                             .slow_latency = duration_of(shard.slow_latency_ms()),
+                             .rotational = shard.rotational()});
   }
   for (const proto::Replica& replica : message.replicas()) {
     report.replicas.push_back({.group = replica.group(),

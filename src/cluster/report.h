@@ -40,6 +40,7 @@ struct ShardReport {
   Duration failed_for{};
   bool hangs = false;       // the problem is that requests do not complete
   Duration slow_latency{};  // of its device, if that is far above the other nodes'
+  bool rotational = false;
 
   uint64_t free_bytes() const { return total_bytes - std::min(total_bytes, used_bytes + reserve_bytes); }
   bool operator==(const ShardReport&) const = default;

@@ -155,6 +155,9 @@ class StorageNode {
   const erasure::Rebuilder& rebuilder() { return fragments_.rebuilder(); }
   erasure::ParityScrub& parity_scrub() { return fragments_.parity_scrub(); }
   replica::OldClients& old_clients() { return service_.old_clients(); }
+  void set_room_forecast(std::function<bool(engine::GroupId)> forecast) {
+    service_.set_room_forecast(std::move(forecast));
+  }
   struct OwnShard {
     Id128 device;
     uint32_t number = 0;  // on its device

@@ -1,6 +1,9 @@
 // Service: the groups of one reactor as SRPC methods (methods.h).
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "mem/pool.h"
 #include "replica/group_host.h"
 #include "replica/old_clients.h"
@@ -22,6 +25,8 @@ class Service {
   void register_with(srpc::Server& server);
 
   OldClients& old_clients() { return old_clients_; }
+  // Asked when a change of a volume or file meets a full shard. If it returns true, the client is told to try again.
+  void set_room_forecast(std::function<bool(engine::GroupId)> expects_room) { expects_room_ = std::move(expects_room); }
 
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
@@ -71,12 +76,21 @@ class Service {
   // `tail`: see member_tail.h.
   Result<Group*> find_member(srpc::CallContext& context, Le32 group, std::string_view tail);
   Error add_hint(Le32 group, const Error& refusal) const;
+  // hinted() for the change of a chunk.
+  template <typename Meta>
+  Result<void> change_result(const Meta& meta, Result<void> result) const {
+    if (result.code() == Errc::no_space && should_wait_for_room(meta.group, meta.chunk))
+      return Error(Errc::busy, "the shard is full, and data is being moved to others: try again");
+    return hinted(meta.group, std::move(result));
+  }
+  bool should_wait_for_room(Le32 group, const Id128& chunk) const;
   // See LateWrites.
   Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
                            size_t length, uint64_t sender = 0);
 
   GroupHost& host_;
   OldClients old_clients_;
+  std::function<bool(engine::GroupId)> expects_room_;
   ReadService reads_{host_, *this};
 };
 

@@ -25,12 +25,17 @@ cluster::FragmentReport report_of_position(erasure::Rebuilder::Status status) {
 
 // By device.
 std::set<std::pair<Id128, engine::GroupId>> corrupt_replicas(StorageNode& node) {
-  // Chunks are spread by hash, so this many reach every group of a shard that has more.
   constexpr size_t kMostChunks = 4096;
   std::set<std::pair<Id128, engine::GroupId>> found;
   for (const auto& own : node.shards()) {
-    for (const engine::DamagedChunk& damaged : own.shard->damaged(kMostChunks))
+    const auto chunks = own.shard->damaged(kMostChunks);
+    for (const engine::DamagedChunk& damaged : chunks)
       found.emplace(own.device, node.groups().map().group_of_chunk(damaged.chunk));
+    if (chunks.size() < kMostChunks) continue;
+    // The chunks of one narrow volume can fill the list, and the rest may be in any group.
+    node.groups().for_each([&](const replica::Group& group, const control::ReplicaEntry& place) {
+      if (place == control::ReplicaEntry{own.device, own.number}) found.emplace(own.device, group.id());
+    });
   }
   return found;
 }

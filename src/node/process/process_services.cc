@@ -22,6 +22,12 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
+  cluster.add_health_source([&devices](cluster::NodeReport& report) {
+    for (cluster::ShardReport& shard : report.shards) {
+      const auto own = devices.find(shard.place.device);
+      shard.rotational = own && (*own)->disk.is_rotational();
+    }
+  });
   access_key_ = &services.add<FirstAccessKey>(node, incarnation_ == 1);
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);

@@ -33,12 +33,14 @@ VolumeKeeper::VolumeKeeper(const NodeContext& node, const Part::Shared& shared, 
       reactors_(node.parts.make_each([&](Part& part) {
         return std::make_unique<ReactorVolumes>(part, shared, fronts_, static_cast<VolumeControl&>(*this));
       })),
+      placer_(node, cluster.operations()),
       manager_({.loop = node.home(),
                 .client = reactors_.first().client(),
                 .pool = storage_.pool(),
                 .wall = node.wall_clock,
                 .hosts = *this,
-                .own = ports.volume_access.gateway(1, ports.nvmf.address(), ports.iscsi.address(), {})}),
+                .own = ports.volume_access.gateway(1, ports.nvmf.address(), ports.iscsi.address(), {}),
+                .surveyor = &placer_}),
       gateway_service_({.loop = node.home(),
                         .client = storage_.client(),
                         .pool = storage_.pool(),
@@ -98,6 +100,7 @@ Task<Result<void>> VolumeKeeper::start() {
     CO_TRY(co_await start_alone());
   }
   running_ = true;
+  placer_.start(manager_);
   on_map();
   CO_TRY(co_await listen(Service::nvmf, ports_.nvmf.address()));
   CO_TRY(co_await listen(Service::iscsi, ports_.iscsi.address()));
@@ -214,6 +217,7 @@ Task<void> VolumeKeeper::stop() {
   }
   co_await leases_.close();
   co_await manager_.stop();
+  co_await placer_.close();
 }
 
 Task<void> VolumeKeeper::close() {

@@ -22,6 +22,7 @@
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
 #include "node/volumes/reactor_volumes.h"
+#include "node/volumes/volume_placer.h"
 #include "reactor/scope.h"
 
 namespace cairn::node {
@@ -89,6 +90,7 @@ class VolumeKeeper final : public NodeService,
   Result<void> alone_health_;
   VolumeFront::Shared fronts_;
   PerReactor<ReactorVolumes> reactors_;
+  VolumePlacer placer_;
   block::VolumeManager manager_;
   block::GatewayService gateway_service_;
   srpc::ChannelMetrics channel_metrics_;

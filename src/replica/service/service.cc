@@ -99,6 +99,14 @@ Error Service::add_hint(Le32 group, const Error& refusal) const {
   return own == nullptr ? refusal : with_hint(refusal, own->leader_hint());
 }
 
+bool Service::should_wait_for_room(Le32 group, const Id128& chunk) const {
+  const control::ClusterMap& map = host_.map();
+  if (!expects_room_ || map.format < control::kScaleFormat) return false;
+  // In a cluster, a narrow volume may have filled the shard for the other volumes and files on it.
+  const bool may_wait = map.is_cluster() ? control::VersionedChunk::is(chunk) : engine::window_of(chunk).has_value();
+  return may_wait && expects_room_(engine::GroupId(group));
+}
+
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   host_.client_load().count_request();
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
@@ -161,8 +169,8 @@ Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& cont
   const ClientLoad::Timer timer(host_.client_load());
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
-  CO_TRY(hinted(request.meta.group, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
-                                                                std::move(request.data), context.cancel)));
+  CO_TRY(change_result(request.meta, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
+                                                                 std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -210,8 +218,8 @@ Service::Reply<methods::ChunkUpdate> Service::chunk_update(srpc::CallContext& co
                                                            Request<methods::ChunkUpdate> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
-  CO_TRY(hinted(request.meta.group, co_await group->chunk_update(request.meta.chunk, request.meta.offset,
-                                                                 std::move(request.data), context.cancel)));
+  CO_TRY(change_result(request.meta, co_await group->chunk_update(request.meta.chunk, request.meta.offset,
+                                                                  std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -222,9 +230,9 @@ Service::Reply<methods::ChunkCompareAndWrite> Service::chunk_compare_and_write(
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size() / 2));
   mem::BufChain expected = request.data.split_front(request.data.size() / 2);
-  CO_TRY(hinted(request.meta.group,
-                co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset, std::move(expected),
-                                                        std::move(request.data), context.cancel)));
+  CO_TRY(change_result(request.meta, co_await group->chunk_compare_and_write(request.meta.chunk, request.meta.offset,
+                                                                             std::move(expected),
+                                                                             std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -232,8 +240,8 @@ Service::Reply<methods::ChunkZero> Service::chunk_zero(srpc::CallContext& contex
                                                        Request<methods::ChunkZero> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.meta.length));
-  CO_TRY(hinted(
-      request.meta.group,
+  CO_TRY(change_result(
+      request.meta,
       co_await group->chunk_zero(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -242,8 +250,8 @@ Service::Reply<methods::ChunkDiscard> Service::chunk_discard(srpc::CallContext& 
                                                              Request<methods::ChunkDiscard> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.meta.length));
-  CO_TRY(hinted(
-      request.meta.group,
+  CO_TRY(change_result(
+      request.meta,
       co_await group->chunk_discard(request.meta.chunk, {request.meta.offset, request.meta.length}, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
@@ -252,8 +260,8 @@ Service::Reply<methods::ChunkClone> Service::chunk_clone(srpc::CallContext& cont
                                                          Request<methods::ChunkClone> request) {
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(find_for_chunk(context, request.meta.group, request.meta.source));
-  CO_TRY(hinted(request.meta.group, co_await group->chunk_clone(request.meta.source, request.meta.chunk,
-                                                                Group::CloneTo::absent, context.cancel)));
+  CO_TRY(change_result(request.meta, co_await group->chunk_clone(request.meta.source, request.meta.chunk,
+                                                                 Group::CloneTo::absent, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -265,8 +273,8 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
   // To the engine that would mean all of it.
   if (meta.length == 0) co_return Error(Errc::invalid_argument, "the length is zero");
   CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, meta.length));
-  CO_TRY(hinted(request.meta.group, co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length},
-                                                                      meta.chunk, meta.offset, context.cancel)));
+  CO_TRY(change_result(request.meta, co_await group->chunk_clone_range(meta.source, {meta.offset, meta.length},
+                                                                       meta.chunk, meta.offset, context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 
@@ -347,7 +355,7 @@ Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& co
     const size_t length = meta.kind == Kind::remove ? engine::kChunkBytes : std::max<size_t>(meta.length, payload);
     CO_TRY(admit_write(context, *group, meta.chunk, meta.offset, length, meta.tag.client));
   }
-  CO_TRY(hinted(meta.group, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
+  CO_TRY(change_result(meta, co_await start_change(*group, meta, std::move(request.data), context.cancel)));
   co_return srpc::Message<srpc::None>{};
 }
 

@@ -1,0 +1,60 @@
+#include "node/volumes/room_forecast.h"
+
+#include <gtest/gtest.h>
+
+#include <utility>
+#include <vector>
+
+#include "cluster/testing/model_cluster.h"
+
+namespace cairn::node {
+namespace {
+
+TEST(RoomForecast, AFullShardNeedsADestinationInItsOwnFailureDomain) {
+  cluster::ModelCluster model(4, 3);
+  model.add_node();
+  model.add_node();
+  model.settle();
+  const engine::GroupId group(1);
+  const control::ReplicaEntry place = model.map.groups[group.value].replicas.back();
+  const auto room_with_full = [&](const std::vector<uint32_t>& shards) {
+    cluster::Survey survey = model.survey();
+    for (cluster::ShardReport& shard : survey.nodes.at(model.map.locate(place)->node).report->shards) {
+      if (std::ranges::count(shards, shard.place.shard) > 0) shard.used_bytes = shard.total_bytes;
+    }
+    return SpaceOutlook(std::move(survey)).room_for(group);
+  };
+  EXPECT_EQ(room_with_full({}), Room::available);
+  EXPECT_EQ(room_with_full({place.shard}), Room::possible);
+  EXPECT_EQ(room_with_full({0, 1}), Room::none);
+}
+
+TEST(RoomForecast, AWriteWaitsOnlyWhileAMoveCanHelp) {
+  int wakes = 0;
+  RoomForecast forecast([&wakes] { ++wakes; });
+  const engine::GroupId group(1);
+  Time now{};
+  const auto waits_after = [&](Duration pause, Room room) {
+    now = now + pause;
+    EXPECT_TRUE(forecast.has_questions(now));
+    forecast.update([room](engine::GroupId) { return room; }, now);
+    return forecast.expects_room(group);
+  };
+  EXPECT_TRUE(forecast.expects_room(group));
+  EXPECT_FALSE(waits_after({}, Room::none));
+  EXPECT_TRUE(waits_after(seconds(1), Room::possible));
+  EXPECT_FALSE(waits_after(RoomForecast::kMoveTimeout, Room::possible));
+  EXPECT_TRUE(waits_after(seconds(1), Room::coming));
+  EXPECT_TRUE(waits_after(seconds(600), Room::coming));
+  EXPECT_TRUE(waits_after(seconds(1), Room::available));
+  EXPECT_FALSE(waits_after(seconds(5), Room::available));
+  EXPECT_EQ(wakes, 1);
+
+  forecast.update([](engine::GroupId) { return Room::none; }, now);
+  EXPECT_FALSE(forecast.has_questions(now + seconds(2)));
+  EXPECT_TRUE(forecast.expects_room(group)) << "an old forecast fails no write";
+  EXPECT_EQ(wakes, 2);
+}
+
+}  // namespace
+}  // namespace cairn::node

@@ -1,0 +1,106 @@
+#include "node/volumes/space_outlook.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/units.h"
+
+namespace cairn::node {
+namespace {
+
+// Writes in flight reserve more than they will use, so a shard refuses some before it is quite full.
+bool refuses_writes(const cluster::ShardReport& shard) {
+  return shard.free_bytes() < std::max(shard.total_bytes / 20, 16 * kMiB);
+}
+
+// With less, the pool counts as full. Small groups are not split, and must fit as a whole.
+bool has_room_to_spare(const cluster::ShardReport& shard) {
+  return shard.free_bytes() >= std::max(shard.total_bytes / 100 * 15, 64 * kMiB);
+}
+
+}  // namespace
+
+SpaceOutlook::SpaceOutlook(cluster::Survey survey)
+    : survey_(std::move(survey)),
+      topology_(survey_.map),
+      groups_(cluster::assess(survey_)),
+      shards_(topology_.shard_count()) {
+  for (const auto& [id, node] : survey_.nodes) {
+    if (!node.report) continue;
+    for (const cluster::ShardReport& shard : node.report->shards) {
+      const auto slot = topology_.find(shard.place);
+      if (slot && shard.problem.empty()) shards_[topology_.index_of(*slot)] = {.report = &shard, .slot = *slot};
+    }
+  }
+  for (const cluster::GroupCondition& group : groups_) {
+    if (group.replicas.size() <= group.wanted) continue;
+    for (const cluster::ReplicaCondition& replica : group.replicas)
+      shards_[topology_.index_of(replica.slot)].has_moving_group |= replica.in_sync;
+  }
+  // The space of a moved copy comes back when the new one is verified.
+  for (const auto& [id, node] : survey_.nodes) {
+    if (!node.report) continue;
+    for (const cluster::DroppedReport& copy : node.report->dropped) {
+      if (const auto slot = topology_.find(copy.place))
+        shards_[topology_.index_of(*slot)].has_moving_group |= copy.obstacle.empty();
+    }
+  }
+}
+
+block::PoolSurvey SpaceOutlook::of_pool(control::PoolId pool) const {
+  block::PoolSurvey found;
+  if (pool.value >= survey_.map.pools.size()) return found;
+  std::set<uint32_t> nodes;
+  uint64_t shards = 0;
+  uint64_t bytes = 0;
+  for (const Shard& shard : shards_) {
+    if (shard.report == nullptr || !topology_.allows(pool, shard.slot.device)) continue;
+    nodes.insert(topology_.node_of(shard.slot));
+    ++shards;
+    bytes += shard.report->total_bytes;
+    found.has_hard_disks |= shard.report->rotational;
+  }
+  if (shards == 0) return found;
+  found.shard_bytes = bytes / shards;
+  found.node_bytes = bytes / nodes.size();
+  for (const engine::GroupId id : survey_.map.pools[pool.value].groups) {
+    const cluster::GroupCondition& group = groups_[id.value];
+    if (!group.leader || group.replicas.front().absent) found.unavailable.insert(id);
+    for (const cluster::ReplicaCondition& replica : group.replicas) {
+      const cluster::ShardReport* shard = shard_of(replica).report;
+      if (shard != nullptr && !has_room_to_spare(*shard)) found.nearly_full.insert(id);
+    }
+  }
+  return found;
+}
+
+bool SpaceOutlook::has_destination(engine::GroupId group, const cluster::ReplicaCondition& replica) const {
+  const control::FailureDomain domain = survey_.map.rule_of(group).domain;
+  const cluster::GroupCondition& condition = groups_[group.value];
+  std::set<uint32_t> taken;
+  for (const cluster::ReplicaCondition& other : condition.replicas)
+    taken.insert(topology_.domain_of(domain, other.slot.device));
+  taken.erase(topology_.domain_of(domain, replica.slot.device));
+  // A surplus replica may be the destination.
+  if (taken.size() >= condition.wanted) taken.clear();
+  return std::ranges::any_of(shards_, [&](const Shard& shard) {
+    return shard.report != nullptr && has_room_to_spare(*shard.report) &&
+           topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device) &&
+           !taken.contains(topology_.domain_of(domain, shard.slot.device));
+  });
+}
+
+Room SpaceOutlook::room_for(engine::GroupId group) const {
+  Room worst = Room::available;
+  if (group.value >= groups_.size()) return worst;
+  for (const cluster::ReplicaCondition& replica : groups_[group.value].replicas) {
+    const Shard& shard = shard_of(replica);
+    if (shard.report == nullptr || !refuses_writes(*shard.report)) continue;
+    if (!has_destination(group, replica)) return Room::none;
+    worst = std::max(worst, shard.has_moving_group ? Room::coming : Room::possible);
+  }
+  return worst;
+}
+
+}  // namespace cairn::node
