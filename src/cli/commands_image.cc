@@ -28,6 +28,7 @@ struct ImageOptions {
   std::string file;
   std::string format;
   std::string pool;
+  std::string width;
   bool overwrite = false;
   bool backing_files = false;
 };
@@ -90,6 +91,7 @@ AdminClient::Answer import_to_new(const Session& session, const ImageOptions& op
   const std::string& name = options.volume;
   json body = {{"name", name}, {"bytes", image.bytes}};
   if (!options.pool.empty()) body["pool"] = options.pool;
+  if (!options.width.empty()) body["width"] = options.width;
   auto volume = session.client.post("/v1/volumes", body);
   if (!volume) return volume;
   defer_stop_signals();
@@ -143,6 +145,12 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
                                    fmt::format("volume '{}' is in pool '{}' and stays there: omit --pool, or import "
                                                "into a new volume",
                                                options.volume, text_of(*old, "pool"))});
+  }
+  if (old && !options.width.empty()) {
+    return std::unexpected(
+        Failure{Exit::conflict, "condition_failed",
+                fmt::format("volume '{}' exists and keeps its width: omit --width, and see cairn volume widen",
+                            options.volume)});
   }
   if (const auto sound = check_image(*image); !sound) return std::unexpected(sound.error());
   const auto volume =
@@ -211,6 +219,8 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
           "raw, qcow2, vmdk, ...; default: raw for .raw and .iso files and block devices, else as the contents say");
   in->add_flag("--overwrite", options->overwrite, "allow overwriting an existing volume, up to the image's size");
   in->add_option("--pool", options->pool, "store a new volume in this pool (default)")->type_name("POOL");
+  in->add_option("--width", options->width, "the number of groups that hold a new volume, or all; default: by its size")
+      ->type_name("N|all");
   in->add_flag("--allow-backing-files", options->backing_files,
                "read the backing files, data files and extents that the image names");
   in->footer(

@@ -1,4 +1,4 @@
-// volume create, list, show, resize, rename, remove.
+// volume create, list, show, resize, widen, rename, remove.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -65,6 +65,16 @@ std::string note_of_rounding(const json& volume) {
                      number_of(volume, "bytes"));
 }
 
+// "4 (1 so far), led by node a"
+std::string describe_width(const json& volume) {
+  if (!volume.contains("groups")) return "all";
+  const uint64_t width = number_of(volume, "width");
+  const size_t groups = list_of(volume, "groups").size();
+  const std::string node = text_of(volume, "leading_node");
+  return fmt::format("{}{}, led by {}", width, groups < width ? fmt::format(" ({} so far)", groups) : "",
+                     node.empty() ? "several nodes" : "node " + node);
+}
+
 struct NewVolume {
   std::string name;
   std::string size;
@@ -72,6 +82,7 @@ struct NewVolume {
   std::string source;
   std::string target;
   std::string pool;
+  std::string width;
   bool no_target = false;
 };
 
@@ -117,6 +128,7 @@ Outcome make_volume(const Session& session, const NewVolume& wanted) {
   if (!wanted.source.empty()) body[wanted.source.contains('@') ? "source" : "clone_of"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
   if (!wanted.pool.empty()) body["pool"] = wanted.pool;
+  if (!wanted.width.empty()) body["width"] = wanted.width;
   if (wanted.no_target) body["target"] = nullptr;
   const auto warning = warning_of_new_target(session, wanted.target);
   if (!warning) return std::unexpected(warning.error());
@@ -173,12 +185,32 @@ void add_create(CLI::App& volume, Action& chosen) {
   create_volume->add_flag("--no-target", wanted->no_target, "don't attach the volume to a target")->excludes(target);
   create_volume->add_option("--pool", wanted->pool, "store it in this pool (default); a clone stays in its source's")
       ->type_name("POOL");
+  create_volume
+      ->add_option("--width", wanted->width, "the number of groups that hold the volume, or all; default: by its size")
+      ->type_name("N|all");
   create_volume->footer(
       "Examples:\n"
       "  cairn volume create vm1 20GiB\n"
       "  cairn volume create vm2 --from vm1@installed      a clone, with the snapshot's size\n"
       "  cairn volume create log 100GiB --block 4096 --target db");
   create_volume->callback([&chosen, wanted] { chosen = [wanted](Session& s) { return make_volume(s, *wanted); }; });
+}
+
+void add_widen(CLI::App& volume, Action& chosen) {
+  const auto name = std::make_shared<std::string>();
+  const auto width = std::make_shared<std::string>();
+  auto* widen = volume.add_subcommand("widen", "spread a volume over more groups while it is in use");
+  widen->add_option("name", *name, "the volume's name")->required()->type_name("NAME");
+  widen->add_option("width", *width, "the new number of groups")->required()->type_name("N");
+  widen->footer("A width can only grow. A volume shares it with its source and its clones.");
+  widen->callback([&chosen, name, width] {
+    chosen = [name, width](Session& s) {
+      return show(s, s.client.post(volume_path(*name) + "/update", {{"width", *width}}),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer));
+                  });
+    };
+  });
 }
 
 Outcome accept_volume_loss(Session& session, const std::string& name) {
@@ -223,6 +255,7 @@ std::string render_volume(const json& answer, const Style& style) {
     out += fmt::format("written    {}\n", format_size(number_of(answer, "mapped_bytes")));
   }
   if (const auto pool = text_of(answer, "pool"); !pool.empty()) out += fmt::format("pool       {}\n", pool);
+  if (answer.contains("width")) out += fmt::format("width      {}\n", describe_width(answer));
   if (const auto source = text_of(answer, "source"); !source.empty()) out += fmt::format("clone of   {}\n", source);
   if (is_set(answer, "may_have_lost")) {
     out += fmt::format(
@@ -278,6 +311,8 @@ void add_volume_commands(CLI::App& app, Action& chosen) {
   resized->callback([&chosen, name, value, force] {
     chosen = [name, value, force](Session& s) { return resize(s, *name, *value, *force); };
   });
+
+  add_widen(*volume, chosen);
 
   auto* renamed = add_named("rename", "rename a volume; connected hosts are not affected");
   renamed->add_option("new-name", *value, "the new name")->required()->type_name("NEW-NAME");

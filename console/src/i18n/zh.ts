@@ -268,6 +268,7 @@ export const zh = {
   "Latency of a volume": "卷的延迟",
   "Latency of {name}": "{name} 的延迟",
   Leaders: "主副本",
+  "Leading node": "主节点",
   Leaving: "正在离开",
   "Licenses of the libraries in this console": "此控制台所用库的许可证",
   Light: "浅色",
@@ -625,6 +626,7 @@ export const zh = {
   "What you see may be out of date.": "显示的内容可能已经过时。",
   "When is it full?": "什么时候写满？",
   "Why is it slow? Each figure here covers the last two seconds.": "为什么慢？这里的每个数字都来自最近两秒。",
+  Width: "宽度",
   "With fewer, the surplus copies are deleted, and the pool survives fewer failures.":
     "减少副本数会删除多余的副本，存储池能承受的故障也随之减少。",
   "Without a limit, copies yield to clients by themselves.": "不限速时，复制会自动为客户端让路。",

@@ -133,6 +133,7 @@ Result<Resource> ClusterApi::create(const NewResource& wanted) {
   if (wanted.protocol == Protocol::nvme) {
     body["target"] = nullptr;
     if (!wanted.source) body["block_bytes"] = wanted.block_bytes;
+    if (!wanted.source && !wanted.width.empty()) body["width"] = wanted.width;
   }
   return read_response(admin_.post(collection_of(wanted.protocol), body), resource_of);
 }

@@ -19,6 +19,7 @@ struct NewResource {
   std::string pool{};                    // empty: the default, or that of the source
   uint64_t bytes = 0;                    // ignored for a clone
   uint32_t block_bytes = 0;              // ignored for a clone and a file system
+  std::string width{};                   // the same; empty: by the size
   std::optional<VolumeHandle> source{};  // only with NVMe
   ResourceLabels labels{};
 };

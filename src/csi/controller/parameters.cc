@@ -6,6 +6,8 @@
 #include <array>
 #include <string_view>
 
+#include "base/decimal.h"
+
 namespace cairn::csi {
 namespace {
 
@@ -28,6 +30,9 @@ Result<void> set_parameter(VolumeParameters& parsed, const std::string& name, co
   } else if (name == "pool") {
     if (value.empty()) return invalid("the name of a pool");
     parsed.pool = value;
+  } else if (name == "width") {
+    if (value != "all" && parse_decimal(value).value_or(0) == 0) return invalid("a number of groups, or all");
+    parsed.width = value;
   } else if (name == "blockSize") {
     if (value != "512" && value != "4096") return invalid("512 or 4096");
     parsed.block_bytes = value == "512" ? 512 : 4096;
@@ -35,7 +40,7 @@ Result<void> set_parameter(VolumeParameters& parsed, const std::string& name, co
     parsed.labels[name] = value;
   } else {
     return Error(Errc::invalid_argument, fmt::format("unknown parameter '{}': a StorageClass can have protocol, pool, "
-                                                     "blockSize and csi.storage.k8s.io/fstype",
+                                                     "width, blockSize and csi.storage.k8s.io/fstype",
                                                      name));
   }
   return {};
@@ -57,6 +62,11 @@ Result<Protocol> VolumeParameters::choose_protocol(const Capabilities& capabilit
     return Error(Errc::invalid_argument,
                  "a volume that is served by NFS, as ReadWriteMany and ReadOnlyMany are, has no block size: use a "
                  "StorageClass without blockSize");
+  }
+  if (chosen == Protocol::nfs && !width.empty()) {
+    return Error(Errc::invalid_argument,
+                 "a volume that is served by NFS, as ReadWriteMany and ReadOnlyMany are, has no width: use a "
+                 "StorageClass without width");
   }
   return chosen;
 }

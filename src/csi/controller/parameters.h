@@ -15,6 +15,7 @@ struct VolumeParameters {
   std::optional<Protocol> protocol{};
   std::string pool{};
   std::optional<uint32_t> block_bytes{};
+  std::string width{};      // empty: by the size
   ResourceLabels labels{};  // the names of the claim, which the provisioner adds
 
   // Errors, here and below: invalid_argument.

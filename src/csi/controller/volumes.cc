@@ -132,6 +132,7 @@ Result<Resource> ControllerService::create_resource(const VolumeOrder& order) {
                      .name = name_of_volume(options_.prefix, order.request.name()),
                      .pool = order.parameters.pool,
                      .block_bytes = order.parameters.block_bytes.value_or(kDefaultBlockBytes),
+                     .width = order.parameters.width,
                      .labels = order.parameters.labels};
   bool may_format = order.protocol == Protocol::nvme && std::ranges::none_of(order.capabilities, &Capability::raw);
   if (order.source_id.empty()) {

@@ -75,6 +75,8 @@ function Details({ volume }: { volume: Volume }): ReactNode {
           [t("Size"), formatBytes(volume.bytes)],
           [t("Written"), volume.mapped_bytes !== undefined && formatBytes(volume.mapped_bytes)],
           [t("Pool"), volume.pool],
+          [t("Width"), volume.width?.toString()],
+          [t("Leading node"), volume.leading_node],
           [t("Block size"), formatBytes(volume.block_bytes)],
           [t("Limits"), limitsText(volume)],
           [t("Clone of"), volume.source],

@@ -11,12 +11,32 @@
 #include "admin/requests/labels.h"
 #include "admin/routes/activity/volume_figures.h"
 #include "admin/routes/targets/target_routes.h"
+#include "base/decimal.h"
 #include "block/edit_steps.h"
+#include "control/windows.h"
 
 namespace cairn::admin {
 namespace {
 
 using nlohmann::json;
+
+void add_placement(json& answer, const block::VolumePlacement& placement) {
+  answer["width"] = placement.width == block::kWidthAll ? json("all") : json(placement.width);
+  for (const engine::GroupId group : placement.groups) answer["groups"].push_back(group.value);
+  if (!placement.leading_node.empty()) answer["leading_node"] = placement.leading_node;
+}
+
+// Also takes a number as text, which is how command lines and storage classes have it.
+Result<std::optional<uint32_t>> width_member(const json& body) {
+  if (!has_member(body, "width")) return std::nullopt;
+  const json& given = body["width"];
+  if (given == "all") return block::kWidthAll;
+  const uint64_t width = given.is_string() ? parse_decimal(given.get<std::string>()).value_or(0)
+                                           : number_member(body, "width", 0).value_or(0);
+  if (width >= 1 && width <= control::kMaxWindowWidth) return static_cast<uint32_t>(width);
+  return Error(Errc::invalid_argument,
+               fmt::format("the width must be a number of groups from 1 to {}, or 'all'", control::kMaxWindowWidth));
+}
 
 json record_json(const block::VolumeRecord& volume, const block::VolumeManager& volumes) {
   json targets = json::array();
@@ -38,6 +58,7 @@ json record_json(const block::VolumeRecord& volume, const block::VolumeManager& 
                  {"snapshots", volumes.catalog().snapshots_of(volume.id).size()},
                  {"may_have_lost", volumes.may_have_lost(volume)},
                  {"targets", std::move(targets)}};
+  add_placement(answer, volumes.placement_of(volume));
   add_labels(answer, volume.labels);
   return answer;
 }
@@ -74,6 +95,7 @@ Result<block::VolumeManager::NewVolume> parse_new_volume(const json& body) {
   TRY(wanted.labels, revise_labels({}, body));
   TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
   TRY(wanted.pool, text_member(body, "pool", kMaxNameBytes));
+  TRY(wanted.width, width_member(body));
   TRY(wanted.bytes, size_member(body, "bytes", 0));
   TRY(const uint64_t block_bytes, size_member(body, "block_bytes", wanted.block_bytes));
   wanted.block_bytes = static_cast<uint32_t>(std::min<uint64_t>(block_bytes, UINT32_MAX));
@@ -144,6 +166,11 @@ std::string_view volume_difference(const block::VolumeManager& volumes, const bl
   if (!is_clone && found.block_bytes != wanted.block_bytes) return "another block size";
   if ((!is_clone || wanted.bytes != 0) && found.bytes != wanted.bytes) return "another size";
   if (!wanted.pool.empty() && volumes.pool_of(found) != wanted.pool) return "another pool";
+  if (wanted.width) {
+    // A width may have grown since.
+    const uint32_t width = volumes.placement_of(found).width;
+    if (width < *wanted.width || (width == block::kWidthAll && *wanted.width != width)) return "another width";
+  }
   const auto is_wanted = [&](const auto& place) { return place.first == wanted.target; };
   if (wanted.target && std::ranges::none_of(volumes.catalog().places_of(found.id), is_wanted)) return "other targets";
   return includes_labels(found.labels, wanted.labels) ? "" : "other labels";
@@ -247,8 +274,8 @@ Task<Response> VolumeRoutes::list_volumes(const Call& call) {
 }
 
 Task<Response> VolumeRoutes::create_volume(const Call& call) {
-  const auto body = parse_body(
-      call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target", "pool", "labels", "idempotent"});
+  const auto body = parse_body(call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target", "pool",
+                                              "width", "labels", "idempotent"});
   if (!body) co_return error_response(body.error());
   auto wanted = parse_new_volume(*body);
   if (!wanted) co_return error_response(wanted.error());
@@ -267,9 +294,17 @@ Task<Response> VolumeRoutes::create_volume(const Call& call) {
 }
 
 JsonTask VolumeRoutes::update_volume(const Call& call) {
-  CO_TRY(const json body, parse_label_update(call.request));
+  CO_TRY(const json body, parse_body(call.request, {"labels", "width"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels' or 'width'");
+  CO_TRY(const std::optional<uint32_t> width, width_member(body));
+  if (width) {
+    // A width can't be taken back, so bad labels are refused first.
+    CO_TRY(const block::VolumeRecord volume, block::find_volume(node_.volumes().catalog(), call.name));
+    CO_TRY(revise_labels(volume.labels, body));
+    CO_TRY(co_await node_.volumes().widen(call.name, *width, call.client_context()));
+  }
   const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
-  CO_TRY(co_await node_.volumes().label(call.name, revise, call.client_context()));
+  if (body.contains("labels")) CO_TRY(co_await node_.volumes().label(call.name, revise, call.client_context()));
   co_return describe_volume(node_.volumes(), call.name);
 }
 

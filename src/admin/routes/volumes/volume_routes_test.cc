@@ -17,6 +17,16 @@ class VolumeApiTest : public ApiTest {
   std::string post(const std::string& path, const json& body) { return outcome(call("POST", path, body.dump())); }
 };
 
+TEST_F(VolumeApiTest, AWidthIsANumberOfGroupsOrAll) {
+  const auto create = [this](const json& width) {
+    return call("POST", "/v1/volumes", json{{"name", "v"}, {"bytes", 4096}, {"width", width}}.dump());
+  };
+  for (const json& bad : json::parse(R"([0, -1, 1.5, 257, 4294967295, "", "wide", true, [1]])"))
+    EXPECT_EQ(create(bad).status, 400) << bad;
+  EXPECT_TRUE(create("2").body.contains("cairn cluster upgrade"));
+  EXPECT_EQ(create("all").status, 201);
+}
+
 TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
   EXPECT_EQ(post("/v1/volumes", {{"name", "first"}, {"bytes", 4096}}), "201 ");
   const auto made = call("POST", "/v1/volumes", R"({"name": "vm", "bytes": 8388608, "block_bytes": 4096})");
@@ -29,7 +39,7 @@ TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
   for (const char* name : {"nqn", "iqn"}) volume["targets"][0].erase(name);
   EXPECT_EQ(volume, json::parse(R"({"name": "vm", "bytes": 8388608, "block_bytes": 4096, "source": "", "snapshots": 0,
       "limits": {"iops": 0, "burst_iops": 0, "bytes_per_second": 0, "burst_bytes_per_second": 0},
-      "may_have_lost": false, "pool": "default",
+      "may_have_lost": false, "pool": "default", "width": "all",
       "targets": [{"name": "default", "number": 2, "namespace": 2, "lun": 1}]})"));
   ASSERT_TRUE(world_.write("vm", 0, std::string(4096, 'a')));
   EXPECT_EQ(get("/v1/volumes/vm")["mapped_bytes"], 4 << 20);
