@@ -20,7 +20,7 @@ class DeadPool(unittest.TestCase):
         node.answer("pool", "create", "scratch", "--replicas", "1")
         cluster.wait_healthy()
         for pool in ("default", "scratch"):
-            pools.Data(node, pool)
+            pools.Data(node, pool, "--width", "all")
         user = swift.User(node, "owner")
         node.answer("user", "quota", "owner", "--size", "1GiB")
         user.s3.create_bucket("safe")
@@ -60,7 +60,7 @@ class DeadPool(unittest.TestCase):
         node, dead = cluster.nodes[0], cluster.nodes[2]
         node.answer("pool", "create", "scratch", "--replicas", "1")
         cluster.wait_healthy()
-        pools.Data(node, "scratch")
+        pools.Data(node, "scratch", "--width", "all")
         names = [f"tmp{number}" for number in range(20)]
         for name in names:
             node.answer("fs", "create", name, "--pool", "scratch")
@@ -132,7 +132,7 @@ class DeadPool(unittest.TestCase):
     def test_health_reports_lost_data_until_it_is_replaced(self):
         cluster = self.scratch_cluster()
         node, dead = cluster.nodes[0], cluster.nodes[2]
-        volume = node.answer("volume", "create", "tmp", "256MiB", "--pool", "scratch")
+        volume = node.answer("volume", "create", "tmp", "256MiB", "--pool", "scratch", "--width", "all")
         dead.kill()
         self.assertIn("only copy of some data in 'scratch'", health.wait_for(node, "node_down")["danger"])
         eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")

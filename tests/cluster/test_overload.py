@@ -71,7 +71,7 @@ class Overload(unittest.TestCase):
     def check_overload(self, cluster, problems):
         gateway = cluster.nodes[-1]  # The other nodes lead most groups.
         gateway.answer("pool", "create", "ec", "--erasure", "2+1", "--default-for-buckets")
-        gateway.answer("volume", "create", "data", str(SIZE))
+        gateway.answer("volume", "create", "data", str(SIZE), "--width", "all")
         cluster.wait_healthy()
         client, body = gateway.s3(timeout=600), payload.make(1, 2 * MIB)
         client.create_bucket("bucket")

@@ -33,7 +33,7 @@ class PartialFailures(unittest.TestCase):
             self.device = self.faulty.answer("device", "add", disk.path)["id"]
             eventually(lambda: self.listed_device()["groups"] > 0, "the device is used")
             self.cluster.wait_healthy()
-        self.target = self.second.answer("volume", "create", "probe", "256MiB")["targets"][0]
+        self.target = self.second.answer("volume", "create", "probe", "256MiB", "--width", "all")["targets"][0]
         self.second.s3().create_bucket("probe")
         self.load = self.enterContext(CheckedLoad(self.cluster))
 

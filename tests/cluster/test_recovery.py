@@ -117,7 +117,7 @@ class SmallPools(RecoveryTest):
         first, _, dead = cluster.nodes
         for pool in ("scratch", "unused"):
             first.answer("pool", "create", pool, "--replicas", "1")
-        first.answer("volume", "create", "tmp", "64MiB", "--pool", "scratch")
+        first.answer("volume", "create", "tmp", "64MiB", "--pool", "scratch", "--width", "all")
         for noun in ("bucket", "fs"):
             first.answer(noun, "create", "tmp", "--pool", "scratch")
         self.assert_refused(first, ["pool", "remove", "scratch"], "bucket tmp, file system tmp, volume tmp")

@@ -195,10 +195,14 @@ bool ClusterWorld::is_in_split(engine::GroupId group) {
 }
 
 // Unlike the planner it does not wait for replicas that are away: they may fail just after its look.
-bool ClusterWorld::split(engine::GroupId group) {
+bool ClusterWorld::split(engine::GroupId group, std::optional<uint32_t> cut) {
   const control::GroupEntry& entry = map.groups[group.value];
   if (map.pools.empty() || is_in_split(group) || !entry.leaving.empty() || !has_members_of_map(group)) return false;
   leaderless_children_.insert(control::split_group(map, group));
+  if (cut) {
+    map.groups[group.value].range.last = *cut - 1;
+    map.groups.back().range.first = *cut;
+  }
   ++map.epoch;
   return true;
 }

@@ -61,8 +61,8 @@ class ClusterWorld {
   void add_replica(engine::GroupId group, const ClusterMachine& machine);
   void mark_leaving(engine::GroupId group, const ClusterMachine& machine);
   void prefer(engine::GroupId group, const ClusterMachine& machine);
-  // False: the controller would not split it now.
-  bool split(engine::GroupId group);
+  // False: the controller would not split it now. `cut`: the child's first hash; by default the middle.
+  bool split(engine::GroupId group, std::optional<uint32_t> cut = {});
   // The group is the parent or the child of a split whose child has had no leader yet. Its members must stay.
   bool is_in_split(engine::GroupId group);
   // Those leaving that a leader has committed a membership without. False: there were none.

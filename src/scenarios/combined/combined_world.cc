@@ -103,10 +103,12 @@ bool CombinedWorld::split() {
   if (cluster.map.pools[kCodedPoolNumber].groups.size() == 3 && cluster.rng.chance(1, 4))
     return controller_.split_set(control::PoolId(kCodedPoolNumber));
   const std::vector<engine::GroupId> groups = redundant_groups();
-  const engine::GroupId group = groups[cluster.rng.below(groups.size())];
+  const auto widening = cluster.rng.chance(1, 2) ? volumes.next_widening() : std::nullopt;
+  const engine::GroupId group = widening ? widening->group : groups[cluster.rng.below(groups.size())];
   const cluster::GroupCondition condition = cluster::assess(controller_.survey())[group.value];
   if (!condition.stable || condition.whole_replicas() != 3 || condition.replicas.size() != 3) return false;
-  return groups.size() < kMostCombinedGroups && cluster.split(group);
+  return groups.size() < kMostCombinedGroups &&
+         cluster.split(group, widening ? std::optional(widening->cut) : std::nullopt);
 }
 
 }  // namespace cairn::scenarios

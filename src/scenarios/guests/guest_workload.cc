@@ -14,8 +14,8 @@ GuestWorkload::GuestWorkload(VolumeWorld& world)
       closing_(loop_) {}
 
 void GuestWorkload::start() {
-  for (const char* command : {"create guest", "create idle"}) {
-    if (!check_.that(world_.call(0, VolumeWorld::admin(command)).has_value(), "'{}' fails", command)) return;
+  for (const char* name : {"guest", "idle"}) {
+    if (!check_.that(world_.call(0, world_.create(name)).has_value(), "volume {} can't be created", name)) return;
   }
   own_ = {.volume = world_.node(0)->volume("guest")->info().id, .identity = Id128::random(rng_)};
   if (rng_.chance(1, 4)) expect_no_delay_by_dead_daemon();

@@ -82,7 +82,7 @@ Result<Id128> WriterScenario::create_volume() {
   }
   VolumeNode& first = *members_.front();
   if (!world_.wait_until([&] { return first.serves(); }, seconds(30))) return Error(Errc::unavailable);
-  TRY(sim_.run(loop, &VolumeNode::admin, &first, "create v"));
+  TRY(sim_.run(loop, &VolumeNode::admin, &first, world_.rng.chance(1, 2) ? "create v" : "create v 1"));
   return first.volume("v")->info().id;
 }
 

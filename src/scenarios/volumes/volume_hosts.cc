@@ -40,8 +40,7 @@ VolumeHostsWorkload::VolumeHostsWorkload(VolumeWorld& world)
       failures_(world.size()),
       hosts_(world.hosts_loop()) {
   for (const VolumeWorld::Command& command :
-       {VolumeWorld::admin(std::string("create ") + kDataVolume),
-        VolumeWorld::admin(std::string("create ") + kSharedVolume), register_host(kFencer, kFencerKey),
+       {world.create(kDataVolume), world.create(kSharedVolume), register_host(kFencer, kFencerKey),
         as_fencer(ReservationAction::reserve)}) {
     const Result<uint64_t> done = world_.call(static_cast<uint32_t>(world_.cluster.rng.below(world_.size())), command);
     if (!check_.that(done.has_value(), "the volumes can't be set up: {}", text_of(done))) return;

@@ -3,6 +3,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/decimal.h"
 #include "node/faults/fault_detector.h"
 
 namespace cairn::scenarios {
@@ -144,6 +145,7 @@ Task<std::string> VolumeNode::answer_admin(std::string command) {
     done = co_await manager_.remove_snapshot(volume, snapshot, call);
   } else {
     block::VolumeManager::NewVolume wanted{.name = volume, .bytes = kSimVolumeBytes};
+    wanted.width = parse_decimal<uint32_t>(snapshot);
     if (verb == "clone") wanted = {.name = snapshot, .source_volume = volume, .source_snapshot = snapshot};
     done = co_await manager_.create(std::move(wanted), call);
   }

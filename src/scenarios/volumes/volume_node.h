@@ -36,7 +36,7 @@ class VolumeNode final : private block::LeasedReactors,
   const block::VolumeManager& manager() const { return manager_; }
   // Null: it knows none of that name.
   std::shared_ptr<block::Volume> volume(std::string_view name) const;
-  // "create NAME", "snapshot VOLUME NAME", "forget VOLUME NAME", "clone VOLUME SNAPSHOT", "attach VOLUME",
+  // "create NAME [WIDTH]", "snapshot VOLUME NAME", "forget VOLUME NAME", "clone VOLUME SNAPSHOT", "attach VOLUME",
   // "detach VOLUME", "admit HOST" or "expel HOST", by way of the manager.
   Task<Result<void>> admin(std::string command);
 

@@ -48,6 +48,7 @@ class VolumeScenario {
   uint32_t any_node() { return static_cast<uint32_t>(rng_.below(plan_.machines)); }
   uint32_t pick_victim();
   void maybe_upgrade();
+  void maybe_widen();
   void strike(uint32_t victim, Duration length);
   void disturb_network(uint32_t victim);
   void recover();
@@ -83,8 +84,22 @@ void VolumeScenario::maybe_upgrade() {
   cluster.gateway().set_map(cluster.map);
 }
 
+// The next fault meets the split at any of its stages.
+void VolumeScenario::maybe_widen() {
+  ClusterWorld& cluster = world_.cluster;
+  const auto widening = world_.next_widening();
+  if (!widening || !cluster.split(widening->group, widening->cut)) return;
+  cluster.coverage.hit("volumes.widened");
+  for (const auto& machine : cluster.machines) {
+    machine->give_map(cluster.map);
+    sim_.run_for(up_to(20));
+  }
+  cluster.gateway().set_map(cluster.map);
+}
+
 void VolumeScenario::strike(uint32_t victim, Duration length) {
   maybe_upgrade();
+  maybe_widen();
   ClusterMachine& machine = *world_.cluster.machines[victim];
   if (!machine.running()) return;
   // Reservations may be lost once no node is left that has known them.

@@ -5,6 +5,8 @@
 #include <cstring>
 #include <utility>
 
+#include "control/windows.h"
+
 namespace cairn::scenarios {
 namespace {
 
@@ -90,6 +92,26 @@ VolumeWorld::Command VolumeWorld::reserve(std::string volume, block::Reservation
 
 VolumeWorld::Command VolumeWorld::admin(std::string command) {
   return [=](VolumeNode& node) { return administer(&node, command); };
+}
+
+VolumeWorld::Command VolumeWorld::create(const std::string& volume) {
+  if (cluster.map.format < control::kScaleFormat || cluster.rng.chance(1, 3)) return admin("create " + volume);
+  return admin("create " + volume + " " + std::to_string(1 + cluster.rng.below(3)));
+}
+
+std::optional<VolumeWorld::Widening> VolumeWorld::next_widening() {
+  const std::optional<uint32_t> managing = manager();
+  if (!managing) return std::nullopt;
+  const auto missing = node(*managing)->manager().missing_widths();
+  if (missing.empty()) return std::nullopt;
+  const block::WindowWidth wanted = missing[cluster.rng.below(missing.size())];
+  const auto groups = control::groups_of_window(cluster.map, wanted.pool, wanted.window);
+  const engine::GroupId group = groups[cluster.rng.below(groups.size())];
+  const engine::HashRange window = engine::range_of_window(wanted.window);
+  const uint32_t first = std::max(window.first, cluster.map.range_of(group).first);
+  const uint32_t last = std::min(window.last, cluster.map.range_of(group).last);
+  if (groups.size() >= wanted.width || first == last) return std::nullopt;
+  return Widening{group, first + (last - first + 1) / 2};
 }
 
 VolumeWorld::VolumeWorld(const RunInput& input, const ClusterWorld::Shape& shape)

@@ -47,6 +47,14 @@ class VolumeWorld {
   static Command compare_and_write(std::string volume, uint32_t slot, uint64_t expected, uint64_t value);
   static Command reserve(std::string volume, block::ReservationCommand command);
   static Command admin(std::string command);
+  // With a random width, if the format allows.
+  Command create(const std::string& volume);
+  // A split that brings a volume nearer to its width. The scenario makes it, so that faults can meet it.
+  struct Widening {
+    engine::GroupId group;
+    uint32_t cut = 0;
+  };
+  std::optional<Widening> next_widening();
 
   // On the hosts' loop. None: the path has failed, and nobody knows what became of the command. A path that is known to
   // be down answers stale_epoch at once.

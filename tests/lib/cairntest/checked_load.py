@@ -300,8 +300,10 @@ class CheckedLoad:
         self.workers = [Objects(cluster, f"objects{number}") for number in range(2)]
         if not block:
             return
-        first, second, shared, reserved = (node.answer("volume", "create", name, "64MiB")
-                                           for name in ("first", "second", "shared", "reserved"))
+        first, shared, reserved = (node.answer("volume", "create", name, "64MiB")
+                                   for name in ("first", "shared", "reserved"))
+        # One volume depends on every group. A release knows no width.
+        second = node.answer("volume", "create", "second", "64MiB", *(["--width", "all"] if "width" in first else []))
         holder = BlockWorker(cluster, "holder", reserved, 7)
         holder.call("register", 0xA, node=node)
         holder.call("reserve", 0xA, node=node)

@@ -37,9 +37,9 @@ class Data:
 
     bytes = 2 * PIECES * PIECE
 
-    def __init__(self, node, pool):
+    def __init__(self, node, pool, *volume_options):
         self.name = pool
-        self.volume = node.answer("volume", "create", pool, str(PIECES * CHUNK), "--pool", pool)
+        self.volume = node.answer("volume", "create", pool, str(PIECES * CHUNK), "--pool", pool, *volume_options)
         node.answer("fs", "create", pool, "--pool", pool)
         with disk_of(node, self.volume) as disk, nfs.Client(node.endpoint("nfs")) as client:
             handle = client.create(client.mount(f"/{pool}"), "file")

@@ -74,7 +74,8 @@ class Rig(contextlib.ExitStack):
     def volume(self, node: Member, name: str, size: int = 0, filled: bool = False) -> Volume:
         """With a size, a new one."""
         if size:
-            node.answer("volume", "create", name, str(size))
+            # The counts are for data in all groups, as a release has it.
+            node.answer("volume", "create", name, str(size), *([] if self.command else ["--width", "all"]))
         volume = self.enter_context(Volume(node, name))
         if filled:
             volume.write_all(range(0, size, MIB), MIB)
