@@ -79,6 +79,7 @@ class ClusterManager {
     bool inherited = false;               // from the last manager, and not yet up to date
     bool lease_over = false;              // by its own word
     bool is_node = false;
+    Id128 identity{};
     uint32_t silent_ticks = 0;
     uint64_t last_attempt = 0;  // of a reservation
     Event dropped;
@@ -105,6 +106,7 @@ class ClusterManager {
   Task<Result<void>> load(Term* term);
   Task<void> begin_term(Term* term);
   Task<void> free_numbers(Term* term);
+  Task<void> track_leaders(Term* term);
   static void count_silence(Term& term);
   client::CallContext call_within(Duration time, CancelToken token) const;
 

@@ -56,6 +56,10 @@ class LeasedClient final : public client::Client {
   engine::GroupId system_group() const override { return direct_.system_group(); }
   std::vector<engine::GroupId> all_groups() const override { return direct_.all_groups(); }
   bool is_near(engine::GroupId group) const override { return direct_.is_near(group); }
+  std::optional<Leader> presumed_leader(engine::GroupId group) override {
+    if (!clustered_) return direct_.presumed_leader(group);
+    return usable() ? leased_.presumed_leader(group) : std::nullopt;
+  }
   uint64_t epoch() const override { return direct_.epoch(); }
   // Only of calls under a lease, because no others ask the leader about an overdue write.
   bool has_met_overload() const override { return clustered_ && leased_.has_met_overload(); }

@@ -7,6 +7,9 @@
 //
 // With more gateways than groups, each target has its own choice of them: a host needs no hundreds of paths, and many
 // targets together use all gateways.
+//
+// A narrow volume is instead in the group kGroups + n, where n is the gateway of the node that leads its window. That
+// group always prefers gateway n, and the volume changes its group when its leader changes.
 #pragma once
 
 #include <array>
@@ -19,8 +22,12 @@
 
 #include "base/id.h"
 #include "block/direct/direct_client.h"
+#include "block/targets/window_leaders.h"
 
 namespace cairn::block {
+
+class Volume;
+struct Target;
 
 // What at most one session has at a time: a gateway's number, or 0 and a direct client's slot.
 using SessionSlot = std::pair<uint16_t, Id128>;
@@ -48,6 +55,7 @@ class Paths {
   static constexpr uint16_t kGroups = 16;
   static constexpr uint16_t kMostGateways = 255;
   static constexpr uint16_t kMostGatewaysOfFormat2 = 15;
+  static constexpr uint16_t kLastGroup = kGroups + kMostGateways;
 
   Paths() = default;
   // One gateway is the best for all.
@@ -55,15 +63,26 @@ class Paths {
   // As another one has them. Numbers of gateways that aren't there count as none.
   Paths(std::map<uint16_t, Gateway> gateways, const std::array<uint16_t, kGroups>& best);
 
-  // From 1.
+  // From 1 to kGroups: the group of a volume that follows no leader.
   static uint16_t group_of(const Id128& volume);
+  // From 1 to kLastGroup.
+  uint16_t current_group(const Id128& volume, std::optional<WindowKey> window) const;
+  uint16_t current_group(const Volume& volume) const;
+  // 0: there is no gateway.
+  uint16_t preferred_gateway(uint16_t group) const;
+
+  const WindowLeaders& leaders() const { return leaders_; }
+  void set_leaders(WindowLeaders leaders) { leaders_ = std::move(leaders); }
 
   // In place of the one of this number. As few groups as possible change their gateway, and all have about as many.
   void add(Gateway gateway);
   void remove(uint16_t number);
 
   // What the hosts of a target are told: at most kGroups gateways, and `own`, through which they ask.
+  // Use it for the states of groups, and not for current_group().
   Paths of_target(std::string_view name, uint16_t own) const;
+  // The gateways that discovery lists: those of of_target(), and the leaders of the target's volumes.
+  std::map<uint16_t, Gateway> announced_for(const Target& target, uint16_t own) const;
 
   const std::map<uint16_t, Gateway>& gateways() const { return gateways_; }
   // By group; 0: there is no gateway.
@@ -79,6 +98,7 @@ class Paths {
 
   std::map<uint16_t, Gateway> gateways_;
   std::array<uint16_t, kGroups> best_{};
+  WindowLeaders leaders_;
 };
 
 }  // namespace cairn::block

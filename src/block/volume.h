@@ -12,11 +12,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/id.h"
 #include "base/status.h"
+#include "block/targets/window_leaders.h"
 #include "block/volumes/reservations.h"
 #include "client/client.h"
 #include "mem/buf_chain.h"
@@ -60,6 +62,11 @@ class Volume {
   // Whether this reactor stores that byte itself; the same up to the next multiple of kAtomicBoundary. A hint: data
   // moves, and is reached from everywhere.
   virtual bool is_near(uint64_t offset) const = 0;
+  // None: the volume is wide. A change counts as one of the paths (Exports tells).
+  virtual std::optional<WindowKey> window() const { return std::nullopt; }
+  // A reactor of this process that leads a group of a narrow volume. Consecutive values of `spread` choose consecutive
+  // groups. It is a hint, and too slow to ask for each command.
+  virtual std::optional<uint32_t> leading_reactor(uint32_t /*spread*/) const { return std::nullopt; }
 
   // The volume's limits. Whoever is about to do something with so many bytes passes here first, before it has memory
   // for them: what waits for its turn must not keep others from theirs. False: it isn't its turn yet, see

@@ -58,6 +58,7 @@ class VolumeHost final : public Exports, public HostControl {
   std::set<Id128> paused_;
   std::set<Id128> frozen_;
   bool suspended_ = false;
+  bool windows_changed_ = false;  // and the listeners have not been told
   Targets targets_;
   Paths paths_;
   std::vector<Listener*> listeners_;

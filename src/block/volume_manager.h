@@ -177,6 +177,8 @@ class VolumeManager final : public CatalogKeeper {
   // All hosts that had come by it have gone: SPC-2 reservations end with them.
   Task<void> release_hosts_of(uint16_t gateway);
   const Paths& paths() const { return hosts_.paths(); }
+  // Tells all gateways, unless nothing has changed.
+  Task<void> publish_leaders(WindowLeaders leaders, CancelToken cancel);
   // Those that have ever joined, by number: the identifiers that they gave themselves.
   Task<Result<std::map<uint16_t, Id128>>> known_gateways(CallContext context);
   // Its number may become another one's. Errors: condition_failed: it serves.

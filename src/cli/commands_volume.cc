@@ -266,6 +266,12 @@ std::string render_volume(const json& answer, const Style& style) {
   }
   out += fmt::format("snapshots  {}\ntarget     {}\ncreated    {}\n", number_of(answer, "snapshots"),
                      targets_of(answer), created_of(answer));
+  for (const auto& target : list_of(answer, "targets")) {
+    if (!target.contains("preferred_gateway")) continue;
+    const json& gateway = part_of(target, "preferred_gateway");
+    out += fmt::format("preferred  gateway {} for target {}{}\n", number_of(gateway, "number"), text_of(target, "name"),
+                       is_set(gateway, "is_leader") ? " (its node leads the volume)" : "");
+  }
   if (const auto limits = limits_of(answer); !limits.empty()) out += fmt::format("limits     {}\n", limits);
   out += render_labels(answer, 11);
   if (answer.contains("connected") && list_of(answer, "connected").empty() && !is_set(answer, "connected_incomplete"))

@@ -118,6 +118,12 @@ class Client {
   virtual std::vector<engine::GroupId> all_groups() const = 0;
   // Whether this reactor leads the group now, and reaches it without a message.
   virtual bool is_near(engine::GroupId group) const = 0;
+  // Where the group's next call would go. It is up to date after a call has succeeded.
+  struct Leader {
+    Id128 node;
+    uint32_t reactor = 0;
+  };
+  virtual std::optional<Leader> presumed_leader(engine::GroupId /*group*/) { return std::nullopt; }
   // Whether a chunk that isn't there may have been lost with a device: if it can be older than `lost_chunks`, which is
   // the epoch of the map with which its group began anew (0: never).
   virtual uint64_t epoch() const = 0;

@@ -169,8 +169,12 @@ control::ReplicaEntry SrpcClient::place_of(engine::GroupId group, const Routes::
   return entry->replicas[static_cast<size_t>(found - entry->members.begin())];
 }
 
-control::ReplicaEntry SrpcClient::leader_place(engine::ChunkId chunk) {
-  const engine::GroupId group = group_of_chunk(chunk);
+std::optional<Client::Leader> SrpcClient::presumed_leader(engine::GroupId group) {
+  const auto location = map_.locate(leader_place_of(group));
+  return location ? std::optional(Leader{location->node, location->poll_group}) : std::nullopt;
+}
+
+control::ReplicaEntry SrpcClient::leader_place_of(engine::GroupId group) {
   // Calls to an own group use no route, so that may name an earlier leader.
   if (const replica::Group* own = own_group(group, {})) return place_of(group, {.leader = own->leader_hint()});
   const Result<Routes::Target> target = routes_.target(group);

@@ -78,6 +78,7 @@ class SrpcClient final : public Client {
   uint32_t group_count() const override { return map_.group_count(); }
   std::vector<engine::GroupId> all_groups() const override;
   bool is_near(engine::GroupId group) const override { return own_group(group, {}) != nullptr; }
+  std::optional<Leader> presumed_leader(engine::GroupId group) override;
   uint64_t epoch() const override { return map_.epoch; }
   void note_lost_data() override { lost_data_met_at_ = context_.loop.now(); }
   std::optional<Time> lost_data_met_at() const override { return lost_data_met_at_; }
@@ -120,7 +121,7 @@ class SrpcClient final : public Client {
   Leadership leadership_of(engine::ChunkId chunk);
 
   // Of no device, if there is no route.
-  control::ReplicaEntry leader_place(engine::ChunkId chunk);
+  control::ReplicaEntry leader_place(engine::ChunkId chunk) { return leader_place_of(group_of_chunk(chunk)); }
   // See Backlogs::window_of. Null unless the place has a backlog.
   Semaphore* send_window(const control::ReplicaEntry& place) { return backlogs_.window_of(place, context_.loop); }
   void note_overload(const control::ReplicaEntry& place);
@@ -233,6 +234,7 @@ class SrpcClient final : public Client {
                     const srpc::ErrorDetail& detail);
   // Of no device, if the map has lost the target.
   control::ReplicaEntry place_of(engine::GroupId group, const Routes::Target& target) const;
+  control::ReplicaEntry leader_place_of(engine::GroupId group);
 
   // In srpc_client_writes.cc. `attempted`: how an attempt of `write` has ended that was made without a message.
   template <srpc::Method M>

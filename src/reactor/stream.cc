@@ -1,5 +1,10 @@
 #include "reactor/stream.h"
 
+#include <poll.h>
+
+#include "base/assert.h"
+#include "reactor/reactor.h"
+
 namespace cairn {
 
 Task<Result<void>> Stream::send_all(std::span<const std::byte> from, CancelToken token) {
@@ -18,6 +23,14 @@ Task<Result<void>> Stream::recv_all(std::span<std::byte> into, CancelToken token
     into = into.subspan(n);
   }
   co_return Result<void>();
+}
+
+bool SocketStream::attach(Loop& loop) {
+  auto* reactor = dynamic_cast<Reactor*>(&loop);
+  ASSERT(reactor != nullptr);
+  socket_ = Socket(*reactor, std::move(detached_));
+  pollfd hangup{.fd = socket_.fd(), .events = POLLRDHUP, .revents = 0};
+  return ::poll(&hangup, 1, 0) <= 0;
 }
 
 Task<Result<size_t>> SocketStream::recv(std::span<std::byte> into, CancelToken token) {

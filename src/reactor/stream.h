@@ -39,6 +39,11 @@ class Stream {
   virtual void close() = 0;
   // For logs: where the peer is.
   virtual std::string peer() const = 0;
+  // A move to another loop: detach() on the old one with no operation in flight, then attach() on the new one. In
+  // between, any thread may destroy the stream. The defaults suit only a stream that stays on its loop.
+  virtual void detach() {}
+  // False: the peer is known to have closed the connection.
+  virtual bool attach(Loop& /*loop*/) { return true; }
 
   // A convenience over the above.
   Task<Result<void>> send_all(std::span<const std::byte> from, CancelToken token);
@@ -60,10 +65,13 @@ class SocketStream final : public Stream {
   void shutdown_send() override { socket_.shutdown_send(); }
   void close() override { socket_.close(); }
   std::string peer() const override { return socket_.peer().to_string(); }
+  void detach() override { detached_ = socket_.release(); }
+  bool attach(Loop& loop) override;
   Socket& socket() { return socket_; }
 
  private:
   Socket socket_;
+  Fd detached_;
 };
 
 // Two connected ends in memory, on one loop. Each direction holds up to `capacity` bytes; a sender waits for room.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/cluster/leader_tracker.h"
 #include "block/gateways/gateway_numbers.h"
 #include "client/losses.h"
 #include "control/sealed_message.h"
@@ -208,7 +209,22 @@ Task<void> ClusterManager::begin_term(Term* term) {
   term->open = true;
   term->changed.set();
   term->changed.reset();
+  term->scope.spawn(&ClusterManager::track_leaders, this, term);
   co_await free_numbers(term);
+}
+
+Task<void> ClusterManager::track_leaders(Term* term) {
+  const CancelToken token = term->scope.token();
+  LeaderTracker tracker(context_.loop, context_.client);
+  do {
+    LeaderTracker::NodeGateways gateways;
+    for (const auto& [number, gateway] : volumes_->paths().gateways()) {
+      const auto member = term->members.find(gateway.slot());
+      if (member != term->members.end()) gateways[member->second->identity] = number;
+    }
+    auto leaders = co_await tracker.poll(&volumes_->catalog(), std::move(gateways), token);
+    if (leaders && !token.cancelled()) co_await volumes_->publish_leaders(*std::move(leaders), token);
+  } while (co_await context_.loop.sleep(kManagerTick, token));
 }
 
 Task<void> ClusterManager::free_numbers(Term* term) {

@@ -219,6 +219,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
   if (member->record.direct != gateway.direct) co_return session_revoked();
   member->silent_ticks = 0;
   if (!member->remote) {
+    member->identity = who.identity;
     member->is_node = context_.map().find_node(who.identity) != nullptr;
     member->remote.emplace(context_.loop, std::move(gateway), RemoteGateway::Commands::wait_for_fence);
     member->joining.spawn(&ClusterManager::introduce, this, term.get(), member.get());

@@ -55,7 +55,16 @@ Result<Paths> paths_of(const proto::Paths& in) {
   for (int i = 0; i < std::min<int>(in.best_size(), Paths::kGroups); ++i) {
     best.at(static_cast<size_t>(i)) = static_cast<uint16_t>(std::min(in.best(i), 0xffffU));
   }
-  return Paths(std::move(gateways), best);
+  Paths paths(std::move(gateways), best);
+  if (in.first_windows_size() != in.window_leaders_size() || !std::ranges::is_sorted(in.first_windows()))
+    return malformed("the leaders of windows");
+  std::vector<WindowLeaders::Run> runs;
+  for (int i = 0; i < in.first_windows_size(); ++i) {
+    if (in.window_leaders(i) > Paths::kMostGateways) return malformed("a gateway's number");
+    runs.push_back({in.first_windows(i), static_cast<uint16_t>(in.window_leaders(i))});
+  }
+  paths.set_leaders(WindowLeaders(std::move(runs)));
+  return paths;
 }
 
 void put(const HostUpdate::OneVolume& volume, proto::HostVolume& out) {
@@ -139,6 +148,10 @@ std::vector<std::string> encode_update(const HostUpdate& update) {
   if (update.paths) {
     for (const auto& [number, gateway] : update.paths->gateways()) put(gateway, *out.mutable_paths()->add_gateways());
     for (const uint16_t number : update.paths->best()) out.mutable_paths()->add_best(number);
+    for (const WindowLeaders::Run& run : update.paths->leaders().runs()) {
+      out.mutable_paths()->add_first_windows(run.first);
+      out.mutable_paths()->add_window_leaders(run.gateway);
+    }
   }
   pieces.push_back(out.SerializeAsString());
   return pieces;

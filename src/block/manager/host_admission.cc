@@ -51,6 +51,14 @@ Task<void> HostAdmission::remove_direct(Id128 slot) {
   co_await hosts_.remove_direct(slot);
 }
 
+Task<void> HostAdmission::publish_leaders(WindowLeaders leaders, CancelToken cancel) {
+  if (leaders == hosts_.paths().leaders() || !co_await change_lock_.take(1, cancel)) co_return;
+  const Turn turn(change_lock_);
+  if (!term_.known()) co_return;
+  hosts_.set_leaders(std::move(leaders));
+  co_await hosts_.publish_paths();
+}
+
 Task<Result<void>> HostAdmission::forget_gateway(uint16_t number, CallContext context) {
   if (hosts_.paths().serves(number)) {
     co_return Error(Errc::condition_failed, fmt::format("gateway {} is running: stop it first", number));

@@ -22,6 +22,7 @@ class HostAdmission {
   Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node);
   Task<void> remove_gateway(uint16_t number, const HostControl* host);
   Task<void> remove_direct(Id128 slot);
+  Task<void> publish_leaders(WindowLeaders leaders, CancelToken cancel);
   Task<Result<void>> forget_gateway(uint16_t number, CallContext context);
 
  private:

@@ -47,6 +47,7 @@ class HostSet {
   Task<void> resume(std::set<Id128> frozen = {});
   // `catalog` already contains the change.
   Task<void> publish(const Catalog& catalog, const CatalogChange& change, ReservationNews news);
+  void set_leaders(WindowLeaders leaders) { paths_.set_leaders(std::move(leaders)); }
   Task<void> publish_paths();
 
   const Paths& paths() const { return paths_; }

@@ -279,6 +279,10 @@ Task<void> VolumeManager::remove_gateway(uint16_t number, const HostControl* hos
   return admission_.remove_gateway(number, host);
 }
 
+Task<void> VolumeManager::publish_leaders(WindowLeaders leaders, CancelToken cancel) {
+  return admission_.publish_leaders(std::move(leaders), cancel);
+}
+
 Task<void> VolumeManager::remove_direct(Id128 slot) { return admission_.remove_direct(slot); }
 
 Task<Result<void>> VolumeManager::forget_gateway(uint16_t number, CallContext context) {

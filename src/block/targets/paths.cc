@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "block/exports.h"
 
 namespace cairn::block {
 namespace {
@@ -31,6 +32,18 @@ Paths::Paths(std::map<uint16_t, Gateway> gateways, const std::array<uint16_t, kG
 
 // Ids are random.
 uint16_t Paths::group_of(const Id128& volume) { return static_cast<uint16_t>(volume.bytes[15] % kGroups + 1); }
+
+uint16_t Paths::current_group(const Id128& volume, std::optional<WindowKey> window) const {
+  const uint16_t leader = window ? leaders_.gateway_of(*window) : uint16_t{0};
+  return leader != 0 && serves(leader) ? static_cast<uint16_t>(kGroups + leader) : group_of(volume);
+}
+
+uint16_t Paths::current_group(const Volume& volume) const { return current_group(volume.info().id, volume.window()); }
+
+uint16_t Paths::preferred_gateway(uint16_t group) const {
+  ASSERT(group >= 1 && group <= kLastGroup);
+  return group > kGroups ? static_cast<uint16_t>(group - kGroups) : best_.at(group - 1U);
+}
 
 void Paths::add(Gateway gateway) {
   gateways_[gateway.number] = std::move(gateway);
@@ -60,6 +73,16 @@ Paths Paths::of_target(std::string_view name, uint16_t own) const {
   if (serves(own)) chosen.push_back(own);
   for (const uint16_t number : chosen) paths.gateways_[number] = gateways_.at(number);
   return paths;
+}
+
+std::map<uint16_t, Gateway> Paths::announced_for(const Target& target, uint16_t own) const {
+  if (gateways_.size() <= kGroups) return gateways_;
+  std::map<uint16_t, Gateway> announced = of_target(target.name, own).gateways_;
+  for (const auto& [number, volume] : target.volumes) {
+    const uint16_t group = current_group(*volume);
+    if (group > kGroups) announced.insert(*gateways_.find(preferred_gateway(group)));
+  }
+  return announced;
 }
 
 void Paths::divide() {
@@ -94,7 +117,7 @@ void Paths::divide() {
 
 PathState Paths::state(uint16_t group, uint16_t gateway) const {
   if (!serves(gateway)) return PathState::inaccessible;
-  return best_.at(group - 1U) == gateway ? PathState::optimized : PathState::non_optimized;
+  return preferred_gateway(group) == gateway ? PathState::optimized : PathState::non_optimized;
 }
 
 }  // namespace cairn::block

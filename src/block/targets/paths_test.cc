@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "block/cluster/leader_tracker.h"
+#include "block/gateways/gateway_wire.h"
+
 namespace cairn::block {
 namespace {
 
@@ -78,6 +81,47 @@ TEST(Paths, WhatAnotherOneSaysMustNameGatewaysThatAreThere) {
   EXPECT_EQ(paths.state(1, 2), PathState::optimized);
   EXPECT_EQ(paths.state(2, 2), PathState::non_optimized);
   EXPECT_EQ(groups_of(paths, 9), 0);
+}
+
+TEST(Paths, ANarrowVolumeHasOneOptimizedPathWithOrWithoutItsLeader) {
+  Paths paths;
+  for (uint16_t number = 1; number <= 40; ++number) paths.add({.number = number});
+  const auto optimized = [&paths](std::optional<WindowKey> window) {
+    std::vector<uint16_t> found;
+    for (const auto& [own, gateway] : paths.gateways()) {
+      const PathState state = paths.of_target("vm", own).state(paths.current_group({}, window), own);
+      if (state == PathState::optimized) found.push_back(own);
+    }
+    return found;
+  };
+  for (uint16_t leader = 40; leader > 1; --leader) {
+    paths.set_leaders(WindowLeaders({{7, leader}, {8, 0}}));
+    EXPECT_EQ(optimized(7), std::vector{leader});
+    EXPECT_EQ(optimized(8), optimized(std::nullopt));
+    paths.remove(leader);
+    EXPECT_EQ(optimized(7).size(), 1U);
+  }
+}
+
+TEST(Paths, AWindowFollowsTheLeaderOfMostOfIt) {
+  control::ClusterMap map;
+  map.pools.emplace_back();
+  // Window 2 is cut at a quarter, window 5 in halves, and the last one at three quarters.
+  for (const uint32_t first : {0x0U, 0x24000U, 0x58000U, 0xffffc000U}) {
+    if (!map.groups.empty()) map.groups.back().range.last = first - 1;
+    map.pools[0].groups.emplace_back(map.group_count());
+    map.groups.emplace_back().range.first = first;
+  }
+  const WindowLeaders leaders = find_window_leaders(map, std::to_array<uint16_t>({1, 2, 3, 4}));
+  EXPECT_EQ(leaders, WindowLeaders({{0, 1}, {2, 2}, {5, 0}, {6, 3}}));
+
+  HostUpdate sent{.paths = Paths(Gateway{.number = 1})};
+  sent.paths->set_leaders(leaders);
+  HostUpdate received;
+  ASSERT_TRUE(decode_update(encode_update(sent).front(), received));
+  EXPECT_EQ(received.paths, sent.paths);
+  sent.paths->set_leaders(WindowLeaders({{5, 1}, {2, 1}}));
+  EXPECT_EQ(decode_update(encode_update(sent).front(), received).code(), Errc::corrupt);
 }
 
 }  // namespace

@@ -44,6 +44,14 @@ class MemoryVolume final : public Volume {
 
   const VolumeInfo& info() const override { return info_; }
   bool is_near(uint64_t) const override { return true; }
+  void make_narrow(WindowKey window, std::vector<uint32_t> reactors = {}) {
+    window_ = window;
+    reactors_ = std::move(reactors);
+  }
+  std::optional<WindowKey> window() const override { return window_; }
+  std::optional<uint32_t> leading_reactor(uint32_t spread) const override {
+    return reactors_.empty() ? std::nullopt : std::optional(reactors_[spread % reactors_.size()]);
+  }
   // One turn is given by each allow(); there are as many as anybody wants until limit().
   void limit() { turns_.emplace(loop_, 0); }
   void allow() { turns_->give(); }
@@ -74,6 +82,8 @@ class MemoryVolume final : public Volume {
   mem::Pool& pool_;
   VolumeInfo info_;
   Options options_;
+  std::optional<WindowKey> window_;
+  std::vector<uint32_t> reactors_;
   std::vector<std::byte> bytes_;
   ReservationState reservations_;
   Gate changes_{loop_};

@@ -42,6 +42,7 @@ class StoredVolume final : public Volume {
     CatalogKeeper& keeper;
     Doubts* doubts = nullptr;                                            // null: there are none, the node is here
     std::shared_ptr<WriteOrder> order = std::make_shared<WriteOrder>();  // of all reactors that serve hosts
+    Id128 node{};                                                        // zero: this process stores no data
     std::shared_ptr<LayeredData::Shared> shared = std::make_shared<LayeredData::Shared>();
     std::shared_ptr<replica::PageLatches> latches = std::make_shared<replica::PageLatches>(loop);
     std::shared_ptr<WriteOrder::RecentWrites> recent_writes = std::make_shared<WriteOrder::RecentWrites>(loop);
@@ -79,6 +80,8 @@ class StoredVolume final : public Volume {
 
   const VolumeInfo& info() const override { return info_; }
   bool is_near(uint64_t offset) const override;
+  std::optional<WindowKey> window() const override;
+  std::optional<uint32_t> leading_reactor(uint32_t spread) const override;
   bool try_turn(uint64_t bytes) override { return throttle_.try_pass(bytes); }
   Task<Result<void>> wait_for_turn(uint64_t bytes, CancelToken cancel) override;
   Task<Result<mem::BufChain>> read(uint64_t offset, uint32_t length, CallContext context) override;

@@ -86,7 +86,9 @@ void VolumeHost::set(const HostUpdate::OneVolume& volume) {
   if (here == nullptr) {
     here = std::make_shared<StoredVolume>(context_, volume.info, volume.layers);
   } else {
+    const auto window = here->window();
     here->set(volume.info, volume.layers);
+    windows_changed_ |= here->window() != window;
   }
   here->set_reservations(volume.reservations);
   here->set_budgets(volume.budgets);
@@ -118,7 +120,7 @@ void VolumeHost::note_revocations(const std::string& target, const TargetRecord*
 }
 
 void VolumeHost::set(const Paths& paths) {
-  if (paths == paths_) return;
+  if (!std::exchange(windows_changed_, false) && paths == paths_) return;
   paths_ = paths;
   // By number: a listener may go meanwhile.
   for (size_t i = 0; i < listeners_.size(); ++i) listeners_[i]->paths_changed();
@@ -185,7 +187,7 @@ Task<Result<void>> VolumeHost::apply(const HostUpdate* update) {
   // By number: a listener may go meanwhile.
   const bool changed = !update->targets.empty() || !gone_targets.empty();
   for (size_t i = 0; changed && i < listeners_.size(); ++i) listeners_[i]->targets_changed();
-  if (update->paths) set(*update->paths);
+  if (update->paths || windows_changed_) set(update->paths.value_or(paths_));
   if (update->news.volume.is_zero()) co_return Result<void>{};
   for (size_t i = 0; i < listeners_.size(); ++i) {
     listeners_[i]->reservation_changed(update->news.volume, update->news.notices);

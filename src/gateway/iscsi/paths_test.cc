@@ -21,6 +21,20 @@ TEST(IscsiPaths, DiscoveryShowsTheOtherGateways) {
             Initiator::text({{"TargetName", std::string(testing::kTarget)}, {"TargetAddress", "10.0.0.3:3260,3"}}));
 }
 
+TEST(IscsiPaths, DiscoveryAddsALeaderBeyondTheTargetsGateways) {
+  Rig rig;
+  block::Paths paths;
+  for (uint16_t number = 1; number <= 40; ++number) paths.add({.number = number, .iscsi = "10.0.0.3:3260"});
+  uint16_t leader = 40;
+  while (paths.of_target("disks", 1).serves(leader)) --leader;
+  paths.set_leaders(block::WindowLeaders({{0, leader}, {9, 1}}));
+  rig.exports.set_paths(paths);
+  const std::string portal = ":3260," + std::to_string(leader);
+  EXPECT_FALSE(Initiator(rig).discover().value().data.contains(portal));
+  rig.volumes[0]->make_narrow(7);
+  EXPECT_TRUE(Initiator(rig).discover().value().data.contains(portal));
+}
+
 TEST(IscsiPaths, AGatewayWithoutItsNodeSendsInitiatorsAway) {
   Rig rig;
   Initiator initiator(rig);

@@ -110,9 +110,8 @@ void Server::paths_changed() {
   const bool serves = context_.exports.paths().serves(options_.portal_group);
   for (Connection* one : connections_) {
     if (!serves) one->end(CloseReason::no_node);
-    if (one->session() != nullptr && one->session()->nexus() != nullptr) one->session()->nexus()->compare_paths(paths_);
+    if (one->session() != nullptr && one->session()->nexus() != nullptr) one->session()->nexus()->compare_paths();
   }
-  paths_ = context_.exports.paths();
 }
 
 void Server::list_sessions(std::vector<block::HostSession>& sessions) const {

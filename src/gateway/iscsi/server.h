@@ -124,7 +124,6 @@ class Server final : private block::Exports::Listener {
   Peers* peers_ = nullptr;
   std::vector<Connection*> connections_;
   bool stopping_ = false;
-  block::Paths paths_;   // that initiators have been told of
   LogGate complaints_;   // about initiators
   Event changed_;        // a connection has ended
   CancelSource accept_;  // cancelled at stop()

@@ -340,8 +340,7 @@ std::string Session::targets(std::string_view which) const {
       const auto address = Address::parse(text);
       return !address || address->is_loopback();
     };
-    const block::Paths paths = context_.server.context_.exports.paths().of_target(name, own);
-    for (const auto& [number, gateway] : paths.gateways()) {
+    for (const auto& [number, gateway] : context_.server.context_.exports.paths().announced_for(*target, own)) {
       if (number == own || gateway.iscsi.empty()) continue;
       // Who isn't on this machine would look for it on its own.
       if (is_local(gateway.iscsi) && !is_local(context_.address)) continue;

@@ -206,6 +206,23 @@ TEST_F(AdminCommands, PathsThatChangeAreTold) {
   EXPECT_THAT(groups(2).at(group_of(2)).second, ::testing::Contains(2U));
   EXPECT_EQ(rig.call(*queues.io, nvm_command(Nvm::read, 2, 0, 1), {.wanted = 4096}).status, 0);
 
+  rig.volume(2).make_narrow(7);
+  block::Paths paths({{1, {.number = 1}}, {3, {.number = 3}}, {250, {.number = 250}}}, best);
+  uint64_t told = 2;
+  for (const uint16_t leader : {uint16_t{1}, uint16_t{250}}) {
+    ask_for_event(*queues.admin);
+    paths.set_leaders(block::WindowLeaders({{0, 3}, {7, leader}}));
+    rig.exports.set_paths(paths);
+    EXPECT_EQ(next_event(*queues.admin), 0x0c0302U);
+    const uint32_t group = block::Paths::kGroups + uint32_t{leader};
+    EXPECT_EQ(groups(++told).at(group), std::pair(leader == 1 ? 1 : 2, std::vector<uint32_t>{2}));
+    EXPECT_EQ(read_at<IdentifyNamespace>(identify(0x00, 2).data, 0).ana_group, group);
+    EXPECT_EQ(read_at<Le32>(identify(0x08, 2).data, 4), group);
+  }
+  paths.set_leaders(block::WindowLeaders({{0, 1}, {7, 250}}));
+  rig.exports.set_paths(paths);
+  EXPECT_THAT(groups(told).at(group_of(1)).second, ::testing::Contains(1U)) << "a wide volume stays";
+
   rig.exports.set_paths(block::Paths());
   EXPECT_EQ(rig.run(&TestHost::next, queues.admin.get()), std::nullopt);
   EXPECT_EQ(rig.run(&TestHost::next, queues.io.get()), std::nullopt);

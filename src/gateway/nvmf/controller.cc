@@ -261,7 +261,8 @@ std::map<uint32_t, Controller::Seen> Controller::namespaces() const {
   if (const block::Target* now = target()) {
     for (const auto& [nsid, volume] : now->volumes) {
       const block::VolumeInfo& info = volume->info();
-      all.emplace(nsid, Seen{info.id, info.bytes, info.read_only});
+      all.emplace(nsid,
+                  Seen{info.id, info.bytes, info.read_only, server_.context_.exports.paths().current_group(*volume)});
     }
   }
   return all;
@@ -283,8 +284,9 @@ bool Controller::look_at_exports() {
   looked_at_ = at->second;
   visible_ = known_.visible_part(looked_at_);
   auto next = namespaces();
-  for (const auto& [nsid, seen] : next) {
+  for (auto& [nsid, seen] : next) {
     const auto old = seen_.find(nsid);
+    if (old != seen_.end()) seen.ana_group = old->second.ana_group;  // for look_at_paths() to compare
     if (old == seen_.end() || old->second != seen) changed_.insert(nsid);
   }
   for (const auto& [nsid, seen] : seen_) {
@@ -308,7 +310,15 @@ std::array<block::PathState, block::Paths::kGroups> Controller::path_states() co
 void Controller::look_at_paths() {
   // Where else the volumes are is what discovery tells.
   if (is_discovery()) return events_.raise(AsyncEvent::discovery);
-  if (std::exchange(path_states_, path_states()) == path_states_) return;
+  const auto states = path_states();
+  bool changed = std::exchange(path_states_, states) != states;
+  if (visible_ != nullptr) {
+    for (const auto& [nsid, volume] : visible_->volumes) {
+      const uint16_t group = server_.context_.exports.paths().current_group(*volume);
+      changed |= std::exchange(seen_.at(nsid).ana_group, group) != group;
+    }
+  }
+  if (!changed) return;
   ++path_changes_;
   events_.raise(AsyncEvent::asymmetric_access);
 }

@@ -117,7 +117,10 @@ class Controller {
     Id128 id;
     uint64_t bytes;
     bool read_only;
-    bool operator==(const Seen&) const = default;
+    uint16_t ana_group;  // Its change is an ANA event, and no change of the namespace.
+    bool operator==(const Seen& other) const {
+      return id == other.id && bytes == other.bytes && read_only == other.read_only;
+    }
   };
 
   const block::Target* target() const { return visible_.get(); }

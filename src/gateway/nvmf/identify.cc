@@ -57,8 +57,8 @@ IdentifyResult controller_page(const ControllerView& controller, const IdentifyR
   page.log_page_attributes |= 0x02;  // effects of commands
   page.firmware_updates = 0x03;      // one slot, read-only
   page.ana_transition_seconds = 10;
-  page.ana_capabilities = 0x57;  // optimized, non-optimized, inaccessible, change; a namespace stays in its group
-  page.ana_group_max = page.ana_groups = block::Paths::kGroups;
+  page.ana_capabilities = 0x17;  // optimized, non-optimized, inaccessible, change; a namespace may change its group
+  page.ana_group_max = page.ana_groups = block::Paths::kLastGroup;
   page.sqes = 0x66;
   page.cqes = 0x44;
   page.namespaces = kHighestNamespace;
@@ -108,7 +108,7 @@ IdentifyResult namespace_page(const ControllerView& controller, const IdentifyRe
   page.write_granularity = page.write_alignment = page.deallocate_granularity = page.deallocate_alignment =
       blocks_less_one(kAtomicBytes, info.block_bytes);
   page.optimal_write = blocks_less_one(kOptimalWrite, info.block_bytes);
-  page.ana_group = block::Paths::group_of(info.id);
+  page.ana_group = controller.paths->current_group(*volume);
   page.attributes = info.read_only ? 1 : 0;
   set_bytes(page.nguid, info.id);
   set_bytes(page.eui64, eui64_of(info.id));
@@ -178,9 +178,11 @@ IdentifyResult independent_page(const ControllerView& controller, const Identify
   const Volume* volume = find_volume(controller, request.nsid);
   if (volume == nullptr) return without_volume(request.nsid);
   Page page(kPageBytes);
-  page[1] = std::byte{0x01};                                                    // NMIC
-  page[2] = std::byte{0xff};                                                    // RESCAP
-  page[4] = static_cast<std::byte>(block::Paths::group_of(volume->info().id));  // ANA group
+  page[1] = std::byte{0x01};  // NMIC
+  page[2] = std::byte{0xff};  // RESCAP
+  const uint16_t ana_group = controller.paths->current_group(*volume);
+  page[4] = static_cast<std::byte>(ana_group & 0xff);
+  page[5] = static_cast<std::byte>(ana_group >> 8);
   page[8] = std::byte{volume->info().read_only};
   page[14] = std::byte{0x01};  // ready
   return {How::ok, std::move(page)};

@@ -240,9 +240,13 @@ Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, 
   // All of them: a host may get a volume of any later, and go by what it has read.
   std::map<uint16_t, std::vector<uint32_t>> groups;
   for (uint16_t id = 1; id <= block::Paths::kGroups; ++id) groups[id];
+  if (!controller.paths->leaders().runs().empty()) {
+    for (const auto& [number, gateway] : controller.paths->gateways())
+      groups[static_cast<uint16_t>(block::Paths::kGroups + number)];
+  }
   if (controller.target != nullptr) {
     for (const auto& [nsid, volume] : controller.target->volumes) {
-      groups[block::Paths::group_of(volume->info().id)].push_back(nsid);
+      groups[controller.paths->current_group(*volume)].push_back(nsid);
     }
   }
   const block::Paths paths =
@@ -259,7 +263,7 @@ Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, 
     for (const uint32_t nsid : namespaces) append(page, Le32(nsid));
   }
   // Hosts ask for as much as there could be.
-  constexpr size_t most = sizeof(Header) + block::Paths::kGroups * sizeof(Group) + kMaxNamespaces * sizeof(Le32);
+  constexpr size_t most = sizeof(Header) + block::Paths::kLastGroup * sizeof(Group) + kMaxNamespaces * sizeof(Le32);
   page.resize(std::max(page.size(), most));
   return page;
 }
@@ -268,13 +272,14 @@ Page discovery_page(const block::Exports::Targets& targets, const DiscoveryReque
                     const std::vector<Port>& ports, uint64_t generation) {
   Page entries;
   uint64_t records = 0;
+  const block::Target discovery;
   std::map<std::string_view, std::bitset<block::Paths::kMostGateways + 1>> gateways;  // by target
-  const auto is_announced = [&](std::string_view target, const Port& port) {
+  const auto is_announced = [&](const block::Target& target, const Port& port) {
     if (request.paths == nullptr || port.id == request.gateway) return true;
-    const auto [known, is_new] = gateways.try_emplace(target);
+    const auto [known, is_new] = gateways.try_emplace(target.name);
     if (is_new) {
-      const block::Paths paths = request.paths->of_target(target, request.gateway);
-      for (const auto& [number, gateway] : paths.gateways()) known->second.set(number);
+      for (const auto& [number, gateway] : request.paths->announced_for(target, request.gateway))
+        known->second.set(number);
     }
     return known->second.test(port.id);
   };
@@ -283,11 +288,11 @@ Page discovery_page(const block::Exports::Targets& targets, const DiscoveryReque
       append(entries, entry_of(request.transport, port.address, port.id, nqn, type, by_tls));
       ++records;
     };
-    if (is_announced("", port)) add(kDiscoveryNqn, Subtype::current_discovery, false);
+    if (is_announced(discovery, port)) add(kDiscoveryNqn, Subtype::current_discovery, false);
     for (const auto& [name, target] : targets) {
       const bool by_tls = request.transport == Transport::tcp && target->needs_tls(request.host_nqn);
       if (by_tls || (!request.tls_required && target->admits(request.host_nqn, request.from))) {
-        if (is_announced(name, port)) add(target->nqn(), Subtype::nvm, by_tls);
+        if (is_announced(*target, port)) add(target->nqn(), Subtype::nvm, by_tls);
       }
     }
   }

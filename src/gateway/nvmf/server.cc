@@ -235,8 +235,14 @@ void Server::targets_changed() {
 }
 
 void Server::paths_changed() {
-  ++generation_;
-  for (const auto& [id, controller] : controllers_) controller->look_at_paths();
+  const auto& gateways = context_.exports.paths().gateways();
+  // Leaders matter to discovery only if it does not list all gateways.
+  const bool affects_discovery =
+      std::exchange(announced_, gateways) != gateways || gateways.size() > block::Paths::kGroups;
+  if (affects_discovery) ++generation_;
+  for (const auto& [id, controller] : controllers_) {
+    if (affects_discovery || !controller->is_discovery()) controller->look_at_paths();
+  }
   if (context_.exports.paths().serves(options_.gateway)) return;
   // Hosts repeat on other paths what they have sent here, so nothing of it may be done later. They come back and hear
   // that this path can't be used now.

@@ -158,7 +158,8 @@ class Server final : private block::Exports::Listener {
   uint64_t next_connection_ = 1;
   std::map<std::pair<uint16_t, std::string>, Controller*> controllers_;  // by id and target
   size_t controllers_made_ = 0;
-  uint64_t generation_ = 1;  // of the discovery log
+  uint64_t generation_ = 1;                                                             // of the discovery log
+  std::map<uint16_t, block::Gateway> announced_ = context_.exports.paths().gateways();  // in that generation
   bool stopping_ = false;
   std::unordered_set<uint64_t> draining_;  // connections that the stop has ended, until their commands have
   size_t drained_servers_ = 0;

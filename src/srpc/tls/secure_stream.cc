@@ -60,7 +60,7 @@ void SecureStream::Buffers::came(size_t n) {
 // --- The stream ---
 
 SecureStream::SecureStream(Loop& loop, std::unique_ptr<Stream> lower, std::unique_ptr<TlsSession> session)
-    : lower_(std::move(lower)), session_(std::move(session)), moved_(loop) {
+    : lower_(std::move(lower)), session_(std::move(session)), moved_(std::in_place, loop) {
   session_->use(buffers_);
 }
 
@@ -92,14 +92,14 @@ Task<Result<void>> SecureStream::push(CancelToken token) {
   buffers_.sending = false;
   buffers_.out.clear();
   if (!sent) closed_ = true;  // half of a record may have gone
-  moved_.set();
+  moved_->set();
   co_return sent;
 }
 
 Task<Result<void>> SecureStream::wait(CancelToken token) {
   if (closed_) co_return Error(Errc::closed, "the stream was closed");
-  moved_.reset();
-  co_return co_await moved_.wait(token);
+  moved_->reset();
+  co_return co_await moved_->wait(token);
 }
 
 Task<Result<void>> SecureStream::listen(CancelToken token) {
@@ -108,7 +108,7 @@ Task<Result<void>> SecureStream::listen(CancelToken token) {
   if (session_->receive_waits_for_flush() && !session_->flush()) co_return co_await wait(token);
   if (std::exchange(shutdown_owed_, false)) lower_->shutdown_send();
   const auto n = co_await lower_->recv(buffers_.room(), token);
-  moved_.set();
+  moved_->set();
   if (!n) co_return n.error();
   buffers_.came(*n);
   co_return Result<void>();
@@ -134,7 +134,7 @@ Task<Result<size_t>> SecureStream::recv_vectors(std::span<iovec> into, CancelTok
   }
   for (;;) {
     const Moved moved = session_->receive(into);
-    moved_.set();
+    moved_->set();
     if (moved.how == Moved::How::some) co_return moved.bytes;
     if (moved.how == Moved::How::end) co_return size_t{0};
     if (moved.how != Moved::How::would_block) {
@@ -189,8 +189,19 @@ void SecureStream::shutdown_send() {
 
 void SecureStream::close() {
   closed_ = true;
-  moved_.set();
+  moved_->set();
   lower_->close();
+}
+
+void SecureStream::detach() {
+  ASSERT(session_->settled() && !buffers_.sending);
+  moved_ = std::nullopt;
+  lower_->detach();
+}
+
+bool SecureStream::attach(Loop& loop) {
+  moved_.emplace(loop);
+  return lower_->attach(loop);
 }
 
 }  // namespace cairn::srpc::tls

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -40,6 +41,9 @@ class SecureStream final : public Stream {
   void shutdown_send() override;
   void close() override;
   std::string peer() const override { return lower_->peer(); }
+  // After the handshake.
+  void detach() override;
+  bool attach(Loop& loop) override;
 
  private:
   // What the session has for a stream below: bytes that came, and bytes that shall go.
@@ -85,7 +89,7 @@ class SecureStream final : public Stream {
   std::vector<std::byte> seen_;  // decrypted, and not given out yet
   bool shutdown_owed_ = false;   // of the stream below
   bool closed_ = false;
-  Event moved_;  // a send or a receive below has ended
+  std::optional<Event> moved_;  // a send or a receive below has ended; none while it is detached
 };
 
 }  // namespace cairn::srpc::tls

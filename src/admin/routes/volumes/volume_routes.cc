@@ -38,6 +38,21 @@ Result<std::optional<uint32_t>> width_member(const json& body) {
                fmt::format("the width must be a number of groups from 1 to {}, or 'all'", control::kMaxWindowWidth));
 }
 
+// With a single gateway there is nothing to prefer.
+void add_preferred_gateway(json& place, const block::VolumeRecord& volume, std::string_view target,
+                           const block::Paths& paths) {
+  if (paths.gateways().size() < 2) return;
+  const auto window = volume.layer.window();
+  const uint16_t group = paths.current_group(
+      volume.id, window ? std::optional(block::window_key(volume.layer.pool(), *window)) : std::nullopt);
+  const bool is_leader = group > block::Paths::kGroups;
+  const auto found = paths.gateways().find(is_leader ? paths.preferred_gateway(group)
+                                                     : paths.of_target(target, 0).preferred_gateway(group));
+  if (found == paths.gateways().end()) return;
+  place["preferred_gateway"] = {
+      {"number", found->first}, {"nvmf", found->second.nvmf}, {"iscsi", found->second.iscsi}, {"is_leader", is_leader}};
+}
+
 json record_json(const block::VolumeRecord& volume, const block::VolumeManager& volumes) {
   json targets = json::array();
   for (const auto& [name, number] : volumes.catalog().places_of(volume.id)) {
@@ -45,6 +60,7 @@ json record_json(const block::VolumeRecord& volume, const block::VolumeManager& 
     json place = names_of(target);
     if (target.exclusive.contains(volume.id)) place["exclusive"] = true;
     place.update(numbers_of(number));
+    add_preferred_gateway(place, volume, name, volumes.paths());
     targets.push_back(std::move(place));
   }
   json answer = {{"id", volume.id.to_string()},

@@ -146,12 +146,20 @@ TEST_F(ScsiCommands, EachGatewayIsATargetPortGroup) {
   EXPECT_EQ(states(), "1:0 ");
   std::array<uint16_t, block::Paths::kGroups> best{};
   best.at(group - 1U) = 3;
-  const block::Paths before = paths_;
   paths_ = block::Paths({{1, {.number = 1}}, {3, {.number = 3, .iscsi = "x"}}, {4, {.number = 4}}}, best);
   EXPECT_EQ(states(), "1:1 3:0 ");
-  nexus_->compare_paths(before);
+  nexus_->compare_paths();
   EXPECT_EQ(give({0x00}).sense, 0x62a06U);
   EXPECT_EQ(give({0x00}).status, Status::good) << "told twice";
+
+  volumes_[0]->make_narrow(7);
+  paths_.set_leaders(block::WindowLeaders({{0, 3}, {7, 1}, {8, 3}}));
+  EXPECT_EQ(states(), "1:0 3:1 ");
+  nexus_->compare_paths();
+  EXPECT_EQ(give({0x00}).sense, 0x62a06U);
+  paths_.set_leaders(block::WindowLeaders({{0, 1}, {9, 3}}));
+  nexus_->compare_paths();
+  EXPECT_EQ(give({0x00}).status, Status::good) << "only other windows have moved";
 }
 
 TEST_F(ScsiCommands, CompareAndWriteTellsWhereItDiffers) {

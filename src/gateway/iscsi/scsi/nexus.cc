@@ -46,6 +46,7 @@ Nexus::Nexus(Names names, std::shared_ptr<const block::Target> target, const blo
   for (const auto& [number, volume] : target_->volumes) {
     units_[lun_of(number)] = {.seen = volume->info(), .attentions = {kPowerOn}};
   }
+  compare_paths();
 }
 
 std::shared_ptr<block::Volume> Nexus::volume(uint32_t lun) const {
@@ -100,6 +101,7 @@ void Nexus::update(std::shared_ptr<const block::Target> target) {
       if (target_->new_members.contains(number)) unverified_[number] = target_->new_members.at(number);
     } else {
       unit.attentions = std::move(old->second.attentions);
+      unit.access = old->second.access;
       const block::VolumeInfo& before = old->second.seen;
       if (before.read_only != unit.seen.read_only) {
         add_once(unit.attentions, kInquiryDataChanged);
@@ -111,17 +113,19 @@ void Nexus::update(std::shared_ptr<const block::Target> target) {
     units.emplace(lun_of(number), std::move(unit));
   }
   units_ = std::move(units);
+  compare_paths();
   if (!other_luns) return;
   for (const auto& [lun, unit] : units_) attend(lun, kLunsChanged);
 }
 
-void Nexus::compare_paths(const block::Paths& before) {
+void Nexus::compare_paths() {
   const uint16_t port = names_.target_port;
-  const block::Paths then = before.of_target(target().name, port);
-  const block::Paths now = paths_.of_target(target().name, port);
-  for (const auto& [lun, unit] : units_) {
-    const uint16_t group = block::Paths::group_of(unit.seen.id);
-    if (then.state(group, port) != now.state(group, port)) attend(lun, kAccessStateChanged);
+  const block::Paths of_target = paths_.of_target(target().name, port);
+  for (const auto& [number, volume] : target_->volumes) {
+    Unit& unit = units_.at(lun_of(number));
+    const block::PathState access = of_target.state(paths_.current_group(*volume), port);
+    if (unit.access && unit.access != access) add_once(unit.attentions, kAccessStateChanged);
+    unit.access = access;
   }
 }
 

@@ -57,8 +57,8 @@ class Nexus {
   // The target as it is now. What has changed becomes a unit attention.
   void update(std::shared_ptr<const block::Target> target);
 
-  // The paths are others than these now.
-  void compare_paths(const block::Paths& before);
+  // A unit gets an attention if this port has become its optimized one, or has ceased to be.
+  void compare_paths();
 
   void attend(uint32_t lun, const Sense& attention);
   // The units that this volume is; all if none is named.
@@ -96,7 +96,8 @@ class Nexus {
  private:
   struct Unit {
     block::VolumeInfo seen;
-    std::vector<Sense> attentions{};  // each once, oldest first
+    std::vector<Sense> attentions{};           // each once, oldest first
+    std::optional<block::PathState> access{};  // through this port; none only while the unit is being added
   };
 
   Names names_;

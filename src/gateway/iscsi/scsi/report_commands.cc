@@ -36,13 +36,13 @@ Task<Reply> report_target_port_groups(Call& call) {
   const block::Paths& paths = call.nexus.paths();
   // All ports are listed, since Linux applies one response to all its paths.
   const block::Paths preferred = paths.of_target(call.nexus.target().name, 0);
-  const uint16_t group = block::Paths::group_of(call.volume->info().id);
+  const uint16_t group = paths.current_group(*call.volume);
   Parameters out;
   out.u32(0);
   if (extended) out.u8(0x10).u8(0).u16(0);
   for (const auto& [port, gateway] : paths.gateways()) {
     if (gateway.iscsi.empty() && port != call.nexus.names().target_port) continue;
-    out.u8(preferred.state(group, port) == block::PathState::optimized ? 0x00 : 0x01);
+    out.u8(preferred.preferred_gateway(group) == port ? 0x00 : 0x01);
     out.u8(0x03).u16(port);          // the two states that there are
     out.u8(0).u8(0x02).u8(0).u8(1);  // changed by us; one port
     out.u16(0).u16(port);
