@@ -64,7 +64,7 @@ class Session {
   }
 
   void command(ScsiCommandPdu pdu, std::string_view data = {}) {
-    expect(static_cast<int32_t>(max_cmd_sn_ - cmd_sn_) >= 0, "the target takes fewer commands at once");
+    if (sn_less(max_cmd_sn_, cmd_sn_)) return deferred_.push_back({pdu, data});
     pdu.opcode = static_cast<uint8_t>(Opcode::scsi_command);
     pdu.flags |= kFinal;
     pdu.cmd_sn = cmd_sn_++;
@@ -77,8 +77,9 @@ class Session {
     while (end_ - begin_ < kHeaderBytes || end_ - begin_ < whole(front())) exchange();
     const AnswerPdu answer = front();
     begin_ += whole(answer);
-    exp_stat_sn_ = answer.stat_sn + 1;
+    if (as<Header>(answer).kind() != Opcode::nop_in) exp_stat_sn_ = answer.stat_sn + 1;
     max_cmd_sn_ = answer.max_cmd_sn;
+    for (const auto& [pdu, data] : std::exchange(deferred_, {})) command(pdu, data);
     return answer;
   }
 
@@ -111,6 +112,11 @@ class Session {
 
   const int socket_;
   std::string output_;
+  struct Deferred {
+    ScsiCommandPdu pdu;
+    std::string_view data;
+  };
+  std::vector<Deferred> deferred_;  // until the command window opens
   std::vector<char> input_ = std::vector<char>(256 << 10);
   size_t begin_ = 0;
   size_t end_ = 0;
@@ -170,6 +176,7 @@ int main(int argc, char** argv) {
   for (uint32_t tag = 0; tag < began.size(); ++tag) submit(tag);
   for (size_t running = began.size(); running > 0;) {
     const AnswerPdu answer = session.next();
+    if (as<Header>(answer).kind() == Opcode::nop_in) continue;
     expect(is_good(answer, writes, size) && answer.task_tag < began.size(), "a command has failed");
     if (as<Header>(answer).kind() == Opcode::data_in && (answer.flags & DataInPdu::kStatus) == 0) continue;
     const double now = peer::now();

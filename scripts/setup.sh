@@ -27,7 +27,7 @@ IMAGE_PACKAGES="$DEB_PACKAGES mmdebstrap uidmap"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs fonts-wqy-microhei nfs-common rpcbind dbench stress-ng
   ctdb cifs-utils rsync $IMAGE_PACKAGES lintian debootstrap prometheus
-  podman runc netavark iptables skopeo podman-compose"
+  podman runc netavark iptables skopeo podman-compose multipath-tools udev"
 # The console is built with these.
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
@@ -83,7 +83,7 @@ has_service() {
     [ -e "/usr/local/lib/systemd/system/$1.service" ]
 }
 unwanted_services=""
-for service in etcd prometheus rpcbind smbd nmbd samba-ad-dc ctdb nfs-ganesha smartmontools; do
+for service in etcd prometheus rpcbind smbd nmbd samba-ad-dc ctdb nfs-ganesha smartmontools multipath-tools; do
   has_service "$service" || unwanted_services="$unwanted_services $service"
 done
 finish() {

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/assert.h"
@@ -51,7 +52,12 @@ class CommandWindow {
   }
 
   uint32_t expected() const { return expected_; }
-  uint32_t max() const { return expected_ + depth_ - under_way_ - 1; }
+  uint32_t max() const { return frozen_max_.value_or(expected_ + depth_ - under_way_ - 1); }
+
+  // Until thaw(), max() does not advance, so the initiator runs out of numbers. It changes nothing in what is taken.
+  void freeze() { frozen_max_ = max(); }
+  void thaw() { frozen_max_.reset(); }
+  bool is_closed() const { return sn_less(max(), expected_); }
 
  private:
   bool is_passed(uint32_t cmd_sn) const { return std::ranges::find(passed_, cmd_sn) != passed_.end(); }
@@ -64,6 +70,7 @@ class CommandWindow {
   uint32_t depth_;
   uint32_t under_way_ = 0;
   std::vector<uint32_t> passed_;
+  std::optional<uint32_t> frozen_max_;
 };
 
 }  // namespace cairn::iscsi

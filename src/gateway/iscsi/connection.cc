@@ -66,6 +66,13 @@ Task<void> Connection::run() {
   scope_.spawn(&Connection::send, this);
   scope_.spawn(&Connection::watch, this);
   co_await receive();
+  if (stream_ == nullptr) {
+    // The session goes on elsewhere, and keeps its reservations.
+    co_await say_goodbye();
+    server_.metrics_->connections.add(-1);
+    server_.metrics_->sessions.add(-1);
+    co_return;
+  }
   if (session_) co_await session_->end();
   co_await say_goodbye();
   stream_->close();
@@ -112,6 +119,8 @@ Task<void> Connection::receive() {
     Result<void> done;
     switch (reader_.next()) {
       case PduReader::Step::need_bytes: {
+        if (session_ && session_->move() != nullptr && reader_.at_boundary()) co_await advance_move();
+        if (reason_) co_return;
         const auto got = co_await stream_->recv(reader_, receiving_);
         if (!got || *got == 0) co_return end(CloseReason::client_gone);
         reader_.received(*got);
@@ -175,20 +184,22 @@ Task<Result<void>> Connection::handle_login() {
     begin_session();
   }
   answer_login(std::move(answer));
-  if (done) {
-    const SessionParameters& agreed = session_->agreed();
-    output_->set_digests(agreed.header_digest, agreed.data_digest);
-    reader_.set_digests(agreed.header_digest, agreed.data_digest);
-    reader_.set_max_data(kOurSegment);
-  }
+  if (done) enter_full_feature_phase();
   co_return Result<void>{};
+}
+
+void Connection::enter_full_feature_phase() {
+  const SessionParameters& agreed = session_->agreed();
+  output_->set_digests(agreed.header_digest, agreed.data_digest);
+  reader_.set_digests(agreed.header_digest, agreed.data_digest);
+  reader_.set_max_data(kOurSegment);
 }
 
 void Connection::answer_login(Login::Answer answer) {
   output_->add(answer.pdu, Output::Number::own, std::vector<uint8_t>(answer.text.begin(), answer.text.end()));
 }
 
-void Connection::begin_session() {
+void Connection::make_session(const SessionParameters& agreed, std::shared_ptr<const block::Target> target) {
   session_.emplace(Session::Context{.server = server_,
                                     .output = *output_,
                                     .client_memory = client_memory_,
@@ -197,8 +208,12 @@ void Connection::begin_session() {
                                     .stalled = stalled_,
                                     .end_if_hung_up = [this] { return end_if_hung_up(); },
                                     .ping_if_silent = [this] { return ping_if_silent(); }},
-                   login_->parameters(), login_->target(), login_window_.expected());
+                   agreed, std::move(target), login_window_.expected());
   output_->set_window(session_->window());
+}
+
+void Connection::begin_session() {
+  make_session(login_->parameters(), login_->target());
   if (session_->nexus() == nullptr) return;
   if (resumes_session_) session_->nexus()->note_resumed();
   // It may have changed during the login.

@@ -22,6 +22,8 @@ class Connection {
  public:
   Connection(Server& server, std::unique_ptr<Stream> stream, block::Origin from, std::string local);
 
+  // Before run(): continues a session from another reactor.
+  void resume(SessionHandover& handover, const std::shared_ptr<const block::Target>& target);
   // Until the end of the connection; counts why.
   Task<void> run();
   // Begins the end. The first reason counts.
@@ -45,6 +47,11 @@ class Connection {
   Task<Result<void>> handle_login();
   void answer_login(Login::Answer answer);
   void begin_session();
+  void make_session(const SessionParameters& agreed, std::shared_ptr<const block::Target> target);
+  void enter_full_feature_phase();
+  // Between two PDUs. Returns when the move has ended, or there is input to handle first.
+  Task<void> advance_move();
+  Task<void> offer_session(uint32_t reactor);
   Task<void> send();
   Task<void> watch();
   void fail(const Error& error);
@@ -54,7 +61,7 @@ class Connection {
 
   Server& server_;
   const Options& options_;
-  std::unique_ptr<Stream> stream_;
+  std::unique_ptr<Stream> stream_;  // null while another reactor has it
   std::string peer_;
   std::string local_;
   PduReader reader_;

@@ -21,6 +21,9 @@ ServerMetrics::ServerMetrics(Registry& registry)
     : connections(registry.gauge("iscsi_connections", "Open iSCSI connections")),
       sessions(registry.gauge("iscsi_sessions", "Initiators logged in to a target")),
       in_flight(registry.gauge("iscsi_commands_in_flight", "SCSI commands in flight")),
+      moves(registry.counter("iscsi_session_moves_total", "Sessions moved to the reactor that leads their data")),
+      moves_abandoned(
+          registry.counter("iscsi_session_moves_abandoned_total", "Moves given up, to be tried again later")),
       accepted(registry.counter("iscsi_connections_accepted_total", "iSCSI connections accepted")),
       bytes_received(registry.counter("iscsi_bytes_received_total", "Bytes received from initiators")),
       bytes_sent(registry.counter("iscsi_bytes_sent_total", "Bytes sent to initiators")),

@@ -38,6 +38,8 @@ class ServerMetrics {
   Gauge& connections;
   Gauge& sessions;
   Gauge& in_flight;
+  Counter& moves;
+  Counter& moves_abandoned;
   Counter& accepted;
   Counter& bytes_received;
   Counter& bytes_sent;

@@ -79,7 +79,7 @@ size_t Output::gather(const std::vector<Item>& items, size_t first) {
 Task<Result<void>> Output::run(Duration patience, CancelToken token) {
   std::vector<Item> sending;
   for (;;) {
-    if (queued_.empty()) {
+    if (queued_.empty() || paused_) {
       if (finishing_) co_return Result<void>{};
       wake_.reset();
       CO_TRY(co_await wake_.wait(token));
@@ -87,6 +87,7 @@ Task<Result<void>> Output::run(Duration patience, CancelToken token) {
     }
     std::swap(sending, queued_);
     waiting_bytes_ = 0;
+    is_sending_ = true;
     for (size_t next = 0; next < sending.size();) {
       next = gather(sending, next);
       Deadline deadline(loop_, loop_.now() + patience, token);
@@ -96,6 +97,7 @@ Task<Result<void>> Output::run(Duration patience, CancelToken token) {
       if (item.grant.owner != nullptr) item.grant.owner->give(item.grant.units);
     }
     sending.clear();
+    is_sending_ = false;
     sent_some_.set();
   }
 }

@@ -38,6 +38,13 @@ class Output {
     data_digest_ = data;
   }
   void set_stat_sn(uint32_t next) { stat_sn_ = next; }
+  uint32_t stat_sn() const { return stat_sn_; }
+  bool is_idle() const { return queued_.empty() && !is_sending_; }
+  // While it is paused, it does not touch the stream. It must be idle before.
+  void set_paused(bool paused) {
+    paused_ = paused;
+    wake_.set();
+  }
 
   // Whether a PDU has a number of its own (StatSN), only shows the next one, or has none.
   enum class Number : uint8_t { own, shown, none };
@@ -94,6 +101,8 @@ class Output {
   std::vector<iovec> vectors_;
   size_t waiting_bytes_ = 0;  // without payload
   bool finishing_ = false;
+  bool is_sending_ = false;
+  bool paused_ = false;
   Event wake_;
   Event sent_some_;
 };

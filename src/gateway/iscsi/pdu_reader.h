@@ -49,6 +49,8 @@ class PduReader final : public ReceivePlan {
 
   Step next();
   const Header& header() const { return header_; }
+  // After `need_bytes`: nothing of the next PDU has been received.
+  bool at_boundary() const { return phase_ == Phase::header && intake_.empty(); }
   std::string_view why() const { return why_; }
   // It has failed for the data's digest: header() is to be trusted.
   bool is_data_spoiled() const { return data_spoiled_; }

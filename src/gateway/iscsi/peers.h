@@ -17,7 +17,11 @@ class Peers {
  public:
   virtual ~Peers() = default;
   // Ends no more of them once `given_up` is cancelled: what comes then is newer than who asks.
-  virtual Task<void> end_session(Server::SessionName name, CancelToken given_up) = 0;
+  // Returns the sum of what their Server::end_session() returns.
+  virtual Task<uint64_t> end_session(Server::SessionName name, CancelToken given_up) = 0;
+  virtual uint32_t own_reactor() const = 0;
+  // Server::adopt() on that reactor.
+  virtual Task<bool> offer(uint32_t reactor, SessionHandover* handover) = 0;
 };
 
 class ReactorPeers final : public Peers {
@@ -26,7 +30,9 @@ class ReactorPeers final : public Peers {
   // A stopped server may still be asked, a stopped worker not: all servers stop before any worker does.
   void add(Worker& worker, Server& server) { others_.push_back({&worker, &server}); }
 
-  Task<void> end_session(Server::SessionName name, CancelToken given_up) override;
+  Task<uint64_t> end_session(Server::SessionName name, CancelToken given_up) override;
+  uint32_t own_reactor() const override { return home_.index(); }
+  Task<bool> offer(uint32_t reactor, SessionHandover* handover) override;
 
  private:
   struct Other {

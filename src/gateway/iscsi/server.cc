@@ -50,14 +50,13 @@ void Server::serve(std::unique_ptr<Stream> stream, block::Origin from, std::stri
     }
     return metrics_->closed(CloseReason::too_many);
   }
-  scope_.spawn(&Server::run, this, std::move(stream), from, std::move(local));
+  scope_.spawn(&Server::run, this, std::make_unique<Connection>(*this, std::move(stream), from, std::move(local)));
 }
 
-Task<void> Server::run(std::unique_ptr<Stream> stream, block::Origin from, std::string local) {
-  Connection connection(*this, std::move(stream), from, std::move(local));
-  connections_.push_back(&connection);
-  co_await connection.run();
-  std::erase(connections_, &connection);
+Task<void> Server::run(std::unique_ptr<Connection> connection) {
+  connections_.push_back(connection.get());
+  co_await connection->run();
+  std::erase(connections_, connection.get());
   changed_.set();
 }
 
@@ -75,14 +74,25 @@ Task<void> Server::end_sessions(const SessionName& name, const Connection* but) 
   }
 }
 
-Task<void> Server::end_session(SessionName name) { co_await end_sessions(name, nullptr); }
+Task<uint64_t> Server::end_session(SessionName name) {
+  co_await end_sessions(name, nullptr);
+  co_return departures_;
+}
 
 Task<void> Server::replace_sessions(SessionName name, const Connection* by, CancelToken given_up) {
-  co_await end_sessions(name, by);
-  if (peers_ != nullptr) co_await peers_->end_session(std::move(name), given_up);
+  // The old session may move to a server that has already been asked. So this repeats until no session has moved.
+  for (uint64_t before = all_departures_;;) {
+    co_await end_sessions(name, by);
+    if (peers_ == nullptr) co_return;
+    const uint64_t own = departures_;
+    const uint64_t others = co_await peers_->end_session(name, given_up);
+    if (given_up.cancelled() || own + others == before) co_return;
+    all_departures_ = before = own + others;
+  }
 }
 
 void Server::targets_changed() {
+  ++exports_version_;
   for (Connection* one : connections_) refresh(*one);
 }
 
@@ -97,6 +107,7 @@ void Server::refresh(Connection& connection) {
 }
 
 void Server::reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
+  ++exports_version_;
   for (const block::ReservationNotice& notice : notices) {
     for (Connection* one : connections_) {
       if (Session* session = one->session()) session->hear(volume, notice);

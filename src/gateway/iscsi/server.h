@@ -1,5 +1,5 @@
-// Server: iSCSI targets on one reactor. Each connection is served here from its accept to its end; a volume's data may
-// be elsewhere, which the volume knows.
+// Server: iSCSI targets on one reactor. A connection is served where it was accepted, until its session moves
+// (session_handover.h).
 //
 //   Server server({.loop = reactor, .pool = pool, .registry = registry, .exports = exports, .secrets = rng}, {});
 //   server.set_peers(&peers);                                  // with several reactors: see peers.h
@@ -59,6 +59,7 @@ struct Options {
 
 class Connection;
 class Peers;
+struct SessionHandover;
 
 class Server final : private block::Exports::Listener {
  public:
@@ -97,14 +98,17 @@ class Server final : private block::Exports::Listener {
     std::string initiator_port;
     std::string target;
   };
-  // Returns when those of this name have ended that were there before.
-  Task<void> end_session(SessionName name);
+  // Returns when those of this name have ended that were there before, with the number of sessions that have ever moved
+  // away.
+  Task<uint64_t> end_session(SessionName name);
+  // False: the offer is refused, and unchanged.
+  bool adopt(SessionHandover& handover);
 
  private:
   friend class Connection;
   friend class Session;
 
-  Task<void> run(std::unique_ptr<Stream> stream, block::Origin from, std::string local);
+  Task<void> run(std::unique_ptr<Connection> connection);
   // For a connection that begins a session: all others of that name have ended, here and elsewhere; or `given_up`,
   // since another one has come after it.
   Task<void> replace_sessions(SessionName name, const Connection* by, CancelToken given_up);
@@ -124,9 +128,12 @@ class Server final : private block::Exports::Listener {
   Peers* peers_ = nullptr;
   std::vector<Connection*> connections_;
   bool stopping_ = false;
-  LogGate complaints_;   // about initiators
-  Event changed_;        // a connection has ended
-  CancelSource accept_;  // cancelled at stop()
+  uint64_t exports_version_ = 0;  // counts the changes of targets and reservations, alike on all reactors
+  uint64_t departures_ = 0;
+  uint64_t all_departures_ = 0;  // of all servers, as an earlier login has counted them
+  LogGate complaints_;           // about initiators
+  Event changed_;                // a connection has ended
+  CancelSource accept_;          // cancelled at stop()
   Scope scope_;
 };
 

@@ -182,6 +182,7 @@ Result<void> Session::place_command(PduReader& reader) {
   TaskSet::Place place;
   if (accepted) {
     TRY(place, tasks_->begin(pdu, reader));
+    if (affinity_.wants_sample(context_.server.context_.loop.now())) sample_affinity(pdu);
   }
   put(reader, std::move(place));
   return {};

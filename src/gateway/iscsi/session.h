@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "block/queue_affinity.h"
 #include "gateway/iscsi/pdu_reader.h"
 #include "gateway/iscsi/server.h"
 #include "gateway/iscsi/task_set.h"
@@ -66,7 +67,20 @@ class Session {
   // Tells the initiator that the PDU with this header was dropped.
   void reject(const Header& header, RejectReason reason);
 
+  // --- Moves to another reactor: see session_handover.h ---
+  struct Move {
+    uint32_t to;
+    Time until;
+  };
+  // Null: none has begun.
+  Move* move() { return move_ ? &*move_ : nullptr; }
+  bool is_idle() const;
+  void end_move();
+  void save(SessionHandover& handover) const;
+  void restore(SessionHandover& handover, std::shared_ptr<const block::Target> target);
+
  private:
+  void sample_affinity(const ScsiCommandPdu& pdu);
   // Whether a request's number is the next one; false: ignored.
   Result<bool> accept(const RequestPdu& pdu);
   // All but commands and their data. Apart, since its frame is too large for the frame cache.
@@ -98,6 +112,8 @@ class Session {
   std::vector<uint32_t> managing_;  // the tags of task management functions under way
   Semaphore resetting_;
   bool ended_ = false;
+  block::QueueAffinity affinity_{agreed_.initiator, static_cast<uint16_t>(agreed_.isid)};
+  std::optional<Move> move_;
 };
 
 }  // namespace cairn::iscsi

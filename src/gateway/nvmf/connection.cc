@@ -27,7 +27,7 @@ Connection::Connection(Server& server, Way way)
       idle_(loop_),
       server_(server),
       way_(std::move(way)),
-      number_(server.next_connection_++),
+      number_(server.next_connection_++ * server.group_.size() + server.index_),
       authenticating_(loop_, 1),
       connect_timer_(&on_connect_time, this),
       entries_(kCommandsBeforeConnect),
@@ -59,7 +59,7 @@ void Connection::cut(void* self) {
 
 Task<void> Connection::run() {
   const CancelCallback on_cut(stopped_, &cut, this);
-  loop_.arm_in(connect_timer_, options_.connect_time);
+  if (queue_ == nullptr) loop_.arm_in(connect_timer_, options_.connect_time);
   co_await receive();
   end(CloseReason::host_closed);
   loop_.disarm(connect_timer_);
@@ -71,6 +71,7 @@ Task<void> Connection::run() {
   if (queue_ != nullptr) queue_->host_left();
   co_await settle();
   queue_.reset();
+  if (handed_over_) co_return;
   server_.metrics_->closed(reason_);
   LOG(debug, "nvmf: {} closed: {}", way_.peer, close_reason_name(reason_));
 }
@@ -110,6 +111,7 @@ void Connection::prove(std::string host, std::string subsystem) {
 
 void Connection::start(Request&& request) {
   if (draining_) return;
+  if (move_) return held_.push_back(std::move(request));
   ++running_;
   request.cancel = listening_;
   if (queue_ != nullptr && authenticator_ != nullptr &&

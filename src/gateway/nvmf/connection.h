@@ -13,7 +13,9 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "gateway/nvmf/batch.h"
 #include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/metrics.h"
 #include "gateway/nvmf/queue.h"
@@ -75,13 +77,13 @@ class Connection : public HostMemory {
 
   // --- What it needs for that ---
   void start(Request&& request);
-  bool queue_is_full() const { return running_ >= entries_; }
+  bool queue_is_full() const { return running_ + held_.size() >= entries_; }
   size_t commands() const { return running_; }
   // A success has nothing else to say: the host may hear of it by its data alone.
   bool may_end_with_data(const Answer& answer) const {
     return !flow_control_ && answer.status.ok() && answer.result == 0;
   }
-  Landing landing(const Command& command) const { return queue_ ? queue_->landing(command) : Landing::heap; }
+  Landing landing(const Command& command) const { return queue_ && !move_ ? queue_->landing(command) : Landing::heap; }
   void announce(Announced announced) { announced_ = announced; }
   // It has come by TLS, with the key that `host` has for `subsystem`: it is that host, and may ask for nothing else.
   void prove(std::string host, std::string subsystem);
@@ -92,6 +94,15 @@ class Connection : public HostMemory {
   CancelToken listening() override { return listening_; }
   // What was taken by take_room() has been sent.
   void sent(size_t bytes) { outgoing_room_.give(bytes); }
+
+  // --- Moves to another reactor: see queue_handover.h ---
+  bool is_moving() const { return move_.has_value(); }
+  bool has_queue() const { return queue_ != nullptr; }
+  bool abandon_overdue_move();
+  // Takes the stream and ends this connection, or abandons the move.
+  void hand_over(std::unique_ptr<Stream>& stream, const Batch::Format& format);
+  void take_over(QueueHandover& handover);
+  void start_held();
 
   Loop& loop_;
   mem::Pool& pool_;
@@ -110,6 +121,7 @@ class Connection : public HostMemory {
   mem::ClientMemory* client_memory() override { return way_.transport == Transport::tcp ? &client_memory_ : nullptr; }
   CancelToken serving() override { return serving_; }
   Abortables& abortables() override { return abortables_; }
+  void begin_move(uint32_t reactor) override;
 
   static void on_answer(Answer&& answer, void* self);
   Task<Answer> connect(Request request);
@@ -137,7 +149,7 @@ class Connection : public HostMemory {
 
   Server& server_;
   Way way_;
-  const uint64_t number_;
+  uint64_t number_;                           // unique in the server group
   CloseReason reason_ = CloseReason::count_;  // count_: it goes on
   CancelSource listening_;                    // cancelled by end()
   CancelSource serving_;                      // cancelled when nobody waits for the commands under way any more
@@ -159,6 +171,14 @@ class Connection : public HostMemory {
   Semaphore outgoing_room_;
   Semaphore incoming_room_;
   mem::ClientMemory client_memory_;
+
+  struct Move {
+    uint32_t to;
+    Time until;
+  };
+  std::optional<Move> move_;
+  std::vector<Request> held_;  // that have arrived during the move, with their data on the heap
+  bool handed_over_ = false;
 };
 
 }  // namespace cairn::nvmf

@@ -98,6 +98,8 @@ class Controller {
 
   JoinAnswer join(const JoinRequest& request);
   void left(uint16_t queue_id, size_t server, uint64_t connection);
+  // Notes where the queue goes. False: it has been ended.
+  bool relocate(QueueHandover& handover);
   void end_io_queues();
   // Whether a command of one of its queues ends because of this; then it has.
   Task<bool> abort(uint16_t queue_id, uint16_t command_id);

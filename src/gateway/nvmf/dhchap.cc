@@ -204,7 +204,7 @@ uint8_t Dhchap::negotiate(std::span<const std::byte> message) {
   if (!group) return kNoGroup;
   hash_ = static_cast<SecretHash>(*hash);
   group_ = *group;
-  if (group_ != DhGroup::null) exponent_ = Power::random_exponent(group_, rng_);
+  if (group_ != DhGroup::null) exponent_ = Power::random_exponent(group_, *rng_);
   return 0;
 }
 
@@ -255,8 +255,8 @@ Dhchap::Bytes Dhchap::answer() {
   switch (state_) {
     case State::challenge:
       challenge_.resize(size);
-      rng_.fill(challenge_);
-      sequence_ = static_cast<uint32_t>(rng_.below(UINT32_MAX)) + 1;
+      rng_->fill(challenge_);
+      sequence_ = static_cast<uint32_t>(rng_->below(UINT32_MAX)) + 1;
       append(out, Challenge{.header = header(kDhchap, kChallenge),
                             .hash_bytes = size,
                             .reserved7 = 0,

@@ -45,7 +45,7 @@ class Dhchap {
   };
   // Not `with_groups`: nothing is ever wanted(), and a host that insists on a group fails.
   Dhchap(Rng& rng, Parties parties, bool with_groups)
-      : rng_(rng), parties_(std::move(parties)), with_groups_(with_groups) {}
+      : rng_(&rng), parties_(std::move(parties)), with_groups_(with_groups) {}
 
   // A message of the host. What is wrong with it stands in the next answer.
   void take(std::span<const std::byte> message);
@@ -64,6 +64,8 @@ class Dhchap {
   const Parties& parties() const { return parties_; }
   // With other secrets for the next transaction, when one has passed().
   void renew(Parties parties);
+  // After a move to another reactor.
+  void set_rng(Rng& rng) { rng_ = &rng; }
 
   // The proof of one side: `who` is "HostHost" or "Controller".
   struct Proof {
@@ -106,7 +108,7 @@ class Dhchap {
   uint8_t check_response();
   void pass();
 
-  Rng& rng_;
+  Rng* rng_;
   Parties parties_;
   const bool with_groups_;
   State state_ = State::start;

@@ -101,6 +101,7 @@ Task<Answer> IoQueue::execute(Request request) {
   if (fuse != Fuse::none) return refuse(std::move(request), status::missing_fused);
   const auto* at = std::ranges::find(kHandlers, request.command.opcode, &Handler::opcode);
   if (at == std::end(kHandlers)) return refuse(std::move(request), status::invalid_opcode);
+  if (affinity_.wants_sample(now())) sample_affinity(request.command);
   return (this->*at->run)(std::move(request));
 }
 
@@ -377,6 +378,7 @@ Task<Answer> IoQueue::flush(Request request) {
 }
 
 Task<Answer> IoQueue::near_stripes(Request request) {
+  affinity_.pin();  // This host sends each command to the queue that is near its data.
   const Command& command = request.command;
   const Place place = find_blocks(command, Access::none);
   Status status = place.status;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "block/exports.h"
+#include "block/queue_affinity.h"
 #include "gateway/nvmf/controller.h"
 #include "gateway/nvmf/metrics.h"
 #include "gateway/nvmf/queue.h"
@@ -38,6 +39,8 @@ class IoQueue final : public Queue, private block::Exports::Listener {
 
   Landing landing(const Command& command) const override;
   Task<Answer> execute(Request request) override;
+  bool hand_over(QueueHandover& handover) override;
+  void set_affinity(const block::QueueAffinity& affinity) { affinity_ = affinity; }
 
  private:
   enum class Access : uint8_t { none, read, write };
@@ -58,6 +61,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   void paths_changed() override {}
   void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
   bool was_preempted(const Place& since) const;
+  void sample_affinity(const Command& command);
 
   Place find_volume(const Command& command, Access access) const;
   Place find_blocks(const Command& command, Access access) const;
@@ -112,6 +116,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   uint64_t preemptions_ = 0;
   std::map<Id128, uint64_t> last_preemption_;
   std::optional<Request> fused_first_;
+  block::QueueAffinity affinity_{identity_.host.nqn, identity_.queue_id};
   Semaphore comparing_;  // each holds up to a transfer's bytes outside of the pool
 };
 

@@ -20,6 +20,8 @@ std::string_view close_reason_name(CloseReason reason) noexcept { return kReason
 ServerMetrics::ServerMetrics(Registry& registry)
     : connections(registry.gauge("nvmf_connections", "Open connections, one for each host queue")),
       controllers(registry.gauge("nvmf_controllers", "Controllers that hosts are connected to")),
+      moves(registry.counter("nvmf_queue_moves_total", "I/O queues moved to the reactor that leads their data")),
+      moves_abandoned(registry.counter("nvmf_queue_moves_abandoned_total", "Moves given up, to be tried again later")),
       accepted(registry.counter("nvmf_connections_accepted_total", "Connections accepted")),
       bytes_read(registry.counter("nvmf_bytes_read_total", "Bytes that hosts have read from volumes")),
       bytes_written(registry.counter("nvmf_bytes_written_total", "Bytes that hosts have written to volumes")),

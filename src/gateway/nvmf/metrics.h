@@ -36,6 +36,8 @@ class ServerMetrics {
 
   Gauge& connections;
   Gauge& controllers;
+  Counter& moves;
+  Counter& moves_abandoned;
   Counter& accepted;
   Counter& bytes_read;
   Counter& bytes_written;

@@ -17,6 +17,8 @@
 
 namespace cairn::nvmf {
 
+struct QueueHandover;
+
 // Bytes that a queue may have under way; given back at the end of whoever holds it.
 class Room {
  public:
@@ -90,6 +92,8 @@ class HostMemory {
   virtual CancelToken serving() = 0;
   // For whatever of a command may end when the host wants it to.
   virtual Abortables& abortables() = 0;
+  // Later commands are held until those in flight have completed, and the queue then moves if it can.
+  virtual void begin_move(uint32_t reactor) = 0;
 
  protected:
   ~HostMemory() = default;
@@ -103,6 +107,8 @@ class Queue {
   virtual Task<Answer> execute(Request request) = 0;
   // The host has gone, and commands may still be under way.
   virtual void host_left() {}
+  // With no command in flight: fills in the queue's part. False: it can't move.
+  virtual bool hand_over(QueueHandover& /*handover*/) { return false; }
 };
 
 }  // namespace cairn::nvmf

@@ -129,7 +129,9 @@ void Server::queue_drained(uint64_t connection) {
 void Server::announce_drained() {
   for (size_t other = 0; other < group_.size(); ++other) {
     group_.post(other, [](Server* there) {
-      if (there != nullptr && ++there->drained_servers_ == there->group_.size()) there->group_drained_.set();
+      if (there == nullptr || ++there->drained_servers_ != there->group_.size()) return;
+      there->group_drained_.set();
+      there->parked_.clear();
     });
   }
 }

@@ -10,8 +10,8 @@
 //   ...
 //   co_await server.stop(seconds(10));                               // new connections are refused
 //
-// `exports` is the reactor's own view. A connection is a queue and stays on the reactor that it is dealt to; its
-// commands go to the volumes from there. Stop all servers side by side, and no reactor before that is done: a queue may
+// `exports` is the reactor's own view. A connection is a queue. It starts on the reactor that it is dealt to, and
+// may move (queue_handover.h). Stop all servers side by side, and no reactor before that is done: a queue may
 // be waiting for word from its controller's.
 #pragma once
 
@@ -140,6 +140,11 @@ class Server final : private block::Exports::Listener {
   // Whether the command ends because of this; then it has.
   Task<bool> abort(size_t server, uint64_t connection, uint16_t command_id);
 
+  // The three stations of a queue that moves.
+  void forward(std::unique_ptr<QueueHandover> handover);
+  void relocate(std::unique_ptr<QueueHandover> handover);
+  void adopt(std::unique_ptr<QueueHandover> handover);
+
   void targets_changed() override;
   void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
   void paths_changed() override;
@@ -164,6 +169,7 @@ class Server final : private block::Exports::Listener {
   std::unordered_set<uint64_t> draining_;  // connections that the stop has ended, until their commands have
   size_t drained_servers_ = 0;
   Event group_drained_;
+  std::vector<std::unique_ptr<Stream>> parked_;  // of queues that arrive during the stop; open until then
   LogGate complaints_;
   LogGate arrivals_;
   LogGate departures_;

@@ -6,8 +6,8 @@
 //   group.set_reactor(index, reactor);                // before any of them runs
 //   Server server({...}, options, group, index);      // see server.h
 //
-// Control messages only: when a queue begins or ends, and when the servers stop. Between two servers they arrive in the
-// order they were posted.
+// Control messages only: when a queue begins, moves or ends, and when the servers stop. Between two servers they arrive
+// in the order they were posted.
 #pragma once
 
 #include <array>

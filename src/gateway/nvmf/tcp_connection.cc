@@ -76,7 +76,8 @@ Task<bool> TcpConnection::look_for_tls() {
 }
 
 Task<void> TcpConnection::receive() {
-  if (!co_await look_for_tls()) co_return;
+  if (!has_queue() && !co_await look_for_tls()) co_return;
+  start_held();
   for (;;) {
     if (gathering_.small_bytes() > kMaxWaiting && !co_await wait_for_room()) co_return;
     bool goes_on = true;
@@ -100,6 +101,10 @@ Task<void> TcpConnection::receive() {
     if (step != PduReader::Step::need_bytes) continue;
     if (!gathering_.empty()) flush_soon();
     reader_.expect_data(!transfers_.empty());
+    if (is_moving()) {
+      if (!co_await receive_while_moving()) co_return;
+      continue;
+    }
     const auto n = co_await stream_->recv(reader_, listening());
     // After end() the memory that this went to may be somebody else's.
     if (!n || *n == 0 || !is_open()) co_return;

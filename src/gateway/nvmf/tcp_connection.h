@@ -18,6 +18,8 @@ namespace cairn::nvmf {
 class TcpConnection final : public Connection {
  public:
   TcpConnection(Server& server, std::unique_ptr<Stream> stream, block::Origin from, Address reached_at);
+  // Before run(): continues a queue from another reactor.
+  void resume(QueueHandover& handover);
 
   bool is_acknowledged() const override;
 
@@ -28,7 +30,9 @@ class TcpConnection final : public Connection {
   // Connection
   Task<void> receive() override;
   Task<void> take_leave() override;
-  void close() override { stream_->close(); }
+  void close() override {
+    if (stream_ != nullptr) stream_->close();
+  }
   bool busy() const override { return send_under_way_ || flush_posted_; }
   void send(Answer answer, const CompletionEntry& completion) override;
   Task<Status> ask_host(Request& request, uint32_t length) override;
@@ -39,6 +43,7 @@ class TcpConnection final : public Connection {
   // Until the host has taken some of its answers. False: the connection ends.
   Task<bool> wait_for_room();
   // False: the connection ends.
+  Task<bool> receive_while_moving();
   bool begin_pdu();
   bool end_data();
   bool begin_connection(const IcReq& request);

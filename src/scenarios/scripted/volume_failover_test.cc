@@ -4,6 +4,7 @@
 
 #include "block/gateways/gateway_numbers.h"
 #include "control/pools.h"
+#include "control/windows.h"
 #include "scenarios/volumes/volume_world.h"
 
 namespace cairn::scenarios {
@@ -236,6 +237,38 @@ TEST(ManyGateways, AllNodesServeAfterTheFormatStepAndSurviveTheManager) {
     ASSERT_TRUE(world.call(number, VolumeWorld::write("v", 0, number)));
   }
   EXPECT_EQ(world.cluster.check.failure(), std::nullopt);
+}
+
+TEST(VolumePaths, FollowTheLeaderThroughARebalanceAndAFailover) {
+  mem::Arena arena = *mem::Arena::create(kArenaBytes);
+  const RunInput input{.seed = 3, .arena = arena};
+  VolumeWorld world{input, {.machines = 3, .groups = 2, .format = control::kScaleFormat}};
+  ASSERT_TRUE(world.wait_until_served(seconds(30)));
+  ASSERT_TRUE(world.call(1, VolumeWorld::admin("create v 1")));
+  const auto window = world.node(1)->volume("v")->window();
+  ASSERT_TRUE(window);
+  const engine::GroupId group =
+      control::groups_of_window(world.cluster.map, {}, static_cast<engine::Window>(*window)).front();
+  const auto is_preferred_leader = [&](uint32_t leader) {
+    if (world.cluster.leader_of(group) != world.cluster.machines[leader].get()) return false;
+    for (uint32_t number = 0; number < world.size(); ++number) {
+      const VolumeNode* node = world.node(number);
+      if (node != nullptr &&
+          node->paths().current_group({}, window) != block::Paths::kGroups + world.node(leader)->number())
+        return false;
+    }
+    return true;
+  };
+  for (const uint32_t leader : {2U, 0U}) {
+    world.cluster.prefer(group, *world.cluster.machines[leader]);
+    world.cluster.publish_map();
+    ASSERT_TRUE(world.cluster.wait_until([&] { return is_preferred_leader(leader); }, seconds(40)));
+  }
+  world.stop(0, ClusterMachine::End::power_loss);  // the first manager, too
+  ASSERT_TRUE(world.cluster.wait_until([&] { return is_preferred_leader(1) || is_preferred_leader(2); }, seconds(40)));
+  world.start(0);
+  ASSERT_TRUE(world.wait_until_served(seconds(60)));
+  EXPECT_TRUE(world.cluster.wait_until([&] { return is_preferred_leader(0); }, seconds(40)));
 }
 
 }  // namespace

@@ -118,6 +118,16 @@ void Nexus::update(std::shared_ptr<const block::Target> target) {
   for (const auto& [lun, unit] : units_) attend(lun, kLunsChanged);
 }
 
+void Nexus::restore(State state, std::shared_ptr<const block::Target> target) {
+  detached_ = std::move(state.detached);
+  known_ = std::move(state.known);
+  resumed_ = state.resumed;
+  unverified_ = std::move(state.unverified);
+  units_ = std::move(state.units);
+  copies_ = std::move(state.copies);
+  update(std::move(target));
+}
+
 void Nexus::compare_paths() {
   const uint16_t port = names_.target_port;
   const block::Paths of_target = paths_.of_target(target().name, port);

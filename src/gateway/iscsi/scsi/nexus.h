@@ -93,13 +93,25 @@ class Nexus {
   void keep_copy_result(uint8_t list, CopyResult result);
   std::optional<CopyResult> take_copy_result(uint8_t list);
 
- private:
   struct Unit {
     block::VolumeInfo seen;
     std::vector<Sense> attentions{};           // each once, oldest first
     std::optional<block::PathState> access{};  // through this port; none only while the unit is being added
   };
 
+  // What a nexus takes along to another reactor.
+  struct State {
+    std::set<Id128> detached;
+    block::KnownVolumes known;
+    bool resumed = false;
+    block::NewMembers unverified;
+    std::map<uint32_t, Unit> units;
+    std::map<uint8_t, CopyResult> copies;
+  };
+  State save() const { return {detached_, known_, resumed_, unverified_, units_, copies_}; }
+  void restore(State state, std::shared_ptr<const block::Target> target);
+
+ private:
   Names names_;
   std::string registrant_;
   std::set<Id128> detached_;  // at most one for each LUN
