@@ -45,6 +45,7 @@ template <typename Method>
 Task<Result<void>> FileClient::ask_by_message(engine::GroupId group, const Request& request, Reply& reply,
                                               CallContext context) {
   constexpr bool kLeased = std::is_same_v<Method, LeasedFileCall>;
+  ASSERT(!kLeased || request.stability == Stability::unreported);
   std::string bytes = encode_message(request);
   if (kLeased) bytes += encode(request.claim);
   if (bytes.size() > FileCall::kMaxBytes) co_return Error(Errc::too_large, "the file request is too large");

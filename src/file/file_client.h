@@ -36,7 +36,8 @@ class FileClient {
   // `data` gets fewer bytes only at the end of the file.
   Task<Reply> read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data, CallContext context);
   // Durable when it succeeds, and atomic within each 4 MiB of the file. `data` is not empty, and its slices are as the
-  // pool gives them. Whole pages are not copied.
+  // pool gives them. Whole pages are not copied. With Stability::unstable, Reply::durability says whether it is
+  // durable.
   Task<Reply> write(Request request, uint64_t offset, mem::BufChain data, CallContext context);
   // The same at the end of the file, and atomic. `data` has at most 4 MiB. Needs cluster format 3.
   Task<Reply> append(Request request, mem::BufChain data, CallContext context);
@@ -74,6 +75,7 @@ class FileClient {
   client::Client& client() { return context_.client; }
   // Whether every leader knows the operations that need cluster format 3.
   bool has_recovery_format() const { return context_.client.map().format >= control::kRecoveryFormat; }
+  bool has_scale_format() const { return context_.client.map().format >= control::kScaleFormat; }
   // Unique among all clients.
   Id128 new_id();
 
@@ -85,6 +87,7 @@ class FileClient {
     bool aligned = false;
     Id128 id{};            // Without it, a late copy of the request would undo newer writes.
     Id128 last_of_hole{};  // see op::BeginWrite
+    bool appends = false;
   };
 
   struct Admitted {
@@ -105,7 +108,8 @@ class FileClient {
   uint64_t new_ticket();
   std::string inline_bytes(const mem::BufChain& data) const;
   // Makes and installs the copy that `reply` plans. `missing`: the last source that was not found.
-  Task<void> replace_chunk(Request& request, uint64_t offset, Reply& reply, Id128& missing, CallContext context);
+  // If `reply` ends with Status::ok, the piece went into the copy and is complete.
+  Task<void> replace_chunk(Request& request, const Piece& piece, Reply& reply, Id128& missing, CallContext context);
   // True: the disk has refused it as overloaded.
   Task<bool> write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context);
   Task<Result<void>> change_chunk(const ChunkPlan& plan, const Piece& piece, CallContext context);

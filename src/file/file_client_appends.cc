@@ -24,8 +24,13 @@ Task<Reply> FileClient::append(Request request, mem::BufChain data, CallContext 
     std::vector<Admitted> pieces = co_await begin_append(request, data, reply, context);
     if (!reply.ok() || reply.chunk.step != ChunkPlan::Step::access) {
       co_await abandon(request, pieces, op::EndWrite::Outcome::refused, context.cancel);
-      if (reply.ok() && reply.chunk.step == ChunkPlan::Step::copy)
-        co_await replace_chunk(request, reply.offset, reply, missing, limited);
+      if (reply.ok() && reply.chunk.step == ChunkPlan::Step::copy) {
+        const Piece whole{.write = {.offset = reply.offset, .length = static_cast<uint32_t>(data.size())},
+                          .data = data,
+                          .id = id,
+                          .appends = true};
+        co_await replace_chunk(request, whole, reply, missing, limited);
+      }
     } else if (pieces.size() == 1) {
       (void)co_await write_chunk(request, pieces.front().piece, reply, limited);
     } else {

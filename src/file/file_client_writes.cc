@@ -19,6 +19,9 @@ using engine::kPageBytes;
 
 static_assert(engine::kOverloadedWriteWait * 2 < kChunkWriteTime);
 
+// A write that outgrows the inline data and ends within this offset is merged with it, at the cost of copying it.
+constexpr uint64_t kMergedWriteBytes = engine::kUnitBytes;
+
 // Each piece of a request has an id of its own.
 Id128 id_of_piece(Id128 request, uint64_t offset) {
   auto halves = std::bit_cast<std::array<uint64_t, 2>>(request);
@@ -51,7 +54,10 @@ Task<Reply> FileClient::write(Request request, uint64_t offset, mem::BufChain da
     Piece piece{
         {.offset = offset, .length = length}, data.split_front(length), begins_aligned && length % kPageBytes == 0};
     piece.id = id_of_piece(id, offset);
+    const Durability earlier = reply.durability;
     co_await write_piece(request, std::move(piece), reply, context);
+    // If the leader has changed in between, the earlier piece's verifier makes the client write again.
+    if (earlier.unstable) reply.durability = earlier;
     if (!first) reply.file.before.reset();  // Others may have changed the file in between.
     offset += length;
   }
@@ -99,7 +105,7 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
       if (overloaded && context.deadline <= context_.loop.now() + engine::kOverloadedWriteWait)
         context.deadline = context_.loop.now();
     } else if (reply.ok() && reply.chunk.step == ChunkPlan::Step::copy) {
-      co_await replace_chunk(request, piece.write.offset, reply, missing, limited);
+      co_await replace_chunk(request, piece, reply, missing, limited);
     }
     const bool again = reply.status == Status::try_again || reply.status == Status::unavailable;
     if (again && co_await backoff.wait()) continue;
@@ -108,24 +114,37 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
   }
 }
 
-Task<void> FileClient::replace_chunk(Request& request, uint64_t offset, Reply& reply, Id128& missing,
+Task<void> FileClient::replace_chunk(Request& request, const Piece& piece, Reply& reply, Id128& missing,
                                      CallContext context) {
+  const uint64_t offset = piece.write.offset;
+  const uint64_t end = offset + piece.write.length;
   const ChunkName name{request.file_system, request.node.inode, offset / kChunkBytes};
   const auto [entry, is_first] = copies_.try_emplace(name, std::make_shared<Event>(context_.loop));
   const std::shared_ptr<Event> copied = entry->second;
+  const bool merges = is_first && reply.chunk.source.is_zero() && end <= kMergedWriteBytes && has_scale_format();
+  if (merges) {
+    ASSERT(piece.data.size() == piece.write.length);  // The leader punches holes into inline data itself.
+    reply.data.resize(std::max<size_t>(reply.data.size(), end));
+    reply.data.replace(offset, piece.write.length, inline_bytes(piece.data));
+  }
   const Result<void> made = is_first ? co_await make_copy(reply, context) : co_await copied->wait(context.cancel);
   // The source has been replaced and deleted since, unless the leader names it again.
   const bool replaced =
       made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
   reply.status = made || replaced ? Status::try_again : status_of(made.error());
-  if (is_first) {
+  if (!is_first) co_return;
+  if (made && merges) {
+    request.id = piece.id;
+    request.operation = op::InstallWrite{piece.write, reply.chunk, piece.appends};
+    co_await ask(request, reply, context);
+  } else if (made) {
     request.id = {};
     request.operation = op::InstallChunk{offset, reply.chunk};
     Reply ignored;  // The next BeginWrite tells.
-    if (made) co_await ask(request, ignored, context);
-    copies_.erase(name);
-    copied->set();
+    co_await ask(request, ignored, context);
   }
+  copies_.erase(name);
+  copied->set();
 }
 
 Task<bool> FileClient::write_chunk(Request& request, const Piece& piece, Reply& reply, CallContext context) {

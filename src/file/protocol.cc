@@ -23,17 +23,37 @@ bool needs_id(const Operation& operation) {
 }
 
 bool is_write(const Operation& operation) {
-  return is_any_of<op::BeginWrite, op::EndWrite, op::BeginAppend, op::EndAppend>(operation);
+  return is_any_of<op::BeginWrite, op::EndWrite, op::BeginAppend, op::EndAppend, op::InstallWrite>(operation);
 }
 
 uint32_t bytes_in_chunk(uint64_t offset, uint64_t length) {
   return static_cast<uint32_t>(std::min<uint64_t>(length, engine::kChunkBytes - offset % engine::kChunkBytes));
 }
 
-std::string encode_message(const Request& request) { return encode(request); }
-std::string encode_message(const Reply& reply) { return encode(reply); }
-bool decode_message(std::string_view bytes, Request& request) { return decode(bytes, request); }
-bool decode_message(std::string_view bytes, Reply& reply) { return decode(bytes, reply); }
+std::string encode_message(const Request& request) {
+  return request.stability == Stability::unreported ? encode(request) : encode(request, request.stability);
+}
+
+std::string encode_message(const Reply& reply) {
+  return reply.durability.verifier == 0 ? encode(reply) : encode(reply, reply.durability);
+}
+
+bool decode_message(std::string_view bytes, Request& request) {
+  Decoder decoder(bytes);
+  decoder(request);
+  const bool has_trailer = !decoder.complete();
+  request.stability = has_trailer ? decoder.read<Stability>() : Stability::unreported;
+  return decoder.complete() && has_trailer == (request.stability != Stability::unreported);
+}
+
+bool decode_message(std::string_view bytes, Reply& reply) {
+  Decoder decoder(bytes);
+  decoder(reply);
+  const bool has_trailer = !decoder.complete();
+  reply.durability = has_trailer ? decoder.read<Durability>() : Durability();
+  return decoder.complete() && has_trailer == (reply.durability.verifier != 0);
+}
+
 bool decode_with_leases(std::string_view bytes, Request& request) { return decode(bytes, request, request.claim); }
 bool decode_with_leases(std::string_view bytes, Reply& reply) { return decode(bytes, reply, reply.leases); }
 

@@ -1,6 +1,7 @@
-// What gateways ask of a file system's leader. Each operation is atomic, and durable when it is answered.
+// What gateways ask of a file system's leader. Each operation is atomic, and durable when it is answered,
+// except for unstable writes.
 //
-// New operations go to the end of the variant. A change to an existing message needs a new method id.
+// New operations go to the end of the variant. A change to an existing message needs a new method id or a trailer.
 #pragma once
 
 #include <cstdint>
@@ -169,6 +170,14 @@ struct EndWrite {
 };
 constexpr EndWrite::Outcome last_value(EndWrite::Outcome /*unused*/) { return EndWrite::Outcome::unknown; }
 
+// An InstallChunk for a copy of inline data that also contains this write, which it completes. Needs cluster format 4.
+struct InstallWrite {
+  ChunkWrite write{};
+  ChunkPlan plan{};
+  bool appends = false;  // the write must still begin at the file's size
+  auto fields(this auto& self) { return std::tie(self.write, self.plan, self.appends); }
+};
+
 // A BeginWrite at the file's size, up to the end of that chunk. Reply::offset is where the admitted piece begins.
 struct BeginAppend {
   uint64_t ticket = 0;
@@ -314,12 +323,29 @@ using Operation =
                  op::GetXattr, op::SetXattr, op::ListXattrs, op::BeginSession, op::RenewSession, op::EndSession,
                  op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
-                 op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups>;
+                 op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups,
+                 op::InstallWrite>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);
 // Whether it is a step of a write or an append.
 bool is_write(const Operation& operation);
+
+// For NFS's WRITE and COMMIT: docs/decisions/0181-unstable-writes-and-reserved-chunks.md. Every request that is not
+// `unstable` commits the unstable writes of the files that it looks at.
+enum class Stability : uint8_t {
+  unreported,  // stable, and the reply has no verifier; the only choice before cluster format 4, or with a LeaseClaim
+  stable,
+  unstable,
+};
+constexpr Stability last_value(Stability /*unused*/) { return Stability::unstable; }
+
+struct Durability {
+  uint64_t verifier = 0;  // changes whenever unstable writes may have been lost; 0: not reported
+  bool unstable = false;  // the write is durable only once a stable request for its file returns the same verifier
+
+  auto fields(this auto& self) { return std::tie(self.verifier, self.unstable); }
+};
 
 struct Request {
   Id128 file_system{};
@@ -331,6 +357,8 @@ struct Request {
   Operation operation{};
   Id128 session{};     // if not zero, the request relies on locks of this session, and fails once it has expired
   LeaseClaim claim{};  // travels only in a LeasedFileCall
+  // Travels as a trailer of a FileCall, unless it has this value.
+  Stability stability = Stability::unreported;
 
   auto fields(this auto& self) {
     return std::tie(self.file_system, self.node, self.caller, self.exports_revision, self.id, self.operation,
@@ -363,6 +391,7 @@ struct Reply {
   bool holds_locks = false;  // the lock's owner, on this file, afterwards
   bool created = false;      // by this Create, or by one with its verifier
   LeaseGrants leases{};      // travel only in a LeasedFileCall
+  Durability durability{};   // travels as a trailer, if it has a verifier
 
   auto fields(this auto& self) {
     return std::tie(self.status, self.node, self.file, self.directory, self.to_directory, self.data, self.entries,

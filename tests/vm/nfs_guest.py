@@ -117,6 +117,20 @@ def calls(*names):
     return sum(int(re.search(rf"\s{name}: (\d+)", counters)[1]) for name in names)
 
 
+def unstable_writes():
+    """The kernel commits only what a server has called unstable. It keeps writing while each node dies."""
+    before, block = calls("COMMIT"), os.urandom(200_000)
+    for which in ("holder", 0, 1):
+        with open(FIRST / "growing", "wb", buffering=0) as file:
+            ask_host(f"power_off {which}")
+            for _ in range(100):
+                file.write(block)
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)  # That starts the write-back.
+                time.sleep(0.15)
+        assert (SECOND / "growing").read_bytes() == block * 100
+    assert calls("COMMIT") > before
+
+
 def delegated(name):
     """A new file, open and with a shared lock of which no node knows."""
     def is_read_locally():
@@ -210,4 +224,4 @@ mount()
 BY_VERSION = {"3": (locks, blocked_locks, client_restarts),
               "4.1": (locks, delegations, delegations_in_a_failover),
               "4.2": (locks, version_42)}
-run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies), CHECKS)
+run((source_tree, snapshot, stressors, *BY_VERSION[VERSION], each_node_dies, unstable_writes), CHECKS)

@@ -16,7 +16,7 @@
 //   t inode index chunk id (16)  Job: a truncation has left unused bytes in that chunk
 //   h key 00 epoch (4)           the value of a key marked * that was replaced in that epoch, for snapshots
 //   z chunk id (16)              Retained: a chunk that only snapshots have
-//   p due chunk id (16)          Job: a copy that a gateway is making
+//   p due chunk id (16)          Job: a copy that a gateway is making, or a reserved chunk
 //   q due chunk id (16)          Job: a chunk to delete
 //   r sequence                   Completions: the requests that one batch has completed
 //   w sequence                   the same for writes

@@ -163,7 +163,7 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
 
 Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGrants* grants) {
   bool has_waited = false;
-  state_.uses_generations = context_.host.map().format >= control::kScaleFormat;
+  state_.has_scale_format = context_.host.map().format >= control::kScaleFormat;
   state_.cache.trim(committed_);
   for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
     while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));
@@ -200,6 +200,7 @@ Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGra
 
 FsResult<void> Namespace::run(Transaction& transaction, const Request& request, Reply& reply) {
   TRY(transaction.serve(request));
+  transaction.is_unstable_write_ = request.stability == Stability::unstable && is_write(request.operation);
   if (request.id.is_zero()) return run_operation({transaction, request, reply});
   transaction.completes_write_ = is_write(request.operation);
   const CompletionLog& log = transaction.completes_write_ ? completed_writes_ : completions_;
@@ -221,6 +222,14 @@ FsResult<void> Namespace::run(Transaction& transaction, const Request& request, 
   return {};
 }
 
+// An unstable write is lost only with this incarnation, or with data of its chunk's group. Gateways hold nothing.
+Durability Namespace::durability_of(const Request& request) {
+  const uint64_t epoch = context_.client.map().epoch;
+  if (std::exchange(pool_loss_epoch_, epoch) != epoch) pool_loss_ = client::last_loss(context_.client, store_.pool());
+  return {.verifier = state_.incarnation + 2 * pool_loss_,  // odd, and so never 0
+          .unstable = request.stability == Stability::unstable && state_.unstable_files.contains(request.node.inode)};
+}
+
 Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, CancelToken cancel) {
   idle_checks_ = 0;
   // One pointer keeps the function from allocating.
@@ -231,6 +240,7 @@ Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, Canc
     return run(transaction, its_request, its_reply);
   };
   CO_TRY(reply.status, co_await transact(body, cancel, &reply.leases));
+  if (request.stability != Stability::unreported) reply.durability = durability_of(request);
   if (!reply.ok()) {
     // What a failed operation had changed doesn't count.
     reply = {.status = reply.status, .conflict = reply.conflict, .leases = std::move(reply.leases)};

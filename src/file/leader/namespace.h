@@ -5,7 +5,7 @@
 // Transactions run one after the other against the cache, so they need no latches, and all that arrive during one
 // commit share the next. Invariants:
 //
-// - No result is returned before every batch that it depends on is committed.
+// - No result is returned before every batch that it depends on is committed, unless it is marked as unstable.
 // - Each batch replaces the header on condition that it is the one this incarnation knows. A result that needs no batch
 //   is returned only after the stored header has been checked. So a cache that another leader has outdated is never
 //   believed.
@@ -47,6 +47,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
     Scope& background;
     Counter& batches;
     Counter& recall_waits;
+    Counter& unstable_writes;
     size_t& leases;
     CacheBudget* cache_budget = nullptr;
   };
@@ -97,6 +98,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   Task<Result<void>> load_completions(CompletionLog& log, CancelToken cancel);
   Task<Result<void>> load(std::vector<Transaction::Miss> misses, CancelToken cancel);
   FsResult<void> run(Transaction& transaction, const Request& request, Reply& reply);
+  Durability durability_of(const Request& request);
   Task<Result<void>> list(const Request& request, Reply& reply, CancelToken cancel);
   Task<Result<bool>> list_live(uint64_t cookie, size_t max_entries, Reply& reply, CancelToken cancel);
 
@@ -119,7 +121,9 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   RecordStore store_;
   const uint64_t loss_;
   const std::string loss_mark_;
-  bool stores_loss_ = false;  // with the next batch
+  uint64_t pool_loss_ = 0;        // the last loss of any group that may have its chunks
+  uint64_t pool_loss_epoch_ = 0;  // of the map that says so
+  bool stores_loss_ = false;      // with the next batch
   LeaderState state_;
   ListingCache listings_;
   // Apart, so that a stream of writes doesn't push the others out.

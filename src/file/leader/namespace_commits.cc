@@ -30,6 +30,7 @@ uint64_t Namespace::finish(Transaction& transaction, bool succeeded) {
   for (const auto& [inode, range] : transaction.ended_writes_) state_.activity.end_write(inode, range);
   const bool changes = succeeded && (!transaction.writes_.empty() || transaction.new_settings_ ||
                                      transaction.completion_ || transaction.header != state_.header);
+  if (succeeded && transaction.takes_reserved_) state_.reserve.pop();
   if (changes) {
     state_.header = transaction.header;
     Batch& batch = open_batch();
@@ -51,6 +52,11 @@ uint64_t Namespace::finish(Transaction& transaction, bool succeeded) {
       (transaction.completes_write_ ? completed_writes_ : completions_)
           .add(number, context_.loop.now(), *transaction.completion_);
       batch.bytes += sizeof(Completion);
+    }
+    if (transaction.new_reserved_) state_.reserve.add(*transaction.new_reserved_, number);
+    if (transaction.unstable_inode_ != 0) {
+      state_.unstable_files[transaction.unstable_inode_] = number;
+      context_.unstable_writes.add();
     }
     batch.header = state_.header;
     batch.growth = std::max(batch.growth, transaction.growth_);
@@ -104,6 +110,8 @@ Task<void> Namespace::commit_batches(std::shared_ptr<Namespace> self) {
       break;
     }
     self->committed_ = batch->header.sequence;
+    self->state_.reserve.note_committed(self->committed_);
+    std::erase_if(self->state_.unstable_files, [&](const auto& file) { return file.second <= self->committed_; });
     self->batches_.pop_front();
     batch->done.set();
   }

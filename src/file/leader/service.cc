@@ -27,6 +27,8 @@ Service::Service(const Context& context)
               background_,
               context.registry.counter("file_batches_total", "Batches of metadata changes of file systems"),
               context.registry.counter("file_recall_waits_total", "Operations that have waited for a recalled lease"),
+              context.registry.counter("file_unstable_writes_total",
+                                       "Writes that were acknowledged before their metadata was stored"),
               leases_,
               context.cache_budget},
       requests_(context.registry.counter("file_requests_total", "Requests to file systems that this reactor leads")) {}

@@ -11,7 +11,12 @@ FsResult<RecordCache::Value> Transaction::find_bytes(const std::string& key, uin
   if (snapshot == 0) {
     const auto own = std::ranges::find(writes_, key, &kv::Mutation::key);
     if (own != writes_.end()) return RecordCache::Value(own->value);
-    if (request_ != nullptr && key.front() == keys::kInode) TRY(note_inode_read(keys::number_at<8>(key, 1)));
+    if (key.front() == keys::kInode) {
+      const uint64_t inode = keys::number_at<8>(key, 1);
+      if (request_ != nullptr) TRY(note_inode_read(inode));
+      const auto unstable = state_.unstable_files.find(inode);
+      if (unstable != state_.unstable_files.end() && !is_unstable_write_) await(unstable->second);
+    }
   }
   const std::optional<RecordCache::Entry> entry =
       snapshot == 0 ? state_.cache.find(key) : state_.cache.find(RecordCache::key_in(snapshot, key));
@@ -36,6 +41,22 @@ void Transaction::write(std::string key, std::optional<std::string> value) {
 Settings& Transaction::edit_settings() {
   if (!new_settings_) new_settings_ = std::make_unique<Settings>(state_.settings);
   return *new_settings_;
+}
+
+FsResult<std::optional<ReservedChunk>> Transaction::take_reserved_chunk(int64_t needed_until) {
+  ASSERT(!takes_reserved_);
+  const std::optional<ReservedChunk> chunk = state_.reserve.peek(needed_until);
+  if (!chunk) return chunk;
+  takes_reserved_ = true;
+  // After a jump of the clock, the worker may have given it up.
+  TRY(const auto record, find<Job>(keys::scheduled(keys::kCopy, chunk->due, chunk->id)));
+  return record ? chunk : std::nullopt;
+}
+
+void Transaction::reserve_chunk(const ReservedChunk& chunk) {
+  ASSERT(!new_reserved_);
+  new_reserved_ = chunk;
+  put(keys::scheduled(keys::kCopy, chunk.due, chunk.id), Job());
 }
 
 FsResult<void> Transaction::grow(Growth growth) {

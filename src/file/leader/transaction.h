@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 
 #include "control/placement.h"
 #include "file/leader/activity.h"
+#include "file/leader/chunk_reserve.h"
 #include "file/leader/record_cache.h"
 #include "file/leader/records.h"
 #include "file/leases/lease_table.h"
@@ -30,9 +32,12 @@ struct LeaderState {
   RecordCache cache;
   Activity activity;
   LeaseTable leases;
-  uint64_t incarnation = 0;       // random
-  bool follows_loss = false;      // the group may have lost keys
-  bool uses_generations = false;  // in the numbers of new inodes
+  uint64_t incarnation = 0;   // random
+  bool follows_loss = false;  // the group may have lost keys
+  bool has_scale_format = false;
+  ChunkReserve reserve{};
+  // By inode, the batch that has its last unstable write. Invariant: that batch is not committed.
+  std::map<uint64_t, uint64_t> unstable_files{};
 };
 
 class Transaction {
@@ -76,13 +81,26 @@ class Transaction {
   bool follows_loss() const { return state_.follows_loss; }
   uint64_t take_number() { return header.next_number++; }
   uint64_t take_inode_number() {
-    return state_.uses_generations ? inode_with_generation(take_number(), state_.incarnation) : take_number();
+    return state_.has_scale_format ? inode_with_generation(take_number(), state_.incarnation) : take_number();
   }
+
+  // A chunk whose record of a copy is committed, and is not due before `needed_until`. At most once.
+  FsResult<std::optional<ReservedChunk>> take_reserved_chunk(int64_t needed_until);
+  bool may_reserve_chunk() const {
+    return state_.has_scale_format && (takes_reserved_ || state_.reserve.size() < ChunkReserve::kMaxChunks);
+  }
+  // At most once.
+  void reserve_chunk(const ReservedChunk& chunk);
 
   // Errors: no_space.
   FsResult<void> grow(Growth growth);
   // The changes may be lost in a crash. They are committed with the next batch, and nobody waits for them.
   void defer() { deferred_ = true; }
+  // The same, but all that read this inode wait for them, except for further unstable writes.
+  void defer_unstable(uint64_t inode) {
+    defer();
+    unstable_inode_ = inode;
+  }
   void commit_now() { deferred_ = false; }
   // Takes effect when the operation has run for the last time, also if it fails. While records are loaded for it, the
   // write still keeps others from its bytes.
@@ -125,6 +143,10 @@ class Transaction {
   Growth growth_ = Growth::none;
   bool uses_activity_ = false;
   bool deferred_ = false;
+  bool is_unstable_write_ = false;
+  uint64_t unstable_inode_ = 0;
+  bool takes_reserved_ = false;
+  std::optional<ReservedChunk> new_reserved_;
   bool wakes_worker_ = false;
   const Request* request_ = nullptr;  // null for background work, and if nobody holds leases
   std::vector<uint64_t> read_inodes_;

@@ -19,6 +19,9 @@ static_assert(kChunkBytes / kUnitBytes == 64, "Mapping::units has a bit for each
 
 // A copy that has not been installed by then is deleted.
 constexpr Duration kCopyTime = seconds(30);
+// A reserved chunk is used only if it has this long left: for the write, and for the request that ends it.
+constexpr Duration kReservedTimeLeft = kChunkWriteTime * 2;
+static_assert(kReservedTimeLeft < kCopyTime);
 // A write waits this long for an earlier one to the same bytes. Then that one's gateway is taken for dead.
 constexpr Duration kOverlapWait = seconds(1);
 constexpr uint64_t kMappingsOfHoleSeek = 256;
@@ -83,6 +86,63 @@ Id128 new_version_of(Transaction& transaction, Id128 source) {
   return id.id();
 }
 
+// Each new chunk reserves one more, so the reserve grows to the number that is needed between two commits.
+void reserve_next_chunk(Transaction& transaction) {
+  if (transaction.may_reserve_chunk())
+    transaction.reserve_chunk({new_chunk_id(transaction), transaction.now + kCopyTime.ns});
+}
+
+// Replaces a hole, or a chunk without data.
+FsResult<Mapping> map_new_chunk(Transaction& transaction, File& file, uint64_t index, uint64_t map_epoch) {
+  TRY(transaction.grow(Transaction::Growth::metadata));
+  TRY(drop_mapping(transaction, file, index));
+  TRY(const auto reserved, transaction.take_reserved_chunk(transaction.now + kReservedTimeLeft.ns));
+  if (reserved) {
+    // If the mapping is lost, the chunk is still in this record, and the write starts over.
+    transaction.erase(keys::scheduled(keys::kCopy, reserved->due, reserved->id));
+    transaction.defer();
+  } else if (transaction.may_reserve_chunk()) {
+    transaction.wake_worker();  // It keeps running for as long as there is a record of a copy.
+  }
+  Mapping mapping{.chunk = reserved ? reserved->id : new_chunk_id(transaction),
+                  .born = transaction.header.epoch,
+                  .since = map_epoch,
+                  .stamp = transaction.take_number(),
+                  .writable_in = transaction.incarnation()};
+  reserve_next_chunk(transaction);
+  save_mapping(transaction, file, index, mapping, 0);
+  save(transaction, file);
+  return mapping;
+}
+
+// The destination for a copy of the mapping's data.
+FsResult<ReservedChunk> chunk_for_copy(Transaction& transaction, const Mapping& mapping) {
+  if (mapping.is_inline()) {
+    TRY(const auto reserved, transaction.take_reserved_chunk(transaction.now + kReservedTimeLeft.ns));
+    if (reserved) return *reserved;
+  }
+  const ReservedChunk chunk{
+      mapping.is_inline() ? new_chunk_id(transaction) : new_version_of(transaction, mapping.chunk),
+      transaction.now + kCopyTime.ns};
+  transaction.put(keys::scheduled(keys::kCopy, chunk.due, chunk.id), Job());
+  transaction.wake_worker();
+  return chunk;
+}
+
+// `written`: what the copy has in addition to the old mapping's data.
+void install_copy(Transaction& transaction, File& file, const Mapping& old, const ChunkPlan& plan, Span written) {
+  retire_chunk(transaction, file, old);
+  if (old.is_inline()) reserve_next_chunk(transaction);
+  const Mapping mapping{.chunk = plan.id,
+                        .length = std::max(old.length, written.end),
+                        .units = (old.is_inline() ? 1 : old.units) | written.units_touched(),
+                        .born = transaction.header.epoch,
+                        .since = plan.since,
+                        .stamp = transaction.take_number(),
+                        .writable_in = transaction.incarnation()};
+  save_mapping(transaction, file, written.index, mapping, old.allocated());
+}
+
 // Writes in flight are counted when they end, so they may exceed the quota by their size.
 FsResult<void> check_quota(const Transaction& transaction, uint64_t more_bytes) {
   const uint64_t quota = transaction.settings().config.quota_bytes;
@@ -120,16 +180,14 @@ FsResult<void> write_inline(Transaction& transaction, File& file, Mapping mappin
 FsResult<void> plan_copy(const Call& call, const File& file, Mapping& mapping, const op::BeginWrite& operation) {
   Transaction& transaction = call.transaction;
   TRY(transaction.grow(Transaction::Growth::metadata));
-  ChunkPlan& plan = call.reply.chunk;
-  plan = {.step = ChunkPlan::Step::copy,
-          .id = mapping.is_inline() ? new_chunk_id(transaction) : new_version_of(transaction, mapping.chunk),
-          .length = mapping.length,
-          .since = operation.map_epoch,
-          .source = mapping.chunk,
-          .stamp = mapping.stamp,
-          .due = transaction.now + kCopyTime.ns};
-  transaction.put(keys::scheduled(keys::kCopy, plan.due, plan.id), Job());
-  transaction.wake_worker();
+  TRY(const ReservedChunk copy, chunk_for_copy(transaction, mapping));
+  call.reply.chunk = {.step = ChunkPlan::Step::copy,
+                      .id = copy.id,
+                      .length = mapping.length,
+                      .since = operation.map_epoch,
+                      .source = mapping.chunk,
+                      .stamp = mapping.stamp,
+                      .due = copy.due};
   // It must stay unchanged even if its snapshot is removed meanwhile.
   if (!mapping.is_inline()) TRY(freeze_chunk(transaction, file.node.inode, operation.write.offset, mapping.chunk));
   call.reply.data = std::move(mapping.data);
@@ -211,15 +269,7 @@ FsResult<void> perform(const Call& call, const op::BeginWrite& operation) {
   }
   if (copies && mapping->length > 0) return plan_copy(call, file, *mapping, operation);
   if (copies || !mapping) {
-    TRY(transaction.grow(Transaction::Growth::metadata));
-    TRY(drop_mapping(transaction, file, span.index));
-    mapping = {.chunk = new_chunk_id(transaction),
-               .born = transaction.header.epoch,
-               .since = operation.map_epoch,
-               .stamp = transaction.take_number(),
-               .writable_in = transaction.incarnation()};
-    save_mapping(transaction, file, span.index, *mapping, 0);
-    save(transaction, file);
+    TRY(mapping, map_new_chunk(transaction, file, span.index, operation.map_epoch));
   }
   activity.begin_write(file.node.inode, operation.write, mapping->chunk, transaction.header.epoch);
   call.reply.chunk = {
@@ -254,16 +304,26 @@ FsResult<void> perform(const Call& call, const op::InstallChunk& operation) {
     transaction.wake_worker();
     return {};
   }
-  retire_chunk(transaction, file, *old);
-  const Mapping mapping{.chunk = plan.id,
-                        .length = old->length,
-                        .units = old->is_inline() ? 1 : old->units,
-                        .born = transaction.header.epoch,
-                        .since = plan.since,
-                        .stamp = transaction.take_number(),
-                        .writable_in = transaction.incarnation()};
-  save_mapping(transaction, file, index, mapping, old->allocated());
+  install_copy(transaction, file, *old, plan, {.index = index});
   save(transaction, file);
+  return {};
+}
+
+// The worker deletes a refused copy when it is due.
+FsResult<void> perform(const Call& call, const op::InstallWrite& operation) {
+  Transaction& transaction = call.transaction;
+  const ChunkPlan& plan = operation.plan;
+  std::string copy_key = keys::scheduled(keys::kCopy, plan.due, plan.id);
+  TRY(File file, load_to_change(transaction, call.request.node, call.request.caller));
+  TRY(const Span span, span_of(operation.write));
+  TRY(const auto copy, transaction.find<Job>(copy_key));
+  TRY(const auto old, find_mapping(transaction, file, span.index));
+  if (!copy || !old || old->stamp != plan.stamp) return Status::try_again;
+  if (operation.appends && operation.write.offset != file.attributes().size) return Status::try_again;
+  call.reply.file.before = file.attributes();
+  transaction.erase(std::move(copy_key));
+  install_copy(transaction, file, *old, plan, span);
+  finish_write(call, file, operation.write);
   return {};
 }
 
@@ -289,15 +349,18 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
   const uint64_t units =
       write.punches_hole ? mapping->units & ~span.units_covered() : mapping->units | span.units_touched();
   const uint32_t length = write.punches_hole ? mapping->length : std::max(mapping->length, span.end);
-  if (units != mapping->units || length != mapping->length) {
+  const bool changes_mapping = units != mapping->units || length != mapping->length;
+  if (changes_mapping) {
     mapping->units = units;
     mapping->length = length;
     save_mapping(transaction, file, span.index, *mapping, allocated);
-  } else {
-    // Only the times change. Once the inode says that they may be lost, they can be stored later.
+  }
+  if (!changes_mapping || call.request.stability == Stability::unstable) {
+    // Once the inode says that its times may be lost, they can be stored later.
     const bool marked = std::exchange(file.inode.writer, transaction.incarnation()) == transaction.incarnation();
     activity.note_overwrite(file.node.inode);
-    if (marked && (before.mode & (kSetUid | kSetGid)) == 0) transaction.defer();
+    if (marked && (before.mode & (kSetUid | kSetGid)) == 0)
+      changes_mapping ? transaction.defer_unstable(file.node.inode) : transaction.defer();
   }
   finish_write(call, file, write);
   return {};

@@ -43,6 +43,7 @@ FsResult<void> perform(const Call& call, const op::Exchange& operation);
 FsResult<void> perform(const Call& call, const op::BeginRead& operation);
 FsResult<void> perform(const Call& call, const op::BeginWrite& operation);
 FsResult<void> perform(const Call& call, const op::InstallChunk& operation);
+FsResult<void> perform(const Call& call, const op::InstallWrite& operation);
 FsResult<void> perform(const Call& call, const op::EndWrite& operation);
 FsResult<void> perform(const Call& call, const op::Seek& operation);
 FsResult<void> perform(const Call& call, const op::BeginClone& operation);

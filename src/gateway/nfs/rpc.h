@@ -31,9 +31,9 @@ inline constexpr uint32_t kMaxCallBytes = kMaxHeadBytes + kMaxTransferBytes;
 inline constexpr uint32_t kNobody = 65'534;
 inline constexpr uint16_t kFirstUnprivilegedPort = 1024;
 
-// No acknowledged write is ever lost, so clients never have to be told to send theirs again.
+// The first and last value of stable_how.
+inline constexpr uint32_t kUnstable = 0;
 inline constexpr uint32_t kFileSync = 2;
-inline constexpr uint64_t kWriteVerifier = 1;
 // A client that has moved to another gateway must not be overtaken by its old write.
 inline constexpr Duration kWriteTime = seconds(10);
 
@@ -55,6 +55,7 @@ struct CallHead {
   uint32_t procedure = 0;
   file::Caller caller{.uid = kNobody, .gid = kNobody};  // as the client claims
   Problem problem = Problem::none;
+  bool stable_writes_only = false;
 };
 
 file::Caller read_auth_sys(XdrReader& reader);

@@ -78,6 +78,7 @@ Task<void> Server::run(std::unique_ptr<Stream> stream, Address peer, Address loc
 }
 
 Task<void> Server::answer(RpcCall& call) {
+  call.head.stable_writes_only |= !context_.unstable_writes;
   const CallHead& head = call.head;
   if (head.problem != CallHead::Problem::none) {
     call.deny();

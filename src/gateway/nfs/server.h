@@ -42,6 +42,7 @@ class Server {
     // waits for this, since a lock that reaches lockd hangs for good.
     std::function<Task<void>()> on_local_mount{};
     nlm::ReleasePolicy release_policy = nlm::ReleasePolicy::restart;
+    bool unstable_writes = true;
   };
 
   explicit Server(const Context& context);

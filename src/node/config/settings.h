@@ -71,6 +71,7 @@ struct NodeSettings {
   std::string nfs_server;
   Duration nfs_lease;
   std::string nfs_delegations;
+  std::string nfs_unstable_writes;
   std::string nfs_nlm_release;
   std::string nfs_rpcbind_socket;
   std::string smb_server;

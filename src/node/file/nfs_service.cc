@@ -32,7 +32,7 @@ std::unique_ptr<Front<nfs::Server>> NfsService::make_front(Part& part) const {
                            part.lease_clock(), node_.directory.identity().cluster_id, node_.settings.nfs_lease,
                            delegation_policy_of(node_.settings), part.index(), node_.parts.count(),
                            [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); },
-                           release_policy_of(node_.settings)});
+                           release_policy_of(node_.settings), node_.settings.nfs_unstable_writes == "on"});
 }
 
 Task<Result<void>> NfsService::start() {

@@ -210,11 +210,26 @@ void FileScenario::calm() {
 }
 
 RunOutcome FileScenario::run() {
-  for (const char* const name :
-       {"files.sent_again", "files.read snapshot", "files.remove snapshot", "files.rename", "files.truncate",
-        "files.append", "files.punch", "files.clone", "files.unlock", "files.open_and_unlinked", "files.exchange",
-        "files.extend", "files.long punch", "files.set acl", "leases.recalled", "leases.flushed_for_recall",
-        "leases.lost", "leases.cached_read", "leases.open_and_unlinked"}) {
+  for (const char* const name : {"files.sent_again",
+                                 "files.read snapshot",
+                                 "files.remove snapshot",
+                                 "files.rename",
+                                 "files.truncate",
+                                 "files.append",
+                                 "files.punch",
+                                 "files.clone",
+                                 "files.unlock",
+                                 "files.open_and_unlinked",
+                                 "files.exchange",
+                                 "files.extend",
+                                 "files.long punch",
+                                 "files.set acl",
+                                 "files.commit",
+                                 "leases.recalled",
+                                 "leases.flushed_for_recall",
+                                 "leases.lost",
+                                 "leases.cached_read",
+                                 "leases.open_and_unlinked"}) {
     world_.coverage.expect(name);
   }
   if (world_.rng.chance(1, 3)) world_.net.set_faults({.delay_max = milliseconds(2)});

@@ -106,6 +106,7 @@ Task<void> FileUser::attempt(ClusterMachine* machine) {
     }
     world.coverage.hit("files." + step.what);
     if (step.done && (reply.ok() || !step.expected)) step.done(reply);
+    if (step.pauses) break;
   }
   in_flight_ = false;
 }
@@ -131,7 +132,8 @@ FileModel::Fill FileUser::draw_range() {
 
 void FileUser::plan_something() {
   const uint64_t regular = draw_file(model_, false);
-  const uint64_t dice = rng_.below(67);
+  const uint64_t dice = rng_.below(regular != 0 && shared_.world.map.format >= control::kScaleFormat ? 75 : 67);
+  if (dice >= 67) return plan_unstable_writes(regular);
   if (dice >= 64) return plan_exchange();
   if (dice >= 63) return plan_acl(regular != 0 && rng_.chance(1, 2) ? regular : draw_file(model_, true));
   if (dice >= 60 && regular != 0) return dice == 60 ? plan_extension(regular) : plan_long_punch(regular);
@@ -218,6 +220,50 @@ void FileUser::plan_data_change(uint64_t inode) {
     add("set xattr", {inode}, op::SetXattr{"user.a", file.xattr});
   }
   if (rng_.chance(1, 2)) plan_read(model_, {inode}, {range.begin / 8192 * 8192, range.end + 5000});
+}
+
+void FileUser::plan_unstable_writes(uint64_t inode) {
+  FileModel::File& file = model_.files.at(inode);
+  std::vector<FileModel::Fill> ranges(2 + rng_.below(3));
+  uint64_t offset = rng_.chance(1, 2) ? file.size : draw_range().begin;
+  for (FileModel::Fill& range : ranges) {
+    const FileModel::Fill drawn = draw_range();
+    range = {offset, offset + (drawn.end - drawn.begin), drawn.byte};
+    offset = range.end;
+    file.fills.push_back(range);
+  }
+  file.size = std::max(file.size, offset);
+  if (rng_.chance(1, 4)) std::swap(ranges[ranges.size() - 2], ranges.back());
+  plan_writes_and_commit(inode, ranges);
+}
+
+// Like an NFS client, it writes a range again only if that write was unstable, and the commit has another verifier.
+void FileUser::plan_writes_and_commit(uint64_t inode, const std::vector<FileModel::Fill>& ranges) {
+  uncommitted_.clear();
+  for (const FileModel::Fill& range : ranges) {
+    Step& write = add("unstable write", {inode}, {},
+                      [this](const file::Reply& reply) { uncommitted_.push_back(reply.durability); });
+    write.request.id = next_change_id();
+    write.request.stability = file::Stability::unstable;
+    write.kind = Kind::write;
+    write.range = range;
+  }
+  steps_.back().pauses = true;
+  Step& commit = add("commit", {inode}, op::GetAttributes(), [this, inode, ranges](const file::Reply& reply) {
+    std::vector<FileModel::Fill> lost;
+    for (size_t i = 0; i < ranges.size(); ++i) {
+      if (uncommitted_[i].unstable && uncommitted_[i].verifier != reply.durability.verifier) {
+        lost.push_back(ranges[i]);
+      } else {
+        plan_read(model_, {inode}, ranges[i]);
+      }
+    }
+    if (lost.empty()) return;
+    shared_.world.coverage.hit("files.verifier_changed");
+    plan_writes_and_commit(inode, lost);
+  });
+  commit.request.stability = file::Stability::stable;
+  commit.pauses = true;
 }
 
 void FileUser::plan_exchange() {

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "scenarios/cluster/cluster_world.h"
 #include "scenarios/files/file_model.h"
@@ -44,6 +45,7 @@ class FileUser {
     Kind kind = Kind::call;
     FileModel::Fill range{};
     file::Node source{};  // of a clone
+    bool pauses = false;  // the next step waits for proceed(), so that a fault can come in between
   };
   struct Snapshot {
     uint32_t number = 0;
@@ -62,6 +64,8 @@ class FileUser {
   void plan_name_change(uint64_t regular);
   void plan_remove(const FileModel::Name& name, bool directory);
   void plan_data_change(uint64_t inode);
+  void plan_unstable_writes(uint64_t inode);
+  void plan_writes_and_commit(uint64_t inode, const std::vector<FileModel::Fill>& ranges);
   void plan_exchange();
   void plan_acl(uint64_t inode);
   void plan_extension(uint64_t inode);
@@ -92,7 +96,8 @@ class FileUser {
   FileModel::File stripe_{.size = UINT32_MAX};
   std::vector<std::string> log_records_;  // that it has appended to the common file
   std::map<std::string, Snapshot> snapshots_;
-  std::map<uint64_t, int64_t> ctimes_;  // the last that was seen of each file
+  std::map<uint64_t, int64_t> ctimes_;         // the last that was seen of each file
+  std::vector<file::Durability> uncommitted_;  // of its writes since the last commit
   std::deque<Step> steps_;
   bool in_flight_ = false;
   bool cleaned_up_ = false;

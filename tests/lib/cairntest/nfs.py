@@ -8,6 +8,7 @@ import struct
 NFS, MOUNT = 100003, 100005
 (NULL, GETATTR, SETATTR, LOOKUP, ACCESS, READLINK, READ, WRITE, CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME,
  LINK, READDIR, READDIRPLUS, FSSTAT, FSINFO, PATHCONF, COMMIT) = range(22)
+UNSTABLE, DATA_SYNC, FILE_SYNC = range(3)
 STATUS = {1: "PERM", 2: "NOENT", 5: "IO", 13: "ACCES", 17: "EXIST", 18: "XDEV", 20: "NOTDIR", 21: "ISDIR", 22: "INVAL",
           27: "FBIG", 28: "NOSPC", 30: "ROFS", 63: "NAMETOOLONG", 66: "NOTEMPTY", 69: "DQUOT", 70: "STALE",
           10001: "BADHANDLE", 10002: "NOT_SYNC", 10005: "TOOSMALL", 10008: "JUKEBOX"}
@@ -62,6 +63,12 @@ class Reader:
 
     def optional_attributes(self):
         return self.attributes() if self.word() else None
+
+    def attributes_after(self):
+        """Of wcc_data."""
+        if self.word():
+            self.take(">3Q")
+        return self.optional_attributes()
 
 
 class Client:
@@ -143,8 +150,8 @@ class Client:
         self.call(RENAME, opaque(directory) + opaque(name) + opaque(to_directory) + opaque(to_name), **head)
 
     @staticmethod
-    def write_arguments(handle, offset, data):
-        return opaque(handle) + hyper(offset) + words(len(data), 0) + opaque(data)
+    def write_arguments(handle, offset, data, how=FILE_SYNC):
+        return opaque(handle) + hyper(offset) + words(len(data), how) + opaque(data)
 
     def write(self, handle, offset, data):
         self.call(WRITE, self.write_arguments(handle, offset, data))

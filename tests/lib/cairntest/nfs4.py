@@ -99,7 +99,8 @@ def read(state, offset=0, count=1 << 20):
 
 
 def write(state, offset, data):
-    return Op(words(38) + state + hyper(offset) + words(0) + opaque(data), lambda reply: reply.take(">2IQ")[0])
+    return Op(words(38) + state + hyper(offset) + words(nfs.FILE_SYNC) + opaque(data),
+              lambda reply: reply.take(">2IQ")[0])
 
 
 def readdir(cookie=0, count=4096):

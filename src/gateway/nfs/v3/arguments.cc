@@ -119,7 +119,8 @@ std::optional<Arguments> read_arguments(uint32_t procedure, std::string_view byt
            .changes = true,
            .offset = write.offset,
            .count = write.count,
-           .data_bytes = write.data_bytes};
+           .data_bytes = write.data_bytes,
+           .unstable = write.unstable};
   } else {
     out.handle = reader.opaque(kMaxHandleBytes);
     out.changes = read_change(procedure, reader, out);

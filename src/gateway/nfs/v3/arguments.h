@@ -19,6 +19,7 @@ struct Arguments {
   uint64_t offset = 0;
   uint32_t count = 0;       // bytes to read, write or list; or the rights that ACCESS asks about
   uint32_t data_bytes = 0;  // that a WRITE says it has
+  bool unstable = false;    // of a WRITE
 };
 
 // None: they are malformed.

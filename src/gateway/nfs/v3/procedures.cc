@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/sha256.h"
+#include "gateway/nfs/stability.h"
 #include "gateway/nfs/v3/results.h"
 
 namespace cairn::nfs::v3 {
@@ -75,6 +76,8 @@ file::FsResult<file::Request> Procedures::make_request(const RpcCall& call, cons
   if (auto* rename = std::get_if<file::op::Rename>(&request.operation)) rename->to_directory = other->node();
   const bool writes = call.head.procedure == kWrite && arguments.count > 0;
   if (writes || file::needs_id(request.operation)) request.id = id_of_call(call);
+  if (call.head.procedure == kWrite || call.head.procedure == kCommit)
+    request.stability = stability_of(files_, call.head, writes && arguments.unstable);
   return request;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/nfs/access.h"
+#include "gateway/nfs/stability.h"
 #include "gateway/nfs/v3/wire.h"
 
 namespace cairn::nfs::v3 {
@@ -53,8 +54,8 @@ bool write_change(XdrWriter& out, uint32_t procedure, const Success& done) {
     case kWrite:
     case kCommit:
       write_transition(out, id, done.node, reply.file);
-      if (procedure == kWrite) out.u32(done.arguments.count).u32(kFileSync);
-      if (procedure != kSetAttr) out.u64(kWriteVerifier);
+      if (procedure == kWrite) out.u32(done.arguments.count).u32(committed_level(reply));
+      if (procedure != kSetAttr) out.u64(write_verifier(reply));
       return true;
     case kCreate:
     case kMkdir:

@@ -77,9 +77,8 @@ uint32_t status_code(Status status) {
 }
 
 WriteArguments read_write_arguments(XdrReader& reader) {
-  constexpr uint32_t kLastStability = 2;
   WriteArguments arguments{.handle = reader.opaque(kMaxHandleBytes), .offset = reader.u64(), .count = reader.u32()};
-  (void)reader.at_most(kLastStability);  // Every write is durable.
+  arguments.unstable = reader.at_most(kFileSync) == kUnstable;
   arguments.data_bytes = reader.at_most(kMaxTransferBytes);
   return arguments;
 }

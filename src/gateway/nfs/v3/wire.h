@@ -51,6 +51,7 @@ struct WriteArguments {
   uint64_t offset = 0;
   uint32_t count = 0;
   uint32_t data_bytes = 0;
+  bool unstable = false;
 };
 WriteArguments read_write_arguments(XdrReader& reader);
 

@@ -148,9 +148,8 @@ args::Lock read_lock(XdrReader& reader, Opcode opcode) {
 }
 
 args::Write read_write(XdrReader& reader, bool data_apart) {
-  constexpr uint32_t kLastStability = 2;
   args::Write write{read_state_id(reader), reader.u64()};
-  (void)reader.at_most(kLastStability);  // Every write is durable.
+  write.unstable = reader.at_most(kFileSync) == kUnstable;
   const uint32_t length = reader.u32();
   if (!data_apart) write.data = reader.fixed(length);
   return write;

@@ -187,6 +187,7 @@ struct Write {
   StateId state{};
   uint64_t offset = 0;
   std::optional<std::string_view> data{};  // none: it is RpcCall::data
+  bool unstable = false;
 };
 struct Commit {
   uint64_t offset = 0;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "gateway/nfs/stability.h"
+
 namespace cairn::nfs::v4 {
 namespace {
 
@@ -71,6 +73,7 @@ Task<Status> Compound::admit_again() {
 file::Request Compound::request(file::Operation operation) const {
   file::Request made = current->grant.request(current->node, std::move(operation));
   made.caller.sees_unlinked = true;
+  if (opcode() == Opcode::commit) made.stability = stability_of(shared.files, call.head, false);
   return made;
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gateway/nfs/stability.h"
 #include "gateway/nfs/v4/operations/operations.h"
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
@@ -92,24 +93,28 @@ Task<Done> perform(Compound& compound, const args::Write& operation) {
   const Time began = files.loop().now();
   const client::CallContext context{began + kWriteTime, compound.call.cancel};
   const auto write = [&](file::Request request) {
+    request.stability = stability_of(files, compound.call.head, operation.unstable && !data.empty());
     if (!data.empty()) return files.write(std::move(request), operation.offset, data, context);
     request.id = {};
     request.operation = file::op::Seek{UINT64_MAX};  // It has the same errors for other types of files.
     return files.call(std::move(request), context);
   };
-  CO_TRY(co_await run_io(compound, operation.state, file::kMayWrite, write));
+  CO_TRY(const file::Reply reply, co_await run_io(compound, operation.state, file::kMayWrite, write));
   compound.shared.io.add_write(data.size(), files.loop().now() - began);
-  compound.out.u32(static_cast<uint32_t>(data.size())).u32(kFileSync).u64(kWriteVerifier);
+  compound.out.u32(static_cast<uint32_t>(data.size())).u32(committed_level(reply)).u64(write_verifier(reply));
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::Commit& operation) {
-  CO_TRY(co_await compound.load_attributes());
-  const file::FileType type = compound.current->attributes->type;
+  CO_TRY(Target * target, compound.file());
+  // The leader answers only when the file's unstable writes are stored.
+  CO_TRY(const file::Reply reply, co_await compound.require(file::op::GetAttributes()));
+  target->attributes = reply.file.after;
+  const file::FileType type = reply.file.after->type;
   if (type == file::FileType::directory) co_return Code::isdir;
   if (type != file::FileType::regular) co_return type == file::FileType::symlink ? Code::symlink : Code::wrong_type;
   if (operation.length > UINT64_MAX - operation.offset) co_return Code::inval;
-  compound.out.u64(kWriteVerifier);
+  compound.out.u64(write_verifier(reply));
   co_return Done();
 }
 
