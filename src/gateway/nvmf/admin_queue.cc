@@ -15,7 +15,7 @@ AdminQueue::AdminQueue(Server& server, Controller::Identity identity, HostMemory
 
 Task<Answer> AdminQueue::execute(Request request) {
   const Command command = request.command;
-  controller_.note_life();
+  controller_.note_life(command);
   if (command.fuse() != Fuse::none) co_return answer_to(command, status::invalid_field);
   if (command.opcode == Admin::async_event && controller_.ready())
     co_return co_await wait_for_event(answer_to(command, {}));

@@ -120,7 +120,12 @@ IdentifyResult Controller::list_without_new_namespaces(const IdentifyRequest& re
 
 // --- Life ---
 
-void Controller::note_life() { arm_keep_alive(); }
+void Controller::note_life(const Command& command) {
+  arm_keep_alive();
+  if (command.opcode == Admin::keep_alive) return;
+  failover_.note_other_command(server_.context_.loop.now());
+  publish_failover_deadline();
+}
 
 void Controller::note_keep_alive() {
   failover_.note_keep_alive(server_.context_.loop.now());
@@ -135,7 +140,8 @@ void Controller::restart_keep_alive() {
 
 void Controller::publish_failover_deadline() {
   for (const auto& [id, queue] : io_queues_) queue.counts->overdue_at.store(failover_.at(), std::memory_order_relaxed);
-  if (failover_.needs_acknowledgement()) server_.context_.loop.arm_in(acknowledgement_poll_, kAcknowledgementPoll);
+  if (failover_.needs_acknowledgement() && !acknowledgement_poll_.armed())
+    server_.context_.loop.arm_in(acknowledgement_poll_, kAcknowledgementPoll);
 }
 
 void Controller::check_acknowledgement() {

@@ -93,7 +93,7 @@ class Controller {
 
   AsyncEvents& events() { return events_; }
   // Any command tells that the host is alive.
-  void note_life();
+  void note_life(const Command& command);
   void note_keep_alive();
 
   JoinAnswer join(const JoinRequest& request);

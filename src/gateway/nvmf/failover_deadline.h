@@ -29,22 +29,29 @@ class FailoverDeadline {
   void note_queue(Time now) {
     if (!interval_) renewed_at_ = now;
   }
-  // No other command counts: it can arrive although the response to the last Keep Alive was lost.
+  // Another admin command can arrive although the response to the last Keep Alive was lost. So it counts only for a
+  // host that sends no Keep Alives, or has stayed connected for long after its last one.
+  void note_other_command(Time now) {
+    if (interval_ && now - renewed_at_ > announced_ * 2) restart(now, announced_);
+    if (!interval_) other_command_at_ = now;
+  }
   void note_keep_alive(Time now) {
     was_late_ = now >= at();
     interval_ = now - renewed_at_;
     renewed_at_ = now;
     acknowledged_ = false;
   }
-  bool needs_acknowledgement() const { return !acknowledged_ && host_timeout() < announced_; }
+  bool needs_acknowledgement() const { return !acknowledged_ && (host_timeout() < announced_ || is_infrequent()); }
   void note_acknowledgement() { acknowledged_ = true; }
 
   Time at() const {
     if (announced_ == Duration{}) return Time::never();
     // The network may have held that Keep Alive until after the failover.
-    if (was_late_ && needs_acknowledgement()) return renewed_at_;
-    const Duration valid_for = std::min(announced_, acknowledged_ ? host_timeout() * 2 : host_timeout());
-    return renewed_at_ + (valid_for - std::min(kMargin, valid_for / 10));
+    if (was_late_ && !acknowledged_ && host_timeout() < announced_) return renewed_at_;
+    // Its next Keep Alive has yet to be sent and to time out.
+    if (acknowledged_ && is_infrequent()) return renewed_at_ + announced_ + announced_ / 4;
+    const Duration valid_for = acknowledged_ ? acknowledged_timeout() : host_timeout();
+    return std::max(renewed_at_, other_command_at_) + (valid_for - std::min(kMargin, valid_for / 10));
   }
 
  private:
@@ -61,8 +68,15 @@ class FailoverDeadline {
     return is_older ? without_grace : announced_;
   }
 
+  Duration acknowledged_timeout() const { return std::min(announced_, host_timeout() * 2); }
+  // The usual deadline would pause this host's writes before each Keep Alive.
+  bool is_infrequent() const {
+    return announced_ != Duration{} && interval_ && *interval_ > acknowledged_timeout() * 3 / 4;
+  }
+
   Duration announced_{};
   Time renewed_at_{};
+  Time other_command_at_{};
   std::optional<Duration> interval_;  // before the last Keep Alive
   bool was_late_ = false;
   bool acknowledged_ = true;

@@ -72,6 +72,28 @@ TEST_F(NvmfWriteExpiry, OtherAdminCommandsDoNotPostponeIt) {
   EXPECT_FALSE(survives_ms(1'800));
 }
 
+TEST_F(NvmfWriteExpiry, AHostThatSendsOtherCommandsInsteadOfKeepAlivesCanWrite) {
+  host_ = rig_.connect({.keep_alive_ms = 5'000});
+  for (const bool has_sent_one : {false, true}) {
+    if (has_sent_one) keep_alive();
+    for (int i = 0; i < 4; ++i) {
+      wait_ms(3'000);
+      EXPECT_EQ(rig_.call(*host_.admin, property_get(0x08)).status, 0);
+    }
+    EXPECT_TRUE(survives_ms(500));
+  }
+}
+
+TEST_F(NvmfWriteExpiry, AHostThatUsesUpItsTimeoutIsNotPausedInEachInterval) {
+  host_ = rig_.connect({.keep_alive_ms = 15'000});
+  wait_ms(15'000);
+  keep_alive();
+  wait_ms(500);
+  EXPECT_TRUE(survives_ms(14'400));
+  keep_alive();
+  EXPECT_TRUE(survives_ms(0));
+}
+
 TEST_F(NvmfWriteExpiry, OlderLinuxKeepsItsWritesUntilAKeepAliveIsMissing) {
   host_ = rig_.connect({.keep_alive_ms = 15'000});
   for (int i = 0; i < 3; ++i) {
