@@ -4,6 +4,7 @@
 
 #include "base/units.h"
 #include "engine/placement_hash.h"
+#include "engine/scrub/repaired_units.h"
 #include "engine/testing/rig.h"
 
 namespace cairn::engine {
@@ -92,6 +93,15 @@ TEST_F(SharedRepairTest, AFreedReplacementIsNotShared) {
   ASSERT_TRUE(rig.remove(version(1)));
   repair(2, kVersions);
   expect_after_crash(2, 1);
+}
+
+TEST(RepairedUnitsTest, AReplacementThatAWriteHasReusedIsNotOffered) {
+  RepairedUnits repaired;
+  repaired.add(Unit(1), {test::chunk_id(1), 0, Unit(2)});
+  repaired.note_reuse(Unit(3));
+  EXPECT_TRUE(repaired.find(Unit(1)));
+  repaired.note_reuse(Unit(2));
+  EXPECT_FALSE(repaired.find(Unit(1)));
 }
 
 }  // namespace

@@ -2,9 +2,11 @@
 // replacement. An entry is only a hint: the replacement may have been overwritten or freed since.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "engine/geometry.h"
@@ -22,13 +24,25 @@ class RepairedUnits {
   };
 
   void add(Unit replaced, Replacement replacement) {
-    if (recent_.size() == kGenerationEntries) older_ = std::exchange(recent_, {});
-    recent_[replaced] = replacement;
+    if (std::max(recent_.by_replaced.size(), recent_.sharable.size()) == kGenerationEntries)
+      older_ = std::exchange(recent_, {});
+    recent_.by_replaced[replaced] = replacement;
+    recent_.sharable.insert(replacement.unit);
+  }
+
+  // A journal entry has reused the unit. Its replay accepts only later clones as other users, so a repair must not
+  // share the unit, even if it is back in the same slot with the same bytes.
+  void note_reuse(Unit unit) {
+    for (auto* generation : {&recent_, &older_}) {
+      if (!generation->sharable.empty()) generation->sharable.erase(unit);
+    }
   }
 
   std::optional<Replacement> find(Unit replaced) const {
     for (const auto* generation : {&recent_, &older_}) {
-      if (const auto found = generation->find(replaced); found != generation->end()) return found->second;
+      const auto found = generation->by_replaced.find(replaced);
+      if (found != generation->by_replaced.end() && generation->sharable.contains(found->second.unit))
+        return found->second;
     }
     return std::nullopt;
   }
@@ -37,8 +51,13 @@ class RepairedUnits {
   // The scrubber searches for the users of at most this many units at a time.
   static constexpr size_t kGenerationEntries = 4096;
 
-  std::map<Unit, Replacement> recent_;
-  std::map<Unit, Replacement> older_;
+  struct Generation {
+    std::map<Unit, Replacement> by_replaced;
+    std::set<Unit> sharable;
+  };
+
+  Generation recent_;
+  Generation older_;
 };
 
 }  // namespace cairn::engine

@@ -98,6 +98,7 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     UnitSlot& slot = chunk.slot(first_unit + i);
     slot.unit = record.units[i];
     state_.space.adopt(slot.unit);
+    state_.repaired.note_reuse(slot.unit);
     state_.cache.erase_unit(slot.unit);  // what a checkpoint kept of its former contents
     slot.present = static_cast<uint16_t>((1u << pages) - 1);
     std::copy_n(record.page_crcs.begin() + page, pages, slot.crc.begin());  // cairn-allow(memcpy): checksums
