@@ -46,17 +46,27 @@ Task<Result<mem::BufChain>> ChainAligner::align(mem::BufChain chain, CancelToken
   co_return out;
 }
 
+Task<Result<void>> ChainAligner::wait_for_turn(CancelToken cancel) {
+  CO_TRY(co_await turns_.take(1, cancel));
+  turn_.emplace(turns_);
+  co_return Result<void>{};
+}
+
 Task<Result<mem::BufChain>> ChainAligner::push(mem::BufChain chain, CancelToken cancel) {
   pending_.append(std::move(chain));
   mem::BufChain pages = pending_.split_front(pending_.size() < kBlock ? 0 : pending_.size() / mem::kPage * mem::kPage);
   spill_.reset();
   if (!pending_.empty()) spill_.emplace(pool_, pending_);
-  co_return co_await align(std::move(pages), cancel);
+  auto aligned = co_await align(std::move(pages), cancel);
+  turn_.reset();
+  co_return aligned;
 }
 
 Task<Result<mem::BufChain>> ChainAligner::finish(CancelToken cancel) {
   spill_.reset();
-  return align(std::exchange(pending_, {}), cancel);
+  auto aligned = co_await align(std::exchange(pending_, {}), cancel);
+  turn_.reset();
+  co_return aligned;
 }
 
 }  // namespace cairn::s3

@@ -13,13 +13,16 @@
 #include "mem/spill_guard.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
+#include "reactor/turn.h"
 
 namespace cairn::s3 {
 
 class ChainAligner {
  public:
-  explicit ChainAligner(mem::Pool& pool) : pool_(pool) {}
+  ChainAligner(mem::Pool& pool, Semaphore& turns) : pool_(pool), turns_(turns) {}
 
+  // Call it before reading each piece. The turn ends with push() or finish(), so `turns` bounds the pieces on the heap.
+  Task<Result<void>> wait_for_turn(CancelToken cancel);
   // The aligned bytes that `chain` completes; may be empty when they still wait for more.
   Task<Result<mem::BufChain>> push(mem::BufChain chain, CancelToken cancel);
   // What is left at the end.
@@ -29,6 +32,8 @@ class ChainAligner {
   Task<Result<mem::BufChain>> align(mem::BufChain chain, CancelToken cancel);
 
   mem::Pool& pool_;
+  Semaphore& turns_;
+  std::optional<Turn> turn_;
   mem::BufChain pending_;
   std::optional<mem::SpillGuard> spill_;  // Invariant: it guards `pending_` while that has bytes
 };

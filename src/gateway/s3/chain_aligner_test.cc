@@ -38,8 +38,11 @@ class ChainAlignerTest : public ::testing::Test {
     });
   }
   static Task<void> run(ChainAlignerTest* self, Copy* copy) {
-    ChainAligner aligner(self->pool);
-    for (mem::BufChain& piece : copy->pieces) collect(copy, co_await aligner.push(std::move(piece), self->cancel));
+    ChainAligner aligner(self->pool, self->turns);
+    for (mem::BufChain& piece : copy->pieces) {
+      if (!co_await aligner.wait_for_turn(self->cancel)) co_return;
+      collect(copy, co_await aligner.push(std::move(piece), self->cancel));
+    }
     collect(copy, co_await aligner.finish(self->cancel));
   }
   void run_both() {
@@ -52,6 +55,7 @@ class ChainAlignerTest : public ::testing::Test {
   Registry registry;
   mem::Arena arena = *mem::Arena::create(size_t{2} << 20);
   mem::Pool pool{loop, registry, arena.memory(), 0};
+  Semaphore turns{loop, 2};
   Copy first;
   Copy second;
   CancelSource cancel;
@@ -65,6 +69,20 @@ TEST_F(ChainAlignerTest, CopiesWhoseSourcesFillThePoolDoNotStall) {
   EXPECT_TRUE(first.out == first.in);
   EXPECT_TRUE(second.out == second.in);
   EXPECT_EQ(pool.free_bytes(), pool.total_bytes());
+}
+
+TEST_F(ChainAlignerTest, OnlyCopiesWithATurnWaitOnTheHeap) {
+  constexpr size_t kBytes = mem::kMaxBlock / 2;
+  ASSERT_TRUE(turns.try_take());
+  add_piece(first, 100, kBytes);
+  add_piece(second, 100, kBytes);
+  mem::BufChain hoard(first.pieces.front());
+  run_both();
+  EXPECT_EQ(pool.copied().value(), kBytes);
+  hoard.clear();
+  for (int i = 0; i < 20; ++i) loop.advance(milliseconds(10));
+  EXPECT_TRUE(first.out == first.in);
+  EXPECT_TRUE(second.out == second.in);
 }
 
 TEST_F(ChainAlignerTest, CopiesOnlyWhatFollowsAnOddEdge) {

@@ -15,7 +15,7 @@ Task<S3Result<void>> pump_payload(Payload& payload, object::Writer& writer) {
 
 Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reader, object::Writer& writer,
                                    std::optional<ChecksumKind> kind) {
-  ChainAligner aligner(request.pool());
+  ChainAligner aligner(request.pool(), request.hold_limits().copy_turns());
   Digest md5(DigestKind::md5);
   const auto checksum = kind ? ChecksumStream::create(*kind) : nullptr;
   uint64_t size = 0;
@@ -25,6 +25,7 @@ Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reade
     if (checksum) checksum->update(bytes);
   };
   for (bool ended = false; !ended;) {
+    if (auto turn = co_await aligner.wait_for_turn(request.cancel()); !turn) co_return to_s3_error(turn.error());
     auto piece = co_await reader.next();
     if (!piece) co_return to_s3_error(piece.error());
     ended = piece->empty();
