@@ -3,7 +3,9 @@
 
 import os
 import pathlib
+import re
 import signal
+import struct
 import sys
 import time
 
@@ -145,6 +147,29 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
         other.stop()
         daemon.start()
         self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
+
+    def test_a_burst_of_requests_leaves_in_one_send(self):
+        self.start_node(settings={"reactors": 2, "memory.arena": "192MiB"})
+        daemon, disk = self.serve("v")
+        disk.write(0, A * 32)
+
+        def busiest_connection():
+            """Its bytes and segments. On the loopback interface, a small send is one segment."""
+            listing = suite.run([suite.need("ss"), "-tinpO"]).stdout
+            found = re.findall(rf"pid={daemon.process.pid},.* bytes_sent:(\d+).* data_segs_out:(\d+)", listing)
+            return max(tuple(map(int, one)) for one in found)
+
+        def segments_of_burst(kind, **request):
+            disk.ask(vhost.SET_ENABLE, bytes(8))
+            heads = [disk.submit(kind, number * 4096, **request) for number in range(6)]
+            before = busiest_connection()[1]
+            disk.ask(vhost.SET_ENABLE, struct.pack("<II", 0, 1))
+            self.assertEqual({disk.wait(head)[0] for head in heads}, {vhost.OK})
+            return busiest_connection()[1] - before
+
+        # A keepalive may fall into a burst.
+        self.assertEqual(min(segments_of_burst(vhost.WRITE, data=B) for _ in range(5)), 1)
+        self.assertEqual(min(segments_of_burst(vhost.READ, length=4096) for _ in range(5)), 1)
 
     def test_a_node_that_requires_tls(self):
         self.start_node(settings={"srpc.tls": "required", "srpc.keys": "required"})
