@@ -53,7 +53,7 @@ Task<void> run(World* world, std::string_view input) {
   const auto stored = std::make_shared<block::MemoryVolume>(reactor, world->pool, block::VolumeInfo{.bytes = 64 * 1024},
                                                             block::MemoryVolume::Options{.latency_max = Duration{}});
   block::HeldVolume volume(reactor, stored, false, &no_fence);
-  vhost::Device device({reactor, world->pool, volume});
+  vhost::Device device({reactor, world->pool, &volume});
 
   const Fd guest = mem::make_memfd("guest");
   const std::string_view content = take(input, kGivenBytes);
@@ -68,6 +68,7 @@ Task<void> run(World* world, std::string_view input) {
   do {
     for (int round = 0; round < 8; ++round) co_await reactor.yield();
     control.announce_size();
+    if (device.has_been_used(0)) ASSERT(device.migration_ticket().is_migrated());
   } while (input.size() >= 3 && co_await control.handle(next_message(input, guest)));
   co_await device.close();
 }

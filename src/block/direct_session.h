@@ -32,6 +32,8 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
     client::SrpcClient& client;  // the session closes and renames it
     // Asks a single node, when it has formed a cluster.
     std::function<Task<Result<control::ClusterMap>>(CancelToken)> fetch_map{};
+    // False: open() fails at once if another writer has a session, and is not handing the volume over.
+    bool waits_for_slot = true;
   };
   DirectSession(Context context, DirectClient own);
   DirectSession(const DirectSession&) = delete;
@@ -60,6 +62,7 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
 
   Task<void> run();
   Task<Result<void>> find_generation(CancelToken cancel);
+  Task<Result<void>> load_predecessor(CancelToken cancel);
   Task<void> follow_single_node();
   Task<void> watch_cluster();
   void check_volume();

@@ -8,25 +8,19 @@
 // - A guest's ticket is stored before its first request starts, and no daemon lowers the stored ticket.
 // - After open(), no earlier daemon can change the record.
 // - After open(), the stored ticket is above all that were issued before a recovery that lost writes.
+// - No guest is current while an offer is stored, or may yet be.
 #pragma once
 
-#include <compare>
 #include <functional>
 #include <optional>
 
 #include "block/direct/direct_client.h"
+#include "block/direct/guest_record.h"
 #include "client/client.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 
 namespace cairn::block {
-
-struct GuestTicket {
-  uint64_t generation = 0;  // of the daemon that issued it
-  uint64_t sequence = 0;
-
-  auto operator<=>(const GuestTicket&) const = default;
-};
 
 class GuestOrder {
  public:
@@ -40,19 +34,34 @@ class GuestOrder {
   // For a running guest whose disk was started by a daemon that issues no tickets.
   GuestTicket issue_late() { return record_.last_has_no_ticket ? issue() : GuestTicket(); }
   bool is_replaced(GuestTicket ticket) const { return ticket < record_.last; }
-  bool is_current(GuestTicket ticket) const { return ticket == record_.last && !record_.last_has_no_ticket; }
+  bool is_current(GuestTicket ticket) const {
+    return ticket == record_.last && !record_.last_has_no_ticket && !is_offered_;
+  }
   // Before each request of a guest that is not current. Errors: permission_denied (the guest or this daemon has been
   // replaced), the token's reason.
   Task<Result<void>> claim(GuestTicket ticket, CancelToken cancel);
   // Stores the record again if the system group has lost it, as in a recovery.
   Task<Result<void>> restore(CancelToken cancel);
 
+  static Error replaced_error();
+
+  // The current guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
+  void offer(GuestTicket to);
+  bool is_offered() const { return is_offered_; }
+  bool is_offered_to(GuestTicket ticket) const {
+    return is_offered_ && (ticket == record_.last || record_.is_offered_to(ticket));
+  }
+  // One attempt, which also finds out whether this daemon is superseded.
+  Task<Result<void>> sync_offer(CancelToken cancel);
+  // Another daemon has asked for the offered volume, or has it. All calls fail from then on.
+  bool is_superseded() const { return is_superseded_; }
+  bool must_redeem(GuestTicket ticket) const { return is_offered_to(ticket) && ticket != record_.last; }
+  // Returns the ticket with which the guest can claim(). The offer stays, in case the daemon dies before the guest has
+  // that ticket. Errors: condition_failed (there is no such offer), and those of claim().
+  Task<Result<GuestTicket>> redeem(GuestTicket ticket, CancelToken cancel);
+
  private:
-  struct Record {
-    uint64_t writer_generation = 0;  // of the daemon that stored it
-    GuestTicket last{};
-    bool last_has_no_ticket = false;  // a guest without a ticket may have come after `last`
-  };
+  using Record = GuestRecord;
   using Edit = std::function<void(Record&)>;
 
   Task<Result<void>> update(Edit edit, CancelToken cancel);
@@ -63,6 +72,9 @@ class GuestOrder {
   const DirectClient own_;
   Record record_;
   GuestTicket issued_;
+  bool is_offered_ = false;
+  bool is_superseded_ = false;
+  std::optional<HandoverOffer> unstored_offer_;
   Semaphore claiming_;
 };
 

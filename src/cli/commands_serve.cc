@@ -15,6 +15,8 @@ struct ServeOptions {
   std::string key_file;
   std::string qemu_version;
   bool read_only = false;
+  bool incoming = false;
+  bool no_rdma = false;
   bool tls = false;
 };
 
@@ -28,6 +30,8 @@ Failure serve_volume(const Session& session, const Locate& locate, ServeOptions 
   if (!options.group.empty()) words.insert(words.end(), {"--group", options.group});
   if (!options.qemu_version.empty()) words.insert(words.end(), {"--qemu-version", options.qemu_version});
   if (options.read_only) words.emplace_back("--read-only");
+  if (options.incoming) words.emplace_back("--incoming");
+  if (options.no_rdma) words.emplace_back("--no-rdma");
   if (options.tls) words.emplace_back("--tls");
   if (session.json) words.emplace_back("--json");
   words.insert(words.end(), {"--", options.name});
@@ -56,6 +60,9 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
                    "print the options for this QEMU; default: the installed one")
       ->type_name("X.Y");
   serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
+  serve->add_flag("--incoming", options->incoming,
+                  "wait for a guest that migrates here, while another daemon has the volume");
+  serve->add_flag("--no-rdma", options->no_rdma, "use TCP, also if this machine has an RDMA device");
   serve->footer(
       "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"
       "The cluster key gives access to all data, so host access lists don't apply.\n\n"

@@ -190,6 +190,21 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         old.clear()
         old.connect(plugs_in=True).write(0, A)
 
+    def test_a_guest_migrates_and_comes_back(self):
+        first, source = self.serve("v")
+        second = self.launch("v", "--incoming").wait_ready()
+        for daemon, data in ((second, A), (first, B)):
+            source.start_log()
+            source.write(0, data)
+            self.assertEqual(source.dirty_pages() - {vhost.USED // vhost.PAGE}, {BUFFERS // vhost.PAGE + 1})
+            source.stop()
+            copy = self.copy_of(source, daemon).connect(plugs_in=True)
+            self.assertEqual(copy.read(0, 4096), data)
+            self.assertNotIn("to return", daemon.log())
+            self.assertEqual(source.start().status(WRITE, 0, A), IO_ERROR)
+            source.disconnect()
+            source = copy
+
     def test_a_malformed_descriptor_stops_the_device_until_a_reset(self):
         daemon, disk = self.serve("v")
         _, neighbour = self.serve("v", "--read-only")
@@ -218,6 +233,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
                         (vhost.SET_KICK, bytes(8), [disk.file]), (vhost.GET_FEATURES, b"", [disk.file] * 9),
                         (vhost.SET_MEM_TABLE, beyond_file), (vhost.SET_MEM_TABLE, beyond_file, [disk.file]),
                         (vhost.GET_CONFIG, struct.pack("<III", 0xffffffff, 2, 0)),
+                        (vhost.SET_LOG_BASE, bytes(16)), (vhost.SET_LOG_BASE, bytes(16), [disk.file]),
                         (vhost.SET_INFLIGHT, *disk.inflight)):
             with self.subTest(message=str(message)[:80]):
                 disk.send(*message)

@@ -14,7 +14,7 @@ import time
 from initiator import sh
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import cluster, node, nvme, s3  # noqa: E402
+from cairntest import cluster, node, nvme, s3, vhost  # noqa: E402
 
 ADDRESS = "10.9.0.1"
 MIB = 1 << 20
@@ -146,6 +146,41 @@ def replicated_write():
         say("the others have all objects")
 
 
+def volume_serve():
+    """One node, so all that it fetches by RDMA comes from the daemon."""
+    make_device()
+    settings = {"memory.arena": "64MiB", "store.cache": "8MiB", "reactors": 1, "device.path": make_disks()[0],
+                "listen.srpc": ADDRESS, "srpc.keys": "required", "srpc.rdma": "auto"}
+    with cluster.Member(settings=settings) as member:
+        member.answer("volume", "create", "v", "16MiB", timeout=2 * LONG)
+        disk = vhost.FrontEnd("/tmp/v.sock")
+
+        def fetched_by_rdma():
+            before, data = member.metric("srpc_rdma_read_bytes_total"), os.urandom(OBJECT_BYTES)
+            disk.write(0, data)
+            assert disk.read(0, OBJECT_BYTES) == data
+            return member.metric("srpc_rdma_read_bytes_total") - before
+
+        daemon = vhost.Daemon([member], "v", disk.path, "--no-rdma").start()
+        disk.connect()
+        assert fetched_by_rdma() == 0 and "using RDMA device" not in daemon.log()
+        daemon.close()
+        daemon = vhost.Daemon([member], "v", disk.path).start()
+        disk.connect()
+        cluster.eventually(lambda: fetched_by_rdma() >= OBJECT_BYTES, "the node READs the payload", LONG)
+        disk.start_log()
+        disk.read(0, OBJECT_BYTES)
+        assert disk.dirty_pages() >= set(range(vhost.BUFFERS // vhost.PAGE, disk.free // vhost.PAGE))
+        assert os.fstat(disk.file).st_blocks * 512 < vhost.MEMORY // 4, "the guest's memory is not pinned"
+        daemon.stop()
+        say("the daemon starts without the right to lock memory")
+        daemon.command = ["prlimit", "--memlock=8388608", "setpriv", "--bounding-set=-ipc_lock", *daemon.command]
+        daemon.start()
+        disk.connect()
+        assert fetched_by_rdma() == 0 and "using TCP" in daemon.log(), daemon.log()
+        daemon.close()
+
+
 def bench():
     make_device()
     options = [word for disk in make_disks() for word in ("--device", disk)]
@@ -166,5 +201,5 @@ def bench():
 
 if __name__ == "__main__":
     os.environ["CAIRN_TEST_TMP"] = "/tmp"
-    {"replicated_write": replicated_write, "bench": bench}[sys.argv[1]]()
+    {"replicated_write": replicated_write, "bench": bench, "volume_serve": volume_serve}[sys.argv[1]]()
     say("all is well")

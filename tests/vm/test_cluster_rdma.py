@@ -24,6 +24,9 @@ class ClusterRdmaTest(suite.unittest.TestCase):
     def test_followers_fetch_the_payload_by_rdma_read(self):
         self.check("replicated_write")
 
+    def test_volume_serve_uses_rdma_and_falls_back_to_tcp(self):
+        self.check("volume_serve")
+
     def test_cairn_bench_draws_tcp_and_rdma(self):
         self.check("bench")
 

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "block/cluster/fence_barrier.h"
 #include "block/cluster_manager.h"
+#include "block/direct/guest_record.h"
 #include "block/direct/last_writer.h"
 #include "block/gateways/gateway_numbers.h"
 #include "block/gateways/gateway_wire.h"
@@ -190,13 +191,16 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
                                .id = {.process = who.session.process, .sequence = who.session.sequence},
                                .direct = gateway.direct};
     std::optional<DirectClient> last_writer;
+    bool is_handover = false;
     if (record.direct) {
       CO_TRY(last_writer, co_await load_last_writer(context_.client, record.direct->volume,
                                                     {.deadline = call.deadline, .cancel = call.cancel}));
+      CO_TRY(is_handover, co_await is_successor(context_.client, *record.direct, last_writer,
+                                                {.deadline = call.deadline, .cancel = call.cancel}));
     }
     while (term->members.contains(gateway.slot()) && !term->scope.token().cancelled()) {
       Member& earlier = *term->members.at(gateway.slot());
-      if (record.direct) CO_TRY(record.direct->check_succeeds(*earlier.record.direct));
+      if (record.direct) CO_TRY(record.direct->check_succeeds(*earlier.record.direct, is_handover));
       const bool same_process = earlier.record.id.process == record.id.process;
       if (same_process && earlier.record.id.sequence >= record.id.sequence) co_return session_revoked();
       earlier.dropped.set();
@@ -205,7 +209,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
     }
     if (term->scope.token().cancelled()) co_return not_managing();
     if (record.direct) CO_TRY(check_direct_admission(context_.map().format, term->direct_slots.size()));
-    if (record.direct) CO_TRY(term->takeovers.admit(*record.direct, last_writer, context_.loop.now()));
+    if (record.direct) CO_TRY(term->takeovers.admit(*record.direct, last_writer, is_handover, context_.loop.now()));
     const auto member = add_member(*term, record);
     const client::CallContext context{.deadline = call.deadline, .cancel = term->scope.token()};
     if (auto listed = co_await list_session(term.get(), record, who.identity, context); !listed) {

@@ -22,6 +22,9 @@ struct DirectClient {
   Id128 identity{};
   bool read_only = false;
   uint64_t generation = 0;  // of a writer: see last_writer.h
+  // The guests of all earlier writers are in the volume's GuestRecord, and this one records its own. So if it dies
+  // before it has stored that record, no guest loses its disk. From cluster format 4.
+  bool guests_are_recorded = false;
   // For people.
   std::string host{};
   std::string socket{};
@@ -31,8 +34,8 @@ struct DirectClient {
   Id128 slot() const { return read_only ? identity : volume; }
   std::string name() const;
   // Whether the slot's session may be fenced for this client. Errors: already_exists (its holder may be alive),
-  // permission_denied (it has replaced this client).
-  Result<void> check_succeeds(const DirectClient& holder) const;
+  // permission_denied (it has replaced this client), busy (it is about to leave for this client).
+  Result<void> check_succeeds(const DirectClient& holder, bool is_handover) const;
 
   std::string encode() const;
   static Result<DirectClient> decode(std::string_view bytes);

@@ -74,12 +74,21 @@ Task<Result<void>> DirectSession::open(CancelToken cancel) {
   co_return co_await guests_.emplace(context_.loop, context_.client, *own_.direct).open(predecessor_, cancel);
 }
 
+Task<Result<void>> DirectSession::load_predecessor(CancelToken cancel) {
+  DirectClient& own = *own_.direct;
+  CO_TRY(predecessor_, co_await load_last_writer(context_.client, own.volume, {.cancel = cancel}));
+  if (!predecessor_ || context_.client.map().format < control::kScaleFormat) co_return Result<void>{};
+  CO_TRY(const auto guests, co_await load_guest_record(context_.client, own.volume, {.cancel = cancel}));
+  own.guests_are_recorded = guests.record.covers(*predecessor_);
+  co_return Result<void>{};
+}
+
 Task<Result<void>> DirectSession::find_generation(CancelToken cancel) {
   bool has_waited = false;
   for (;;) {
-    const auto last = co_await load_last_writer(context_.client, own_.direct->volume, {.cancel = cancel});
+    const Result<void> last = co_await load_predecessor(cancel);
     if (!is_outage(last.code())) {
-      CO_TRY(predecessor_, last);
+      CO_TRY(last);
       const uint64_t lowest = lowest_generation(context_.client);
       const bool may_return = predecessor_ && predecessor_->generation >= generation_floor(context_.client);
       if (may_return && predecessor_->generation < lowest && !std::exchange(has_waited, true)) {
@@ -163,7 +172,7 @@ void DirectSession::give_up(const Error& error) {
 }
 
 void DirectSession::note_refusal(const Error& error) {
-  const bool is_taken = error.code() == Errc::already_exists;
+  const bool is_taken = error.code() == Errc::already_exists && context_.waits_for_slot;
   const Time now = context_.loop.now();
   if (volume_) {
     if (error.code() == Errc::permission_denied) give_up(error);

@@ -1,44 +1,17 @@
 #include "block/guest_order.h"
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <utility>
 
-#include "base/endian.h"
+#include "base/log.h"
 #include "block/direct/last_writer.h"
 #include "block/held_volume.h"
-#include "control/sealed.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
 namespace {
 
-constexpr uint8_t kLastGuestType = 40;
-constexpr uint8_t kLastGuestVersion = 1;
 constexpr Duration kLastGuestRetryPause = milliseconds(100);
-
-struct StoredGuest {
-  Le64 writer_generation;
-  Le64 generation;
-  Le64 sequence;
-  Le64 has_no_ticket;
-};
-using StoredGuestBytes = std::array<char, 32>;
-static_assert(sizeof(StoredGuest) == sizeof(StoredGuestBytes));
-
-std::string seal_guest(const StoredGuest& guest) {
-  const auto bytes = std::bit_cast<StoredGuestBytes>(guest);
-  return control::seal(kLastGuestType, kLastGuestVersion, {bytes.data(), bytes.size()});
-}
-
-Result<StoredGuest> unseal_guest(std::string_view value) {
-  TRY(const std::string_view body, control::unseal(kLastGuestType, kLastGuestVersion, "a volume's last guest", value));
-  StoredGuestBytes bytes{};
-  if (body.size() != bytes.size()) return Error(Errc::corrupt, "can't decode a volume's last guest");
-  body.copy(bytes.data(), bytes.size());
-  return std::bit_cast<StoredGuest>(bytes);
-}
 
 // The identity changes if the lock file is removed.
 bool has_same_socket(const DirectClient& one, const DirectClient& other) {
@@ -55,7 +28,10 @@ GuestOrder::GuestOrder(Loop& loop, client::Client& client, DirectClient own)
 Task<Result<void>> GuestOrder::open(std::optional<DirectClient> predecessor, CancelToken cancel) {
   return update(
       [this, predecessor = std::move(predecessor)](Record& record) {
-        if (!predecessor || record.writer_generation >= predecessor->generation) return;
+        // A successor that is still alive asks again.
+        if (record.offer) record.offer->successor = {};
+        if (!predecessor || record.covers(*predecessor)) return;
+        record.offer.reset();
         // The predecessor has left no record, as daemons of earlier releases do, and may have had a guest.
         record.last_has_no_ticket = has_same_socket(*predecessor, own_);
         if (!record.last_has_no_ticket) record.last = std::max(record.last, issued_);
@@ -73,15 +49,61 @@ GuestTicket GuestOrder::issue() {
 Task<Result<void>> GuestOrder::claim(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
   const Turn turn(claiming_);
-  const Edit advance = [ticket](Record& record) {
-    if (record.last <= ticket) record = {.last = ticket};
+  ASSERT(!ticket.is_provisional());
+  const Edit advance = [this, ticket](Record& record) {
+    if (record.last <= ticket) record = {.last = ticket, .offer_serial = record.offer_serial + (is_offered_ ? 1 : 0)};
   };
-  if (!is_current(ticket) && !is_replaced(ticket)) CO_TRY(co_await update(advance, cancel));
+  if (!is_current(ticket) && !is_replaced(ticket)) {
+    CO_TRY(co_await update(advance, cancel));
+    if (record_.last == ticket) {
+      is_offered_ = false;
+      unstored_offer_.reset();
+    }
+  }
   if (cancel.cancelled()) co_return Error(cancel.reason());
   if (is_current(ticket)) co_return Result<void>{};
-  co_return Error(Errc::permission_denied,
-                  "another guest has used the volume since this one started, or a recovery has lost writes: shut this "
-                  "one down, and start it again only when no other runs");
+  co_return replaced_error();
+}
+
+Error GuestOrder::replaced_error() {
+  return {Errc::permission_denied,
+          "another guest has used the volume since this one started, or a recovery has lost writes: shut this "
+          "one down, and start it again only when no other runs"};
+}
+
+void GuestOrder::offer(GuestTicket to) {
+  ASSERT(is_current(record_.last) && to.is_migrated());
+  is_offered_ = true;
+  unstored_offer_ = {.from = record_.last, .to = to, .source = own_.identity};
+}
+
+Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
+  if (!is_offered_) co_return Result<void>{};
+  CO_TRY(co_await claiming_.take(1, cancel));
+  const Turn turn(claiming_);
+  const Edit add = [this](Record& record) {
+    if (!unstored_offer_ || record.offer || record.last != unstored_offer_->from) return;
+    record.offer = unstored_offer_;
+    ++record.offer_serial;
+  };
+  CO_TRY(co_await try_update(&add, cancel));
+  if (unstored_offer_ && record_.offer) LOG(info, "the disk has stopped, and the volume is offered for a migration");
+  unstored_offer_.reset();
+  // A cancelled claim() may have withdrawn it.
+  is_offered_ = record_.offer.has_value();
+  co_return Result<void>{};
+}
+
+Task<Result<GuestTicket>> GuestOrder::redeem(GuestTicket ticket, CancelToken cancel) {
+  CO_TRY(co_await claiming_.take(1, cancel));
+  const Turn turn(claiming_);
+  const GuestTicket next = issue();
+  const Edit advance = [ticket, next](Record& record) {
+    if (record.is_offered_to(ticket)) record.last = std::max(record.last, next);
+  };
+  CO_TRY(co_await update(advance, cancel));
+  if (record_.last != next) co_return Error(Errc::condition_failed, "the offer has been withdrawn");
+  co_return next;
 }
 
 Task<Result<void>> GuestOrder::restore(CancelToken cancel) {
@@ -104,34 +126,27 @@ Task<Result<void>> GuestOrder::update(Edit edit, CancelToken cancel) {
 }
 
 Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) {
-  kv::Condition unchanged{.key = last_guest_key(own_.volume), .kind = kv::Condition::Kind::absent};
-  CO_TRY(const auto value, co_await client_.kv_get(client_.system_group(), unchanged.key, {.cancel = cancel}));
-  Record record;
-  if (value) {
-    CO_TRY(const StoredGuest found, unseal_guest(*value));
-    record = {found.writer_generation, {found.generation, found.sequence}, found.has_no_ticket != 0};
-    unchanged.kind = kv::Condition::Kind::equals;
-    unchanged.value = *value;
-  }
-  if (record.writer_generation > own_.generation)
+  CO_TRY(LoadedGuestRecord loaded, co_await load_guest_record(client_, own_.volume, {.cancel = cancel}));
+  if (is_offered_ && !loaded.guest_value) co_return Error(Errc::not_found, "the volume has been deleted");
+  Record record = loaded.record;
+  const bool is_opening = record_.writer_generation == 0;
+  // A recovery can bring back an offer that this daemon has withdrawn.
+  if (!is_opening && !is_offered_) record.offer.reset();
+  const bool has_successor = !is_opening && record.offer && !record.offer->successor.is_zero();
+  if (has_successor || record.writer_generation > own_.generation) {
+    is_superseded_ = is_offered_;
     co_return Error(Errc::permission_denied, "another daemon has taken over the volume");
+  }
   const GuestTicket lowest{.generation = generation_floor(client_)};
   if (own_.generation < lowest.generation)
     co_return Error(Errc::permission_denied, "the cluster has lost writes in a recovery: restart this daemon");
   if (record.last < record_.last) record = record_;
   (*edit)(record);
-  if (record.last < lowest) record = {.last = lowest};
+  if (record.last < lowest) record = {.last = lowest, .offer_serial = record.offer_serial};
   record.writer_generation = own_.generation;
-  const StoredGuest next{record.writer_generation, record.last.generation, record.last.sequence,
-                         uint64_t{record.last_has_no_ticket}};
-  if (value == seal_guest(next)) {
-    record_ = record;
-    co_return Result<void>{};
-  }
-  kv::Batch batch{.conditions = {unchanged}, .mutations = {{unchanged.key, seal_guest(next)}}};
-  CO_TRY(
-      co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, {.cancel = cancel}));
+  CO_TRY(co_await store_guest_record(client_, own_.volume, std::move(loaded), record, {.cancel = cancel}));
   record_ = record;
+  if (is_opening) is_offered_ = record.offer.has_value();
   co_return Result<void>{};
 }
 

@@ -28,6 +28,8 @@ uint64_t generation_floor(const client::Client& client) {
 
 std::string last_guest_key(Id128 volume) { return writer_key(volume) + "/guest"; }
 
+std::string handover_key(Id128 volume) { return writer_key(volume) + "/offer"; }
+
 Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
                                                            client::CallContext context) {
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), writer_key(volume), context));
@@ -64,6 +66,7 @@ void forget_writers(const CatalogChange& change, kv::Batch& batch) {
     if (volume == nullptr || staying.contains(volume->id)) continue;
     batch.mutations.push_back({writer_key(volume->id), {}});
     batch.mutations.push_back({last_guest_key(volume->id), {}});
+    batch.mutations.push_back({handover_key(volume->id), {}});
   }
 }
 

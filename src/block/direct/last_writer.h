@@ -23,8 +23,9 @@ uint64_t generation_floor(const client::Client& client);
 
 Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& client, Id128 volume,
                                                            client::CallContext context);
-// Of GuestOrder's record, which goes with this one.
+// Of GuestOrder's records, which go with this one.
 std::string last_guest_key(Id128 volume);
+std::string handover_key(Id128 volume);
 
 // For the manager, before it gives the volume to `writer`. False: a later writer may have had it.
 using StoreBatch = std::function<Task<Result<void>>(kv::Batch)>;

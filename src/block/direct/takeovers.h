@@ -21,7 +21,9 @@ class Takeovers {
   explicit Takeovers(Duration rejoin_time = kRejoinTime) : rejoin_time_(rejoin_time) {}
 
   // For a client whose slot is free. Errors: busy (it must ask again), permission_denied (it has been replaced).
-  Result<void> admit(const DirectClient& client, const std::optional<DirectClient>& last_writer, Time now);
+  // A handover needs no wait.
+  Result<void> admit(const DirectClient& client, const std::optional<DirectClient>& last_writer, bool is_handover,
+                     Time now);
 
  private:
   struct Wait {

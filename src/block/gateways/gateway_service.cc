@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/direct/guest_record.h"
 #include "block/direct/last_writer.h"
 #include "block/gateways/gateway_numbers.h"
 #include "block/gateways/gateway_wire.h"
@@ -70,9 +71,12 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   CO_TRY(Gateway gateway, decode_gateway(replica::metadata_bytes(request.data)));
   uint16_t number = 0;
   std::optional<DirectClient> last_writer;
+  bool is_handover = false;
   if (gateway.direct) {
     CO_TRY(last_writer, co_await load_last_writer(context_.client, gateway.direct->volume,
                                                   {.deadline = context.deadline, .cancel = context.cancel}));
+    CO_TRY(is_handover, co_await is_successor(context_.client, *gateway.direct, last_writer,
+                                              {.deadline = context.deadline, .cancel = context.cancel}));
   } else {
     CO_TRY(number, co_await number_of_gateway(context_.client, request.meta.id,
                                               {.deadline = context.deadline, .cancel = context.cancel}));
@@ -93,7 +97,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
                                 [&](const auto& one) { return one.second->remote.gateway().slot() == gateway.slot(); });
   };
   for (auto found = earlier(); found != sessions_.end(); found = earlier()) {
-    if (gateway.direct) CO_TRY(gateway.direct->check_succeeds(*found->second->remote.gateway().direct));
+    if (gateway.direct) CO_TRY(gateway.direct->check_succeeds(*found->second->remote.gateway().direct, is_handover));
     found->second->remote.fail();
     CO_TRY(co_await gone_.wait(context.cancel));
   }
@@ -101,7 +105,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (gateway.direct) {
     const auto is_direct = [](const auto& one) { return one.second->remote.gateway().direct.has_value(); };
     CO_TRY(check_direct_admission(context_.client.map().format, std::ranges::count_if(sessions_, is_direct)));
-    CO_TRY(takeovers_.admit(*gateway.direct, last_writer, context_.loop.now()));
+    CO_TRY(takeovers_.admit(*gateway.direct, last_writer, is_handover, context_.loop.now()));
     LOG(info, "{} joined", gateway.name());
   } else {
     LOG(info, "gateway {} of {} joined: NVMe {}, iSCSI {}", gateway.number, context.peer,

@@ -65,6 +65,8 @@ Task<Result<void>> Connection::serve_messages() {
       if (on_start_) on_start_();
     }
     if (*reply) CO_TRY(send_message(socket_.get(), **std::move(reply)));
+    // Only after the reply: if that were lost, QEMU would finish a migration without the last dirty pages.
+    device_.offer_volume();
     idle_since_ = reactor_.now();
     // A flood of messages must not cost the session its lease.
     co_await reactor_.yield();

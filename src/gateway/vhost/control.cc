@@ -13,8 +13,8 @@
 namespace cairn::vhost {
 namespace {
 
-constexpr uint64_t kOfferedProtocol =
-    kProtocolMultiQueue | kProtocolReplyAck | kProtocolBackendRequests | kProtocolConfig | kProtocolInflight;
+constexpr uint64_t kOfferedProtocol = kProtocolMultiQueue | kProtocolSharedLog | kProtocolReplyAck |
+                                      kProtocolBackendRequests | kProtocolConfig | kProtocolInflight;
 
 template <typename T>
 Result<T> read_for_queue(const Message& request) {
@@ -41,6 +41,10 @@ Result<Fd> take_eventfd(Message& request) {
 
 }  // namespace
 
+Control::Control(Device& device) : device_(device) {
+  device_.disk().guest().save = [this](block::GuestTicket ticket) { return save_ticket(ticket); };
+}
+
 Task<Result<std::optional<Message>>> Control::handle(Message request) {
   Message reply{.header = {.request = request.header.request, .flags = Header::kVersion1 | Header::kReply}};
   if (Request{request.header.request} == Request::get_vring_base) {
@@ -49,6 +53,9 @@ Task<Result<std::optional<Message>>> Control::handle(Message request) {
     // A front end ignores an announcement that crosses the stop.
     announced_sectors_ = known_sectors_;
     reply.append(state);
+  } else if (Request{request.header.request} == Request::set_vring_enable) {
+    CO_TRY(const VringState state, read_for_queue<VringState>(request));
+    co_await device_.set_enabled(state.index, state.number != 0);
   } else {
     CO_TRY(apply(request, reply));
   }
@@ -79,10 +86,12 @@ Result<void> Control::apply(Message& request, Message& reply) {
       return {};
     case Request::set_mem_table:
       return set_memory(request);
+    case Request::set_log_base:
+      TRY(set_dirty_log(request));
+      return respond(0);
     case Request::set_vring_num:
     case Request::set_vring_addr:
     case Request::set_vring_base:
-    case Request::set_vring_enable:
       return set_queue_value(request);
     case Request::set_vring_kick:
     case Request::set_vring_call:
@@ -119,7 +128,7 @@ Result<void> Control::set_features(const Message& request) {
   return {};
 }
 
-Result<void> Control::set_memory(const Message& request) {
+Result<void> Control::set_memory(Message& request) {
   TRY(const auto table, request.read<MemoryTable>());
   if (table.region_count != request.fds.size()) {
     return Error(Errc::protocol_error, "it needs one file descriptor for each memory region");
@@ -129,7 +138,10 @@ Result<void> Control::set_memory(const Message& request) {
     TRY(const auto region, request.read<MemoryRegion>(sizeof table + i * sizeof(MemoryRegion)));
     TRY(memory->add(region, request.fds[i].get(), device_.fault()));
   }
-  if (device_.disk().guests() != nullptr && !request.fds.empty()) recognize_guest(request.fds.front().get());
+  if (device_.disk().guests() != nullptr && !request.fds.empty()) {
+    memory_file_ = std::move(request.fds.front());
+    recognize_guest(memory_file_.get());
+  }
   device_.set_memory(std::move(memory));
   return {};
 }
@@ -145,6 +157,39 @@ void Control::recognize_guest(int memory_fd) {
   }
 }
 
+Result<void> Control::save_ticket(block::GuestTicket ticket) {
+  const Id128 volume = device_.disk().id();
+  if (memory_file_ && load_ticket_lock(memory_file_.get(), volume))
+    TRY(store_ticket_lock(memory_file_.get(), volume, ticket));
+  if (inflight_file_) TRY(InflightLog::store_ticket(inflight_file_.get(), inflight_area_, ticket));
+  return {};
+}
+
+Result<void> Control::start_queue(uint32_t index, Fd kick) {
+  device_.start(index, std::move(kick));
+  Disk& disk = device_.disk();
+  if (disk.guests() == nullptr) return {};
+  const bool resumes = started_queues_.test(index);
+  started_queues_.set(index);
+  // QEMU migrates neither place of the ticket. A guest without one whose ring has been used comes from another process.
+  const bool seems_new = has_created_inflight_log_ && !has_ticket_from_memory_ && !resumes;
+  const bool is_undecided = disk.ticket().is_migrated() || disk.ticket() == block::GuestTicket::pending();
+  if ((seems_new || is_undecided) && device_.has_been_used(index)) {
+    TRY(disk.guest().replace_ticket(device_.migration_ticket()));
+  }
+  // Otherwise the front end has reconnected, and its guest may be paused.
+  if (resumes || known_sectors_ != 0) device_.claim_volume(index);
+  return {};
+}
+
+Result<void> Control::set_dirty_log(Message& request) {
+  TRY(const auto area, request.read<LogArea>());
+  TRY(const Fd file, take_fd(request));
+  TRY(auto mapping, SharedMapping::map(file.get(), area.file_offset, area.bytes, device_.fault()));
+  device_.set_dirty_log(DirtyLog(std::move(mapping)));
+  return {};
+}
+
 Result<void> Control::set_queue_value(const Message& request) {
   const Request type{request.header.request};
   if (type == Request::set_vring_addr) {
@@ -155,7 +200,6 @@ Result<void> Control::set_queue_value(const Message& request) {
   TRY(const VringState state, read_for_queue<VringState>(request));
   if (type == Request::set_vring_num) device_.layout(state.index).size = state.number;
   if (type == Request::set_vring_base) device_.layout(state.index).next_available = static_cast<uint16_t>(state.number);
-  if (type == Request::set_vring_enable) device_.set_enabled(state.index, state.number != 0);
   return {};
 }
 
@@ -168,7 +212,7 @@ Result<void> Control::set_queue_fd(Message& request) {
   TRY(Fd event, is_absent ? Result<Fd>(Fd()) : take_eventfd(request));
   if (type == Request::set_vring_kick) {
     // Not only at the first kick: the guest may have kicked the last daemon.
-    device_.start(index, std::move(event));
+    TRY(start_queue(index, std::move(event)));
   } else if (type == Request::set_vring_call) {
     device_.set_call_fd(index, std::move(event));
   } else {
@@ -197,6 +241,7 @@ Result<void> Control::create_inflight_log(const Message& request, Message& reply
   // A reset gives no new ticket: a guest that resumes from suspend resets its disk, and keeps its page cache.
   if (device_.disk().guests() != nullptr)
     TRY(InflightLog::store_ticket(reply.fds.back().get(), area, device_.disk().ticket()));
+  has_created_inflight_log_ = true;
   reply.append(area);
   return {};
 }
@@ -204,7 +249,7 @@ Result<void> Control::create_inflight_log(const Message& request, Message& reply
 Result<void> Control::set_inflight_log(Message& request) {
   if (device_.is_running()) return Error(Errc::protocol_error, "the in-flight log is replaced while queues run");
   TRY(const auto area, request.read<InflightArea>());
-  TRY(const Fd file, take_fd(request));
+  TRY(Fd file, take_fd(request));
   TRY(InflightLog inflight, InflightLog::open(file.get(), area, device_.fault()));
   Disk& disk = device_.disk();
   // The log of another volume stays as it is, and no queue starts with it.
@@ -213,6 +258,8 @@ Result<void> Control::set_inflight_log(Message& request) {
     if (!ticket) TRY(InflightLog::store_ticket(file.get(), area, ticket.emplace(disk.guests()->issue_late())));
     disk.set_ticket(*ticket);
   }
+  inflight_file_ = inflight.queue(0, disk.id()) ? std::move(file) : Fd();
+  inflight_area_ = area;
   device_.set_inflight_log(std::move(inflight));
   return {};
 }
@@ -220,6 +267,7 @@ Result<void> Control::set_inflight_log(Message& request) {
 void Control::announce_size() {
   // A suspended device must send nothing.
   if (!backend_channel_ || (protocol_features_ & kProtocolConfig) == 0 || !device_.is_running()) return;
+  if (device_.disk().guests() != nullptr && device_.disk().guests()->is_on_standby()) return;
   const uint64_t sectors = device_.disk().config().sectors;
   if (std::exchange(announced_sectors_, sectors) == sectors) return;
   (void)send_message(backend_channel_.get(), {.header = {.request = kBackendConfigChange}});

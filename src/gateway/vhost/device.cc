@@ -26,7 +26,8 @@ Device::Device(const Context& context)
 Device::~Device() { reactor_.remove_poller(*this); }
 
 uint64_t Device::offered_features() const {
-  return disk_.features() | kFeatureIndirect | kFeatureEventIndex | kFeatureVersion1 | kFeatureProtocol;
+  return disk_.features() | kFeatureIndirect | kFeatureEventIndex | kFeatureVersion1 | kFeatureProtocol |
+         (disk_.can_migrate() ? kFeatureLogAll : 0);
 }
 
 Device::Queue& Device::queue_at(uint32_t index) {
@@ -37,6 +38,25 @@ Device::Queue& Device::queue_at(uint32_t index) {
 void Device::set_inflight_log(InflightLog inflight) {
   ASSERT(!is_running());
   inflight_ = std::move(inflight);
+}
+
+void Device::set_dirty_log(DirtyLog log) {
+  dirty_log_ = std::move(log);
+  // The log precedes the feature, unless the front end has reconnected during a migration. QEMU has then
+  // discarded the last daemon's marks unread.
+  if (!std::exchange(has_had_dirty_log_, true) && is_logging()) memory_->mark_all_dirty(*dirty_log_);
+}
+
+void Device::mark_used_ring(const Queue& queue) {
+  const VringAddresses& addresses = queue.layout.addresses;
+  if (!dirty_log_ || (addresses.flags & VringAddresses::kLogUsedRing) == 0) return;
+  dirty_log_->mark(addresses.log, queue.ring->used_ring_bytes());
+}
+
+Task<void> Device::set_enabled(uint32_t index, bool enabled) {
+  Queue& queue = queue_at(index);
+  if (!enabled) co_await fetch_remaining(&queue);
+  queue.enabled = enabled;
 }
 
 void Device::set_call_fd(uint32_t index, Fd call) {
@@ -61,6 +81,10 @@ void Device::start(uint32_t index, Fd kick) {
   Result<Virtqueue> ring = open_ring(index);
   if (!ring) return fail(queue, ring.error());
   queue.ring = *std::move(ring);
+  if (running_.empty()) {
+    for (auto& [number, other] : queues_) other.digest = 0;
+  }
+  queue.digest = queue.ring->digest();
   running_.push_back(&queue);
   // The last daemon may have died between a completion and its interrupt.
   signal_event(queue.call);
@@ -68,11 +92,19 @@ void Device::start(uint32_t index, Fd kick) {
 
 Task<uint16_t> Device::stop(uint32_t index) {
   Queue& queue = queue_at(index);
+  co_await fetch_remaining(&queue);
   queue.kick_watch.reset();
   co_await queue.requests.join();
   if (std::erase(running_, &queue) > 0) {
     if (queue.ring->take_interrupt()) signal_event(queue.call);
     queue.ring->enable_kicks();
+    const bool can_offer = disk_.can_offer() && !broken_;
+    if (can_offer) queue.ring->stamp(static_cast<uint32_t>(reactor_.rng().next()));
+    queue.digest = queue.ring->digest();
+    mark_used_ring(queue);
+    must_offer_ = can_offer && running_.empty();
+    // QEMU frees it now, and sends the next one only after it has started the queues.
+    if (running_.empty()) dirty_log_.reset();
     queue.layout.next_available = queue.ring->next_available();
     // The watch is edge-triggered and has never read it. The front end would take the sum for a new kick.
     eventfd_t kicks = 0;
@@ -81,6 +113,49 @@ Task<uint16_t> Device::stop(uint32_t index) {
   queue.ring.reset();
   if (running_.empty()) broken_ = false;
   co_return queue.layout.next_available;
+}
+
+// QEMU also starts the queues of a paused guest, when it reconnects. If a stop leaves no request behind, then a request
+// proves that this copy of a migrated guest is the one that runs.
+Task<void> Device::fetch_remaining(Queue* queue) {
+  for (size_t i = 0; queue->ring && i < queue->ring->size() && !cancel_.cancelled() && has_work(*queue); ++i) {
+    if (queue->requests.running() >= kMaxRequestsPerQueue) {
+      // Without poll(), or a guest that keeps adding requests would never let this end.
+      queue->is_draining = true;
+      co_await queue->requests.join();
+      queue->is_draining = false;
+    }
+    if (!cancel_.cancelled() && may_fetch(*queue)) fetch(*queue);
+  }
+}
+
+bool Device::has_been_used(uint32_t index) {
+  const Queue& queue = queue_at(index);
+  return queue.ring && queue.ring->has_been_used();
+}
+
+block::GuestTicket Device::migration_ticket() const {
+  uint32_t digest = 0;
+  for (const auto& [index, queue] : queues_) digest += queue.digest * (2 * index + 1);
+  return block::GuestTicket::migrated(digest);
+}
+
+void Device::claim_volume(uint32_t index) {
+  Queue& queue = queue_at(index);
+  if (!queue.ring || !disk_.is_in_handover() || disk_.ticket() == block::GuestTicket::pending()) return;
+  if (queue.requests.running() == 0) queue.requests.spawn(&Device::await_claim, this);
+}
+
+Task<void> Device::await_claim() {
+  const Result<void> claimed = co_await disk_.claim(cancel_);
+  if (claimed || cancel_.cancelled()) co_return;
+  if (const auto more = failures_.open(reactor_.now())) {
+    LOG(error, "the guest's requests will fail: {}{}", claimed.error().message(), *more);
+  }
+}
+
+void Device::offer_volume() {
+  if (std::exchange(must_offer_, false) && disk_.can_offer()) disk_.guests()->offer(migration_ticket());
 }
 
 void Device::cancel() {
@@ -93,23 +168,27 @@ Task<void> Device::close() {
   for (auto& [index, queue] : queues_) co_await queue.requests.join();
 }
 
-bool Device::may_fetch(const Queue& queue) const {
+bool Device::has_work(const Queue& queue) const {
   const bool is_enabled = queue.enabled || (features_ & kFeatureProtocol) == 0;
-  return is_enabled && queue.kick_watch && !broken_ && queue.requests.running() < kMaxRequestsPerQueue &&
-         queue.ring->has_requests() && !fault_.is_set();
+  const bool awaits_log = !dirty_log_ && (queue.layout.addresses.flags & VringAddresses::kLogUsedRing) != 0;
+  return is_enabled && queue.kick_watch && !broken_ && !awaits_log && queue.ring->has_requests() && !fault_.is_set();
+}
+
+bool Device::may_fetch(const Queue& queue) const {
+  return !queue.is_draining && queue.requests.running() < kMaxRequestsPerQueue && has_work(queue);
+}
+
+void Device::fetch(Queue& queue) {
+  Result<DescriptorChain> chain = queue.ring->fetch(memory_);
+  if (!chain) return fail(queue, chain.error());
+  queue.requests.spawn(&Device::serve, this, &queue, *std::move(chain));
 }
 
 size_t Device::poll() {
   size_t fetched = 0;
   for (Queue* queue : running_) {
     if (queue->ring->take_interrupt()) signal_event(queue->call);
-    for (size_t i = 0; i < kMaxRequestsPerQueue && may_fetch(*queue); ++i, ++fetched) {
-      if (Result<DescriptorChain> chain = queue->ring->fetch(memory_); chain) {
-        queue->requests.spawn(&Device::serve, this, queue, *std::move(chain));
-      } else {
-        fail(*queue, chain.error());
-      }
-    }
+    for (size_t i = 0; i < kMaxRequestsPerQueue && may_fetch(*queue); ++i, ++fetched) fetch(*queue);
   }
   return fetched;
 }
@@ -133,7 +212,9 @@ Task<void> Device::serve(Queue* queue, DescriptorChain chain) {
   const Result<uint32_t> written = co_await disk_.execute(&chain, cancel_);
   if (cancel_.cancelled()) co_return;
   if (!written) co_return fail(*queue, written.error());
+  if (dirty_log_ && is_logging()) chain.memory->mark_dirty(chain.writable, *dirty_log_);
   queue->ring->complete(chain.head, *written);
+  mark_used_ring(*queue);
 }
 
 // The connection stays. The front end would reconnect at once, and offer the same request again.

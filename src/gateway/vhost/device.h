@@ -6,6 +6,7 @@
 // Invariants:
 // - A device that the guest has broken fetches nothing until all its queues have stopped, as they do in a reset.
 // - After cancel(), nothing is written to the guest. Requests stay in the in-flight log for the next connection.
+// - While the front end logs, a request's buffers are marked dirty before it completes, whenever it has begun.
 #pragma once
 
 #include <map>
@@ -26,8 +27,9 @@ class Device final : private Poller {
   struct Context {
     Reactor& reactor;
     mem::Pool& pool;
-    block::HeldVolume& volume;
-    block::GuestOrder* guests = nullptr;  // null: any guest is served
+    // One of the two is null.
+    block::HeldVolume* volume = nullptr;    // any guest is served
+    block::GuestSession* guests = nullptr;  // only the current guest is served
   };
   explicit Device(const Context& context);
   Device(const Device&) = delete;
@@ -42,17 +44,28 @@ class Device final : private Poller {
   uint64_t offered_features() const;
   void set_features(uint64_t features) { features_ = features; }
   void set_memory(std::shared_ptr<const GuestMemory> memory) { memory_ = std::move(memory); }
+  // It is dropped when the last queue stops.
+  void set_dirty_log(DirtyLog log);
   // While no queue runs.
   void set_inflight_log(InflightLog inflight);
 
   // Indexes are below kMaxQueues. A layout takes effect at the next start.
   Virtqueue::Layout& layout(uint32_t index) { return queue_at(index).layout; }
-  void set_enabled(uint32_t index, bool enabled) { queue_at(index).enabled = enabled; }
+  Task<void> set_enabled(uint32_t index, bool enabled);
   void set_error_fd(uint32_t index, Fd error) { queue_at(index).error = std::move(error); }
   void set_call_fd(uint32_t index, Fd call);
   void start(uint32_t index, Fd kick);
   // Returns the index of the next available request.
   Task<uint16_t> stop(uint32_t index);
+
+  // Whether a running queue has served requests before, here or in another process.
+  bool has_been_used(uint32_t index);
+  // Of the queues, each as it was when it last started or stopped.
+  block::GuestTicket migration_ticket() const;
+  // Ends a handover without waiting for the guest's next request. This queue's stop waits for that.
+  void claim_volume(uint32_t index);
+  // If the last queue has just stopped, lets a migrated copy of the guest take the volume.
+  void offer_volume();
 
   void cancel();
   // Returns when no write can take effect any more.
@@ -63,11 +76,13 @@ class Device final : private Poller {
     explicit Queue(Loop& loop) : requests(loop) {}
     Virtqueue::Layout layout;
     bool enabled = false;
+    bool is_draining = false;
     Fd kick;
     Fd call;
     Fd error;
     std::optional<FdWatch> kick_watch;  // only wakes the reactor; none: the queue is stopping or stopped
     std::optional<Virtqueue> ring;
+    uint32_t digest = 0;  // 0: it has not run since the device started
     Scope requests;
   };
 
@@ -77,7 +92,13 @@ class Device final : private Poller {
 
   Queue& queue_at(uint32_t index);
   Result<Virtqueue> open_ring(uint32_t index);
+  bool has_work(const Queue& queue) const;
   bool may_fetch(const Queue& queue) const;
+  void fetch(Queue& queue);
+  Task<void> fetch_remaining(Queue* queue);
+  Task<void> await_claim();
+  bool is_logging() const { return (features_ & kFeatureLogAll) != 0; }
+  void mark_used_ring(const Queue& queue);
   Task<void> serve(Queue* queue, DescriptorChain chain);
   void fail(const Queue& queue, const Error& error);
 
@@ -87,6 +108,9 @@ class Device final : private Poller {
   uint64_t features_ = 0;
   std::shared_ptr<const GuestMemory> memory_ = std::make_shared<GuestMemory>();
   std::optional<InflightLog> inflight_;
+  std::optional<DirtyLog> dirty_log_;
+  bool has_had_dirty_log_ = false;
+  bool must_offer_ = false;
   std::map<uint32_t, Queue> queues_;
   std::vector<Queue*> running_;  // Invariant: each has a ring
   bool broken_ = false;

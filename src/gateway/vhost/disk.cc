@@ -29,11 +29,11 @@ BlockStatus block_status_of(Errc code) {
 // Without the flush feature, a driver knows that completed writes are durable, and sends no flushes.
 uint64_t Disk::features() const {
   return kFeatureSegmentsMax | kFeatureBlockSize | kFeatureTopology | kFeatureMultiQueue | kFeatureDiscard |
-         kFeatureWriteZeroes | (volume_.read_only() ? kFeatureReadOnly : 0);
+         kFeatureWriteZeroes | (volume_ != nullptr && volume_->read_only() ? kFeatureReadOnly : 0);
 }
 
 BlockConfig Disk::config() const {
-  const block::VolumeInfo& info = volume_.info();
+  const block::VolumeInfo& info = this->info();
   const auto page_blocks = static_cast<uint16_t>(mem::kPage / info.block_bytes);
   return {.sectors = info.bytes / kSectorBytes,
           .segments_max = kMaxDataSegments,
@@ -57,24 +57,21 @@ Task<Result<uint32_t>> Disk::execute(DescriptorChain* chain, CancelToken cancel)
   const auto header = chain->readable.take<BlockHeader>();
   std::byte& status = chain->writable.take_last_byte();
   Result<void> done;
-  switch (header.type) {
-    case BlockType::read:
-    case BlockType::write:
-      done = co_await transfer(header, chain, cancel);
-      break;
-    case BlockType::discard:
-    case BlockType::write_zeroes:
-      done = co_await clear(header.type, &chain->readable, cancel);
-      break;
-    case BlockType::flush:
-      break;
-    case BlockType::get_id: {
-      const std::string serial = id().to_string().substr(0, std::min(kSerialBytes, chain->writable.size()));
-      copy_to_guest(std::as_bytes(std::span(serial)), chain->writable);
-      break;
+  if (is_in_handover()) done = co_await claim(cancel);
+  if (cancel.cancelled()) co_return Error(cancel.reason());
+  if (done) {
+    switch (header.type) {
+      case BlockType::read:
+      case BlockType::write:
+        done = co_await transfer(header, chain, cancel);
+        break;
+      case BlockType::discard:
+      case BlockType::write_zeroes:
+        done = co_await clear(header.type, &chain->readable, cancel);
+        break;
+      default:
+        done = answer(header.type, chain->writable);
     }
-    default:
-      done = Error(Errc::unsupported, "its type is unknown");
   }
   if (cancel.cancelled()) co_return Error(cancel.reason());
   if (const auto more = done ? std::nullopt : failures_.open(pool_.loop().now())) {
@@ -85,8 +82,16 @@ Task<Result<uint32_t>> Disk::execute(DescriptorChain* chain, CancelToken cancel)
   co_return static_cast<uint32_t>(writable_bytes - chain->writable.size());
 }
 
+Result<void> Disk::answer(BlockType type, GuestBuffer& reply) {
+  if (type == BlockType::flush) return {};
+  if (type != BlockType::get_id) return Error(Errc::unsupported, "its type is unknown");
+  const std::string serial = id().to_string().substr(0, std::min(kSerialBytes, reply.size()));
+  copy_to_guest(std::as_bytes(std::span(serial)), reply);
+  return {};
+}
+
 Result<block::Range> Disk::range_of(uint64_t sector, uint64_t bytes) const {
-  const block::VolumeInfo& info = volume_.info();
+  const block::VolumeInfo& info = this->info();
   if (bytes > info.bytes || sector > (info.bytes - bytes) / kSectorBytes) {
     return Error(Errc::invalid_argument, "it extends beyond the end of the volume");
   }
@@ -108,22 +113,22 @@ Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, Ca
   }
   GuestBuffer& guest = writes ? chain->readable : chain->writable;
   CO_TRY(const block::Range range, range_of(header.sector, guest.size()));
-  if (must_claim()) CO_TRY(co_await guests_->claim(ticket_, cancel));
+  if (must_claim()) CO_TRY(co_await claim(cancel));
   while (guest.size() > 0) {
     const uint64_t offset = range.end() - guest.size();
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(guest.size(), block::Volume::kMaxTransfer));
-    if (!volume_.try_turn(length)) CO_TRY(co_await volume_.wait_for_turn(length, cancel));
+    if (!volume().try_turn(length)) CO_TRY(co_await volume().wait_for_turn(length, cancel));
     const uint64_t charged = std::max<uint64_t>(length, mem::kPage);
     CO_TRY(co_await buffer_.take(charged, cancel));
     const Turn share(buffer_, charged);
     CO_TRY(mem::BufChain data, co_await (writes ? pool_.alloc_chain(length, mem::Purpose::client, cancel)
-                                                : volume_.read(offset, length, cancel)));
+                                                : volume().read(offset, length, cancel)));
     // Without its front end, the guest may have been reset, and use this memory otherwise.
     if (cancel.cancelled()) co_return Error(cancel.reason());
     if (writes) {
       for (mem::Buf slice : data.slices()) copy_from_guest(guest, slice.writable_bytes());
       CO_TRY(check_memory());
-      CO_TRY(co_await volume_.write(offset, std::move(data), cancel));
+      CO_TRY(co_await volume().write(offset, std::move(data), cancel));
     } else {
       ASSERT(data.size() == length);
       for (const mem::Buf& slice : data.slices()) copy_to_guest(slice.bytes(), guest);
@@ -147,10 +152,10 @@ Task<Result<void>> Disk::clear(BlockType type, GuestBuffer* ranges, CancelToken 
     checked.emplace_back(range, type == BlockType::discard || one.flags == SectorRange::kUnmap);
   }
   CO_TRY(check_memory());
-  if (must_claim()) CO_TRY(co_await guests_->claim(ticket_, cancel));
-  if (!volume_.try_turn(0)) CO_TRY(co_await volume_.wait_for_turn(0, cancel));
+  if (must_claim()) CO_TRY(co_await claim(cancel));
+  if (!volume().try_turn(0)) CO_TRY(co_await volume().wait_for_turn(0, cancel));
   for (const auto& [range, unmaps] : checked) {
-    CO_TRY(co_await (unmaps ? volume_.discard(range, cancel) : volume_.zero(range, cancel)));
+    CO_TRY(co_await (unmaps ? volume().discard(range, cancel) : volume().zero(range, cancel)));
   }
   co_return Result<void>{};
 }

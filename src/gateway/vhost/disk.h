@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/log_gate.h"
-#include "block/guest_order.h"
+#include "block/guest_session.h"
 #include "block/held_volume.h"
 #include "gateway/vhost/queue/descriptor_chain.h"
 #include "mem/pool.h"
@@ -18,30 +18,41 @@ class Disk {
   // Of payload in flight. The pool's blocks can be four times as large as what they hold.
   static constexpr size_t kBufferBytes = size_t{16} << 20;
 
-  // All outlive the disk.
-  Disk(mem::Pool& pool, block::HeldVolume& volume, block::GuestOrder* guests, const BusFault& fault)
+  // All outlive the disk. Either `volume` or `guests` is null.
+  Disk(mem::Pool& pool, block::HeldVolume* volume, block::GuestSession* guests, const BusFault& fault)
       : pool_(pool),
         volume_(volume),
         guests_(guests),
-        ticket_(guests == nullptr ? block::GuestTicket() : guests->issue()),
+        guest_{.ticket = guests == nullptr ? block::GuestTicket() : guests->issue()},
         fault_(fault),
         buffer_(pool.loop(), kBufferBytes) {}
 
-  Id128 id() const { return volume_.info().id; }
+  Id128 id() const { return info().id; }
   uint64_t features() const;
   BlockConfig config() const;
-  block::GuestOrder* guests() const { return guests_; }
-  block::GuestTicket ticket() const { return ticket_; }
+  block::GuestSession* guests() const { return guests_; }
+  block::Guest& guest() { return guest_; }
+  block::GuestTicket ticket() const { return guest_.ticket; }
   // Without this call, the guest counts as new.
-  void set_ticket(block::GuestTicket ticket) { ticket_ = ticket; }
-  bool is_guest_replaced() const { return guests_ != nullptr && guests_->is_replaced(ticket_); }
+  void set_ticket(block::GuestTicket ticket) { guest_.ticket = ticket; }
+  bool is_guest_replaced() const { return guests_ != nullptr && guests_->is_replaced(ticket()); }
+
+  bool can_migrate() const { return guests_ == nullptr || guests_->can_migrate(); }
+  bool can_offer() const { return guests_ != nullptr && guests_->can_migrate() && !must_claim(); }
+  bool is_in_handover() const { return guests_ != nullptr && guests_->is_in_handover(ticket()); }
+  Task<Result<void>> claim(CancelToken cancel) { return guests_->admit(&guest_, cancel); }
 
   // Sets the request's status, and returns how many bytes it wrote to the guest. After an error the request must not
   // complete: it has no header or no room for a status (protocol_error), or was cancelled.
   Task<Result<uint32_t>> execute(DescriptorChain* chain, CancelToken cancel);
 
  private:
-  bool must_claim() const { return guests_ != nullptr && !guests_->is_current(ticket_); }
+  bool must_claim() const { return guests_ != nullptr && !guests_->is_current(ticket()); }
+  const block::VolumeInfo& info() const { return guests_ != nullptr ? guests_->info() : volume_->info(); }
+  // Unless must_claim().
+  block::HeldVolume& volume() const { return guests_ != nullptr ? guests_->volume() : *volume_; }
+  // Of requests that don't use the volume.
+  Result<void> answer(BlockType type, GuestBuffer& reply);
   Result<block::Range> range_of(uint64_t sector, uint64_t bytes) const;
   Result<void> check_memory() const;
   Task<Result<void>> transfer(BlockHeader header, DescriptorChain* chain, CancelToken cancel);
@@ -50,9 +61,9 @@ class Disk {
   void copy_to_guest(std::span<const std::byte> from, GuestBuffer& to);
 
   mem::Pool& pool_;
-  block::HeldVolume& volume_;
-  block::GuestOrder* const guests_;
-  block::GuestTicket ticket_;
+  block::HeldVolume* const volume_;
+  block::GuestSession* const guests_;
+  block::Guest guest_;
   const BusFault& fault_;
   Semaphore buffer_;
   LogGate failures_;

@@ -12,6 +12,7 @@ enum class Request : uint32_t {
   set_owner = 3,
   reset_owner = 4,
   set_mem_table = 5,
+  set_log_base = 6,
   set_vring_num = 8,
   set_vring_addr = 9,
   set_vring_base = 10,
@@ -44,9 +45,11 @@ struct Header {
 };
 
 // Among the virtio features.
+inline constexpr uint64_t kFeatureLogAll = uint64_t{1} << 26;
 inline constexpr uint64_t kFeatureProtocol = uint64_t{1} << 30;
 
 inline constexpr uint64_t kProtocolMultiQueue = 1 << 0;
+inline constexpr uint64_t kProtocolSharedLog = 1 << 1;
 inline constexpr uint64_t kProtocolReplyAck = 1 << 3;
 inline constexpr uint64_t kProtocolBackendRequests = 1 << 5;
 inline constexpr uint64_t kProtocolConfig = 1 << 9;
@@ -66,12 +69,19 @@ struct VringState {
 
 // In the front end's address space.
 struct VringAddresses {
+  static constexpr uint32_t kLogUsedRing = 1;
+
   uint32_t index = 0;
   uint32_t flags = 0;
   uint64_t descriptors = 0;
   uint64_t used = 0;
   uint64_t available = 0;
-  uint64_t log = 0;
+  uint64_t log = 0;  // where the used ring is in the dirty log
+};
+
+struct LogArea {
+  uint64_t bytes = 0;
+  uint64_t file_offset = 0;
 };
 
 // The regions follow.
@@ -104,6 +114,6 @@ struct InflightArea {
 
 static_assert(sizeof(Header) == 12 && sizeof(VringState) == 8 && sizeof(VringAddresses) == 40);
 static_assert(sizeof(MemoryTable) == 8 && sizeof(MemoryRegion) == 32);
-static_assert(sizeof(ConfigRange) == 12 && sizeof(InflightArea) == 24);
+static_assert(sizeof(ConfigRange) == 12 && sizeof(InflightArea) == 24 && sizeof(LogArea) == 16);
 
 }  // namespace cairn::vhost

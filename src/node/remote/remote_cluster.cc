@@ -30,8 +30,8 @@ RemoteCluster::RemoteCluster(const Context& context, const std::vector<srpc::Sha
                    .arena = context.arena,
                    .settings = settings_,
                    .keys = &keys_,
-                   .rails = nullptr,
-                   .connection_manager = nullptr,
+                   .rails = context.rails,
+                   .connection_manager = context.connection_manager,
                    .node = Id128::random(context.reactor.rng()),
                    .poll_group = 0}),
       metrics_(context.registry) {}

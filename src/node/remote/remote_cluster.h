@@ -24,6 +24,8 @@ class RemoteCluster final : public client::SrpcClient::Connectors {
     Registry& registry;
     mem::Pool& pool;
     const mem::Arena& arena;
+    const srpc::rdma::Rails* rails = nullptr;  // null: no RDMA
+    srpc::rdma::ConnectionManager* connection_manager = nullptr;
   };
   using MapReply = Result<srpc::Message<srpc::None>>;
   template <typename Method>

@@ -53,10 +53,11 @@ Task<Result<Id128>> RemoteVolume::find(std::string name, CancelToken cancel) {
     co_return Error(Errc::not_found, fmt::format("there is no volume '{}'; {}", name, cure));
   }
   CO_TRY(const block::VolumeRecord record, block::VolumeRecord::decode(**stored));
+  found_ = {.id = record.id, .name = record.name, .bytes = record.bytes, .block_bytes = record.block_bytes};
   co_return record.id;
 }
 
-Task<Result<void>> RemoteVolume::open(block::DirectClient own, CancelToken cancel) {
+Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, CancelToken cancel) {
   Reactor& reactor = context_.reactor;
   session_.emplace(
       block::DirectSession::Context{.loop = reactor,
@@ -68,7 +69,7 @@ Task<Result<void>> RemoteVolume::open(block::DirectClient own, CancelToken cance
                                     .client = cluster_.client(),
                                     .fetch_map = [this](CancelToken token) { return cluster_.fetch_map(token); }},
       std::move(own));
-  CO_TRY(co_await session_->open(cancel));
+  CO_TRY(co_await session_->open(found_, incoming, cancel));
   cluster_.watch_links();
   background_.spawn(&announce_lost_data, &reactor, &cluster_.client(), background_.token());
   co_return Result<void>{};

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "block/direct_session.h"
+#include "block/guest_session.h"
 #include "node/remote/remote_cluster.h"
 
 namespace cairn::node {
@@ -18,8 +18,8 @@ class RemoteVolume {
   // In this order. Of several nodes, the first that responds is asked for the map.
   Task<Result<void>> connect(std::vector<std::string> nodes, CancelToken cancel);
   Task<Result<Id128>> find(std::string name, CancelToken cancel);
-  Task<Result<void>> open(block::DirectClient own, CancelToken cancel);
-  block::DirectSession& session() { return *session_; }
+  Task<Result<void>> open(block::DirectClient own, bool incoming, CancelToken cancel);
+  block::GuestSession& session() { return *session_; }
   // Also after a failure. No request is left.
   Task<void> close();
 
@@ -28,7 +28,8 @@ class RemoteVolume {
 
   Context context_;
   RemoteCluster cluster_;
-  std::optional<block::DirectSession> session_;
+  block::VolumeInfo found_;
+  std::optional<block::GuestSession> session_;
   Scope background_;
 };
 

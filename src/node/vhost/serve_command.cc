@@ -19,6 +19,8 @@
 #include "node/vhost/socket_file.h"
 #include "reactor/signals.h"
 #include "srpc/key_file.h"
+#include "srpc/verbs/system_connection_manager.h"
+#include "srpc/verbs/system_verbs.h"
 
 namespace cairn::node {
 namespace {
@@ -36,6 +38,8 @@ struct ServeOptions {
   std::string qemu_version;
   bool tls = false;
   bool read_only = false;
+  bool incoming = false;
+  bool no_rdma = false;
   bool json = false;
 };
 
@@ -74,24 +78,28 @@ class VolumeDaemon {
     block::DirectClient own{.read_only = options_.read_only, .host = machine.nodename, .socket = socket_.path()};
     CO_TRY(own.volume, co_await remote_.find(options_.volume, stop));
     CO_TRY(own.identity, socket_.identity(own.volume));
-    co_return co_await remote_.open(std::move(own), stop);
+    co_return co_await remote_.open(std::move(own), options_.incoming, stop);
   }
 
   Task<Result<void>> serve() {
-    block::HeldVolume& volume = remote_.session().volume();
+    block::GuestSession& session = remote_.session();
     CO_TRY(const int listener, socket_.listen());
-    const ServedVolume served{volume.info(), socket_.path(), options_.read_only, qemu_};
+    const ServedVolume served{session.info(), socket_.path(), options_.read_only, qemu_};
     std::fputs((options_.json ? instructions_as_json(served) : instructions_as_text(served)).c_str(), stdout);
     std::fflush(stdout);
 
-    vhost::Server server({reactor_, pool_, volume, remote_.session().guests()}, listener, socket_.lock_file());
+    const vhost::Device::Context device{.reactor = reactor_,
+                                        .pool = pool_,
+                                        .volume = options_.read_only ? &session.volume() : nullptr,
+                                        .guests = options_.read_only ? nullptr : &session};
+    vhost::Server server(device, listener, socket_.lock_file());
     co_await until_signal_.join();
     // QEMU 7.2 gives up for good if it reconnects during the drain, and is then reset.
     socket_.withdraw();
     server.cancel();
     const Time until = reactor_.now() + kServeDrainTime;
     while (!server.is_idle() && reactor_.now() < until) (void)co_await reactor_.sleep(milliseconds(5));
-    co_await remote_.session().leave();
+    co_await session.leave();
     co_await server.close();
     co_return Result<void>{};
   }
@@ -119,9 +127,20 @@ Result<void> serve_volume(const ServeOptions& options) {
   SystemRng rng;
   Registry registry;
   TRY(const mem::Arena arena, mem::Arena::create(kServeMemoryBytes));
+  // Only the arena is registered. The guest's memory stays unpinned and out of the nodes' reach, and no device
+  // writes to it behind the dirty log.
+  const auto connection_manager = srpc::rdma::system_connection_manager();
+  const auto verbs = srpc::rdma::system_verbs();
+  const bool uses_rdma = !options.no_rdma && !options.tls;
+  const auto rails = uses_rdma ? open_srpc_rails(Settings().values(), *verbs, arena) : srpc::rdma::Rails();
+  if (rails.devices.empty() && !rails.problems.empty()) {
+    const auto present = verbs->devices();
+    if (present && !present->empty()) LOG(warn, "using TCP: {}", rails.problems.front());
+  }
   TRY(const auto reactor, Reactor::create({.rng = rng, .registry = registry}));
   mem::Pool pool(*reactor, registry, arena.memory(), reserve_of(kServeMemoryBytes));
-  VolumeDaemon daemon(options, {*reactor, registry, pool, arena}, keys, qemu);
+  VolumeDaemon daemon(
+      options, {*reactor, registry, pool, arena, uses_rdma ? &rails : nullptr, connection_manager.get()}, keys, qemu);
   return reactor->run_task(&VolumeDaemon::run, &daemon, &signals);
 }
 
@@ -159,6 +178,9 @@ int run_serve_command(int argc, const char* const* argv) {
       ->type_name("X.Y");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.read_only, "refuse all changes");
+  app.add_flag("--incoming", options.incoming,
+               "wait for a guest that migrates here, while another daemon has the volume");
+  app.add_flag("--no-rdma", options.no_rdma, "use TCP, also if this machine has an RDMA device");
   app.add_flag("--json", options.json, "print and log JSON");
   try {
     app.parse(argc, argv);

@@ -3,7 +3,7 @@
 // Faults: it is unplugged, or cut off from one node; it is killed, and its last writes may arrive seconds later.
 #pragma once
 
-#include "block/direct_session.h"
+#include "block/guest_session.h"
 #include "scenarios/cluster/cluster_world.h"
 
 namespace cairn::scenarios {
@@ -12,9 +12,9 @@ class SimDaemon {
  public:
   SimDaemon(ClusterWorld& world, mem::Pool& pool, SimLoop& loop, const block::DirectClient& own);
 
-  Task<Result<void>> open() { return session_.open(requests_.token()); }
+  Task<Result<void>> open(bool incoming = false) { return session_.open({}, incoming, requests_.token()); }
   block::HeldVolume& volume() { return session_.volume(); }
-  block::GuestOrder& guests() { return *session_.guests(); }
+  block::GuestSession& guests() { return session_; }
   // Cancelled when the process ends.
   Scope& requests() { return requests_; }
 
@@ -34,7 +34,7 @@ class SimDaemon {
   const Net::Node address_;
   SimConnectors connectors_;
   client::SrpcClient client_;
-  block::DirectSession session_;
+  block::GuestSession session_;
   Scope requests_;
   bool killed_ = false;
 };

@@ -57,18 +57,29 @@ Task<void> SimHypervisor::supervise() {
 
 Task<void> SimHypervisor::serve(SimDaemon* daemon) {
   const CancelToken token = daemon->requests().token();
-  if (!co_await daemon->open()) co_return daemon->requests().cancel();
+  if (!co_await daemon->open(incoming_)) co_return daemon->requests().cancel();
   SimGuest* guest = nullptr;
   while (co_await loop_.sleep(milliseconds(static_cast<int64_t>(world_.rng.below(400))), token)) {
-    if (guest == nullptr || daemon->guests().is_replaced(*guest->ticket)) guest = accept(daemon->guests());
+    if (guest == nullptr || guest->hangs_until == Time::never() || daemon->guests().is_replaced(*guest->ticket))
+      guest = accept(daemon->guests());
     if (guest == nullptr || loop_.now() < guest->hangs_until) continue;
+    if (guest->state == SimGuest::State::stopping) stop_queues(daemon->guests(), *guest);
+    if (guest->state == SimGuest::State::stopped) continue;
     if (co_await write_and_read(daemon, guest) || token.cancelled()) continue;
     ++guest->errors;
     if (guest->replaced && daemon->guests().is_replaced(*guest->ticket)) world_.coverage.hit("writers.guest_refused");
+    if (daemon->guests().is_on_standby()) guest = nullptr;
   }
 }
 
-SimGuest* SimHypervisor::accept(block::GuestOrder& order) {
+void SimHypervisor::stop_queues(block::GuestSession& session, SimGuest& guest) {
+  guest.state = SimGuest::State::stopped;
+  if (!session.is_current(*guest.ticket)) return;
+  guest.digest = static_cast<uint32_t>(world_.rng.next());
+  session.offer(block::GuestTicket::migrated(guest.digest));
+}
+
+SimGuest* SimHypervisor::accept(block::GuestSession& order) {
   std::vector<SimGuest*> connecting;
   for (SimGuest& guest : guests_) {
     if (guest.hypervisor == number_ && guest.hangs_until <= loop_.now()) connecting.push_back(&guest);
@@ -86,7 +97,13 @@ Task<Result<void>> SimHypervisor::write_and_read(SimDaemon* daemon, SimGuest* gu
   const auto value = static_cast<std::byte>(world_.rng.next());
   CO_TRY(mem::Buf page, co_await pool_.alloc(mem::kPage));
   std::ranges::fill(page.writable_bytes(), value);
-  CO_TRY(co_await daemon->guests().claim(*guest->ticket, token));
+  const auto save = [guest, token](block::GuestTicket ticket) -> Result<void> {
+    if (token.cancelled()) return Error(token.reason());
+    guest->ticket = ticket;
+    return {};
+  };
+  block::Guest front_end{*guest->ticket, save};
+  CO_TRY(co_await daemon->guests().admit(&front_end, token));
   CO_TRY(co_await daemon->volume().write(0, std::move(page), token));
   world_.check.that(!was_replaced, "a replaced guest on hypervisor {} writes again", number_);
   guest->first_success = std::min(guest->first_success, loop_.now());

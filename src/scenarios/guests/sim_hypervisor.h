@@ -3,12 +3,13 @@
 // succeeds once a later guest's has.
 //
 // Faults: the machine freezes or is unplugged; a guest hangs, and keeps its ticket; the daemon is stopped or killed;
-// the lock file is lost.
+// the lock file is lost; a guest and its migrated copies all resume.
 #pragma once
 
 #include <deque>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "scenarios/guests/sim_daemon.h"
@@ -17,8 +18,11 @@ namespace cairn::scenarios {
 
 struct SimGuest {
   uint32_t hypervisor = 0;
-  Time hangs_until{};
+  Time hangs_until{};                          // never: its QEMU has gone
   std::optional<block::GuestTicket> ticket{};  // none: it has not connected yet
+  enum class State : uint8_t { running, stopping, stopped };
+  State state = State::running;
+  uint32_t digest = 0;  // of its queues at their last stop
   // For the checks.
   Time first_success = Time::never();
   bool replaced = false;
@@ -37,6 +41,8 @@ class SimHypervisor {
 
   void freeze(Duration time) { loop_.freeze(time); }
   void set_unplugged(bool unplugged);
+  // For the next daemons. Returns the previous setting.
+  bool set_incoming(bool incoming) { return std::exchange(incoming_, incoming); }
   void lose_lock_file() { own_.identity = Id128::random(world_.rng); }
   // The supervisor starts the next daemon at `restart_at`.
   void end_daemon(bool kills, Time restart_at);
@@ -44,7 +50,8 @@ class SimHypervisor {
  private:
   Task<void> supervise();
   Task<void> serve(SimDaemon* daemon);
-  SimGuest* accept(block::GuestOrder& order);
+  SimGuest* accept(block::GuestSession& order);
+  void stop_queues(block::GuestSession& session, SimGuest& guest);
   Task<Result<void>> write_and_read(SimDaemon* daemon, SimGuest* guest);
 
   ClusterWorld& world_;
@@ -56,6 +63,7 @@ class SimHypervisor {
   mem::Pool pool_;
   block::DirectClient own_;
   std::vector<std::unique_ptr<SimDaemon>> daemons_;  // the network remembers those that have ended
+  bool incoming_ = false;
   bool unplugged_ = false;
   Time restart_at_ = Time::never();
   Scope scope_;

@@ -36,9 +36,15 @@ class WriterScenario {
   Result<Id128> create_volume();
   void disturb_nodes();
   void disturb_anything();
-  const SimGuest& start_only_guest();
+  SimGuest& start_only_guest();
   void disturb_owner(const SimGuest& owner);
   void expect_progress(const SimGuest& guest);
+  SimGuest& copy_guest(const SimGuest& source, uint32_t hypervisor);
+  // Returns the copy, which runs. The source is stopped.
+  SimGuest& migrate(SimGuest& source);
+  // Returns the guest that goes on.
+  SimGuest& disturb_handover(SimGuest& source, SimGuest& copy);
+  void run_migrations();
 
   const WriterPlan plan_;
   ClusterWorld world_;
@@ -123,9 +129,9 @@ void WriterScenario::disturb_anything() {
 }
 
 // As an operator would. Then the other daemons and the earlier guests come back.
-const SimGuest& WriterScenario::start_only_guest() {
+SimGuest& WriterScenario::start_only_guest() {
   for (SimGuest& guest : guests_) guest.hangs_until = Time::never();
-  const SimGuest& owner = guests_.emplace_back(SimGuest{.hypervisor = any_hypervisor()});
+  SimGuest& owner = guests_.emplace_back(SimGuest{.hypervisor = any_hypervisor()});
   for (SimHypervisor& hypervisor : hypervisors_) {
     hypervisor.end_daemon(true, Time::never());
     hypervisor.freeze({});
@@ -159,9 +165,77 @@ void WriterScenario::expect_progress(const SimGuest& guest) {
   world_.check.that(ended && guest.errors == 0, "the running guest has lost its disk, with {} errors", guest.errors);
 }
 
+SimGuest& WriterScenario::copy_guest(const SimGuest& source, uint32_t hypervisor) {
+  return guests_.emplace_back(SimGuest{.hypervisor = hypervisor,
+                                       .ticket = block::GuestTicket::migrated(source.digest),
+                                       .digest = source.digest,
+                                       .first_success = source.first_success,
+                                       .replaced = source.replaced});
+}
+
+SimGuest& WriterScenario::migrate(SimGuest& source) {
+  const auto to = static_cast<uint32_t>((source.hypervisor + 1 + rng_.below(kHypervisors - 1)) % kHypervisors);
+  for (SimGuest& guest : guests_) {
+    if (&guest != &source && (guest.hypervisor == to || guest.hypervisor == source.hypervisor))
+      guest.hangs_until = Time::never();
+  }
+  if (!hypervisors_[to].set_incoming(true)) hypervisors_[to].end_daemon(true, sim_.now());
+  source.state = SimGuest::State::stopping;
+  const auto has_stopped = [&] { return source.state == SimGuest::State::stopped; };
+  world_.check.that(world_.wait_until(has_stopped, seconds(90)), "the guest's queues don't stop");
+  return copy_guest(source, to);
+}
+
+SimGuest& WriterScenario::disturb_handover(SimGuest& source, SimGuest& copy) {
+  sim_.run_for(up_to(800));
+  const uint64_t fault = rng_.below(6);
+  SimHypervisor& destination = hypervisors_[copy.hypervisor];
+  if (fault == 0 && copy.ticket->is_provisional()) {
+    copy.hangs_until = Time::never();
+    destination.end_daemon(true, sim_.now() + up_to(20000));
+    if (rng_.chance(1, 2)) hypervisors_[source.hypervisor].end_daemon(true, sim_.now() + up_to(3000));
+    source.state = SimGuest::State::running;
+    world_.coverage.hit("writers.migration_failed");
+    return source;
+  }
+  if (fault == 1) hypervisors_[source.hypervisor].end_daemon(true, sim_.now() + up_to(3000));
+  if (fault == 2) source.state = SimGuest::State::running;
+  if (fault == 3) destination.end_daemon(rng_.chance(1, 2), sim_.now() + up_to(3000));
+  if (fault == 4) disturb_nodes();
+  if (fault == 5) hypervisors_[any_hypervisor()].freeze(up_to(5000));
+  const auto is_decided = [&] { return copy.successes > 0 || copy.errors > 0 || copy.replaced; };
+  world_.check.that(world_.wait_until(is_decided, seconds(150)), "a handover doesn't end");
+  source.state = SimGuest::State::running;
+  if (copy.successes > 0) return copy;
+  // A killed daemon may not have stored its offer.
+  world_.check.that(fault == 1 || fault == 2, "a migrated guest is refused after fault {}", fault);
+  return source;
+}
+
+void WriterScenario::run_migrations() {
+  Check& check = world_.check;
+  SimGuest* owner = &migrate(start_only_guest());
+  check.that(world_.wait_until([&] { return owner->successes > 0; }, block::Takeovers::kRejoinTime),
+             "a handover without faults takes as long as a takeover");
+  for (int i = 0; i < 3 && check.ok(); ++i) {
+    owner = &disturb_handover(*owner, migrate(*owner));
+    expect_progress(*owner);
+    world_.coverage.hit("writers.migration_disturbed");
+  }
+  for (int i = 0; i < 6 && check.ok(); ++i) {
+    SimGuest& guest = rng_.chance(1, 2) ? *owner : guests_[guests_.size() - 1 - rng_.below(3)];
+    guest.state = guest.state == SimGuest::State::running ? SimGuest::State::stopping : SimGuest::State::running;
+    sim_.run_for(up_to(1500));
+    copy_guest(guest, any_hypervisor());
+    sim_.run_for(up_to(800));
+    if (rng_.chance(1, 2)) disturb_anything();
+  }
+}
+
 RunOutcome WriterScenario::run() {
   Check& check = world_.check;
-  for (const auto* name : {"writers.guest_refused", "writers.owner_kept_by_node", "writers.owner_kept_by_cluster"})
+  for (const auto* name : {"writers.guest_refused", "writers.owner_kept_by_node", "writers.owner_kept_by_cluster",
+                           "writers.migration_failed", "writers.migration_disturbed"})
     world_.coverage.expect(name);
   start_nodes();
   const Result<Id128> volume = create_volume();
@@ -176,6 +250,7 @@ RunOutcome WriterScenario::run() {
       sim_.run_for(up_to(6000));
     }
   }
+  if (check.ok()) run_migrations();
   for (SimHypervisor& hypervisor : hypervisors_) hypervisor.stop();
   for (const auto& machine : world_.machines) stop_node(*machine, ClusterMachine::End::kill);
   return outcome_of(check, plan_, sim_, world_.coverage);

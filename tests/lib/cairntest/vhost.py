@@ -13,10 +13,11 @@ from cairntest import node as nodes
 from cairntest.cluster import eventually
 
 SECONDS = 120
-GET_FEATURES, SET_FEATURES, SET_MEM_TABLE = 1, 2, 5
+GET_FEATURES, SET_FEATURES, SET_MEM_TABLE, SET_LOG_BASE = 1, 2, 5, 6
 SET_NUM, SET_ADDR, SET_BASE, GET_BASE, SET_KICK, SET_CALL, SET_ERR = range(8, 15)
 GET_PROTOCOL, SET_PROTOCOL, SET_ENABLE, SET_CHANNEL, GET_CONFIG, GET_INFLIGHT, SET_INFLIGHT = 15, 16, 18, 21, 24, 31, 32
-READ_ONLY, EVENT_INDEX = 1 << 5, 1 << 29
+PAGE = 4096
+READ_ONLY, LOG_ALL, EVENT_INDEX = 1 << 5, 1 << 26, 1 << 29
 NEXT, WRITABLE, INDIRECT = 1, 2, 4
 READ, WRITE, FLUSH, GET_ID, DISCARD, ZEROES = 0, 1, 4, 8, 11, 13
 OK, IO_ERROR, UNSUPPORTED = range(3)
@@ -86,6 +87,7 @@ class FrontEnd:
 
     def __init__(self, path):
         self.path, self.socket, self.channel, self.inflight = path, None, None, None
+        self.log = None
         self.file = os.memfd_create("guest")
         os.ftruncate(self.file, MEMORY)
         self.memory = mmap.mmap(self.file, MEMORY)
@@ -106,7 +108,7 @@ class FrontEnd:
 
     def close(self):
         self.disconnect()
-        for fd in (self.file, self.kick, self.call, self.error):
+        for fd in filter(None, (self.file, self.kick, self.call, self.error, self.log)):
             os.close(fd)
 
     def send(self, request, payload=b"", fds=(), flags=1):
@@ -146,17 +148,44 @@ class FrontEnd:
         self.ask(SET_MEM_TABLE, struct.pack("<II", 2, 0) + b"".join(regions), [self.file] * 2)
 
     def start(self):
-        self.ask(SET_FEATURES, struct.pack("<Q", self.features & ~EVENT_INDEX))
+        self.send_features()
         self.inflight = self.inflight or self.ask(GET_INFLIGHT, struct.pack("<QQHHI", 0, 0, 1, QUEUE_SIZE, 0))
         self.ask(SET_INFLIGHT, *self.inflight)
         self.share_memory()
         self.ask(SET_NUM, struct.pack("<II", 0, QUEUE_SIZE))
         self.ask(SET_BASE, struct.pack("<II", 0, self.words[USED // 2 + 1]))
-        self.ask(SET_ADDR, struct.pack("<IIQQQQ", 0, 0, USER, USER + USED, USER + AVAILABLE, 0))
+        self.send_addresses()
         for request, fd in ((SET_ERR, self.error), (SET_CALL, self.call), (SET_KICK, self.kick)):
             self.ask(request, bytes(8), [fd])
+        if self.log:
+            self.send_log()
         self.ask(SET_ENABLE, struct.pack("<II", 0, 1))
         return self
+
+    def send_features(self):
+        self.ask(SET_FEATURES, struct.pack("<Q", self.features & ~EVENT_INDEX & ~(0 if self.log else LOG_ALL)))
+
+    def send_addresses(self):
+        self.ask(SET_ADDR, struct.pack("<IIQQQQ", 0, bool(self.log), USER, USER + USED, USER + AVAILABLE, USED))
+
+    def send_log(self):
+        self.ask(SET_LOG_BASE, struct.pack("<QQ", MEMORY // PAGE // 8, 0), [self.log])
+
+    def start_log(self):
+        self.log = os.memfd_create("log")
+        os.ftruncate(self.log, MEMORY // PAGE // 8)
+        self.send_log()
+        self.send_features()
+        self.send_addresses()
+
+    def dirty_pages(self):
+        bitmap = os.pread(self.log, MEMORY // PAGE // 8, 0)
+        return {page for page in range(MEMORY // PAGE) if bitmap[page // 8] >> page % 8 & 1}
+
+    def stop(self):
+        """The index of the next available request."""
+        self.ask(SET_ENABLE, bytes(8))
+        return struct.unpack("<II", self.ask(GET_BASE, bytes(8))[0])[1]
 
     def reset(self):
         self.ask(GET_BASE, bytes(8))
@@ -174,13 +203,14 @@ class FrontEnd:
         self.memory[address:self.free] = data
         return address
 
-    def offer(self, head, count=1):
+    def offer(self, head, count=1, kicks=True):
         index = self.words[AVAILABLE // 2 + 1]
         self.words[AVAILABLE // 2 + 2 + index % QUEUE_SIZE] = head
         self.words[AVAILABLE // 2 + 1] = (index + count) % 65536
-        os.eventfd_write(self.kick, 1)
+        if kicks:
+            os.eventfd_write(self.kick, 1)
 
-    def submit(self, kind, offset=0, data=b"", length=0):
+    def submit(self, kind, offset=0, data=b"", length=0, kicks=True):
         """The descriptors don't end where the header or the data do."""
         head = next(one for one in range(0, QUEUE_SIZE, 4) if one not in self.pending and one not in self.done)
         if not self.pending:
@@ -191,7 +221,7 @@ class FrontEnd:
             (request, 9, NEXT, head + 1), (request + 9, 7 + len(data), NEXT, head + 2),
             (reply, length + 1, WRITABLE, 0))
         self.pending[head] = (reply, reply + length)
-        self.offer(head)
+        self.offer(head, kicks=kicks)
         return head
 
     def wait(self, head):
@@ -241,6 +271,14 @@ class VhostMixin:
         disk = FrontEnd(daemon.path)
         self.addCleanup(disk.close)
         return disk.connect()
+
+    def copy_of(self, source, daemon):
+        """What a migration transfers of a stopped guest. It has not connected yet."""
+        copy = FrontEnd(daemon.path)
+        self.addCleanup(copy.close)
+        copy.memory[:source.free] = source.memory[:source.free]
+        copy.pending, copy.seen, copy.free = dict(source.pending), source.seen, source.free
+        return copy
 
     def serve(self, volume, *options):
         daemon = self.launch(volume, *options).wait_ready()

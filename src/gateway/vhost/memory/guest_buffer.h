@@ -17,6 +17,8 @@ class GuestBuffer {
  public:
   // What is left.
   uint64_t size() const { return size_; }
+  // Also what has been consumed.
+  std::span<const std::span<std::byte>> segments() const { return {segments_.data(), segments_.size()}; }
 
   void append(std::span<std::byte> segment) {
     ASSERT(!segment.empty());
@@ -30,12 +32,12 @@ class GuestBuffer {
     ASSERT(bytes <= size_);
     size_ -= bytes;
     for (size_t done = 0; done < bytes;) {
-      std::span<std::byte>& segment = segments_[first_];
+      const std::span<std::byte> segment = segments_[first_].subspan(offset_);
       const size_t length = std::min(segment.size(), bytes - done);
       visit(segment.first(length), done);
       done += length;
-      segment = segment.subspan(length);
-      if (segment.empty()) ++first_;
+      offset_ = length < segment.size() ? offset_ + length : 0;
+      if (offset_ == 0) ++first_;
     }
   }
 
@@ -61,6 +63,7 @@ class GuestBuffer {
  private:
   boost::container::small_vector<std::span<std::byte>, 3> segments_;
   size_t first_ = 0;
+  size_t offset_ = 0;  // in that segment
   uint64_t size_ = 0;
 };
 

@@ -43,4 +43,18 @@ Result<std::byte*> GuestMemory::find_ring(uint64_t address, uint64_t bytes, size
   return Error(Errc::protocol_error, "a ring is outside the guest's shared memory; all its memory needs share=on");
 }
 
+void GuestMemory::mark_dirty(const GuestBuffer& buffer, DirtyLog& log) const {
+  for (const std::span<std::byte> segment : buffer.segments()) {
+    for (const auto& [region, mapping] : regions_) {
+      const uint64_t offset =
+          reinterpret_cast<uintptr_t>(segment.data()) - reinterpret_cast<uintptr_t>(mapping->bytes().data());
+      if (offset < region.bytes) log.mark(region.guest_address + offset, segment.size());
+    }
+  }
+}
+
+void GuestMemory::mark_all_dirty(DirtyLog& log) const {
+  for (const Mapped& one : regions_) log.mark(one.region.guest_address, one.region.bytes);
+}
+
 }  // namespace cairn::vhost

@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "gateway/vhost/memory/dirty_log.h"
 #include "gateway/vhost/memory/guest_buffer.h"
 #include "gateway/vhost/memory/shared_mapping.h"
 #include "gateway/vhost/protocol.h"
@@ -19,6 +20,10 @@ class GuestMemory {
   Result<void> append_to(GuestBuffer& buffer, uint64_t address, uint64_t bytes) const;
   // A range of the front end's addresses, within one region.
   Result<std::byte*> find_ring(uint64_t address, uint64_t bytes, size_t alignment) const;
+
+  // `buffer` was made by this table.
+  void mark_dirty(const GuestBuffer& buffer, DirtyLog& log) const;
+  void mark_all_dirty(DirtyLog& log) const;
 
  private:
   struct Mapped {

@@ -6,7 +6,9 @@
 
 #include <optional>
 
-#include "block/guest_order.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "block/guest_ticket.h"
 
 namespace cairn::vhost {
 

@@ -16,7 +16,7 @@
 
 #include "base/fd.h"
 #include "base/id.h"
-#include "block/guest_order.h"
+#include "block/guest_ticket.h"
 #include "gateway/vhost/memory/shared_mapping.h"
 #include "gateway/vhost/protocol.h"
 #include "gateway/vhost/virtio.h"

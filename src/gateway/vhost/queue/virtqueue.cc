@@ -5,7 +5,15 @@
 #include <bit>
 #include <utility>
 
+#include "base/crc32c.h"
+
 namespace cairn::vhost {
+namespace {
+
+constexpr uint32_t kStampMask = 0xff000000;
+constexpr uint32_t kStampMark = 0xca000000;
+
+}  // namespace
 
 Result<Virtqueue> Virtqueue::open(const Layout& layout, std::shared_ptr<const GuestMemory> memory,
                                   InflightQueue* inflight, bool event_index) {
@@ -57,7 +65,7 @@ Result<DescriptorChain> Virtqueue::fetch(std::shared_ptr<const GuestMemory> memo
 void Virtqueue::complete(uint16_t head, uint32_t written_bytes) {
   ASSERT(in_flight_.test(head));
   in_flight_.reset(head);
-  used_entries()[next_used_ & (table_.size() - 1)] = {head, written_bytes};
+  next_used_entry() = {head, written_bytes};
   if (inflight_ != nullptr) inflight_->completing(head);
   store_shared(used_->index, ++next_used_);
   if (inflight_ != nullptr) inflight_->completed(head, next_used_);
@@ -84,6 +92,29 @@ void Virtqueue::enable_kicks() {
 // An event index asks for one kick only.
 void Virtqueue::disable_kicks() {
   if (!event_index_) store_shared(used_->flags, RingHeader::kNoNotifications);
+}
+
+uint32_t Virtqueue::digest() const {
+  if (!has_been_used()) return 0;
+  return crc32c(std::as_bytes(std::span(used_entries(), size()))) + 2U * next_used_;
+}
+
+// The driver reads entries in order, and reuses a head only after it has read its entry. So if a head appears twice,
+// the oldest entry has been read, or was never written.
+bool Virtqueue::may_be_full() const {
+  std::bitset<kMaxQueueSize> heads;
+  for (const UsedEntry& entry : std::span(used_entries(), size())) heads.set(load_shared(entry.head) & (size() - 1));
+  return heads.count() == size();
+}
+
+void Virtqueue::stamp(uint32_t random) {
+  if (!may_be_full()) store_shared(next_used_entry().written_bytes, kStampMark | (random & ~kStampMask));
+}
+
+bool Virtqueue::has_been_used() const {
+  // The index wraps around.
+  return next_used_ != 0 || (load_shared(next_used_entry().written_bytes) & kStampMask) == kStampMark ||
+         (size() > 1 && may_be_full());
 }
 
 }  // namespace cairn::vhost

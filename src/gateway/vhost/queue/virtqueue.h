@@ -35,7 +35,21 @@ class Virtqueue {
   void enable_kicks();
   void disable_kicks();
 
+  size_t size() const { return table_.size(); }
+  size_t used_ring_bytes() const { return sizeof(RingHeader) + size() * sizeof(UsedEntry) + sizeof(uint16_t); }
+
+  // The used ring identifies a guest across a migration: it travels with the memory, and only the device writes it.
+  // 0 for a ring that has not been used.
+  uint32_t digest() const;
+  // Makes the digest unique, by a number in the entry that the next completion overwrites.
+  void stamp(uint32_t random);
+  // False for a ring that the driver has just set up.
+  bool has_been_used() const;
+
  private:
+  // Whether the driver may have yet to read every entry of the used ring.
+  bool may_be_full() const;
+  UsedEntry& next_used_entry() const { return used_entries()[next_used_ & (size() - 1)]; }
   // The entry after the last one is the event index.
   const uint16_t* available_entries() const { return reinterpret_cast<const uint16_t*>(available_ + 1); }
   UsedEntry* used_entries() const { return reinterpret_cast<UsedEntry*>(used_ + 1); }

@@ -1,0 +1,201 @@
+#include "block/guest_session.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "block/direct/last_writer.h"
+#include "reactor/deadline.h"
+#include "reactor/turn.h"
+
+namespace cairn::block {
+namespace {
+
+// A migrated guest resumes soon after its queues have stopped. A paused one can stay so for days.
+constexpr Duration kFastHandoverPoll = milliseconds(25);
+constexpr Duration kFastHandoverPollTime = seconds(3);
+constexpr Duration kSlowHandoverPoll = milliseconds(500);
+// The source stores its offer after its queues have stopped, and may have to rejoin first.
+constexpr Duration kHandoverTimeout = seconds(30);
+constexpr Duration kLastOfferTimeout = seconds(2);
+
+Error no_matching_offer() { return {Errc::condition_failed, "the volume is not offered to this guest"}; }
+
+Error not_handed_over() {
+  return {Errc::permission_denied,
+          "the volume was not handed over to this guest, because another guest uses it or the source's daemon was "
+          "down: shut this one down, and resume the source's guest if there is one"};
+}
+
+}  // namespace
+
+GuestSession::GuestSession(DirectSession::Context context, DirectClient own)
+    : context_(std::move(context)),
+      own_(std::move(own)),
+      lock_(context_.loop, 1),
+      may_be_offered_(context_.loop),
+      scope_(context_.loop) {}
+
+Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToken cancel) {
+  CO_TRY(co_await lock_.take(1, cancel));
+  const Turn turn(lock_);
+  info_ = std::move(info);
+  Result<bool> standby = co_await begins_on_standby(incoming, cancel);
+  while (is_outage(standby.code())) {
+    CO_TRY(co_await context_.loop.sleep(kSlowHandoverPoll, cancel));
+    standby = co_await begins_on_standby(incoming, cancel);
+  }
+  if (!standby) co_return std::move(standby).error();
+  if (!*standby) co_return co_await join(true, cancel);
+  LOG(info, "on standby until a guest migrates here");
+  co_return Result<void>{};
+}
+
+Task<Result<bool>> GuestSession::begins_on_standby(bool incoming, CancelToken cancel) {
+  if (own_.read_only || (!incoming && !can_migrate())) co_return false;
+  if (!can_migrate()) {
+    co_return Error(Errc::condition_failed,
+                    "live migration needs cluster format 4: upgrade all nodes, then run 'cairn cluster upgrade'");
+  }
+  CO_TRY(const auto last, co_await load_last_writer(context_.client, own_.volume, {.cancel = cancel}));
+  if (last && last->identity == own_.identity) co_return false;
+  if (incoming || !last) co_return incoming;
+  CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
+  co_return loaded.record.offer&& loaded.record.offer->source == own_.identity;
+}
+
+Task<Result<void>> GuestSession::join(bool waits_for_slot, CancelToken cancel) {
+  ASSERT(!session_);
+  if (cancel.cancelled()) co_return Error(cancel.reason());
+  DirectSession::Context context = context_;
+  context.waits_for_slot = waits_for_slot;
+  auto session = std::make_unique<DirectSession>(std::move(context), own_);
+  Result<void> opened = co_await session->open(cancel);
+  if (opened && cancel.cancelled()) opened = Error(cancel.reason());
+  if (!opened) {
+    co_await session->leave();
+    co_await session->close();
+    co_return opened;
+  }
+  session_ = std::move(session);
+  may_be_offered_.set();
+  if (!own_.read_only && scope_.running() == 0) scope_.spawn(&GuestSession::watch_offers, this);
+  co_return opened;
+}
+
+bool GuestSession::is_replaced(GuestTicket ticket) const {
+  return ticket == GuestTicket::refused() || (!is_in_handover(ticket) && order().is_replaced(ticket));
+}
+
+Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
+  CO_TRY(co_await lock_.take(1, cancel));
+  const Turn turn(lock_);
+  Duration waited{};
+  while (!cancel.cancelled()) {
+    if (is_current(guest->ticket)) co_return Result<void>{};
+    if (guest->ticket == GuestTicket::refused()) co_return not_handed_over();
+    const Result<void> step = co_await (session_ ? claim(guest, cancel) : acquire(guest->ticket, cancel));
+    if (step || co_await release_if_superseded()) continue;
+    const bool is_taken = step.code() == Errc::already_exists;
+    if (!is_taken && step.code() != Errc::condition_failed && !is_outage(step.code())) co_return step;
+    const Duration pause = is_taken || waited > kFastHandoverPollTime ? kSlowHandoverPoll : kFastHandoverPoll;
+    CO_TRY(co_await context_.loop.sleep(pause, cancel));
+    if (!is_outage(step.code())) waited = waited + pause;
+    if (waited > kHandoverTimeout && guest->ticket.is_provisional()) {
+      CO_TRY(guest->replace_ticket(GuestTicket::refused()));
+    }
+  }
+  co_return Error(cancel.reason());
+}
+
+Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel) {
+  CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
+  GuestRecord record = loaded.record;
+  if (record.is_offered_to(ticket)) {
+    record.offer->successor = own_.identity;
+    CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
+  } else if (ticket.is_migrated()) {
+    co_return no_matching_offer();
+  } else if (!ticket.is_provisional() && ticket < record.last) {
+    co_return GuestOrder::replaced_error();
+  }
+  // Without an offer, this is a takeover like that of a daemon that starts.
+  const Result<void> joined = co_await join(false, cancel);
+  if (joined) LOG(info, "this daemon now has the volume");
+  // The volume also seems gone to a writer that another one has overtaken. Only a deleted one loses its record.
+  const bool is_taken = is_direct_refusal(joined.code()) || (joined.code() == Errc::not_found && loaded.guest_value);
+  if (is_taken) co_return Error(Errc::already_exists, joined.error().message());
+  co_return joined;
+}
+
+Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
+  GuestOrder& guests = order();
+  if (guest->ticket == GuestTicket::pending()) CO_TRY(guest->replace_ticket(guests.issue()));
+  if (guest->ticket.is_migrated()) {
+    CO_TRY(co_await guests.sync_offer(cancel));
+    if (!guests.is_offered_to(guest->ticket)) co_return no_matching_offer();
+  }
+  if (guests.must_redeem(guest->ticket)) {
+    CO_TRY(const GuestTicket next, co_await guests.redeem(guest->ticket, cancel));
+    CO_TRY(guest->replace_ticket(next));
+  }
+  const Result<void> claimed = co_await guests.claim(guest->ticket, cancel);
+  // The batch of a cancelled redeem() may have been applied only now.
+  if (!claimed && guests.must_redeem(guest->ticket)) co_return Error(Errc::condition_failed);
+  co_return claimed;
+}
+
+void GuestSession::offer(GuestTicket to) {
+  ASSERT(session_ && can_migrate());
+  order().offer(to);
+  polls_fast_until_ = context_.loop.now() + kFastHandoverPollTime;
+  may_be_offered_.set();
+}
+
+Task<bool> GuestSession::release_if_superseded() {
+  if (!session_ || !order().is_superseded()) co_return false;
+  info_ = info();
+  const std::unique_ptr<DirectSession> session = std::move(session_);
+  co_await session->leave();
+  co_await session->close();
+  LOG(info, "the volume is handed over; on standby until a guest migrates here");
+  co_return true;
+}
+
+Task<void> GuestSession::watch_offers() {
+  Loop& loop = context_.loop;
+  const CancelToken token = scope_.token();
+  while (!token.cancelled()) {
+    may_be_offered_.reset();
+    if (!session_ || !order().is_offered()) {
+      (void)co_await may_be_offered_.wait(token);
+      continue;
+    }
+    if (co_await lock_.take(1, token)) {
+      const Turn turn(lock_);
+      if (session_) (void)co_await order().sync_offer(token);
+      (void)co_await release_if_superseded();
+    }
+    Deadline next(loop, loop.now() + (loop.now() < polls_fast_until_ ? kFastHandoverPoll : kSlowHandoverPoll), token);
+    (void)co_await may_be_offered_.wait(next.token());
+  }
+}
+
+Task<void> GuestSession::leave() {
+  scope_.cancel();
+  (void)co_await lock_.take();
+  const Turn turn(lock_);
+  co_await scope_.join();
+  if (!session_) co_return;
+  if (!own_.read_only) {
+    // A script may stop the source's daemon as soon as QEMU reports that the migration is complete.
+    Deadline soon(context_.loop, context_.loop.now() + kLastOfferTimeout, CancelToken());
+    (void)co_await order().sync_offer(soon.token());
+  }
+  co_await session_->leave();
+}
+
+Task<void> GuestSession::close() {
+  if (session_) co_await session_->close();
+}
+
+}  // namespace cairn::block

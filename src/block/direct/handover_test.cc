@@ -1,0 +1,130 @@
+// The offer of a volume to a migrated guest. The scenario "writers" has the sessions around it.
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "block/direct/takeovers.h"
+#include "block/guest_order.h"
+#include "block/testing/block_world.h"
+
+namespace cairn::block {
+namespace {
+
+class Handover : public ::testing::Test {
+ protected:
+  static constexpr GuestTicket kCopy = GuestTicket::migrated(1234);
+
+  void SetUp() override {
+    set_format(control::kScaleFormat);
+    open_next_daemon();
+    source_ = order_->issue();
+    ASSERT_EQ(claim(source_), Errc::ok);
+    order_->offer(kCopy);
+    ASSERT_EQ(sync(), Errc::ok);
+  }
+
+  void set_format(uint32_t format) {
+    control::ClusterMap map = world_.client.map();
+    map.format = format;
+    world_.client.set_map(std::move(map));
+  }
+  DirectClient next_daemon() {
+    return {.identity = Id128::random(world_.loop.rng()),
+            .generation = last_ ? last_->generation + 1 : 1,
+            .guests_are_recorded = true};
+  }
+  void open_next_daemon() {
+    const std::optional<DirectClient> predecessor = std::exchange(last_, next_daemon());
+    order_.emplace(world_.loop, world_.client, *last_);
+    ASSERT_TRUE(world_.loop.run(&GuestOrder::open, &*order_, predecessor, CancelToken()));
+  }
+  Errc claim(GuestTicket ticket) { return world_.loop.run(&GuestOrder::claim, &*order_, ticket, CancelToken()).code(); }
+  Errc sync() { return world_.loop.run(&GuestOrder::sync_offer, &*order_, CancelToken()).code(); }
+  Result<GuestTicket> redeem(GuestTicket ticket) {
+    return world_.loop.run(&GuestOrder::redeem, &*order_, ticket, CancelToken());
+  }
+  LoadedGuestRecord load() {
+    return *world_.loop.run(&load_guest_record, std::ref(world_.client), Id128(), client::CallContext{});
+  }
+  Errc store(const LoadedGuestRecord& before, const GuestRecord& after) {
+    return world_.loop.run(&store_guest_record, std::ref(world_.client), Id128(), before, after, client::CallContext{})
+        .code();
+  }
+
+  BlockWorld world_;
+  std::optional<DirectClient> last_;
+  std::optional<GuestOrder> order_;
+  GuestTicket source_;
+};
+
+TEST_F(Handover, OnlyOneMatchingCopyGetsTheVolume) {
+  open_next_daemon();
+  EXPECT_FALSE(redeem(GuestTicket::migrated(4321)));
+  EXPECT_EQ(claim(*redeem(kCopy)), Errc::ok);
+  EXPECT_FALSE(redeem(kCopy));
+  EXPECT_FALSE(redeem(source_));
+  EXPECT_EQ(claim(source_), Errc::permission_denied);
+}
+
+TEST_F(Handover, AResumedSourceWithdrawsTheOffer) {
+  EXPECT_FALSE(order_->is_current(source_));
+  EXPECT_EQ(claim(source_), Errc::ok);
+  open_next_daemon();
+  EXPECT_FALSE(redeem(kCopy));
+}
+
+TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
+  open_next_daemon();
+  const GuestTicket unclaimed = *redeem(kCopy);
+  last_ = next_daemon();  // It dies before it has stored anything.
+  open_next_daemon();
+  EXPECT_EQ(claim(*redeem(source_)), Errc::ok);
+  EXPECT_EQ(claim(unclaimed), Errc::permission_denied);
+}
+
+TEST_F(Handover, ADelayedOfferFailsOnceTheSourceHasResumed) {
+  const GuestRecord offered = load().record;
+  ASSERT_EQ(claim(source_), Errc::ok);
+  order_->offer(kCopy);
+  const LoadedGuestRecord before = load();
+  ASSERT_EQ(claim(source_), Errc::ok);
+  EXPECT_EQ(store(before, offered), Errc::condition_failed);
+}
+
+TEST_F(Handover, ADaemonThatKnowsNoOffersVoidsThem) {
+  const LoadedGuestRecord before = load();
+  last_ = DirectClient{.generation = 2};
+  ASSERT_EQ(store(before, {.writer_generation = 2, .last = source_}), Errc::ok);
+  open_next_daemon();
+  EXPECT_FALSE(redeem(kCopy));
+  EXPECT_TRUE(order_->is_current(source_));
+}
+
+TEST_F(Handover, ADaemonWithoutTicketsVoidsIt) {
+  last_ = DirectClient{.generation = 2, .host = "other"};
+  open_next_daemon();
+  EXPECT_FALSE(redeem(kCopy));
+  EXPECT_FALSE(redeem(source_));
+}
+
+TEST_F(Handover, OnlyTheSuccessorIsSparedTheWait) {
+  const DirectClient successor = next_daemon();
+  const auto admit = [&](const DirectClient& daemon) {
+    const bool is_handover =
+        *world_.loop.run(&is_successor, std::ref(world_.client), daemon, last_, client::CallContext{});
+    return Takeovers().admit(daemon, last_, is_handover, world_.loop.now()).code();
+  };
+  EXPECT_EQ(admit(successor), Errc::busy);
+  GuestRecord asked = load().record;
+  asked.offer->successor = successor.identity;
+  ASSERT_EQ(store(load(), asked), Errc::ok);
+  EXPECT_EQ(admit(successor), Errc::ok);
+  EXPECT_EQ(admit(next_daemon()), Errc::busy);
+  EXPECT_EQ(claim(source_), Errc::permission_denied);
+  EXPECT_TRUE(order_->is_superseded());
+}
+
+}  // namespace
+}  // namespace cairn::block

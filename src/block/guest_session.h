@@ -1,0 +1,90 @@
+// GuestSession: a daemon's access to its volume, which follows a guest that migrates. The daemon either has a
+// DirectSession, or is on standby. docs/decisions/0180-live-migration.md has the reasons.
+//
+//   source                          system group                destination, on standby
+//   the queues stop: offer() ─────▶ offer
+//                                   offer + successor ◀──────── admit(): its guest matches the offer
+//   leaves, and is on standby ◀──── (polled)                    joins, without the wait of a takeover
+//                                   offer + new ticket ◀─────── the front end gets that ticket
+//                                   new ticket ◀─────────────── the first request starts
+//
+// Until the last step, the source's guest can take the volume back in the same way.
+//
+// Invariant: a session is given up only while the volume is offered, when no request uses it.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "block/direct_session.h"
+
+namespace cairn::block {
+
+struct Guest {
+  GuestTicket ticket{};
+  // Saves a new ticket where the next daemon finds it.
+  std::function<Result<void>(GuestTicket)> save{};
+
+  Result<void> replace_ticket(GuestTicket next) {
+    if (save) TRY(save(next));
+    ticket = next;
+    return {};
+  }
+};
+
+class GuestSession {
+ public:
+  GuestSession(DirectSession::Context context, DirectClient own);
+
+  // As DirectSession::open(). But unless it had the volume last, a daemon begins on standby if it is `incoming`, or is
+  // the source of an unfinished handover. `info` is for that time.
+  Task<Result<void>> open(VolumeInfo info, bool incoming, CancelToken cancel);
+  // As DirectSession has them. The tokens of all other calls have been cancelled.
+  Task<void> leave();
+  Task<void> close();
+
+  bool is_on_standby() const { return session_ == nullptr; }
+  // On standby, the size may be out of date.
+  const VolumeInfo& info() const { return session_ ? session_->volume().info() : info_; }
+  // A writer's is valid from admit() until offer().
+  HeldVolume& volume() { return session_->volume(); }
+
+  // The rest is for writers. These four are as GuestOrder has them.
+  GuestTicket issue() { return session_ ? order().issue() : GuestTicket::pending(); }
+  GuestTicket issue_late() { return session_ ? order().issue_late() : GuestTicket::refused(); }
+  bool is_current(GuestTicket ticket) const { return session_ && order().is_current(ticket); }
+  bool is_replaced(GuestTicket ticket) const;
+
+  bool can_migrate() const { return context_.client.map().format >= control::kScaleFormat; }
+  // Such a guest must complete no request at all before admit(), since its queues identify it.
+  bool is_in_handover(GuestTicket ticket) const {
+    return !session_ || ticket.is_provisional() || order().is_offered_to(ticket);
+  }
+  // Makes the guest current, which may change its ticket. It waits for as long as the cluster is unavailable.
+  // Errors: permission_denied, not_found, the token's reason.
+  Task<Result<void>> admit(Guest* guest, CancelToken cancel);
+  // The current guest has stopped its queues, and none of its requests is in flight.
+  void offer(GuestTicket to);
+
+ private:
+  GuestOrder& order() const { return *session_->guests(); }
+  Task<Result<bool>> begins_on_standby(bool incoming, CancelToken cancel);
+  Task<Result<void>> join(bool waits_for_slot, CancelToken cancel);
+  // One step of admit() each. Errors that ask for another try: condition_failed, already_exists, those of an outage.
+  Task<Result<void>> acquire(GuestTicket ticket, CancelToken cancel);
+  Task<Result<void>> claim(Guest* guest, CancelToken cancel);
+  // True: another daemon wants the offered volume or has it, and this one is now on standby.
+  Task<bool> release_if_superseded();
+  Task<void> watch_offers();
+
+  const DirectSession::Context context_;
+  const DirectClient own_;
+  VolumeInfo info_;
+  std::unique_ptr<DirectSession> session_;  // Invariant: it is open, and changes only under lock_
+  Semaphore lock_;
+  Event may_be_offered_;
+  Time polls_fast_until_{};
+  Scope scope_;
+};
+
+}  // namespace cairn::block

@@ -1,0 +1,98 @@
+#!/usr/bin/env python3
+"""Live migration between two daemons, with a front end that sends QEMU's messages in QEMU's order."""
+
+import pathlib
+import struct
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import suite, vhost  # noqa: E402
+from cairntest.cluster import Member  # noqa: E402
+from cairntest.vhost import IO_ERROR, OK, PAGE, READ, WRITE  # noqa: E402
+
+A, B = b"a" * PAGE, b"b" * PAGE
+
+
+class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
+    def setUp(self):
+        self.members = [self.enterContext(Member())]
+        self.members[0].answer("volume", "create", "v", "16MiB")
+        self.first, self.source = self.serve("v")
+        self.source.write(0, A)
+        self.second = self.launch("v", "--incoming").wait_ready()
+
+    def test_the_log_has_all_that_the_daemon_wrote(self):
+        node, source = self.members[0], self.source
+        node.pause()
+        try:
+            head = source.submit(READ, 0, length=2 * vhost.BORDER)  # in both regions, and begun before the log
+            self.assertEqual(source.status(vhost.FLUSH), OK)
+            source.start_log()
+        finally:
+            node.resume()
+        source.stop()
+        start, end = source.pending[head]
+        self.assertEqual(source.dirty_pages(), {vhost.USED // PAGE, *range(start // PAGE, end // PAGE + 1)})
+        self.assertEqual(self.copy_of(source, self.second).connect(plugs_in=True).wait(head)[1][:PAGE], A)
+
+    def test_all_pages_are_dirty_after_a_restart_of_the_daemon(self):
+        self.source.start_log()
+        self.first.kill()
+        self.first.start()
+        self.source.connect().write(0, B)
+        self.assertEqual(len(self.source.dirty_pages()), vhost.MEMORY // PAGE)
+
+    def test_a_stop_completes_requests_that_were_never_kicked(self):
+        source = self.source
+        head = source.submit(WRITE, 0, B, kicks=False)
+        self.assertEqual(source.stop(), 2)
+        self.assertEqual(source.wait(head)[0], OK)
+
+    def test_a_stop_overwrites_no_unread_completion(self):
+        source = self.source
+        for head in range(vhost.QUEUE_SIZE):
+            header = source.place(struct.pack("<IIQ16x", vhost.FLUSH, 0, 0))
+            table = source.place(vhost.descriptors((header, 16, vhost.NEXT, 1), (header + 16, 1, vhost.WRITABLE, 0)))
+            source.memory[16 * head:16 * head + 16] = vhost.descriptors((table, 32, vhost.INDIRECT, 0))
+            source.offer(head)
+        source.stop()
+        entries = struct.iter_unpack("<II", source.memory[vhost.USED + 4:vhost.USED + 4 + 8 * vhost.QUEUE_SIZE])
+        self.assertEqual(sorted(entries), [(head, 1) for head in range(vhost.QUEUE_SIZE)])
+
+    def test_daemons_restart_around_the_handover(self):
+        self.source.stop()
+        copy = self.copy_of(self.source, self.second)
+        self.first.stop()
+        self.first.start()
+        self.source.connect()  # QEMU starts the queues although its guest is paused.
+        copy.connect()
+        for data in (B, A):  # before and after the copy has its ticket
+            self.second.kill()
+            self.second.start()
+            copy.connect().write(0, data)
+        self.assertEqual(self.source.status(WRITE, 0, B), IO_ERROR)
+
+    def test_an_outdated_copy_is_refused_by_any_daemon(self):
+        self.source.stop()
+        copies = [self.copy_of(self.source, daemon) for daemon in (self.second, self.first)]
+        copies[0].connect()  # It is paused, and has only reconnected.
+        self.source.start().write(0, B)
+        self.source.stop()
+        self.source.disconnect()
+        copies[1].connect(plugs_in=True)
+        for copy, head in [(copy, copy.submit(WRITE, 0, A)) for copy in copies]:
+            self.assertEqual(copy.wait(head)[0], IO_ERROR)
+        self.second.wait_for_log("was not handed over")
+        self.assertEqual(self.source.connect().read(0, PAGE), B)
+
+    def test_a_new_guest_gets_the_volume_only_when_the_other_daemon_ends(self):
+        self.source.stop()
+        new = self.attach(self.second)
+        head = new.submit(READ, 0, length=PAGE)
+        self.source.start().write(0, B)
+        self.first.stop()
+        self.assertEqual(new.wait(head), (OK, B))
+
+
+if __name__ == "__main__":
+    suite.main()
