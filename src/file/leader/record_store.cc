@@ -119,6 +119,10 @@ uint64_t RecordStore::available_bytes() const {
       if (other.pool != pool() || std::ranges::count(other.replicas, place) == 0) continue;
       shard_share_ += control::share_of(map, engine::GroupId(number));
     }
+    // A shard with narrow volumes may have almost none of the hash range.
+    double shards = 0;
+    for (const control::DeviceEntry& device : map.devices) shards += device.shards;
+    shard_share_ = std::max(shard_share_, 0.25 / shards);
   }
   return static_cast<uint64_t>(static_cast<double>(free - std::min(free, usage.reserve_bytes)) / shard_share_);
 }
