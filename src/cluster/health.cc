@@ -109,7 +109,10 @@ bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition
   }
   const auto is_splitting = [](const GroupCondition& group) { return group.leader && !group.stable; };
   if (std::ranges::any_of(groups, is_splitting) || plan_splits(survey, groups)) return true;
-  for (const GroupCondition& group : groups) load.group_bytes.push_back(group.bytes);
+  for (const GroupCondition& group : groups) {
+    load.group_bytes.push_back(group.bytes);
+    load.narrow_bytes.push_back(group.usage.narrow_bytes);
+  }
   return control::next_move(survey.map, load).value_or(std::nullopt).has_value();
 }
 

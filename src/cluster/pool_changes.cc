@@ -306,6 +306,7 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
     if (entry.name != name) return {};
     entry.name = fmt::format("(removed {})", pool.value);
     entry.removed = true;
+    entry.pending_widths.clear();
     entry.storage_classes.clear();
     entry.had_storage_classes = false;
     entry.index_pool = control::kDefaultPool;

@@ -5,6 +5,8 @@
 #include <limits>
 #include <map>
 
+#include "control/shard_loads.h"
+
 namespace cairn::cluster {
 namespace {
 
@@ -40,6 +42,33 @@ Capacity capacity_of(const control::Topology& topology, control::PoolId pool, co
   return capacity;
 }
 
+// The fullest shard does not limit narrow volumes, because the balancer relieves it.
+uint64_t available_with_moves(const control::Topology& topology, control::PoolId pool,
+                              const std::vector<ReportedShard>& shards, uint64_t narrow_bytes, uint64_t by_range,
+                              double serving_share) {
+  const control::ReplicaRule rule = topology.map().rule_of(pool);
+  std::map<uint32_t, double> by_domain;
+  uint64_t smallest = UINT64_MAX;
+  for (const auto& [slot, report] : shards) {
+    if (!topology.allows(pool, slot.device) || !report->problem.empty() || report->total_bytes == 0) continue;
+    smallest = std::min(smallest, report->total_bytes);
+    // Moves need some free space.
+    const uint64_t usable = report->free_bytes() - std::min(report->free_bytes(), report->total_bytes / 10);
+    by_domain[topology.domain_of(rule.domain, slot.device)] += static_cast<double>(usable);
+  }
+  std::vector<double> rooms;
+  double rest = 0;
+  for (const auto& [domain, room] : by_domain) rest += rooms.emplace_back(room);
+  std::ranges::sort(rooms, std::greater());
+  // A domain takes one replica at most, so the others must hold the remaining ones.
+  const size_t replicas = std::min<size_t>(rule.replicas, rooms.size());
+  double writable = rest;
+  for (size_t i = 0; i < replicas; rest -= rooms[i++])
+    writable = std::min(writable, rest / static_cast<double>(replicas - i));
+  const double more = std::max(0.0, writable * serving_share - static_cast<double>(by_range));
+  return by_range + static_cast<uint64_t>(more * control::narrowness(narrow_bytes, smallest));
+}
+
 PoolSummary summarise_pool(const control::Topology& topology, control::PoolId pool,
                            const std::vector<ReportedShard>& shards, const std::vector<GroupCondition>& groups,
                            const BucketIndexes& buckets) {
@@ -60,9 +89,11 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
   std::vector<double> shares(topology.shard_count());
   std::map<uint32_t, PoolSummary::Device> devices;
   double serving_share = 0;
+  uint64_t narrow_bytes = 0;
   for (const engine::GroupId id : entry.groups) {
     const GroupCondition& group = groups[id.value];
     summary.stored_bytes += group.bytes;
+    narrow_bytes += group.usage.narrow_bytes;
     summary.degraded_groups += group.is_degraded() ? 1 : 0;
     summary.unavailable_groups += group.leader ? 0 : 1;
     summary.misplaced_groups += is_misplaced(group) ? 1 : 0;
@@ -80,6 +111,8 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
     summary.devices.push_back(std::move(device));
   }
   summary.capacity = capacity_of(topology, pool, shards, shares, serving_share);
+  if (uint64_t& available = summary.capacity.available_bytes; narrow_bytes > 0)
+    available = available_with_moves(topology, pool, shards, narrow_bytes, available, serving_share);
   if (entry.code) {
     for (uint64_t* raw : {&summary.stored_bytes, &summary.capacity.available_bytes})
       *raw = *raw / entry.code.width() * entry.code.data;

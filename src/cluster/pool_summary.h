@@ -15,7 +15,8 @@ struct Capacity {
   uint64_t total_bytes = 0;
   uint64_t used_bytes = 0;
   uint64_t reserve_bytes = 0;
-  // What clients can write to this pool alone, spread over its groups, until the first shard is full.
+  // What clients can write to this pool alone, spread over its groups, until the first shard is full. With narrow
+  // volumes, whose groups move to where the space is, until the shards are too full for that.
   uint64_t available_bytes = 0;
 };
 

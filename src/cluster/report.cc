@@ -80,6 +80,27 @@ FragmentReport decode_fragments(const proto::Fragments& in) {
           in.obstacle(), in.doubts()};
 }
 
+void encode_usage(const control::GroupUsage& usage, proto::Usage& out) {
+  out.set_load(usage.load);
+  out.set_measured_ms(usage.measured_for.ms());
+  out.set_narrow_bytes(usage.narrow_bytes);
+  out.set_counting(usage.counting);
+  for (const control::WindowUsage& window : usage.windows) {
+    proto::WindowUsage& added = *out.add_windows();
+    added.set_window(window.window);
+    added.set_bytes(window.bytes);
+    added.set_load(window.load);
+    added.set_shared_load(window.shared_load);
+  }
+}
+
+control::GroupUsage decode_usage(const proto::Usage& in) {
+  control::GroupUsage usage{in.load(), duration_of(in.measured_ms()), in.narrow_bytes(), in.counting()};
+  for (const proto::WindowUsage& one : in.windows())
+    usage.windows.push_back({static_cast<engine::Window>(one.window()), one.bytes(), one.load(), one.shared_load()});
+  return usage;
+}
+
 Alarm decode_alarm(const proto::Alarm& in) {
   using LostKeys = Alarm::LostKeys;
   const auto lost_keys =
@@ -144,6 +165,7 @@ ReplicaReport report_of(const replica::Group& group) {
   if (log == nullptr) {
     report.member = group.member().value;
     report.leads = status.leads;
+    report.usage = group.meter().usage();
     report.membership_committed = !group.split_pending();
     report.voters = report.in_sync = {0};
     return report;
@@ -155,6 +177,7 @@ ReplicaReport report_of(const replica::Group& group) {
   report.leads = log->health().has_value() && raft.has_applied_all();
   if (!report.leads) return report;
   const raft::Members& members = raft.log().members();
+  report.usage = group.meter().usage();
   report.term = raft.term().value;
   report.membership_committed = !members.is_joint() && raft.log().members_since() <= raft.commit();
   for (const raft::MemberId member : members.all()) {
@@ -233,6 +256,7 @@ std::string NodeReport::encode() const {
     out.set_term(replica.term);
     if (replica.log) encode_log(*replica.log, *out.mutable_log());
     out.mutable_earlier_voters()->Assign(replica.earlier_voters.begin(), replica.earlier_voters.end());
+    if (replica.usage != control::GroupUsage()) encode_usage(replica.usage, *out.mutable_usage());
     out.set_corrupt(replica.corrupt);
     if (replica.fragments) encode_fragments(*replica.fragments, *out.mutable_fragments());
     out.set_membership_committed(replica.membership_committed);
@@ -300,6 +324,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                .in_sync = {replica.in_sync().begin(), replica.in_sync().end()}});
     report.replicas.back().earlier_voters.assign(replica.earlier_voters().begin(), replica.earlier_voters().end());
     report.replicas.back().corrupt = replica.corrupt();
+    report.replicas.back().usage = decode_usage(replica.usage());
     if (replica.has_fragments()) report.replicas.back().fragments = decode_fragments(replica.fragments());
     if (replica.has_log()) {
       TRY(report.replicas.back().log, decode_log(replica.log()));

@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "cluster/links/link_fault.h"
 #include "control/cluster_map.h"
+#include "control/group_usage.h"
 #include "raft/members.h"
 
 namespace cairn::replica {
@@ -98,6 +99,7 @@ struct ReplicaReport {
   bool corrupt = false;  // it has pages that are not repaired yet
   // From a leader whose voters are changing: an election may still need a quorum of these.
   std::vector<uint32_t> earlier_voters{};
+  control::GroupUsage usage{};  // from a leader, from format 4 on
 
   bool operator==(const ReplicaReport&) const = default;
 };

@@ -79,6 +79,13 @@ std::optional<uint32_t> shared_disk_of(const control::Topology& topology, const 
   return std::nullopt;
 }
 
+bool has_replacement(const GroupCondition& group, uint32_t member) {
+  const auto old = std::ranges::find(group.replicas, member, &ReplicaCondition::member);
+  return old != group.replicas.end() &&
+         (group.replicas.size() > group.wanted ||
+          (group.unplaced > 0 && std::ranges::count(group.replicas, old->node, &ReplicaCondition::node) > 1));
+}
+
 GroupCondition assess_group(const control::Topology& topology, const ReportIndex& index, uint32_t number) {
   const control::ClusterMap& map = topology.map();
   const control::GroupEntry& entry = map.groups[number];
@@ -118,6 +125,9 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
     group.stable = report->membership_committed && node.report->epoch >= entry.epoch;
   }
   group.unplaced = count_unplaced(topology, rule.domain, group);
+  group.is_moving = entry.replaced != 0 && has_replacement(group, entry.replaced);
+  if (leader != nullptr) group.usage = leader->usage;
+  group.is_narrow = entry.window_mode != control::WindowMode::none || !group.usage.windows.empty();
   if (leader == nullptr) return group;
   group.earlier_voters = leader->earlier_voters;
   for (ReplicaCondition& replica : group.replicas) {
@@ -145,6 +155,14 @@ std::string_view name_of(NodeState state) {
 
 size_t GroupCondition::whole_replicas() const {
   return static_cast<size_t>(std::ranges::count_if(replicas, &ReplicaCondition::is_whole));
+}
+
+bool GroupCondition::is_steady() const {
+  return stable && !is_moving && replicas.size() <= wanted &&
+         std::ranges::all_of(replicas, [](const ReplicaCondition& one) {
+           const bool is_damaged = one.corrupt || one.diverged || one.wiped || one.lost_keys;
+           return one.votes && !one.leaving && (one.absent || one.in_sync) && !is_damaged;
+         });
 }
 
 std::vector<GroupCondition> assess(const Survey& survey) {

@@ -110,7 +110,14 @@ struct GroupCondition {
   uint32_t unplaced = 0;
   std::optional<PositionCondition> position{};
   std::vector<uint32_t> earlier_voters{};  // as in ReplicaReport
+  control::GroupUsage usage{};
+  bool is_moving = false;  // it has both a replica and its replacement
+  bool is_narrow = false;  // it holds narrow volumes, or is a part of a window
 
+  // No change is in flight, and each replica is a voter that is intact or absent.
+  bool is_steady() const;
+  // Hosts would notice another leader.
+  bool is_in_use() const { return is_narrow && (!usage.is_known() || usage.load >= control::kIdleLoad); }
   size_t whole_replicas() const;
   bool is_degraded() const { return leader && whole_replicas() < wanted; }
 };

@@ -10,6 +10,8 @@
 #include "base/assert.h"
 #include "control/pools.h"
 #include "control/shard_loads.h"
+#include "control/window_shards.h"
+#include "control/windows.h"
 
 namespace cairn::control {
 namespace {
@@ -38,7 +40,7 @@ class Balancer {
 
   Balancer(const ClusterMap& map, const Load& load)
       : topology_(map),
-        loads_(topology_, healthy_shards(topology_, load), padded(load.group_bytes, map)),
+        loads_(topology_, healthy_shards(topology_, load), padded(load.group_bytes, map), load.narrow_bytes),
         copy_bytes_(padded(load.copy_bytes, map)) {
     for (uint32_t number = 0; number < map.group_count(); ++number) {
       const Replica replica{engine::GroupId(number), topology_.slot_of(map.groups[number].replicas.front())};
@@ -74,11 +76,28 @@ class Balancer {
     std::optional<Move> move;
     loads_.offer(movable_, [&](Replica replica) {
       if (move) return ShardLoads::Verdict::pool_waits;
+      const bool is_gathered = topology_.map().groups[replica.group.value].window_mode == WindowMode::gathered;
+      if (loads_.is_negligible(replica.group) || (is_gathered && !loads_.is_short_of_space(replica)))
+        return ShardLoads::Verdict::stays;
       const auto to = loads_.better_on_its_node(replica, bytes_of(replica));
       if (to) move = Move{replica.group, topology_.entry_of(*to)};
       return ShardLoads::Verdict::stays;
     });
     return move;
+  }
+
+  std::optional<Move> separate_window_parts() const {
+    const ClusterMap& map = topology_.map();
+    for (const Replica replica : movable_) {
+      std::vector<Slot> siblings;
+      for (const engine::GroupId other : gathered_with(map, replica.group)) {
+        if (other != replica.group) siblings.push_back(topology_.slot_of(map.groups[other.value].replicas.front()));
+      }
+      if (siblings.empty()) continue;
+      const auto to = better_shard_for_window(loads_, replica, {.siblings = siblings});
+      if (to && loads_.has_room(*to, bytes_of(replica))) return Move{replica.group, topology_.entry_of(*to)};
+    }
+    return std::nullopt;
   }
 
   std::optional<Move> recreate(engine::GroupId group) {
@@ -104,6 +123,7 @@ Result<std::optional<Move>> next_move(const ClusterMap& map, const Load& load) {
   auto eviction = balancer.evict();
   if (eviction && *eviction) return eviction;
   if (const auto move = balancer.balance()) return move;
+  if (const auto move = balancer.separate_window_parts()) return move;
   return eviction;
 }
 

@@ -24,7 +24,8 @@ struct Load {
   std::vector<uint64_t> group_bytes{};  // by group: what it takes on its device. May be shorter
   // By group, and maybe shorter: what a copy takes at least, where that is known to be more.
   std::vector<uint64_t> copy_bytes{};
-  std::vector<bool> pinned{};  // by group: can't move now. May be shorter
+  std::vector<bool> pinned{};            // by group: can't move now. May be shorter
+  std::vector<uint64_t> narrow_bytes{};  // by group: its part of narrow volumes. May be shorter
 };
 
 struct Move {
@@ -35,8 +36,8 @@ struct Move {
 };
 
 // None: nothing to do. Groups on draining devices and on devices of the wrong class come first; then the most loaded
-// shard gives to the least loaded one (shard_loads.h). Errors: no_space (a group must leave its device and fits
-// nowhere).
+// shard gives to the least loaded one (shard_loads.h); then the groups of a window go to different shards. Errors:
+// no_space (a group must leave its device and fits nowhere).
 Result<std::optional<Move>> next_move(const ClusterMap& map, const Load& load);
 
 // Where the groups of a device go that is lost with all their data: evenly onto the healthy shards of devices that are

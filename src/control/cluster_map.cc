@@ -286,6 +286,7 @@ proto::Map to_proto(const ClusterMap& map) {
     out.mutable_discarded()->Assign(group.discarded.begin(), group.discarded.end());
     out.set_lost_writes(group.lost_writes);
     out.set_losses_at_lost_writes(group.losses_at_lost_writes);
+    out.set_window_mode(static_cast<uint32_t>(group.window_mode));
     out.set_position(group.position);
     out.set_placed(group.placed);
     out.set_rebuilding(group.rebuilding);
@@ -387,7 +388,8 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .diverged = {group.diverged().begin(), group.diverged().end()},
                      .discarded = {group.discarded().begin(), group.discarded().end()},
                      .lost_writes = group.lost_writes(),
-                     .losses_at_lost_writes = group.losses_at_lost_writes()};
+                     .losses_at_lost_writes = group.losses_at_lost_writes(),
+                     .window_mode = static_cast<WindowMode>(std::min(group.window_mode(), 2U))};
     if (!map.pools.empty()) {
       if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
         return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");

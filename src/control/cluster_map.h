@@ -73,6 +73,13 @@ struct ReplicaEntry {
   bool operator==(const ReplicaEntry&) const = default;
 };
 
+// Of a group that is a part of one window (windows.h). These values are stored.
+enum class WindowMode : uint8_t {
+  none = 0,
+  gathered = 1,  // one node is to lead all parts
+  spread = 2,    // the window is too large or too busy for that
+};
+
 struct GroupEntry {
   uint64_t epoch = 0;                  // of the map that last changed it: a request made with an older map is refused
   std::vector<ReplicaEntry> replicas;  // the first one is the preferred leader
@@ -101,7 +108,7 @@ struct GroupEntry {
   uint32_t survivor = 0;
   // How often `recovered` or `lost_chunks` has been set. Earlier releases do not count.
   uint32_t losses = 0;
-  // The member that `last_member` is to replace on the same node; 0: none.
+  // The member that `last_member` is to replace on the same node, or from format 4 on anywhere; 0: none.
   uint32_t replaced = 0;
 
   // In a coded pool (sets.h). Such a group has no members. Its first replica owns it, and a second one is the source of
@@ -117,6 +124,7 @@ struct GroupEntry {
   // From format 4 on: the epoch of the last recovery that may have lost acknowledged writes, and `losses` after it.
   uint64_t lost_writes = 0;
   uint32_t losses_at_lost_writes = 0;
+  WindowMode window_mode = WindowMode::none;  // from format 4 on
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "control/windows.h"
 
 namespace cairn::control {
 namespace {
@@ -83,13 +84,19 @@ PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<R
 }
 
 engine::GroupId split_group(ClusterMap& map, engine::GroupId parent) {
+  const engine::HashRange range = map.groups.at(parent.value).range;
+  return split_group(map, parent, range.first + static_cast<uint32_t>(range.size() / 2));
+}
+
+engine::GroupId split_group(ClusterMap& map, engine::GroupId parent, uint32_t first_hash) {
   ASSERT(map.format >= kGrowthFormat);
   GroupEntry& lower = map.groups.at(parent.value);
-  ASSERT(lower.range.size() >= 2);
+  ASSERT(lower.range.first < first_hash);
+  ASSERT(first_hash <= lower.range.last);
   ASSERT(lower.leaving.empty());
   lower.epoch = map.epoch + 1;
   GroupEntry upper = lower;
-  upper.range.first += static_cast<uint32_t>(lower.range.size() / 2);
+  upper.range.first = first_hash;
   lower.range.last = upper.range.first - 1;
   upper.split_epoch = upper.epoch;
   upper.parent = parent;
@@ -165,11 +172,15 @@ Result<void> check_pools(const ClusterMap& map) {
     if (!covers_all_hashes(map, PoolId(static_cast<uint8_t>(number)))) {
       return invalid_map(fmt::format("the groups of pool {} leave a gap or overlap", number));
     }
+    if (std::ranges::any_of(pool.pending_widths, [](const auto& one) { return one.second > kMaxWindowWidth; }))
+      return invalid_map(fmt::format("pool {} has an invalid width", number));
     listed += pool.groups.size();
   }
   if (listed != map.groups.size()) return invalid_map("a group belongs to no pool");
   for (uint32_t group = 0; group < map.group_count(); ++group) {
     const GroupEntry& entry = map.groups[group];
+    if (entry.window_mode != WindowMode::none && !is_within_window(entry.range))
+      return invalid_map(fmt::format("group {} reaches beyond its window", group));
     if (entry.split_epoch != 0 && (entry.parent.value >= group || entry.split_epoch > entry.epoch)) {
       return invalid_map(fmt::format("group {} is older than the split that made it", group));
     }

@@ -27,6 +27,8 @@ PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<R
 // with the parent. The parent has no change of members in flight, and its previous split is complete. The groups of a
 // set split in one map, in the order of their positions.
 engine::GroupId split_group(ClusterMap& map, engine::GroupId parent);
+// The same for the hashes from `first_hash` on, which is in the range and not its first.
+engine::GroupId split_group(ClusterMap& map, engine::GroupId parent, uint32_t first_hash);
 
 // The default pool exists in every format.
 std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name);

@@ -16,9 +16,25 @@ constexpr int kNodesSearched = 8;
 // Even in a full pool an empty group has some weight.
 constexpr double kLeastFutureShare = 0.05;
 
+// A shard is short of space, or no longer ample, when it has used this part of what the mean shard has free.
+struct FillLimit {
+  double part_of_free = 0;
+  double at_least = 0;
+
+  double at(double mean_fill) const { return std::max(at_least, mean_fill + part_of_free * (1 - mean_fill)); }
+};
+constexpr FillLimit kShortFill{.part_of_free = 0.4, .at_least = 0.55};
+constexpr FillLimit kAmpleFill{.part_of_free = 0.25, .at_least = 0.45};
+
 }  // namespace
 
-ShardLoads::ShardLoads(const Topology& topology, std::span<const Shard> shards, std::vector<uint64_t> group_bytes)
+double narrowness(uint64_t narrow_bytes, uint64_t smallest_shard_bytes) {
+  ASSERT(smallest_shard_bytes > 0);
+  return std::clamp(4 * static_cast<double>(narrow_bytes) / static_cast<double>(smallest_shard_bytes) - 1, 0.0, 1.0);
+}
+
+ShardLoads::ShardLoads(const Topology& topology, std::span<const Shard> shards, std::vector<uint64_t> group_bytes,
+                       std::span<const uint64_t> narrow_bytes)
     : topology_(topology),
       group_bytes_(std::move(group_bytes)),
       shards_(topology.shard_count()),
@@ -29,14 +45,15 @@ ShardLoads::ShardLoads(const Topology& topology, std::span<const Shard> shards, 
     shards_[topology.index_of(shard.slot)] = {.capacity = capacity, .room_bytes = shard.room_bytes};
     devices_[shard.slot.device].capacity += capacity;
   }
-  for (const PoolId pool : topology.pools()) pools_.push_back(make_pool(pool));
+  for (const PoolId pool : topology.pools()) pools_.push_back(make_pool(pool, narrow_bytes));
   for (uint32_t number = 0; number < group_bytes_.size(); ++number) {
     double& lightest = pools_[pool_number(engine::GroupId(number))].lightest;
     lightest = std::min(lightest, weight_of(engine::GroupId(number)));
   }
 }
 
-ShardLoads::PoolState ShardLoads::make_pool(PoolId id) const {
+ShardLoads::PoolState ShardLoads::make_pool(PoolId id, std::span<const uint64_t> narrow_bytes) const {
+  uint64_t smallest = UINT64_MAX;
   PoolState pool;
   pool.shard_future.resize(shards_.size());
   pool.device_future.resize(devices_.size());
@@ -51,14 +68,28 @@ ShardLoads::PoolState ShardLoads::make_pool(PoolId id) const {
     node.capacity += devices_[device].capacity;
     pool.capacity += devices_[device].capacity;
     pool.usable[device] = true;
+    for (Slot slot{.device = device}; slot.shard < topology_.map().devices[device].shards; ++slot.shard) {
+      const auto capacity = static_cast<uint64_t>(shards_[topology_.index_of(slot)].capacity);
+      if (capacity > 0) smallest = std::min(smallest, capacity);
+    }
   }
   pool.usable_nodes = pool.stale_nodes;
   double stored = 0;
-  for (const engine::GroupId group : topology_.pool(id).groups)
+  uint64_t narrow = 0;
+  bool has_windows = false;
+  const std::vector<engine::GroupId>& groups = topology_.pool(id).groups;
+  for (const engine::GroupId group : groups) {
     stored += static_cast<double>(group_bytes_[group.value]);
+    narrow += group.value < narrow_bytes.size() ? narrow_bytes[group.value] : 0;
+    has_windows = has_windows || topology_.map().groups[group.value].window_mode != WindowMode::none;
+  }
   const double net_capacity = pool.capacity / topology_.map().replicas_of(id);
-  pool.future_bytes = std::max(net_capacity - stored, net_capacity * kLeastFutureShare);
+  const double uneven = narrowness(narrow, smallest);
+  pool.future_bytes =
+      std::max((1 - uneven) * (net_capacity - stored), net_capacity * kLeastFutureShare * (1 - uneven / 2));
   pool.final_bytes = stored + pool.future_bytes;
+  if (uneven > 0) pool.tolerance += uneven * 0.4 * std::clamp(net_capacity - stored, 1.0, stored + 1) / net_capacity;
+  if (has_windows || narrow > 0) pool.negligible_weight = pool.final_bytes / static_cast<double>(16 * groups.size());
   return pool;
 }
 
@@ -85,14 +116,19 @@ void ShardLoads::count(Replica replica, double sign) {
     if (!pool.usable[replica.slot.device]) continue;
     const double weight = &pool == &own ? bytes + future : bytes;
     pool.weight += weight;
+    pool.bytes += bytes;
     pool.nodes[node].weight += weight;
     if (!std::exchange(pool.nodes[node].stale, true)) pool.stale_nodes.push_back(node);
   }
 }
 
-void ShardLoads::add(Replica replica, uint64_t missing_bytes) {
-  uint64_t& room = shards_[topology_.index_of(replica.slot)].room_bytes;
+void ShardLoads::reserve(Slot slot, uint64_t missing_bytes) {
+  uint64_t& room = shards_[topology_.index_of(slot)].room_bytes;
   room -= std::min(room, missing_bytes);
+}
+
+void ShardLoads::add(Replica replica, uint64_t missing_bytes) {
+  reserve(replica.slot, missing_bytes);
   count(replica, 1);
 }
 
@@ -163,13 +199,14 @@ Slot ShardLoads::prefer_like_reactor(engine::GroupId group, uint64_t bytes, Slot
   const std::optional<Slot> first = topology_.find(entry.replicas.front());
   const uint32_t reactors = map.nodes[topology_.node_of(chosen)].poll_groups;
   if (!first || map.nodes[topology_.node_of(*first)].poll_groups != reactors) return chosen;
-  const auto reactor_of = [&](Slot slot) { return (map.devices[slot.device].first_shard + slot.shard) % reactors; };
   const PoolState& pool = pools_[pool_number(group)];
-  // The mean fill is 1 once all replicas have their place.
-  double most = std::max(1.0, shard_fill(pool, chosen, weight_of(group))) + kTolerance / 2;
+  // Without narrow volumes, the mean fill is 1 once all replicas have their place.
+  const double mean = pool.tolerance > kTolerance ? pool.weight / pool.capacity : 1.0;
+  double most = std::max(mean, shard_fill(pool, chosen, weight_of(group))) + kTolerance / 2;
   for (Slot slot{.device = chosen.device}; slot.shard < map.devices[slot.device].shards; ++slot.shard) {
     const Bin& shard = shards_[topology_.index_of(slot)];
-    if (reactor_of(slot) != reactor_of(*first) || shard.capacity == 0 || shard.room_bytes <= bytes) continue;
+    if (topology_.reactor_of(slot) != topology_.reactor_of(*first) || shard.capacity == 0 || shard.room_bytes <= bytes)
+      continue;
     if (const double fill = shard_fill(pool, slot, weight_of(group)); fill < most) {
       most = fill;
       chosen = slot;
@@ -197,15 +234,69 @@ std::optional<Slot> ShardLoads::find_best(engine::GroupId group, uint64_t bytes,
 }
 
 std::optional<Slot> ShardLoads::better(Replica replica, uint64_t bytes, const DeviceFilter& allowed) {
-  return find_best(replica.group, bytes, allowed, load(replica) - kTolerance, replica.slot);
+  const PoolState& pool = pools_[pool_number(replica.group)];
+  const auto slot = find_best(replica.group, bytes, allowed, load(replica) - pool.tolerance, replica.slot);
+  // The relief of that shard would undo the move.
+  const bool crowds =
+      slot && pool.tolerance > kTolerance &&
+      byte_fill(*slot, bytes) > std::max(byte_fill(replica.slot, 0), kShortFill.at(pool.bytes / pool.capacity));
+  return crowds ? std::nullopt : slot;
 }
 
 std::optional<Slot> ShardLoads::better_on_its_node(Replica replica, uint64_t bytes, double tolerance) const {
-  Choice choice{.slot = {}, .load = load(replica) - tolerance};
+  Choice choice{.slot = {}, .load = load(replica) - std::max(tolerance, pools_[pool_number(replica.group)].tolerance)};
   if (choice.load == kInfiniteLoad) return std::nullopt;
   search(pools_[pool_number(replica.group)], topology_.node_of(replica.slot), weight_of(replica.group), bytes,
          replica.slot, {}, choice);
   return choice.slot;
+}
+
+double ShardLoads::gain_within_node(Replica replica, Slot to) const {
+  const PoolState& pool = pools_[pool_number(replica.group)];
+  const double weight = weight_of(replica.group);
+  return shard_fill(pool, replica.slot, 0) + device_fill(pool, replica.slot.device, 0) - shard_fill(pool, to, weight) -
+         device_fill(pool, to.device, to.device == replica.slot.device ? 0 : weight);
+}
+
+double ShardLoads::node_fill(PoolId pool, uint32_t number, uint64_t bytes) const {
+  const NodeState& node = pools_[pool.value].nodes[number];
+  return node.capacity == 0 ? kInfiniteLoad : (node.weight + static_cast<double>(bytes)) / node.capacity;
+}
+
+bool ShardLoads::is_negligible(engine::GroupId group) const {
+  return weight_of(group) < pools_[pool_number(group)].negligible_weight;
+}
+
+double ShardLoads::byte_fill(Slot slot, uint64_t more_bytes) const {
+  const Bin& shard = shards_[topology_.index_of(slot)];
+  return (shard.bytes + static_cast<double>(more_bytes)) / shard.capacity;
+}
+
+bool ShardLoads::is_short_of_space(Replica replica) const {
+  const PoolState& pool = pools_[pool_number(replica.group)];
+  return load(replica) != kInfiniteLoad &&
+         byte_fill(replica.slot, 0) > kShortFill.at(std::min(pool.bytes / pool.capacity, 1.0));
+}
+
+std::vector<Slot> ShardLoads::ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const {
+  const PoolState& pool = pools_[pool_number(group)];
+  const uint64_t bytes = group_bytes_[group.value];
+  std::vector<Slot> slots;
+  for (const uint32_t device : pool.nodes[node].devices) {
+    if (allowed && !allowed(device)) continue;
+    for (Slot slot{.device = device}; slot.shard < topology_.map().devices[device].shards; ++slot.shard) {
+      const Bin& shard = shards_[topology_.index_of(slot)];
+      if (shard.capacity == 0 || shard.room_bytes <= bytes) continue;
+      if (byte_fill(slot, bytes) <= kAmpleFill.at(std::min(pool.bytes / pool.capacity, 1.0))) slots.push_back(slot);
+    }
+  }
+  return slots;
+}
+
+std::optional<Slot> ShardLoads::emptier(Replica replica, const DeviceFilter& allowed) {
+  const uint64_t bytes = group_bytes_[replica.group.value];
+  const auto slot = find_best(replica.group, bytes, allowed, load(replica) - kTolerance, replica.slot);
+  return slot && byte_fill(*slot, bytes) < byte_fill(replica.slot, 0) ? slot : std::nullopt;
 }
 
 void ShardLoads::offer(std::vector<Replica> replicas, const std::function<Verdict(Replica)>& visit) const {
@@ -229,10 +320,12 @@ void ShardLoads::offer(std::vector<Replica> replicas, const std::function<Verdic
       continue;
     }
     // First the group that leaves the shard closest to the pool's mean. By its hash range alone, or the receiver would
-    // get those groups that happen to have the most bytes.
+    // get those groups that happen to have the most bytes. The range says nothing about narrow volumes, though.
     const PoolState& pool = pools_[number];
     const auto miss = [&](Replica replica) {
-      const double left = shard_fill(pool, replica.slot, -share_of(topology_.map(), replica.group) * pool.final_bytes);
+      const double weight = pool.negligible_weight > 0 ? weight_of(replica.group)
+                                                       : share_of(topology_.map(), replica.group) * pool.final_bytes;
+      const double left = shard_fill(pool, replica.slot, -weight);
       return std::pair(std::abs(left - pool.weight / pool.capacity), replica.group);
     };
     std::ranges::sort(std::span(replicas).subspan(begin, end - begin), {}, miss);

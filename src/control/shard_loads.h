@@ -3,6 +3,7 @@
 // The fill of a shard, for a pool, is how full it would be if that pool took all the space that it has left. Chunks
 // hash evenly, so a group counts with its bytes plus its share of that space: by its hash range while the pool is
 // empty, and by its bytes as the pool fills. Groups of other pools count with their bytes only.
+// Narrow volumes do not hash evenly, so a pool with many of their bytes counts little but bytes (narrowness()).
 //
 // The load of a shard is the sum of its own fill, its device's and its node's. So one comparison evens out all three,
 // and every move to a better() shard lowers a sum of squares: moves come to an end.
@@ -21,6 +22,9 @@
 
 namespace cairn::control {
 
+// From 0, where a pool's data follows its hash ranges, to 1, where its narrow volumes could fill half of a shard.
+double narrowness(uint64_t narrow_bytes, uint64_t smallest_shard_bytes);
+
 class ShardLoads {
  public:
   // A move must lower a replica's load by more than this, so that random differences between groups move nothing.
@@ -38,18 +42,24 @@ class ShardLoads {
   };
   using DeviceFilter = std::function<bool(uint32_t device)>;
 
-  // Without any replicas. The topology outlives it. `group_bytes`: by group.
-  ShardLoads(const Topology& topology, std::span<const Shard> shards, std::vector<uint64_t> group_bytes);
+  // Without any replicas. The topology outlives it. `group_bytes`: by group, and so is `narrow_bytes`, which may be
+  // shorter.
+  ShardLoads(const Topology& topology, std::span<const Shard> shards, std::vector<uint64_t> group_bytes,
+             std::span<const uint64_t> narrow_bytes = {});
+
+  const Topology& topology() const { return topology_; }
 
   // `missing_bytes`: what is still to be copied there.
   void add(Replica replica, uint64_t missing_bytes);
   void remove(Replica replica);
+  void reserve(Slot slot, uint64_t missing_bytes);
 
   // Of a replica that has been added. Infinite on a shard that does not work, or that its pool may not use.
   double load(Replica replica) const;
   // The nodes that have a shard for the pool.
   const std::vector<uint32_t>& nodes_for(PoolId pool) const { return pools_[pool.value].usable_nodes; }
   bool is_usable(PoolId pool, uint32_t device) const { return pools_[pool.value].usable[device]; }
+  bool has_room(Slot slot, uint64_t bytes) const { return shards_[topology_.index_of(slot)].room_bytes > bytes; }
 
   // Of the pool's shards with room for `bytes`, the one that is least loaded with the group, if that is below `limit`.
   // Within that device, see prefer_like_reactor().
@@ -58,6 +68,22 @@ class ShardLoads {
   // A shard that is worth moving the replica to: on an allowed device, or on any of its own node.
   std::optional<Slot> better(Replica replica, uint64_t bytes, const DeviceFilter& allowed);
   std::optional<Slot> better_on_its_node(Replica replica, uint64_t bytes, double tolerance = kTolerance) const;
+
+  // By how much a move to another shard of its node would lower the replica's load.
+  double gain_within_node(Replica replica, Slot to) const;
+  // With `bytes` more than it has.
+  double node_fill(PoolId pool, uint32_t node, uint64_t bytes) const;
+  // Above kTolerance where narrow volumes have room to grow unevenly.
+  double tolerance(PoolId pool) const { return pools_[pool.value].tolerance; }
+  // Cuts around windows leave groups that are too small to even anything out.
+  bool is_negligible(engine::GroupId group) const;
+
+  // These go by stored bytes alone. A shard is short of space if it is far fuller than the pool's mean, and ample if
+  // it stays well below that with the group. The gap keeps moves for space and for load from undoing each other.
+  bool is_short_of_space(Replica replica) const;
+  std::vector<Slot> ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const;
+  // As better(), but with the least tolerance, and only to a shard that ends up with fewer bytes for its size.
+  std::optional<Slot> emptier(Replica replica, const DeviceFilter& allowed);
 
   // Offers each replica once to `visit`, which may move it. The most loaded shard goes first, or shards would give
   // away replicas that they must get back.
@@ -85,6 +111,9 @@ class ShardLoads {
     double lightest = std::numeric_limits<double>::infinity();
     double capacity = 0;
     double weight = 0;
+    double bytes = 0;  // of all pools, on the devices that it may use
+    double tolerance = kTolerance;
+    double negligible_weight = 0;
     std::vector<double> shard_future;
     std::vector<double> device_future;
     std::vector<bool> usable;  // by device
@@ -98,7 +127,8 @@ class ShardLoads {
     double load = 0;
   };
 
-  PoolState make_pool(PoolId pool) const;
+  PoolState make_pool(PoolId pool, std::span<const uint64_t> narrow_bytes) const;
+  double byte_fill(Slot slot, uint64_t more_bytes) const;
   size_t pool_number(engine::GroupId group) const { return topology_.map().groups[group.value].pool.value; }
   double future_of(engine::GroupId group) const;
   double weight_of(engine::GroupId group) const;

@@ -35,8 +35,8 @@ class SplitsTest : public ::testing::Test {
   }
   uint32_t groups_at_rest() {
     for (auto wanted = groups_to_split(map_, load()); !wanted.empty(); wanted = groups_to_split(map_, load())) {
-      for (const engine::GroupId parent : wanted) {
-        const engine::GroupId child = split_group(map_, parent);
+      for (const auto& [parent, first_hash, widens] : wanted) {
+        const engine::GroupId child = split_group(map_, parent, first_hash);
         EXPECT_EQ(latest_child(map_, parent), child);
         EXPECT_EQ(latest_child(map_, child), std::nullopt);
       }
@@ -77,7 +77,7 @@ TEST_F(SplitsTest, ALargeGroupIsSplitWhenItIsReady) {
   seen.group_bytes[3] = seen.group_bytes[5] = 11 * kGiB;
   seen.group_bytes[4] = 10 * kGiB;
   seen.ready[5] = false;
-  EXPECT_EQ(groups_to_split(map_, seen), std::vector{engine::GroupId(3)});
+  EXPECT_EQ(groups_to_split(map_, seen), (std::vector<Cut>{{.group = engine::GroupId(3), .first_hash = 0x3800'0000}}));
 }
 
 TEST_F(SplitsTest, FormatOneNeverSplits) {

@@ -45,6 +45,9 @@ class Topology {
   size_t index_of(Slot slot) const { return first_shards_[slot.device] + slot.shard; }
   size_t shard_count() const { return first_shards_.back(); }
   uint32_t node_of(Slot slot) const { return nodes_[slot.device]; }
+  uint32_t reactor_of(Slot slot) const {
+    return (map_.devices[slot.device].first_shard + slot.shard) % map_.nodes[node_of(slot)].poll_groups;
+  }
 
   // A map of format 1 has the default pool.
   std::vector<PoolId> pools() const;

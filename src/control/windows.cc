@@ -16,10 +16,20 @@ std::span<const engine::GroupId> groups_of_window(const ClusterMap& map, PoolId 
   return {first, std::ranges::lower_bound(first, groups.end(), range.last, {}, end_of) + 1};
 }
 
+std::span<const engine::GroupId> gathered_with(const ClusterMap& map, engine::GroupId group) {
+  const auto is_gathered = [&](engine::GroupId id) { return map.groups[id.value].window_mode == WindowMode::gathered; };
+  if (!is_gathered(group)) return {};
+  const auto all = groups_of_window(map, map.groups[group.value].pool, window_of_hash(map.range_of(group).first));
+  auto first = std::ranges::find(all, group);
+  while (first != all.begin() && is_gathered(first[-1])) --first;
+  return {first, std::find_if_not(first, all.end(), is_gathered)};
+}
+
 std::optional<Id128> leading_node(const ClusterMap& map, PoolId pool, engine::Window window) {
   const engine::HashRange whole = engine::range_of_window(window);
   std::map<Id128, uint64_t> led_hashes;
   for (const engine::GroupId group : groups_of_window(map, pool, window)) {
+    if (map.groups[group.value].window_mode == WindowMode::spread) return std::nullopt;
     const auto leader = map.locate(group);
     if (!leader) continue;
     const engine::HashRange range = map.range_of(group);

@@ -15,9 +15,15 @@ inline constexpr uint32_t kMaxWindowWidth = 256;
 inline constexpr uint32_t kHashesPerWindow = 1 << 16;
 
 constexpr engine::Window window_of_hash(uint32_t hash) { return static_cast<engine::Window>(hash / kHashesPerWindow); }
+constexpr bool is_within_window(engine::HashRange range) {
+  return window_of_hash(range.first) == window_of_hash(range.last);
+}
 
 // In hash order, and valid as long as the map is. Empty: the map has no such replicated pool.
 std::span<const engine::GroupId> groups_of_window(const ClusterMap& map, PoolId pool, engine::Window window);
+
+// The group and its neighbours in the same gathered window. Empty: it is not part of one.
+std::span<const engine::GroupId> gathered_with(const ClusterMap& map, engine::GroupId group);
 
 // The node that is the preferred leader of more than half of the window. None: the window is spread over several.
 std::optional<Id128> leading_node(const ClusterMap& map, PoolId pool, engine::Window window);

@@ -30,6 +30,7 @@
 #include "replica/log/log.h"
 #include "replica/log/raft_log.h"
 #include "replica/page_latches.h"
+#include "replica/usage_meter.h"
 
 namespace cairn::replica {
 
@@ -234,6 +235,8 @@ class Group final : private StateMachine {
   std::optional<engine::ChunkStat> chunk_stat(engine::ChunkId chunk) const;
   // What its chunks take on the device: holes nothing, what clones share once.
   uint64_t stored_bytes() const { return context_.shard.stored_bytes(id_); }
+  UsageMeter& meter() { return meter_; }
+  const UsageMeter& meter() const { return meter_; }
   // Errors: no_space (what is left of the metadata store is needed for deletes).
   Result<void> room_for_keys() const { return kv_ == nullptr ? Result<void>() : kv_->room_to_grow(); }
   // If it leads: to the next voter that can.
@@ -344,6 +347,7 @@ class Group final : private StateMachine {
   std::optional<LeaseTable> leases_;
   engine::Term leases_term_;  // each leader begins with an empty one
   PageLatches latches_;
+  UsageMeter meter_;
   Semaphore edits_;              // writes that hold data and need memory for the pages around it
   std::optional<Error> failed_;  // couldn't be opened
   bool closing_ = false;

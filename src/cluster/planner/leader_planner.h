@@ -1,5 +1,5 @@
 // Which replica of each group should lead it. Leaders do the reads and most of the work of a write, so each node of a
-// pool is to lead an equal part of the pool's hash range.
+// pool is to lead an equal part of the pool's hash range. Groups with narrow volumes are left to load_planner.h.
 #pragma once
 
 #include <vector>

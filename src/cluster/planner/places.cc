@@ -36,7 +36,9 @@ control::ShardLoads loads_of(const Survey& survey, const control::Topology& topo
   }
   std::vector<uint64_t> bytes(topology.map().groups.size());
   std::ranges::transform(groups, bytes.begin(), &GroupCondition::bytes);
-  control::ShardLoads loads(topology, shards, std::move(bytes));
+  std::vector<uint64_t> narrow_bytes(groups.size());
+  std::ranges::transform(groups, narrow_bytes.begin(), [](const auto& group) { return group.usage.narrow_bytes; });
+  control::ShardLoads loads(topology, shards, std::move(bytes), narrow_bytes);
   for (uint32_t number = 0; number < groups.size(); ++number) {
     const GroupCondition& group = groups[number];
     for (const ReplicaCondition& replica : group.replicas) {
@@ -45,6 +47,22 @@ control::ShardLoads loads_of(const Survey& survey, const control::Topology& topo
     }
   }
   return loads;
+}
+
+void add_member(control::GroupEntry& entry, const control::ReplicaEntry& place) {
+  // The one replica that has the data is the only founder: empty founders could outvote it.
+  if (!entry.replicated()) {
+    entry.members = {1};
+    entry.founders = 1;
+  }
+  entry.last_member = std::max(entry.last_member, std::ranges::max(entry.members)) + 1;
+  entry.members.push_back(entry.last_member);
+  entry.replicas.push_back(place);
+}
+
+void swap_ranks(control::GroupEntry& entry, size_t a, size_t b) {
+  std::swap(entry.replicas.at(a), entry.replicas.at(b));
+  std::swap(entry.members.at(a), entry.members.at(b));
 }
 
 bool enough_nodes_are_up(const Survey& survey) {

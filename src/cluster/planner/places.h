@@ -16,6 +16,10 @@ namespace cairn::cluster {
 control::ShardLoads loads_of(const Survey& survey, const control::Topology& topology,
                              const std::vector<GroupCondition>& groups);
 
+// Both leave the entry's epoch to the caller.
+void add_member(control::GroupEntry& entry, const control::ReplicaEntry& place);
+void swap_ranks(control::GroupEntry& entry, size_t a, size_t b);
+
 // A node that returns gets its share back, so balancing waits for it. But a large cluster always lacks a few.
 bool enough_nodes_are_up(const Survey& survey);
 // The replica is absent, and is to leave anyway, so its replacement need not wait. But it may still return.

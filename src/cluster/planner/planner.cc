@@ -7,6 +7,8 @@
 #include "cluster/planner/leader_planner.h"
 #include "cluster/planner/replica_planner.h"
 #include "cluster/planner/split_planner.h"
+#include "cluster/planner/volume_planner.h"
+#include "cluster/planner/window_modes.h"
 #include "cluster/recovery/diverged_replicas.h"
 #include "cluster/sets/set_planner.h"
 
@@ -151,10 +153,12 @@ Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (auto recorded = record_divergence(survey, groups)) return {.map = std::move(recorded)};
   const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
   if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
+  if (auto changed = plan_window_modes(survey, groups)) return {.map = std::move(changed)};
   ReplicaPlan replicas = plan_replicas(survey, groups);
   ClusterMap map = survey.map;
   map.groups = std::move(replicas.groups);
   plan_leaders(survey, groups, map);
+  plan_volumes(survey, groups, map);
   std::set<uint32_t> unplaced_positions = plan_sets(survey, groups, map);
   Plan next{.without_place = std::move(replicas.without_place),
             .stalled_moves = replicas.stalled_moves + static_cast<uint32_t>(unplaced_positions.size())};

@@ -141,7 +141,7 @@ class ReplicaPlanner {
       const bool by_state = replica->votes == (kept.size() == groups_[number].wanted + 1);
       const double bias = replica->member == entry.last_member ? ShardLoads::kTolerance : 0;
       return std::tuple(successor_of(number, *replica) != nullptr, fate_of(*replica), shares_domain, replica->absent,
-                        by_state, loads_.load(held(number, replica->slot)) - bias);
+                        entry.replaced == replica->member, by_state, loads_.load(held(number, replica->slot)) - bias);
     };
     return *std::ranges::max_element(kept, {}, rank);
   }
@@ -335,9 +335,17 @@ class ReplicaPlanner {
     return true;
   }
 
+  // plan_volumes() moves gathered windows, and the leaders that hosts are using.
+  bool stays_for_volumes(ShardLoads::Replica replica) const {
+    const GroupCondition& group = groups_[replica.group.value];
+    if (!group.is_steady()) return false;
+    return plan_.groups[replica.group.value].window_mode == control::WindowMode::gathered ||
+           (group.is_in_use() && group.replicas.front().slot == replica.slot) || loads_.is_negligible(replica.group);
+  }
+
   ShardLoads::Verdict move_to_another_node(ShardLoads::Replica replica) {
     const uint32_t number = replica.group.value;
-    if (changed(number)) return ShardLoads::Verdict::stays;
+    if (changed(number) || stays_for_volumes(replica)) return ShardLoads::Verdict::stays;
     const Exclusion excluded = exclusion_of(number, replica.slot);
     const auto place = loads_.better(replica, groups_[number].bytes, excluded.filter());
     if (!place) return ShardLoads::Verdict::stays;
@@ -345,6 +353,10 @@ class ReplicaPlanner {
     if (is_busy(number, place->device)) return ShardLoads::Verdict::pool_waits;
     loads_.remove(replica);
     assign(number, *place);
+    // Otherwise the leader might turn out to be the surplus replica.
+    if (const GroupCondition& group = groups_[number]; group.is_narrow)
+      edit(number).replaced =
+          std::max(std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot)->member, 1U);
     return ShardLoads::Verdict::moved;
   }
 
@@ -352,7 +364,7 @@ class ReplicaPlanner {
   ShardLoads::Verdict move_within_its_node(ShardLoads::Replica replica) {
     const GroupCondition& group = groups_[replica.group.value];
     if (group.wanted < 3 || short_groups_ + local_copies_ >= kLocalMoves) return ShardLoads::Verdict::pool_waits;
-    if (changed(replica.group.value)) return ShardLoads::Verdict::stays;
+    if (changed(replica.group.value) || stays_for_volumes(replica)) return ShardLoads::Verdict::stays;
     // Placement has evened out the shards of each device, and move_to_another_node() covers the other devices.
     if (spans_devices(replica.group.value)) return ShardLoads::Verdict::stays;
     const ReplicaCondition& condition = *std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot);
@@ -432,7 +444,8 @@ class ReplicaPlanner {
     if (!balances_ && is_at_rest(number)) (void)move_to_another_node(replica);
     if (!balances_ && is_at_rest(number)) (void)move_within_its_node(replica);
     // move_within_its_node() has decided on the other groups.
-    if ((group.whole_replicas() < 3 || !is_at_rest(number)) && may_copy_locally(number, condition)) {
+    if ((group.whole_replicas() < 3 || !is_at_rest(number)) && may_copy_locally(number, condition) &&
+        !stays_for_volumes(replica)) {
       const auto place = loads_.better_on_its_node(replica, group.bytes, kLocalTolerance);
       if (place) copy_locally(number, condition, *place);
     }
@@ -463,15 +476,7 @@ class ReplicaPlanner {
   }
 
   void assign(uint32_t number, control::Slot place) {
-    control::GroupEntry& entry = edit(number);
-    // The one replica that has the data is the only founder: empty founders could outvote it.
-    if (!entry.replicated()) {
-      entry.members = {1};
-      entry.founders = 1;
-    }
-    entry.last_member = std::max(entry.last_member, std::ranges::max(entry.members)) + 1;
-    entry.members.push_back(entry.last_member);
-    entry.replicas.push_back(topology_.entry_of(place));
+    add_member(edit(number), topology_.entry_of(place));
     loads_.add(held(number, place), groups_[number].bytes);
     count_copy(place);
   }
@@ -479,7 +484,12 @@ class ReplicaPlanner {
   void retire(uint32_t number, const ReplicaCondition& replica, DropGrounds grounds) {
     ASSERT(replica.member != 0);
     if (!may_drop_replica(groups_[number], replica, grounds)) return;
-    edit(number).leaving.push_back(replica.member);
+    control::GroupEntry& entry = edit(number);
+    entry.leaving.push_back(replica.member);
+    // The ranks decide which node serves a narrow volume, so a replacement inherits its rank.
+    if (groups_[number].is_narrow && entry.replaced == replica.member && entry.members.back() == entry.last_member)
+      swap_ranks(entry, std::ranges::find(entry.members, replica.member) - entry.members.begin(),
+                 entry.members.size() - 1);
   }
 
   // Another replica may fail after one was told to leave. The leader then can't drop that one, and the failed one would
@@ -514,7 +524,9 @@ class ReplicaPlanner {
       std::erase(entry.leaving, replica.member);
       std::erase(entry.diverged, replica.member);
       std::erase(entry.discarded, replica.member);
-      if (replica.member >= entry.replaced) entry.replaced = 0;
+      const bool moves_locally = std::ranges::any_of(groups_[number].replicas,
+                                                     [&](auto& one) { return successor_of(number, one) != nullptr; });
+      if (replica.member >= entry.replaced || !moves_locally) entry.replaced = 0;
     }
   }
 

@@ -24,8 +24,9 @@ class ModelCluster {
  public:
   static Id128 node_id(uint32_t node) { return Id128{{static_cast<uint8_t>(node + 1)}}; }
 
-  ModelCluster(uint32_t groups, uint32_t replicas, uint32_t shards = 2) : voters_(groups, {0}) {
-    map = *control::make_single_node_map(Id128{{0xcc}}, entry_of(0), {new_device(0, shards, kGiB)}, groups);
+  ModelCluster(uint32_t groups, uint32_t replicas, uint32_t shards = 2, uint64_t shard_bytes = kGiB)
+      : voters_(groups, {0}) {
+    map = *control::make_single_node_map(Id128{{0xcc}}, entry_of(0), {new_device(0, shards, shard_bytes)}, groups);
     map = with_new_etcd(map, entry_of(0));
     map.replicas = replicas;
     etcd_ = {{.id = 1, .name = "0", .peer = entry_of(0).etcd_peer}};
@@ -58,6 +59,7 @@ class ModelCluster {
     take(next);
   }
   uint64_t bytes_of(uint32_t group) const {
+    if (group < contents.size()) return contents[group].bytes;
     if (pool_bytes == 0) return group_bytes;
     return static_cast<uint64_t>(share_of(map, engine::GroupId(group)) * static_cast<double>(pool_bytes));
   }
@@ -74,7 +76,11 @@ class ModelCluster {
         seen.nodes[node.id].report->etcd_failing = etcd_fails.contains(node.id);
       }
     }
-    for (const control::DeviceEntry& device : map.devices) add_shards(device, seen.nodes[device.node].report);
+    UsedBytes used;
+    for (uint32_t group = 0; group < map.group_count(); ++group) {
+      for (const auto& place : map.groups[group].replicas) used[{place.device, place.shard}] += bytes_of(group);
+    }
+    for (const control::DeviceEntry& device : map.devices) add_shards(device, used, seen.nodes[device.node].report);
     for (uint32_t group = 0; group < map.group_count(); ++group) add_leader(group, seen);
     return seen;
   }
@@ -117,6 +123,11 @@ class ModelCluster {
   uint64_t unix_s = 0;
   uint64_t group_bytes = kMiB;
   uint64_t pool_bytes = 0;  // if set, each group has its share of this instead
+  struct Content {
+    uint64_t bytes = 0;
+    control::GroupUsage usage{};
+  };
+  std::vector<Content> contents;  // by group; if set, instead of both
   uint64_t copied_bytes = 0;
   bool copies_finish = true;
   bool copies_locally = false;  // the test expects a node to have two replicas of a group, even outside a move
@@ -124,6 +135,8 @@ class ModelCluster {
   size_t fewest_working = 100;  // voters of any group, after a change of membership
 
  private:
+  using UsedBytes = std::map<std::pair<Id128, uint32_t>, uint64_t>;  // by device and shard
+
   static control::NodeEntry entry_of(uint32_t node) {
     const std::string host = "127.0.0." + std::to_string(node + 1);
     return {.id = node_id(node),
@@ -166,13 +179,10 @@ class ModelCluster {
     return 2 * std::ranges::count_if(etcd_, works) > std::ranges::count(etcd_, false, &EtcdMember::learner);
   }
 
-  void add_shards(const control::DeviceEntry& device, std::optional<NodeReport>& report) const {
+  void add_shards(const control::DeviceEntry& device, UsedBytes& used, std::optional<NodeReport>& report) const {
     for (uint32_t number = 0; report && number < device.shards; ++number) {
       ShardReport shard{.place = {device.id, number}, .total_bytes = shard_bytes_.at(device.id)};
-      for (uint32_t group = 0; group < map.group_count(); ++group) {
-        for (const auto& place : map.groups[group].replicas)
-          shard.used_bytes += place == shard.place ? bytes_of(group) : 0;
-      }
+      shard.used_bytes = used[{device.id, number}];
       if (failed.contains(device.id)) {
         shard.problem = "io_error";
         shard.failed_for = failed.at(device.id);
@@ -203,13 +213,15 @@ class ModelCluster {
     for (size_t i = 0; i < entry.replicas.size(); ++i) {
       const uint32_t member = member_at(entry, i);
       if (!alive.contains(member) || !voters_[group].contains(member)) continue;
-      seen.nodes[node_of(entry.replicas[i])].report->replicas.push_back({.group = group,
-                                                                         .member = member,
-                                                                         .bytes = bytes_of(group),
-                                                                         .leads = true,
-                                                                         .membership_committed = true,
-                                                                         .voters = voters,
-                                                                         .in_sync = voters});
+      seen.nodes[node_of(entry.replicas[i])].report->replicas.push_back(
+          {.group = group,
+           .member = member,
+           .bytes = bytes_of(group),
+           .leads = true,
+           .membership_committed = true,
+           .voters = voters,
+           .in_sync = voters,
+           .usage = group < contents.size() ? contents[group].usage : control::GroupUsage()});
       return;
     }
   }

@@ -44,6 +44,7 @@ std::set<std::pair<Id128, engine::GroupId>> corrupt_replicas(StorageNode& node) 
 
 Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report) {
   co_await node->janitor().losses().refresh();
+  co_await replica::measure_usage(&node->groups(), &node->loop());
   for (const auto& own : node->shards()) {
     const engine::SpaceUsage usage = own.usage();
     const Result<void> health = node->health_of(own);

@@ -93,9 +93,12 @@ struct MoveSteps {
                               .free_bytes = usage.free_bytes - std::min(usage.free_bytes, usage.reserve_bytes),
                               .healthy = own.shard->health().has_value()});
     }
+    load->narrow_bytes.resize(load->group_bytes.size());
     for (uint32_t number = 0; number < load->group_bytes.size(); ++number) {
       const auto group = node->groups().find(engine::GroupId(number));
-      if (group) load->group_bytes[number] = (*group)->stored_bytes();
+      if (!group) continue;
+      load->group_bytes[number] = (*group)->stored_bytes();
+      load->narrow_bytes[number] = (*group)->meter().usage().narrow_bytes;
     }
     co_return Result<void>{};
   }

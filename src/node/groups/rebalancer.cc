@@ -1,5 +1,8 @@
 #include "node/groups/rebalancer.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/log.h"
 #include "base/units.h"
 #include "node/groups/group_splitter.h"
@@ -18,8 +21,19 @@ Task<void> Rebalancer::run() {
     turn_.give();
     if (again) continue;
     const Duration pause = split && stuck_.empty() && !problem_ ? options_.interval : options_.retry;
-    Deadline until(loop_, loop_.now() + (splitting ? options_.split_poll : pause), scope_.token());
-    (void)co_await wanted_.wait(until.token());
+    co_await pause_until(loop_.now() + (splitting ? options_.split_poll : pause));
+  }
+}
+
+Task<void> Rebalancer::pause_until(Time end) {
+  while (true) {
+    Deadline until(loop_, std::min(end, loop_.now() + options_.growth_poll), scope_.token());
+    if (co_await wanted_.wait(until.token())) co_return;
+    if (loop_.now() >= end || scope_.token().cancelled()) co_return;
+    if (!co_await turn_.take(1, scope_.token())) co_return;
+    const uint64_t bytes = co_await narrow_bytes_of(mover_);
+    turn_.give();
+    if (bytes > std::exchange(narrow_bytes_, bytes)) co_return;
   }
 }
 

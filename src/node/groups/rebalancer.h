@@ -18,6 +18,7 @@ class Rebalancer {
     Duration interval = seconds(60);          // between two looks when nothing calls for one
     Duration retry = seconds(10);             // a group that couldn't move rests
     Duration split_poll = milliseconds(100);  // while groups are being split
+    Duration growth_poll = seconds(1);        // a narrow volume could fill its shard within `interval`
   };
 
   // The mover outlives it; both belong to `loop`.
@@ -60,6 +61,8 @@ class Rebalancer {
 
  private:
   Task<void> run();
+  // Ends early on wake(), and when narrow volumes have grown.
+  Task<void> pause_until(Time end);
   // False: nothing to do now.
   Task<bool> step();
 
@@ -81,6 +84,7 @@ class Rebalancer {
     uint64_t copy_bytes;
   };
   std::map<engine::GroupId, Outgrown> outgrown_;
+  uint64_t narrow_bytes_ = 0;
   uint64_t copied_bytes_ = 0;
   Duration copying_{};
 };

@@ -222,6 +222,7 @@ Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, c
   }
   CO_TRY(may_log(write));  // it may have waited long
   if (engine::is_of_chunk(entry.kind)) CO_TRY(check_owner(entry.chunk));
+  if (purpose == mem::Purpose::client) meter_.count_write(entry.chunk, entry.payload.size());
   if (raft_ != nullptr && purpose == mem::Purpose::client) {
     if (Result<void> room = raft_->followers_have_room(entry.length); !room && context_.shard.takes_space(entry)) {
       context_.metrics.refused.add();
@@ -248,6 +249,7 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   // As a rule there is nothing to wait for, and that needs no coroutine.
   if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
   CO_TRY(check_owner(chunk));
+  if (io_class == engine::IoClass::client) meter_.count_read(chunk, length);
   measured.start();
   if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose, io_class);
   const uint64_t began = tenure();
@@ -263,6 +265,7 @@ Task<Result<engine::ChunkStat>> Group::read_stat(engine::ChunkId chunk, CancelTo
   if (Result<void> health = context_.shard.health(); health.code() == Errc::corrupt) co_return refusal(health.error());
   const auto stat = context_.shard.stat(chunk);
   if (!stat) co_return Error(Errc::not_found, "no such chunk");
+  meter_.count_read(chunk, 0);
   co_return *stat;
 }
 

@@ -1,0 +1,95 @@
+#include "replica/usage_meter.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "base/units.h"
+
+namespace cairn::replica {
+namespace {
+
+class UsageMeterTest : public ::testing::Test {
+ protected:
+  static engine::ChunkId chunk(uint64_t window, uint32_t version = 1, uint32_t number = 0) {
+    return control::VersionedChunk{.family = engine::kNarrowFamilyMark | window << engine::kWindowShiftInFamily | 77,
+                                   .version = version,
+                                   .number = engine::kNarrowNumberMark | number}
+        .id();
+  }
+  void SetUp() override { sample(); }
+
+  // Ten seconds later. The chunks are listed one at a time.
+  control::GroupUsage sample() {
+    now_ = now_ + seconds(10);
+    meter_.sample(subject_, stored_bytes_, now_);
+    while (const auto listing = meter_.next_listing()) {
+      const auto next = chunks_.upper_bound(listing->after);
+      const bool ends = next == chunks_.end() || listing->until < *next;
+      meter_.add_listed(ends ? engine::ListStep{{}, listing->until} : engine::ListStep{{*next}, *next});
+    }
+    return meter_.usage();
+  }
+  void read(int times) {
+    for (int i = 0; i < times; ++i) meter_.count_read(chunk(5), 4096);
+  }
+
+  UsageMeter meter_;
+  UsageMeter::Subject subject_;
+  std::set<engine::ChunkId> chunks_;
+  uint64_t stored_bytes_ = 0;
+  Time now_{};
+};
+
+TEST_F(UsageMeterTest, TheFirstSampleIsUnbiasedAndLaterBurstsAreSmoothed) {
+  for (int period = 0; period < 30; ++period) {
+    read(1000);
+    EXPECT_EQ(sample().load, 100U);
+  }
+  read(5000);
+  EXPECT_EQ(sample().load, 113U);
+  EXPECT_TRUE(meter_.usage().is_steady());
+  subject_.term = engine::Term(2);
+  EXPECT_EQ(sample(), control::GroupUsage());
+}
+
+TEST_F(UsageMeterTest, ClonesShareAWindowAndSnapshotsOfOneVolumeDoNot) {
+  for (uint32_t period = 0; period < 10; ++period) {
+    for (uint32_t layer = 1; layer <= 100; ++layer) {
+      meter_.count_write(chunk(1, layer), 4096);
+      meter_.count_write(chunk(2, 100 + period), 4096);
+      meter_.count_read(chunk(2, layer), 4096);
+    }
+    sample();
+  }
+  const control::GroupUsage usage = meter_.usage();
+  ASSERT_EQ(usage.windows.size(), 2U);
+  EXPECT_EQ(usage.windows[0].load, 30U);
+  EXPECT_GE(usage.windows[0].shared_load, 24U);
+  EXPECT_EQ(usage.windows[1].load, 40U);
+  EXPECT_EQ(usage.windows[1].shared_load, 0U);
+}
+
+TEST_F(UsageMeterTest, TheSummaryKeepsTheLargestAndTheBusiestWindows) {
+  for (uint32_t window = 0; window < 90; ++window) chunks_.insert(chunk(window));
+  for (uint32_t number = 0; number < 10; ++number) chunks_.insert(chunk(65'535, 1, number));
+  stored_bytes_ = 100 * kMiB;
+  read(1000);
+  const control::GroupUsage usage = sample();
+  EXPECT_EQ(usage.narrow_bytes, 100 * kMiB);
+  ASSERT_EQ(usage.windows.size(), control::GroupUsage::kMaxWindows);
+  EXPECT_EQ(usage.windows.back(), (control::WindowUsage{.window = 65'535, .bytes = 10 * kMiB}));
+  EXPECT_EQ(std::ranges::count(usage.windows, control::WindowUsage{.window = 5, .bytes = kMiB, .load = 100}), 1);
+
+  stored_bytes_ = kGiB;
+  EXPECT_EQ(sample().narrow_bytes, 400 * kMiB);
+  subject_.range = engine::range_of_window(65'535);
+  EXPECT_EQ(sample().narrow_bytes, kGiB);
+  chunks_.clear();
+  stored_bytes_ = 0;
+  sample();
+  EXPECT_TRUE(sample().windows.empty());
+}
+
+}  // namespace
+}  // namespace cairn::replica
