@@ -198,11 +198,7 @@ bool ClusterWorld::is_in_split(engine::GroupId group) {
 bool ClusterWorld::split(engine::GroupId group, std::optional<uint32_t> cut) {
   const control::GroupEntry& entry = map.groups[group.value];
   if (map.pools.empty() || is_in_split(group) || !entry.leaving.empty() || !has_members_of_map(group)) return false;
-  leaderless_children_.insert(control::split_group(map, group));
-  if (cut) {
-    map.groups[group.value].range.last = *cut - 1;
-    map.groups.back().range.first = *cut;
-  }
+  leaderless_children_.insert(cut ? control::split_group(map, group, *cut) : control::split_group(map, group));
   ++map.epoch;
   return true;
 }
