@@ -16,6 +16,7 @@ namespace {
 constexpr Duration kStalled = milliseconds(500);
 constexpr Duration kWatchInterval = milliseconds(100);
 constexpr Duration kProbeInterval = milliseconds(200);
+constexpr Duration kSuccessorProbeInterval = milliseconds(50);
 constexpr Duration kProbeTimeout = milliseconds(500);
 
 }  // namespace
@@ -188,20 +189,35 @@ bool Routes::failed(engine::GroupId group, const Target& target, const replica::
 void Routes::watch(void* self) {
   Routes& routes = *static_cast<Routes*>(self);
   Loop& loop = routes.context_.loop;
+  Duration interval = kWatchInterval;
   for (Flight& flight : routes.flights_) {
     if (loop.now() < flight.began_ + kStalled) break;
     Route& route = routes.routes_[flight.group_.value];
     // The same node leads again, and this call is on a connection to its last incarnation.
     if (flight.sent_to_.term < route.target.leader.term) flight.source_.cancel(Errc::closed);
-    if (loop.now() < route.probed + kProbeInterval) continue;
-    route.probed = loop.now();
+    const bool hurries = expects_successor(loop.now() - flight.began_);
+    if (hurries) interval = kSuccessorProbeInterval;
+    if (loop.now() < route.probed + kProbeInterval) {
+      if (hurries) routes.probe_successor(flight.group_, flight.sent_to_.leader);
+      continue;
+    }
+    route.probed = route.successor_probed = loop.now();
     routes.suspect(flight.group_, flight.sent_to_.leader);
     for (const uint32_t member : routes.context_.map.find_group(flight.group_)->members) {
       if (member == flight.sent_to_.leader.value) continue;
       routes.probes_.spawn(&Routes::probe, &routes, flight.group_, raft::MemberId(member));
     }
   }
-  if (!routes.flights_.empty()) loop.arm_in(routes.watchdog_, kWatchInterval);
+  if (!routes.flights_.empty()) loop.arm_in(routes.watchdog_, interval);
+}
+
+void Routes::probe_successor(engine::GroupId group, raft::MemberId leader) {
+  const Time now = context_.loop.now();
+  if (std::exchange(routes_[group.value].successor_probed, now) == now) return;
+  const control::GroupEntry& entry = *context_.map.find_group(group);
+  const auto next = std::ranges::find_if(
+      entry.members, [&](uint32_t member) { return member != leader.value && !entry.is_leaving(member); });
+  if (next != entry.members.end()) probes_.spawn(&Routes::probe, this, group, raft::MemberId(*next));
 }
 
 Task<void> Routes::probe(engine::GroupId group, raft::MemberId member) {

@@ -41,6 +41,9 @@ class Routes {
   // Closed before.
   ~Routes();
 
+  // Whether a group whose leader has been gone for so long is about to have the next one.
+  static bool expects_successor(Duration gone) { return gone >= milliseconds(850) && gone < milliseconds(1250); }
+
   // Ends the calls in flight with Errc::closed.
   Task<void> close();
   void open_again(Id128 client_id);
@@ -120,6 +123,7 @@ class Routes {
     uint64_t epoch = 0;  // of the group's entry
     Target target;       // a null channel is looked up when it is needed
     Time probed{INT64_MIN};
+    Time successor_probed{INT64_MIN};
     boost::intrusive::list<OpenWrite> writes;  // by sequence number
   };
   struct Link {
@@ -134,6 +138,7 @@ class Routes {
   srpc::Channel* open(const control::ReplicaEntry& replica, bool is_shared);
   static void aim(Route& route, raft::MemberId member);
   static void watch(void* self);
+  void probe_successor(engine::GroupId group, raft::MemberId leader);
   static void close_idle(void* self);
   Task<void> probe(engine::GroupId group, raft::MemberId member);
 

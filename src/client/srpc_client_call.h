@@ -47,12 +47,14 @@ class SrpcClient::Retry {
     return true;
   }
   // Half of it is chance, so that those who were refused together don't come back together.
-  Duration pause(Duration server_asks, bool has_news) {
+  Duration pause(Duration server_asks, bool has_news, bool lacks_leader) {
+    if (lacks_leader) leaderless_since_ = std::min(leaderless_since_, loop_.now());
     if (has_news && at_once_left_ > 0) {
       --at_once_left_;
       return {};
     }
-    const Duration base = std::max(server_asks, pause_);
+    const bool hurries = lacks_leader && Routes::expects_successor(loop_.now() - leaderless_since_);
+    const Duration base = std::max(server_asks, hurries ? std::min(pause_, milliseconds(20)) : pause_);
     pause_ = std::min(pause_ * 2, milliseconds(100));
     return nanoseconds(base.ns / 2 + static_cast<int64_t>(loop_.rng().below(static_cast<uint64_t>(base.ns / 2) + 1)));
   }
@@ -63,6 +65,7 @@ class SrpcClient::Retry {
   uint32_t lost_left_;
   uint32_t at_once_left_ = 4;
   Duration pause_ = milliseconds(1);
+  Time leaderless_since_ = Time::never();
 };
 
 template <srpc::Method M>
@@ -142,7 +145,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
     // Whoever writes must look anew at what is lost, or the rest of a chunk would read as zeroes.
     if (lost_chunks(group) != lost && repeat == Repeat::when_refused) co_return Error(Errc::busy, "chunks were lost");
     if (reply.code() == Errc::busy) deadline = renewed(deadline, context);
-    const Duration pause = retry.pause(detail.retry_after, has_news);
+    const Duration pause = retry.pause(detail.retry_after, has_news, replicated && reply.code() == Errc::unavailable);
     // What the server said is worth more than that there was no time to ask again.
     if (context_.loop.now() + pause >= deadline || closing_) co_return reply;
     if (is_left_to_caller(reply.error(), context, context_.loop.now() + pause)) co_return reply;

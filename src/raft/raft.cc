@@ -48,6 +48,21 @@ void Raft::rest(Time now) {
   election_at_ = now + options_.election_timeout + jitter_;
 }
 
+// After a leader that committed nothing, chance decides. Two such replicas could otherwise take turns forever.
+bool Raft::goes_by_rank() const {
+  return rank_ && role_ == Role::follower && leader_ != MemberId() && log_.term_at(commit_) == ballot_.term;
+}
+
+Time Raft::election_due() const {
+  if (role_ == Role::leader) return Time::never();
+  if (!goes_by_rank()) return election_at_;
+  const Duration timeout = options_.election_timeout;
+  // The leader's last message reaches the voters at slightly different times.
+  if (rank_ == 0U) return heard_ + timeout + timeout / 200;
+  const int64_t rank = std::min(rank_.value_or(kLastRank), kLastRank);
+  return heard_ + timeout + timeout * 3 / 20 * rank + jitter_ / 10;
+}
+
 void Raft::follow(Term term, MemberId leader) {
   ASSERT(term >= ballot_.term);
   if (term > ballot_.term) {
@@ -57,6 +72,7 @@ void Raft::follow(Term term, MemberId leader) {
   wake();
   role_ = Role::follower;
   leader_ = leader;
+  is_first_successor_ = false;
   if (leader != MemberId()) elections_ = 0;
   has_had_leader_ = has_had_leader_ || leader != MemberId();
   transfer_to_ = {};
@@ -82,10 +98,13 @@ void Raft::tick(Time now) {
     return;
   }
   if (!can_lead() || !log_.may_lead(self(), commit_)) return;
-  if (now >= election_at_ || is_sole_voter()) campaign(true, false, now);
+  if (now >= election_due() || is_sole_voter()) campaign(true, false, now);
 }
 
 void Raft::campaign(bool trial, bool called, Time now) {
+  const Duration overdue = now - (heard_ + options_.election_timeout);
+  if (goes_by_rank()) is_first_successor_ = rank_ == 0U;
+  if (!trial || overdue >= options_.election_timeout / 2) is_first_successor_ = false;
   wake();
   role_ = Role::candidate;
   leader_ = {};
@@ -95,6 +114,9 @@ void Raft::campaign(bool trial, bool called, Time now) {
   // A refused pre-vote or a split vote costs little time. After two elections, slow disks get the whole timeout.
   if (!trial && ++elections_ > 2) {
     rest(now);
+  } else if (is_first_successor_) {
+    // A voter that heard the leader later still honours the lease. Ask it again before its own turn comes.
+    election_at_ = now + std::max(options_.election_timeout / 50, overdue / 4);
   } else {
     election_at_ = now + options_.heartbeat + random_below(options_.heartbeat * 2);
   }

@@ -101,6 +101,12 @@ class Raft {
   // --- What happens here ---
   // At least every heartbeat.
   void tick(Time now);
+  // A tick from this time on starts a pre-vote.
+  Time election_due() const;
+  // This replica's place among the successors of its leader, from 0. It replaces the random part of the first timeout
+  // after that leader. Safety does not depend on it, and replicas may disagree.
+  static constexpr uint32_t kLastRank = 3;
+  void set_rank(uint32_t rank) { rank_ = rank; }
   // The place of a new entry. leads() must hold.
   Index propose(uint32_t bytes);
   // Makes these the members; the change is complete when members() isn't joint any more and is committed. Errors:
@@ -220,6 +226,7 @@ class Raft {
   void rest(Time now);
   Duration random_below(Duration limit);
   bool is_sole_voter() const;
+  bool goes_by_rank() const;
   Result<void> check_members_settled() const;
   bool can_lead() const {
     return may_lead_ && !copying_ && !abstains() && std::pair(log_.last_term(), log_.last()) >= vote_floor_;
@@ -262,6 +269,7 @@ class Raft {
   Time election_at_;  // not before, unless somebody leads
   Duration jitter_;   // of the election timeout
   Time draw_at_{INT64_MIN};
+  std::optional<uint32_t> rank_;
   bool may_lead_ = true;
   bool copying_ = false;
   bool must_copy_ = false;
@@ -271,6 +279,7 @@ class Raft {
 
   // Of a candidate.
   bool trial_ = false;
+  bool is_first_successor_ = false;
   uint32_t elections_ = 0;  // begun here since there was a leader, without pre-votes
   std::map<MemberId, bool> ballots_;
 

@@ -29,7 +29,10 @@ class History {
   History(uint64_t seed, Seen* seen, PlantedBug bug = PlantedBug::none)
       : seen_(*seen),
         group_(seed, members(seed),
-               {.loss_percent = static_cast<uint32_t>(seed % 4 * 5), .clocks_differ = true, .bug = bug}) {}
+               {.loss_percent = static_cast<uint32_t>(seed % 4 * 5),
+                .clocks_differ = true,
+                .bug = bug,
+                .ranked = seed % 3 == 0}) {}
 
   const std::optional<std::string>& storm() {
     SeededRng& rng = group_.rng();

@@ -65,6 +65,7 @@ void Group::start(MemberId id) {
   replica.raft = std::make_unique<Raft>(Raft::Options{.self = id, .bug = options_.bug}, rng_, replica.ballot,
                                         std::move(log), now_at(replica));
   const uint64_t life = replica.life;
+  if (options_.ranked) replica.raft->set_rank(static_cast<uint32_t>((id.value + life) % 3));
   const std::shared_ptr<std::function<void()>> tick = std::make_shared<std::function<void()>>();
   *tick = [this, id, life, again = std::weak_ptr(tick)] {
     Replica& ticking = at(id);

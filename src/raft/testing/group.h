@@ -31,6 +31,7 @@ class Group {
     uint32_t loss_percent = 0;
     bool clocks_differ = false;
     PlantedBug bug = PlantedBug::none;
+    bool ranked = false;  // with ranks that can collide
   };
   struct Entry {
     Term term;

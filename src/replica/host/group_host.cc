@@ -158,6 +158,7 @@ void GroupHost::tick(void* self) {
     if (!copy.group->raft()->state().suspect_keys.empty()) {
       host.scope_.spawn(&Group::recheck_suspect_keys, copy.group.get());
     }
+    copy.group->raft()->plan_election(entry, host.fitness_.demoted || stalls);
     if (copy.group->raft()->is_quiet(entry)) {
       ++quiet;
       continue;

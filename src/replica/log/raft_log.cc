@@ -78,6 +78,7 @@ void RaftLog::start_raft(raft::Outline outline) {
 
 void RaftLog::stop() {
   status_.stop();
+  election_timer_.stop();
   appends_.stop();
   end_waits(Errc::closed);
 }

@@ -36,6 +36,7 @@
 #include "reactor/task.h"
 #include "replica/catch_up/change_log.h"
 #include "replica/catch_up/copy_installer.h"
+#include "replica/leadership/election_timer.h"
 #include "replica/leadership/quiet_mode.h"
 #include "replica/leadership/succession.h"
 #include "replica/log/log.h"
@@ -126,6 +127,9 @@ class RaftLog final : public Log,
   }
   // At least every heartbeat.
   void tick();
+  void plan_election(const control::GroupEntry& entry, bool demoted) {
+    if (status_.is_running()) election_timer_.update(entry, demoted);
+  }
 
   // Quiet groups. A quiet replica needs no tick while the map has this entry for its group.
   bool is_quiet(const control::GroupEntry& entry) const {
@@ -272,6 +276,7 @@ class RaftLog final : public Log,
   Succession succession_{clock_, options_, raft_, status_};
   // No message needs the parts from here on, so prefetch() leaves them out.
   CorruptKeys keys_{clock_, raft_};
+  ElectionTimer election_timer_{loop_, clock_, raft_, [this] { tick(); }};
   CopyInstaller installer_{loop_,  clock_,  shard_, peers_,     group_,    options_,   raft_,  status_,
                            state_, writer_, log_,   retention_, attempts_, proposals_, guard_, keys_};
 };
