@@ -19,6 +19,8 @@ class HomeMail final : public ForeignFree {
   ~HomeMail() override { pool_.set_foreign_free(nullptr); }
 
   void send_home(Block* block) noexcept override { stack_.push(block); }
+  // Frees what has arrived, while the reactor doesn't run.
+  void drain() { stack_.drain(); }
 
  private:
   static void deliver(void* pool, Block* block) { static_cast<Pool*>(pool)->free_block(block); }

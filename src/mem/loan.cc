@@ -31,6 +31,10 @@ BufChain lend(Pool& home, BufChain chain) {
   return lent;
 }
 
+const BufChain& kept_by_lender(const Buf& borrowed) {
+  return static_cast<const LoanedBlock*>(borrowed.block())->loan->held;
+}
+
 bool was_last(LoanedBlock& block) noexcept { return --block.loan->out == 0; }
 
 void end_loan(LoanedBlock& block) noexcept { delete block.loan; }

@@ -14,5 +14,7 @@ namespace cairn::mem {
 // `home`: of the thread that lends; it has a HomeMail, and outlives the loan. Whoever else has references to the chain
 // doesn't write to it meanwhile. An empty chain is itself.
 BufChain lend(Pool& home, BufChain chain);
+// All that the lender keeps for as long as `borrowed` exists. The borrower may look at it, but not copy its Bufs.
+const BufChain& kept_by_lender(const Buf& borrowed);
 
 }  // namespace cairn::mem

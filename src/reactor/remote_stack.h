@@ -24,7 +24,8 @@ class RemoteStack {
   RemoteStack(const RemoteStack&) = delete;
   RemoteStack& operator=(const RemoteStack&) = delete;
   // Nobody gives any more. On the reactor's thread or while it doesn't run. Delivers what is left.
-  ~RemoteStack() {
+  ~RemoteStack() { drain(); }
+  void drain() {
     reactor_.forget(visit_);
     (void)deliver_all();
   }

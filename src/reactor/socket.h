@@ -66,8 +66,8 @@ class Socket {
     return {core_, detail::SocketOp::Kind::send, from, token};
   }
   // Everything. The entries of `from` are changed on the way.
-  detail::CompletionAwaiter send_all(std::span<iovec> from, CancelToken token = {}) {
-    return {core_, detail::SocketOp::Kind::send_all, from, token};
+  detail::CompletionAwaiter send_all(std::span<iovec> from, CancelToken token = {}, SendHook* hook = nullptr) {
+    return {core_, detail::SocketOp::Kind::send_all, from, token, hook};
   }
   detail::CompletionAwaiter send_all(std::span<const std::byte> from, CancelToken token = {}) {
     return {core_, detail::SocketOp::Kind::send_all, const_cast<std::byte*>(from.data()), from.size(), token};

@@ -112,7 +112,8 @@ bool SocketCore::Side::try_hot() { return try_waiter(); }
 void SocketCore::Side::on_event(RingOp& op, int32_t result, uint32_t flags) {
   auto& side = static_cast<Side&>(op);
   side.drained_ = false;
-  if (result > 0 && (result & (POLLRDHUP | POLLHUP | POLLERR)) != 0) side.ended_ = true;
+  // POLLERR alone is a zero-copy completion. A connection that has failed also has POLLHUP.
+  if (result > 0 && (result & (POLLRDHUP | POLLHUP)) != 0) side.ended_ = true;
   if ((flags & IORING_CQE_F_MORE) == 0) {
     side.in_ring_ = false;
     side.disarming_ = false;

@@ -116,7 +116,9 @@ bool SocketOp::attempt_send() {
     while (!vectors_.empty() && vectors_.front().iov_len == 0) vectors_ = vectors_.subspan(1);
     if (vectors_.empty()) return true;
     ssize_t n = 0;
-    if (vectors_.size() == 1) {
+    if (hook_ != nullptr) {
+      n = hook_->send(core_->reactor(), core_->fd(), vectors_);
+    } else if (vectors_.size() == 1) {
       n = ::send(core_->fd(), vectors_[0].iov_base, vectors_[0].iov_len, MSG_DONTWAIT | MSG_NOSIGNAL);
     } else {
       msghdr message{};

@@ -13,6 +13,7 @@
 #include "reactor/address.h"
 #include "reactor/cancel.h"
 #include "reactor/receive_plan.h"
+#include "reactor/send_hook.h"
 
 namespace cairn::detail {
 
@@ -22,8 +23,8 @@ class SocketOp {
  public:
   enum class Kind : uint8_t { recv, peek, send, send_all, accept, connect };
 
-  SocketOp(SocketCore* core, Kind kind, std::span<iovec> vectors, CancelToken token)
-      : core_(core), vectors_(vectors), token_(token), kind_(kind) {}
+  SocketOp(SocketCore* core, Kind kind, std::span<iovec> vectors, CancelToken token, SendHook* hook = nullptr)
+      : core_(core), vectors_(vectors), hook_(hook), token_(token), kind_(kind) {}
   SocketOp(SocketCore* core, Kind kind, void* data, size_t size, CancelToken token)
       : core_(core), one_{data, size}, vectors_(&one_, 1), token_(token), kind_(kind) {}
   SocketOp(SocketCore* core, ReceivePlan& plan, CancelToken token);
@@ -68,6 +69,7 @@ class SocketOp {
   iovec one_{};
   std::span<iovec> vectors_;
   ReceivePlan* plan_ = nullptr;  // asked for vectors_ when they are needed
+  SendHook* hook_ = nullptr;
   Address peer_;
   CancelToken token_;
   CancelCallback callback_;

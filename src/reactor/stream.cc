@@ -30,7 +30,8 @@ bool SocketStream::attach(Loop& loop) {
   ASSERT(reactor != nullptr);
   socket_ = Socket(*reactor, std::move(detached_));
   pollfd hangup{.fd = socket_.fd(), .events = POLLRDHUP, .revents = 0};
-  return ::poll(&hangup, 1, 0) <= 0;
+  // POLLERR alone is a zero-copy completion.
+  return ::poll(&hangup, 1, 0) <= 0 || hangup.revents == POLLERR;
 }
 
 Task<Result<size_t>> SocketStream::recv(std::span<std::byte> into, CancelToken token) {
@@ -46,7 +47,16 @@ Task<Result<size_t>> SocketStream::recv(ReceivePlan& plan, CancelToken token) {
   co_return co_await socket_.recv(plan, token);
 }
 Task<Result<void>> SocketStream::send_all(std::span<iovec> from, CancelToken token) {
-  co_return co_await socket_.send_all(from, token);
+  SendHook* hook = send_hook_.get();
+  Result<void> sent = co_await socket_.send_all(from, token, hook);
+  if (hook != nullptr) hook->after_send();
+  co_return sent;
+}
+
+void SocketStream::close() {
+  if (send_hook_ != nullptr && (socket_ || detached_))
+    send_hook_->before_close(socket_ ? socket_.fd() : detached_.get());
+  socket_.close();
 }
 
 }  // namespace cairn

@@ -55,6 +55,9 @@ class Stream {
 class SocketStream final : public Stream {
  public:
   explicit SocketStream(Socket socket) : socket_(std::move(socket)) {}
+  SocketStream(SocketStream&&) = default;
+  SocketStream& operator=(SocketStream&&) = default;
+  ~SocketStream() override { SocketStream::close(); }
 
   using Stream::send_all;
   Task<Result<size_t>> recv(std::span<std::byte> into, CancelToken token) override;
@@ -63,13 +66,16 @@ class SocketStream final : public Stream {
   Task<Result<size_t>> recv(ReceivePlan& plan, CancelToken token) override;
   Task<Result<void>> send_all(std::span<iovec> from, CancelToken token) override;
   void shutdown_send() override { socket_.shutdown_send(); }
-  void close() override { socket_.close(); }
+  void close() override;
   std::string peer() const override { return socket_.peer().to_string(); }
   void detach() override { detached_ = socket_.release(); }
   bool attach(Loop& loop) override;
   Socket& socket() { return socket_; }
+  // Set at most once, between sends.
+  std::unique_ptr<SendHook>& send_hook() { return send_hook_; }
 
  private:
+  std::unique_ptr<SendHook> send_hook_;
   Socket socket_;
   Fd detached_;
 };

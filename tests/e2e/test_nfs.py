@@ -41,6 +41,12 @@ class Libnfs(files.FileTest):
             self.assertTrue(self.nfs.read(handle, offset) == data)
         self.assertEqual(self.node.metric("mem_payload_bytes_copied_total"), before)
 
+    def test_a_large_read_tries_a_zero_copy_send(self):
+        handle, data = self.nfs.create(self.root, "f"), payload.make(1, MIB)
+        self.nfs.write(handle, 0, data)
+        self.assertTrue(self.nfs.read(handle, 0) == data)
+        self.assertGreater(self.node.metric("mem_zero_copy_sent_bytes_total"), 0)
+
     def test_a_listing_has_each_lasting_name_once(self):
         names = [f"name-{i:04}" for i in range(1200)]
         self.nfs.create_all(self.root, names)

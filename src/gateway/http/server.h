@@ -22,6 +22,7 @@
 #include "gateway/http/handler.h"
 #include "gateway/http/hold_limits.h"
 #include "mem/pool.h"
+#include "mem/zero_copy.h"
 #include "reactor/loop.h"
 #include "reactor/scope.h"
 #include "reactor/task.h"
@@ -47,6 +48,7 @@ struct Options {
   uint64_t send_bytes_per_second = 16 * 1024;  // an answer's piece may take stall_time and its size at this rate
   uint64_t skip_bytes = 64 * 1024;             // an unread body up to this is skipped to keep the connection
   Duration linger_time = seconds(2);           // for the client to take the reason before the connection is reset
+  mem::ZeroCopy* zero_copy = nullptr;          // of this reactor; null: the kernel copies all payload
 };
 
 // Why connections ended; a label of http_connections_closed_total.

@@ -64,6 +64,11 @@ Task<Result<void>> Wire::take_head(std::span<std::byte> out) {
   co_return Result<void>();
 }
 
+void Wire::offer(const mem::BufChain& chain, size_t offset, size_t size) {
+  if (size == chain.size()) return mem::offer_payload(options_.zero_copy, *stream_, chain);
+  mem::offer_payload(options_.zero_copy, *stream_, chain.slice(offset, size));
+}
+
 Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain, std::string_view tail) {
   const auto vector = [](std::string_view bytes) { return iovec{const_cast<char*>(bytes.data()), bytes.size()}; };
   const uint64_t total = text.size() + chain.size() + tail.size();
@@ -79,7 +84,9 @@ Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain,
     // One entry stays free for the tail.
     const size_t first = n;
     n += chain.to_iovecs(std::span(vectors).subspan(first, kVectors - 1 - first), skip);
+    const size_t begin = skip;
     for (size_t i = first; i < n; ++i) skip += vectors[i].iov_len;
+    offer(chain, begin, skip - begin);
     if (skip == chain.size() && !tail.empty()) vectors[n++] = vector(tail);
     CO_TRY(co_await stream_->send_all(std::span(vectors).first(n), write_guard_.token()));
   } while (skip < chain.size());
@@ -97,6 +104,7 @@ Task<Result<void>> Wire::send_within(Duration time, std::string& text, mem::BufC
     const auto payload = std::span(vectors).subspan(1, chain.to_iovecs(std::span(vectors).subspan(1)));
     size_t taken = 0;
     for (const iovec& vector : payload) taken += vector.iov_len;
+    offer(chain, 0, taken);
     const Result<void> sent = co_await stream_->send_all(std::span(vectors).first(1 + payload.size()), until.token());
     interrupted_ = sent.code() == Errc::timed_out && until.token().cancelled();
     if (!interrupted_) CO_TRY(sent);

@@ -62,6 +62,7 @@ class Wire final : public ByteSource {
   // Pieces of a chain handed to the kernel at once: more than any chunk read needs, and a bounded frame.
   static constexpr size_t kVectors = 64;
 
+  void offer(const mem::BufChain& chain, size_t offset, size_t size);
   void begin_wait();
   Result<size_t> end_wait(Result<size_t> result);
 

@@ -223,7 +223,7 @@ void Connection::begin_session() {
 }
 
 Task<void> Connection::send() {
-  const auto sent = co_await output_->run(options_.send_time, sending_);
+  const auto sent = co_await output_->run(options_.send_time, sending_, options_.zero_copy);
   if (!sent) end(sent.code() == Errc::timed_out ? CloseReason::stalled : CloseReason::client_gone);
 }
 

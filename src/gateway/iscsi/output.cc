@@ -76,7 +76,7 @@ size_t Output::gather(const std::vector<Item>& items, size_t first) {
   return first;
 }
 
-Task<Result<void>> Output::run(Duration patience, CancelToken token) {
+Task<Result<void>> Output::run(Duration patience, CancelToken token, mem::ZeroCopy* zero_copy) {
   std::vector<Item> sending;
   for (;;) {
     if (queued_.empty() || paused_) {
@@ -89,7 +89,8 @@ Task<Result<void>> Output::run(Duration patience, CancelToken token) {
     waiting_bytes_ = 0;
     is_sending_ = true;
     for (size_t next = 0; next < sending.size();) {
-      next = gather(sending, next);
+      for (const size_t end = gather(sending, next); next < end; ++next)
+        mem::offer_payload(zero_copy, stream_, sending[next].data);
       Deadline deadline(loop_, loop_.now() + patience, token);
       CO_TRY(co_await stream_.send_all(std::span(vectors_), deadline.token()));
     }

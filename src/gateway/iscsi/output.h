@@ -17,6 +17,7 @@
 #include "gateway/iscsi/pdu.h"
 #include "mem/buf_chain.h"
 #include "mem/client_memory.h"
+#include "mem/zero_copy.h"
 #include "reactor/cancel.h"
 #include "reactor/loop.h"
 #include "reactor/stream.h"
@@ -68,7 +69,7 @@ class Output {
   Task<Result<void>> wait_for_room(CancelToken token);
 
   // Sends until finish(), or until it fails: the peer takes nothing for `patience`.
-  Task<Result<void>> run(Duration patience, CancelToken token);
+  Task<Result<void>> run(Duration patience, CancelToken token, mem::ZeroCopy* zero_copy = nullptr);
   // After what is queued.
   void finish() {
     finishing_ = true;

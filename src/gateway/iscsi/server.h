@@ -27,6 +27,7 @@
 #include "gateway/iscsi/metrics.h"
 #include "mem/client_memory.h"
 #include "mem/pool.h"
+#include "mem/zero_copy.h"
 #include "reactor/cancel.h"
 #include "reactor/loop.h"
 #include "reactor/scope.h"
@@ -55,6 +56,7 @@ struct Options {
   Duration data_time = seconds(60);     // for the data of a write
   Duration send_time = seconds(30);     // for the initiator to take what we send
   std::function<bool(Stream&)> has_hung_up = &socket_has_hung_up;
+  mem::ZeroCopy* zero_copy = nullptr;  // of this reactor; null: the kernel copies all payload
 };
 
 class Connection;

@@ -150,6 +150,7 @@ Task<Result<void>> Connection::send(const std::vector<Outgoing>& replies) {
     if (size > 0) vectors_.push_back({const_cast<void*>(bytes), size});
   };
   for (const Outgoing& reply : replies) {
+    mem::offer_payload(server_.context_.zero_copy, stream_, reply.data);
     add(reply.head.data(), reply.data_at);
     reply.data.for_each([&add](std::span<const std::byte> slice) { add(slice.data(), slice.size()); });
     add(kPadding.data(), xdr_padded(reply.data.size()) - reply.data.size());

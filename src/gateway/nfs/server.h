@@ -15,6 +15,7 @@
 #include "gateway/nfs/v3/procedures.h"
 #include "gateway/nfs/v4/service.h"
 #include "mem/client_memory.h"
+#include "mem/zero_copy.h"
 #include "reactor/listener.h"
 #include "reactor/scope.h"
 #include "reactor/stream.h"
@@ -43,6 +44,7 @@ class Server {
     std::function<Task<void>()> on_local_mount{};
     nlm::ReleasePolicy release_policy = nlm::ReleasePolicy::restart;
     bool unstable_writes = true;
+    mem::ZeroCopy* zero_copy = nullptr;
   };
 
   explicit Server(const Context& context);

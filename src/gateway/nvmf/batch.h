@@ -16,6 +16,7 @@
 #include "gateway/nvmf/pdu_reader.h"
 #include "mem/buf_chain.h"
 #include "mem/client_memory.h"
+#include "mem/zero_copy.h"
 
 namespace cairn::nvmf {
 
@@ -42,6 +43,9 @@ class Batch {
   void clear();
   // Valid until the batch changes.
   std::span<iovec> vectors();
+  void offer_payloads(mem::ZeroCopy* zero_copy, Stream& stream) const {
+    for (const Payload& payload : payloads_) mem::offer_payload(zero_copy, stream, payload.data);
+  }
 
  private:
   struct Payload {

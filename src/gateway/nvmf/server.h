@@ -35,6 +35,7 @@
 #include "gateway/nvmf/subsystem.h"
 #include "mem/client_memory.h"
 #include "mem/pool.h"
+#include "mem/zero_copy.h"
 #include "reactor/address.h"
 #include "reactor/loop.h"
 #include "reactor/network.h"
@@ -70,6 +71,7 @@ struct Options {
   bool tls_required = false;
   // Its number among those that serve the same volumes (block::Gateway): they divide the controllers' identifiers.
   uint16_t gateway = 1;
+  mem::ZeroCopy* zero_copy = nullptr;  // of this reactor; null: the kernel copies all payload
 };
 
 class Server final : private block::Exports::Listener {

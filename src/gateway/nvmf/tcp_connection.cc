@@ -299,6 +299,7 @@ void TcpConnection::flush() {
 
 Task<Result<void>> TcpConnection::send_batch() {
   Deadline deadline(loop_, loop_.now() + options_.host_time);
+  sending_.offer_payloads(options_.zero_copy, *stream_);
   co_return co_await stream_->send_all(sending_.vectors(), deadline.token());
 }
 

@@ -56,6 +56,7 @@ struct NodeSettings {
   std::string srpc_shared_memory;
   std::string srpc_connections;
   std::string memory_numa;
+  std::string memory_zero_copy;
   std::optional<uint64_t> ports_base;
   std::optional<uint64_t> ports_s3;
   std::optional<uint64_t> ports_admin;

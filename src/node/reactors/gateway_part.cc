@@ -33,6 +33,7 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
       worker_(std::move(reactor)),
       pool_(worker_.reactor(), registry_, memory, reserve_of(memory.size()), reserve_of(memory.size())),
       home_mail_(worker_.reactor(), pool_),
+      zero_copy_(pool_, registry_, {.enabled = shared.settings.memory_zero_copy == "auto"}),
       keys_(gateway_keys_of(shared)),
       transports_({.reactor = worker_.reactor(),
                    .registry = registry_,
@@ -49,7 +50,7 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
                      shared.retire_name),
       doubts_(worker_.reactor(), shared.join_again),
       volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_, shared.volume_front.write_order}),
-      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, registry_, volumes_, *rng_) {
+      volume_front_(shared.volume_front, index, worker_.reactor(), pool_, zero_copy_, registry_, volumes_, *rng_) {
   if (index > 0) return;
   links_.emplace(
       cluster::LinkWatch::Context{worker_.reactor(), registry_, to_node_, keys(), client_.map(), shared.gateway},

@@ -26,6 +26,7 @@
 #include "mem/arena.h"
 #include "mem/home_mail.h"
 #include "mem/pool.h"
+#include "mem/zero_copy.h"
 #include "node/config/settings.h"
 #include "node/network/srpc_transports.h"
 #include "node/volumes/volume_front.h"
@@ -106,6 +107,7 @@ class GatewayPart final : private block::CatalogKeeper {
   Worker worker_;
   mem::Pool pool_;
   mem::HomeMail home_mail_;
+  mem::ZeroCopy zero_copy_;
   std::optional<srpc::KeyRing> keys_;
   SrpcTransports transports_;
   ToNode to_node_{*this};

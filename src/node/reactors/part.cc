@@ -55,6 +55,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       worker_(std::move(reactor)),
       pool_(worker_.reactor(), *registry_, memory, reserve_of(memory.size()), reserve_of(memory.size())),
       home_mail_(worker_.reactor(), pool_),
+      zero_copy_(pool_, *registry_, {.enabled = shared.settings.memory_zero_copy == "auto"}),
       devices_({worker_.reactor(), index, shared.resources.reactors, shared.store, shared.helpers}, storage_),
       keys_(keys_of(shared)),
       transports_({.reactor = worker_.reactor(),

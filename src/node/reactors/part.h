@@ -15,6 +15,7 @@
 #include "kv/rocks_store.h"
 #include "mem/home_mail.h"
 #include "mem/pool.h"
+#include "mem/zero_copy.h"
 #include "node/config/settings.h"
 #include "node/devices/reactor_devices.h"
 #include "node/directory/data_directory.h"
@@ -55,6 +56,8 @@ class Part {
   Worker& worker() { return worker_; }
   Reactor& reactor() { return worker_.reactor(); }
   mem::Pool& pool() { return pool_; }
+  mem::HomeMail& home_mail() { return home_mail_; }
+  mem::ZeroCopy& zero_copy() { return zero_copy_; }
   Registry& registry() { return *registry_; }
   Rng& rng() { return *rng_; }
   const Clock& lease_clock() const { return lease_clock_; }
@@ -76,6 +79,7 @@ class Part {
   Worker worker_;
   mem::Pool pool_;
   mem::HomeMail home_mail_;
+  mem::ZeroCopy zero_copy_;
   ReactorDevices devices_;  // outlives the shards of storage_
   // Of this reactor, so that it could be changed here.
   srpc::KeyRing keys_;

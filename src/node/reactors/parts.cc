@@ -33,6 +33,10 @@ Result<std::unique_ptr<Parts>> Parts::create(const Part::Shared& shared, NumaPla
     TRY(auto part, Part::create(shared, i, shared.arena.part(i, count)));
     reactors.push_back(&part->reactor());
     transports.push_back(&part->transports());
+    for (const auto& other : parts->parts_) {
+      other->zero_copy().add_sibling(part->zero_copy());
+      part->zero_copy().add_sibling(other->zero_copy());
+    }
     parts->parts_.push_back(std::move(part));
   }
   parts->hub_.emplace(reactors);
@@ -42,6 +46,15 @@ Result<std::unique_ptr<Parts>> Parts::create(const Part::Shared& shared, NumaPla
     one->set_siblings(transports);
   }
   return parts;
+}
+
+// Unacknowledged sends hold loans, which must end while all pools still exist.
+Parts::~Parts() {
+  for (const auto& part : parts_) part->pool().bind_to_this_thread();
+  for (const auto& part : parts_) {
+    part->zero_copy().abandon();
+    part->home_mail().drain();
+  }
 }
 
 void Parts::start_threads() {

@@ -36,6 +36,7 @@ class Parts final : public Reactors {
 
   // These on the main thread.
   static Result<std::unique_ptr<Parts>> create(const Part::Shared& shared, NumaPlacement numa);
+  ~Parts();
   // `make(part)` returns a std::unique_ptr, and runs on the NUMA node of the part.
   template <typename Make>
   auto make_each(Make make) {

@@ -13,7 +13,7 @@ ReactorVolumes::ReactorVolumes(Part& part, const Part::Shared& shared, VolumeFro
           {reactor_, part.registry(), part.pool(), part.storage().connectors(), shared.life, &part.storage().groups()},
           shared.map, &part.keys(), [&control](Id128 name) { control.retire_name(name); }),
       host_({reactor_, client_, part.pool(), *this, nullptr, fronts.write_order, shared.directory.identity().node_id}),
-      front_(fronts, part.index(), reactor_, part.pool(), part.registry(), host_, part.rng()) {
+      front_(fronts, part.index(), reactor_, part.pool(), part.zero_copy(), part.registry(), host_, part.rng()) {
   fronts.nvmf.set_reactor(part.index(), reactor_);
 }
 

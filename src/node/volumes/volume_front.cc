@@ -5,16 +5,18 @@
 namespace cairn::node {
 namespace {
 
-nvmf::Options nvmf_options(const VolumeFront::Shared& shared) {
+nvmf::Options nvmf_options(const VolumeFront::Shared& shared, mem::ZeroCopy& zero_copy) {
   nvmf::Options options{.open_networks = shared.access.open_networks,
                         .tls_required = shared.settings.volumes_nvme_tls == "required",
                         .gateway = shared.gateway};
+  options.zero_copy = &zero_copy;
   if (shared.access.public_nvmf.valid()) options.advertised.push_back(shared.access.public_nvmf);
   return options;
 }
 
-iscsi::Options iscsi_options(const VolumeFront::Shared& shared) {
+iscsi::Options iscsi_options(const VolumeFront::Shared& shared, mem::ZeroCopy& zero_copy) {
   iscsi::Options options{.portal_group = shared.gateway, .open_networks = shared.access.open_networks};
+  options.zero_copy = &zero_copy;
   if (shared.access.public_iscsi.valid()) options.address = shared.access.public_iscsi.to_string();
   return options;
 }
@@ -47,13 +49,14 @@ block::Gateway VolumeAccess::gateway(uint16_t number, const Address& nvmf, const
   return {.number = number, .nvmf = reached(public_nvmf, nvmf), .iscsi = reached(public_iscsi, iscsi)};
 }
 
-VolumeFront::VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, Registry& registry,
-                         block::Exports& exports, Rng& secrets)
+VolumeFront::VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, mem::ZeroCopy& zero_copy,
+                         Registry& registry, block::Exports& exports, Rng& secrets)
     : dh_helper_(*shared.dh_thread, reactor),
-      nvmf_(reactor, nvmf::Server::Context{reactor, pool, registry, exports, &dh_helper_}, nvmf_options(shared),
-            shared.nvmf, index),
+      nvmf_(reactor, nvmf::Server::Context{reactor, pool, registry, exports, &dh_helper_},
+            nvmf_options(shared, zero_copy), shared.nvmf, index),
       iscsi_peers_(reactor),
-      iscsi_(reactor, iscsi::Server::Context{reactor, pool, registry, exports, secrets}, iscsi_options(shared)) {
+      iscsi_(reactor, iscsi::Server::Context{reactor, pool, registry, exports, secrets},
+             iscsi_options(shared, zero_copy)) {
   if (shared.nvmf_rdma != nullptr) {
     nvmf_rdma_.emplace(*shared.nvmf_rdma, reactor, pool, registry, nvmf_.server(), shared.nvmf);
   }

@@ -55,8 +55,8 @@ class VolumeFront {
   };
 
   // Before the reactor runs. All outlive the front; `secrets`: fit for them.
-  VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, Registry& registry,
-              block::Exports& exports, Rng& secrets);
+  VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, mem::ZeroCopy& zero_copy,
+              Registry& registry, block::Exports& exports, Rng& secrets);
 
   // Another reactor's. Before any of them runs.
   void add_peer(Worker& worker, VolumeFront& front) { iscsi_peers_.add(worker, front.iscsi_.server()); }

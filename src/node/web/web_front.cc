@@ -22,8 +22,9 @@ swift::Settings swift_settings(const NodeSettings& settings) {
           .keystone_owner_roles = settings.swift_keystone_owner_roles};
 }
 
-http::Options s3_http_options(const NodeSettings& settings) {
+http::Options s3_http_options(const NodeSettings& settings, mem::ZeroCopy& zero_copy) {
   http::Options options;
+  options.zero_copy = &zero_copy;
   options.metrics_label = "listener=\"s3\"";
   options.max_connections = settings.s3_max_connections;
   options.max_fields = 256;  // Swift has 90 items of metadata, and as many headers that remove one
@@ -90,7 +91,7 @@ WebFront::WebFront(const Context& context)
              swift_settings(context.settings)),
       front_(context.reactor,
              http::Server::Context{context.reactor, context.pool, context.registry, context.wall_clock},
-             s3_http_options(context.settings), swift_),
+             s3_http_options(context.settings, context.zero_copy), swift_),
       servers_{&front_.server()},
       background_(context.reactor) {}
 

@@ -36,6 +36,7 @@ class WebFront {
     const NodeSettings& settings;
     Reactor& reactor;
     mem::Pool& pool;
+    mem::ZeroCopy& zero_copy;
     Registry& registry;
     const WallClock& wall_clock;
     object::ObjectStore& store;
