@@ -5,6 +5,7 @@
 #include <set>
 
 #include "client/testing/node_rig.h"
+#include "control/pools.h"
 #include "replica/small_or_data.h"
 #include "srpc/close_reason.h"
 
@@ -105,6 +106,30 @@ TEST_F(SrpcClientTest, OwnGroupsAreAskedWithoutAMessage) {
   const CallContext traced{.trace = {.id = {{1}}}};
   ASSERT_TRUE(call(&Client::chunk_read, chunk(1), 0u, 4096u, traced));
   EXPECT_EQ(messages.value(), 1u);
+  rig.loop.run(&SrpcClient::close, &near);
+}
+
+TEST_F(SrpcClientTest, AWriteToAFullOwnGroupWaitsWhileRoomIsExpected) {
+  rig.stop();
+  control::upgrade_format(rig.map);
+  rig.start();
+  int forecasts = 0;
+  rig.service->set_room_forecast([&forecasts](engine::GroupId) { return ++forecasts < 3; });
+  SrpcClient near({.loop = rig.loop,
+                   .registry = *rig.registry,
+                   .pool = *rig.pool,
+                   .connectors = rig.connectors,
+                   .client_id = NodeRig::kNode,
+                   .own_groups = rig.host.get()},
+                  rig.map);
+  Result<void> written;
+  for (uint8_t number = 0; written && number < 100; ++number) {
+    const engine::ChunkId narrow{{0xff, 0xc0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0x80, 0, 0, number}};
+    written = rig.loop.run(&Client::chunk_write, static_cast<Client*>(&near), narrow, 0u, payload(1 << 20, 'x'),
+                           CallContext{});
+  }
+  EXPECT_EQ(written.code(), Errc::no_space);
+  EXPECT_EQ(forecasts, 3);
   rig.loop.run(&SrpcClient::close, &near);
 }
 

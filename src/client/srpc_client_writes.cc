@@ -8,6 +8,7 @@
 #include "engine/geometry.h"
 #include "engine/overload.h"
 #include "mem/checksums.h"
+#include "replica/full_shards.h"
 #include "replica/kv_frames.h"
 #include "replica/member_tail.h"
 #include "replica/small_or_data.h"
@@ -135,6 +136,9 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
     }
     OwnCall call(*this, context);
     auto written = co_await own->chunk_write(chunk, offset, data, {call.token(), write.tag()});
+    // Only the leader's service knows whether a move will make room, so the write is repeated there.
+    if (written.code() == Errc::no_space && replica::may_wait_for_room(map_, chunk))
+      written = Error(Errc::busy, "the shard is full: try again");
     if (written || (!tagged && !is_refused(written.code()))) co_return written;
     if (engine::is_overload(written.error()) && !closing_) note_overload(leader_place(chunk));
     if (is_refused(written.code()) && is_left_to_caller(written.error(), context, context_.loop.now()))

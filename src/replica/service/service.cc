@@ -5,6 +5,7 @@
 
 #include "control/splits.h"
 #include "engine/types.h"
+#include "replica/full_shards.h"
 #include "replica/hint_text.h"
 #include "replica/kv_frames.h"
 #include "replica/member_tail.h"
@@ -100,11 +101,7 @@ Error Service::add_hint(Le32 group, const Error& refusal) const {
 }
 
 bool Service::should_wait_for_room(Le32 group, const Id128& chunk) const {
-  const control::ClusterMap& map = host_.map();
-  if (!expects_room_ || map.format < control::kScaleFormat) return false;
-  // In a cluster, a narrow volume may have filled the shard for the other volumes and files on it.
-  const bool may_wait = map.is_cluster() ? control::VersionedChunk::is(chunk) : engine::window_of(chunk).has_value();
-  return may_wait && expects_room_(engine::GroupId(group));
+  return expects_room_ && may_wait_for_room(host_.map(), chunk) && expects_room_(engine::GroupId(group));
 }
 
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
