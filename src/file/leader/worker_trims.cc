@@ -20,7 +20,8 @@ Task<Result<void>> Worker::trim_chunks() {
     CO_TRY(const auto page, co_await space_.store_.scan(begin, kv::prefix_end(all), kTrimsOfPage, cancel_));
     for (const kv::KeyValue& item : page.items) {
       Result<void> trimmed = co_await trim_chunk(item.key);
-      if (trimmed.code() == Errc::no_space) co_return trimmed;
+      // A full shard responds busy while data can move. Each trim would wait for that, and hold up the deletes.
+      if (trimmed.code() == Errc::no_space || trimmed.code() == Errc::busy) co_return trimmed;
       if (first_error) first_error = std::move(trimmed);
     }
     if (!page.more) co_return first_error;
