@@ -149,7 +149,7 @@ class LateWrites(unittest.TestCase):
 
     def check(self, post, leave):
         with network.NetworkCluster(3, settings={"reactors": 1}) as cluster:
-            self.target = cluster.any().answer("volume", "create", "disk", "1GiB")["targets"][0]
+            self.target = cluster.any().answer("volume", "create", "disk", "1GiB", "--width", "all")["targets"][0]
             eventually(lambda: min(node["leaders"] for node in cluster.listed().values()) >= 5, "even leaders")
             # The gateway keeps its lease, which comes from the leader of group 0.
             good, gateway, unreached = sorted(cluster.nodes,

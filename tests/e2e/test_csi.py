@@ -95,12 +95,23 @@ class CsiTest(suite.unittest.TestCase):
         self.assertEqual(self.api.call("GET", "/v1/volumes/k8s-renamed").status, 404)
         self.assertNotEqual(self.stored(volume)["id"], stored["id"])
 
+    def test_a_storage_class_sets_the_width_except_for_a_clone(self):
+        narrow, wide = (self.csi.create(f"width-{width}", MIB, width=width) for width in ("1", "all"))
+        self.assertEqual(self.csi.create("width-1", MIB, width="1"), narrow)
+        clone = self.csi.create("width-clone", MIB, volume=narrow, width="all")
+        self.assertEqual([self.stored(volume)["width"] for volume in (narrow, wide, clone)], [1, "all", 1])
+        for volume in (clone, narrow, wide):
+            self.csi.delete(volume)
+
     def test_what_is_not_supported_is_refused_with_its_cure(self):
         before = self.listed("ListVolumes")
         for pattern, fields in (
                 ("unknown parameter 'replicas'", {"replicas": "3"}),
                 ("must be nvme or nfs", {"protocol": "iscsi"}),
                 ("pool", {"pool": "missing"}),
+                ("a number of groups, or all", {"width": "0"}),
+                ("from 1 to 256", {"width": "257"}),
+                ("without width", {"capability": mounted(RWX), "width": "1"}),
                 ("use ext4 or xfs", {"capability": mounted(fs_type="btrfs")}),
                 ("only one node", {"capability": mounted(RWX), "protocol": "nvme"}),
                 ("without csi.storage.k8s.io/fstype", {"capability": mounted(RWX, "ext4")}),

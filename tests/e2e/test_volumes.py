@@ -191,6 +191,16 @@ class Volumes(VolumeTest):
         self.cairn("volume", "export", "vm", out, "--overwrite")
         self.assertTrue(pathlib.Path(out).read_bytes() == new + old[MIB:])
 
+    def test_an_import_sets_the_width_of_a_new_volume_only(self):
+        data, out = payload.make(1, 5 * MIB), self.tmp / "out.raw"
+        raw = self.image("in.raw", data)
+        self.assertIn("from 1 to 256", self.cairn("volume", "import", "vm", raw, "--width", "0", code=1))
+        self.cairn("volume", "import", "vm", raw, "--width", "1")
+        self.assertIn("volume widen", self.cairn("volume", "import", "vm", raw, "--overwrite", "--width", "2", code=5))
+        self.assertEqual(self.json("volume", "show", "vm")["width"], 1)
+        self.cairn("volume", "export", "vm", str(out))
+        self.assertTrue(out.read_bytes() == data)
+
     def test_a_failed_import_leaves_no_volume(self):
         raw = self.image("whole.raw", payload.make(1, MIB))
         suite.run(["qemu-img", "convert", "-O", "qcow2", raw, self.tmp / "whole.qcow2"])

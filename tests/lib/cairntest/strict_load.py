@@ -100,7 +100,9 @@ def strict_load(cluster):
     node.answer("fs", "create", "shared")
     with nfs.Client(node.endpoint("nfs")) as client:
         root = client.mount("/shared")
-    first, second = (node.answer("volume", "create", name, "64MiB") for name in ("first", "second"))
+    first = node.answer("volume", "create", "first", "64MiB")
+    # One volume depends on every group. A release knows no width.
+    second = node.answer("volume", "create", "second", "64MiB", *(["--width", "all"] if "width" in first else []))
     load = checked_load.CheckedLoad(cluster, block=False)
     load.workers = [Objects(cluster, "objects"), Disk(cluster, "nvme disk", first, 1),
                     Disk(cluster, "iscsi disk", second, 2), Files(cluster, root)]

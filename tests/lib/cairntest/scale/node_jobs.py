@@ -50,7 +50,7 @@ def connections(rig: Rig) -> Iterator[Count]:
     """With enough groups and clients that each reactor calls each other one."""
     def count(reactors: int) -> int:
         with rig.cluster(reactors, {"cluster.groups": 128}) as cluster:
-            cluster.nodes[0].answer("volume", "create", "data", "1GiB")
+            cluster.nodes[0].answer("volume", "create", "data", "1GiB", *([] if rig.command else ["--width", "all"]))
             for host in range(12 * reactors):
                 with Volume(cluster.nodes[host % 3], "data", host) as volume:
                     volume.read_all(range(0, 512 * MIB, CHUNK))
