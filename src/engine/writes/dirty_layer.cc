@@ -13,7 +13,7 @@ namespace cairn::engine {
 const uint32_t* DirtyLayer::place_of(HomePage home) const {
   const auto found = places_.find(unit_of(home));
   const uint32_t page = page_in_unit(home);
-  return found != places_.end() && found->second.has(page) ? &found->second.of[page] : nullptr;
+  return found != places_.end() && found->second.has(page) ? &place_of(found->second, page) : nullptr;
 }
 
 uint64_t DirtyLayer::give_up_memory(size_t place) {
@@ -28,19 +28,24 @@ void DirtyLayer::put(HomePage home, DirtyPage page) {
   const uint32_t number = page_in_unit(home);
   if (places.pages == 0) units_.push(unit_of(home));
   if (places.has(number)) {
-    give_up_memory(places.of[number]);
+    give_up_memory(place_of(places, number));
   } else {
     ++size_;
+    if (places.pages != 0 && !places.has_row) {
+      rows_.emplace_back()[std::countr_zero(places.pages)] = places.at;
+      places.at = static_cast<uint32_t>(rows_.size() - 1);
+      places.has_row = true;
+    }
   }
   places.pages |= static_cast<uint16_t>(1u << number);
-  places.of[number] = static_cast<uint32_t>(arrivals_.size());
+  (places.has_row ? rows_[places.at][number] : places.at) = static_cast<uint32_t>(arrivals_.size());
   memory_bytes_ += page.buf.size();
   arrivals_.push_back({home, std::move(page)});
 }
 
 // The table doesn't say where an entry would lie, so it is looked for. Look-ups in a row wait for memory together.
 void DirtyLayer::prefetch(Unit unit) const {
-  if (const auto found = places_.find(unit); found != places_.end()) __builtin_prefetch(&found->second.of.back());
+  if (const auto found = places_.find(unit); found != places_.end()) __builtin_prefetch(&place_of(found->second, 0));
 }
 
 void DirtyLayer::drop(HomePage home) {
@@ -84,7 +89,7 @@ void DirtyLayer::line_up() {
   }
   for (const Places* places : found) {
     for (uint32_t left = places->pages; left != 0; left &= left - 1) {
-      going_home_.push_back(&arrivals_[places->of[std::countr_zero(left)]]);
+      going_home_.push_back(&arrivals_[place_of(*places, std::countr_zero(left))]);
       __builtin_prefetch(&going_home_.back()->page.buf);
     }
   }

@@ -62,21 +62,26 @@ class DirtyLayer {
   void move_onto(DirtyLayer& other) &&;
 
  private:
-  // Of a unit's pages in `arrivals_`.
+  // Of a unit's pages in `arrivals_`. On a large volume most units have one page, and need no row.
   struct Places {
     uint16_t pages = 0;  // a bit for each that has one
-    std::array<uint32_t, kPagesPerUnit> of{};
+    bool has_row = false;
+    uint32_t at = 0;  // in `rows_` if it has a row, or else in `arrivals_`
 
     bool has(uint32_t page) const { return (pages >> page & 1) != 0; }
   };
 
   const uint32_t* place_of(HomePage home) const;
+  const uint32_t& place_of(const Places& places, uint32_t page) const {
+    return places.has_row ? rows_[places.at][page] : places.at;
+  }
   // Returns what that frees.
   uint64_t give_up_memory(size_t place);
   void line_up();
 
   std::deque<Arrival> arrivals_;
   UnitTable<Places> places_;
+  std::deque<std::array<uint32_t, kPagesPerUnit>> rows_;
   size_t size_ = 0;
   // A heap is sorted bit by bit. It still has what was dropped, and twice what has come again since.
   std::priority_queue<Unit, std::vector<Unit>, std::greater<>> units_;
