@@ -16,8 +16,7 @@ constexpr uint64_t kScatteredPageNodeBytes = 64;
 bool entry_precedes(const IndexEntry& entry, const ChunkId& id) { return entry.id < id; }
 
 void decode_valid_page(ChunkIndex::Pages::const_iterator page, std::vector<IndexEntry>& out) {
-  const bool is_valid = decode_index_page(page->first, page->second, out);
-  ASSERT(is_valid);
+  decode_valid_index_page(page->first, page->second, out);
 }
 
 }  // namespace
@@ -77,22 +76,27 @@ std::optional<ChunkId> ChunkIndex::next_scattered(std::optional<ChunkId> after) 
 
 std::optional<IndexEntry> ChunkIndex::exchange(ChunkId id, const std::optional<IndexEntry>& entry) {
   ASSERT(!entry || entry->id == id);
-  if (const auto page = page_of(id); page != pages_.end() && open_key_ != page->first) {
+  if (const auto page = open_page_spans(id) ? pages_.end() : page_of(id);
+      page != pages_.end() && open_key_ != page->first) {
     write_back();
     open(page_of(id));
   }
-  auto at = std::lower_bound(open_entries_.begin(), open_entries_.end(), id, entry_precedes);
+  const auto at = std::lower_bound(open_entries_.begin(), open_entries_.end(), id, entry_precedes);
   std::optional<IndexEntry> previous;
   if (at != open_entries_.end() && at->id == id) {
     previous = *at;
     --size_;
     if (at->has_delta) --deltas_;
-    at = open_entries_.erase(at);
+    if (!entry) open_entries_.erase(at);
   }
   if (entry) {
     ++size_;
     if (entry->has_delta) ++deltas_;
-    open_entries_.insert(at, *entry);
+    if (previous) {
+      *at = *entry;
+    } else {
+      open_entries_.insert(at, *entry);
+    }
   }
   is_open_page_changed_ |= previous != entry;
   if (previous && entry && previous->group == entry->group) return previous;

@@ -28,9 +28,10 @@ static_assert(offsetof(ChunkRecordOnDisk, crc) == kCrcOffset && offsetof(MarkOnD
               offsetof(IdentityOnDisk, crc) == kCrcOffset && offsetof(GroupStateOnDisk, crc) == kCrcOffset &&
               offsetof(ChunkCountOnDisk, crc) == kCrcOffset && offsetof(SplitOnDisk, crc) == kCrcOffset);
 
-void seal(std::string& value) {
-  const Le32 crc(crc_without_field(bytes_of(value), kCrcOffset));
-  value.replace(kCrcOffset, sizeof crc, reinterpret_cast<const char*>(&crc), sizeof crc);
+// Seals the record that extends from `start` to the end of the value.
+void seal(std::string& value, size_t start = 0) {
+  const Le32 crc(crc_without_field(bytes_of(value).subspan(start), kCrcOffset));
+  value.replace(start + kCrcOffset, sizeof crc, reinterpret_cast<const char*>(&crc), sizeof crc);
 }
 
 template <typename T>
@@ -47,23 +48,14 @@ Result<T> open(std::string_view value) {
   return load<T>(bytes);
 }
 
-Result<UnitSlot> decode_slot(const SlotOnDisk& disk, uint32_t unit_count) {
-  UnitSlot slot;
-  slot.unit = Unit(disk.unit);
-  slot.present = disk.present;
-  slot.lost = disk.lost;
-  if (slot.unit.value >= unit_count || (slot.present & slot.lost) != 0 || (slot.present | slot.lost) == 0) {
-    return Error(Errc::corrupt, "a chunk map in the metadata store is invalid");
-  }
-  return slot;
-}
-
 }  // namespace
 
 std::string key_prefix(KeySpace space) { return {kEngineKeyByte, static_cast<char>(space)}; }
 
 std::string chunk_key(ChunkId chunk) {
-  return key_prefix(KeySpace::chunk).append(reinterpret_cast<const char*>(chunk.bytes.data()), chunk.bytes.size());
+  std::string key = key_prefix(KeySpace::chunk);
+  append(key, chunk);
+  return key;
 }
 
 std::string delta_key(ChunkId chunk) { return chunk_key(chunk) + 'd'; }
@@ -105,96 +97,132 @@ void append_slot(std::string& value, size_t index, const UnitSlot& slot, Unit un
   append(value, disk);
   std::array<Le32, kPagesPerUnit> crcs;
   size_t count = 0;
-  for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-    if ((pages >> page & 1) != 0) crcs[count++] = slot.crc[page];
-  }
+  for (uint32_t left = pages; left != 0; left &= left - 1) crcs[count++] = slot.crc[std::countr_zero(left)];
   value.append(reinterpret_cast<const char*>(crcs.data()), count * sizeof(Le32));
 }
 
-// What stands in the store of one unit of a slot; its first one is the slot's own.
-bool add_slot(Chunk& chunk, const SlotOnDisk& disk, const UnitSlot& read) {
-  UnitSlot& slot = chunk.slot(disk.index);
-  if (!slot.mapped()) {
-    slot = read;
-    return true;
+std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask wanted) {
+  if (chunk.slots.size() < kUnitsPerChunk) wanted &= (SlotMask{1} << chunk.slots.size()) - 1;
+  SlotMask mapped = 0;
+  for (; wanted != 0; wanted &= wanted - 1) {
+    const int index = std::countr_zero(wanted);
+    mapped |= SlotMask{chunk.slots[index].mapped()} << index;
   }
-  if (read.lost != 0 || ((slot.present | slot.lost) & read.present) != 0) return false;
-  slot.present |= read.present;
-  for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-    if (read.is_present(page)) slot.crc[page] = read.crc[page];
+  size_t pages = 0;
+  for (SlotMask left = mapped; left != 0; left &= left - 1) {
+    pages += std::popcount(chunk.slots[std::countr_zero(left)].present);
   }
-  chunk.slots.change().inherited.push_back({read.unit, read.present, disk.index});
-  return true;
+  size_t units = std::popcount(mapped);
+  for (const Inherited& one : chunk.slots.inherited()) units += mapped >> one.slot & 1;
+
+  ChunkRecordOnDisk disk{};
+  disk.version = chunk.slots.inherited().empty() ? 1 : 2;
+  disk.slot_count = static_cast<uint16_t>(units);
+  disk.group = chunk.group.value;
+  disk.size = chunk.size;
+  disk.last_change = chunk.last_change.value;
+  std::string value;
+  value.reserve(header.size() + sizeof disk + units * sizeof(SlotOnDisk) + pages * sizeof(Le32));
+  value += header;
+  append(value, disk);
+  for (; mapped != 0; mapped &= mapped - 1) {
+    const uint32_t index = std::countr_zero(mapped);
+    const UnitSlot& slot = chunk.slots[index];
+    const auto own = static_cast<uint16_t>(slot.present & ~chunk.inherited_pages(index));
+    append_slot(value, index, slot, slot.unit, own, slot.lost);
+    for (const Inherited& one : chunk.slots.inherited()) {
+      if (one.slot == index) append_slot(value, index, slot, one.unit, one.pages, 0);
+    }
+  }
+  seal(value, header.size());
+  return value;
+}
+
+size_t stored_bytes_of(const SlotOnDisk& disk) {
+  return sizeof disk + std::popcount(disk.present.get()) * sizeof(Le32);
+}
+
+// Returns the slots that follow a record's header, or nothing if they are malformed.
+std::optional<SlotMask> check_slots(const ChunkRecordOnDisk& record, std::span<const std::byte> rest,
+                                    uint32_t unit_count) {
+  SlotMask slots = 0;
+  uint32_t next_index = 0;
+  uint32_t taken_pages = 0;  // of the current slot
+  for (uint32_t i = 0; i < record.slot_count; ++i) {
+    if (rest.size() < sizeof(SlotOnDisk)) return std::nullopt;
+    const auto disk = load<SlotOnDisk>(rest);
+    if (rest.size() < stored_bytes_of(disk) || disk.index < next_index || disk.index >= kUnitsPerChunk)
+      return std::nullopt;
+    const uint32_t pages = disk.present | disk.lost;
+    if (disk.unit >= unit_count || (disk.present & disk.lost) != 0 || pages == 0) return std::nullopt;
+    const bool is_inherited = (slots >> disk.index & 1) != 0;
+    if (is_inherited && (disk.lost != 0 || (taken_pages & pages) != 0)) return std::nullopt;
+    taken_pages = is_inherited ? taken_pages | pages : pages;
+    slots |= SlotMask{1} << disk.index;
+    next_index = disk.index + (record.version > 1 ? 0 : 1);
+    rest = rest.subspan(stored_bytes_of(disk));
+  }
+  return rest.empty() ? std::optional(slots) : std::nullopt;
+}
+
+// The slots have passed check_slots(), and are holes in `body`. A slot's first unit is its own.
+void add_slots(Slots::Body& body, std::span<const std::byte> rest) {
+  while (!rest.empty()) {
+    const auto disk = load<SlotOnDisk>(rest);
+    rest = rest.subspan(sizeof disk);
+    UnitSlot& slot = body.units[disk.index];
+    if (slot.mapped()) {
+      body.inherited.push_back({Unit(disk.unit), disk.present, disk.index});
+    } else {
+      slot.unit = Unit(disk.unit);
+      slot.lost = disk.lost;
+    }
+    slot.present |= disk.present;
+    for (uint32_t left = disk.present; left != 0; left &= left - 1) {
+      slot.crc[std::countr_zero(left)] = load<Le32>(rest);
+      rest = rest.subspan(sizeof(Le32));
+    }
+  }
+}
+
+// Replaces the chunk's fields and the slots in `replaced` with the record's. After an error the chunk is unchanged.
+Result<void> decode_into(Chunk& chunk, std::string_view value, SlotMask replaced, uint32_t unit_count) {
+  TRY(const auto disk, open<ChunkRecordOnDisk>(value));
+  const auto rest = bytes_of(value).subspan(sizeof disk);
+  const std::optional<SlotMask> slots = check_slots(disk, rest, unit_count);
+  if (!slots || disk.size > kChunkBytes) return Error(Errc::corrupt, "a chunk map in the metadata store is invalid");
+  if ((*slots & ~replaced) != 0) return Error(Errc::corrupt, "a chunk map's delta in the metadata store is invalid");
+  chunk.group = GroupId(disk.group);
+  chunk.size = disk.size;
+  chunk.last_change = Index(disk.last_change);
+  Slots::Body& body = chunk.slots.change();
+  for (size_t index = 0; index < body.units.size(); ++index) {
+    if ((replaced >> index & 1) != 0) body.units[index] = {};
+  }
+  std::erase_if(body.inherited, [replaced](const Inherited& one) { return (replaced >> one.slot & 1) != 0; });
+  const size_t size = std::max<size_t>(body.units.size(), std::bit_width(*slots));
+  body.units.reserve(size);
+  body.units.resize(size);
+  add_slots(body, rest);
+  return {};
 }
 
 }  // namespace
 
-std::string encode_chunk(const Chunk& chunk, SlotMask wanted) {
-  std::string value;
-  ChunkRecordOnDisk disk{};
-  disk.version = chunk.slots.inherited().empty() ? 1 : 2;
-  disk.group = chunk.group.value;
-  disk.size = chunk.size;
-  disk.last_change = chunk.last_change.value;
-  append(value, disk);
-  uint16_t slots = 0;
-  for (size_t i = 0; i < chunk.slots.size(); ++i) {
-    const UnitSlot& slot = chunk.slots[i];
-    if ((wanted >> i & 1) == 0 || !slot.mapped()) continue;
-    const auto own = static_cast<uint16_t>(slot.present & ~chunk.inherited_pages(static_cast<uint32_t>(i)));
-    append_slot(value, i, slot, slot.unit, own, slot.lost);
-    ++slots;
-    for (const Inherited& one : chunk.slots.inherited()) {
-      if (one.slot != i) continue;
-      append_slot(value, i, slot, one.unit, one.pages, 0);
-      ++slots;
-    }
-  }
-  const Le16 slot_count(slots);
-  value.replace(offsetof(ChunkRecordOnDisk, slot_count), sizeof slot_count, reinterpret_cast<const char*>(&slot_count),
-                sizeof slot_count);
-  seal(value);
-  return value;
-}
+std::string encode_chunk(const Chunk& chunk, SlotMask wanted) { return encode_after({}, chunk, wanted); }
 
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
-  TRY(const auto disk, open<ChunkRecordOnDisk>(value));
   Chunk chunk;
-  chunk.group = GroupId(disk.group);
-  chunk.size = disk.size;
-  chunk.last_change = Index(disk.last_change);
-  const Error impossible(Errc::corrupt, "a chunk map in the metadata store is invalid");
-  if (chunk.size > kChunkBytes || disk.slot_count > kPagesPerChunk) return impossible;
-  chunk.slots.change().units.reserve(disk.slot_count);
-  auto rest = bytes_of(value).subspan(sizeof disk);
-  uint32_t next_index = 0;
-  for (uint32_t i = 0; i < disk.slot_count; ++i) {
-    if (rest.size() < sizeof(SlotOnDisk)) return impossible;
-    const auto slot_disk = load<SlotOnDisk>(rest);
-    rest = rest.subspan(sizeof slot_disk);
-    if (slot_disk.index < next_index || slot_disk.index >= kUnitsPerChunk) return impossible;
-    next_index = slot_disk.index + (disk.version > 1 ? 0 : 1);
-    TRY(UnitSlot slot, decode_slot(slot_disk, unit_count));
-    if (rest.size() < static_cast<size_t>(std::popcount(slot.present)) * sizeof(Le32)) return impossible;
-    for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-      if (!slot.is_present(page)) continue;
-      slot.crc[page] = load<Le32>(rest);
-      rest = rest.subspan(sizeof(Le32));
-    }
-    if (!add_slot(chunk, slot_disk, slot)) return impossible;
-  }
-  if (!rest.empty()) return impossible;
+  TRY(decode_into(chunk, value, kAllSlots, unit_count));
   return chunk;
 }
 
 std::string encode_delta(const Chunk& chunk, SlotMask slots) {
   static_assert(offsetof(ChunkDeltaOnDisk, crc) == kCrcOffset);
-  std::string value;
   ChunkDeltaOnDisk disk{};
   disk.version = ChunkDeltaOnDisk::kVersion;
   disk.slots = slots;
-  append(value, disk);
-  value += encode_chunk(chunk, slots);
+  std::string value = encode_after({reinterpret_cast<const char*>(&disk), sizeof disk}, chunk, slots);
   seal(value);
   return value;
 }
@@ -206,23 +234,8 @@ Result<SlotMask> slots_of_delta(std::string_view value) {
 
 Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_count) {
   TRY(const SlotMask slots, slots_of_delta(value));
-  TRY(const Chunk changed, decode_chunk(value.substr(sizeof(ChunkDeltaOnDisk)), unit_count));
-  const auto is_replaced = [slots](uint32_t index) { return (slots >> index & 1) != 0; };
-  for (uint32_t index = 0; index < std::max(chunk.slots.size(), changed.slots.size()); ++index) {
-    const UnitSlot* slot = changed.find_slot(index);
-    if (is_replaced(index)) {
-      chunk.slot(index) = slot == nullptr ? UnitSlot{} : *slot;
-    } else if (slot != nullptr && slot->mapped()) {
-      return Error(Errc::corrupt, "a chunk map's delta in the metadata store is invalid");
-    }
-  }
-  std::vector<Inherited>& inherited = chunk.slots.change().inherited;
-  std::erase_if(inherited, [&](const Inherited& one) { return is_replaced(one.slot); });
-  inherited.insert(inherited.end(), changed.slots.inherited().begin(), changed.slots.inherited().end());
+  TRY(decode_into(chunk, value.substr(sizeof(ChunkDeltaOnDisk)), slots, unit_count));
   chunk.delta_slots = slots;
-  chunk.group = changed.group;
-  chunk.size = changed.size;
-  chunk.last_change = changed.last_change;
   return {};
 }
 

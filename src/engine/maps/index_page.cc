@@ -28,6 +28,33 @@ uint64_t take_valid_varint(const uint8_t*& at) {
   return value;
 }
 
+// Pages in memory are valid, so this checks nothing again. Returns the number of all entries.
+size_t append_wanted_entries(ChunkId first, std::string_view page, std::vector<IndexEntry>& out, auto is_wanted) {
+  const auto* at = reinterpret_cast<const uint8_t*>(page.data());
+  const uint8_t* const end = at + page.size();
+  IndexEntry entry{.id = first};
+  size_t count = 0;
+  for (; at < end; at += sizeof entry.units.hash, ++count) {
+    const uint64_t head = take_valid_varint(at);
+    for (uint64_t changed = head >> kEntryFlagBits; changed != 0; changed &= changed - 1) {
+      entry.id.bytes[static_cast<size_t>(15 - std::countr_zero(changed))] = *at++;
+    }
+    entry.group.value = static_cast<uint32_t>(take_valid_varint(at));
+    const uint8_t* last_change = at;
+    (void)take_valid_varint(at);
+    if ((head & kEntryHasSize) != 0) entry.size = static_cast<uint32_t>(take_valid_varint(at));
+    if ((head & kEntryHasReferences) != 0) entry.units.references = take_valid_varint(at);
+    if (!is_wanted(entry.group)) continue;
+    entry.last_change.value = take_valid_varint(last_change);
+    entry.is_scattered = (head & kEntryScattered) != 0;
+    entry.has_delta = (head & kEntryHasDelta) != 0;
+    entry.units.hash = static_cast<uint16_t>(at[0] | at[1] << 8);
+    out.push_back(entry);
+  }
+  ASSERT(at == end);
+  return count;
+}
+
 class IndexPageReader {
  public:
   explicit IndexPageReader(std::string_view page) : at_(page.data()), end_(page.data() + page.size()) {}
@@ -111,34 +138,17 @@ bool decode_index_page(ChunkId first, std::string_view page, std::vector<IndexEn
   return false;
 }
 
-// Most entries belong to other groups, so they are neither validated again nor copied.
+void decode_valid_index_page(ChunkId first, std::string_view page, std::vector<IndexEntry>& out) {
+  append_wanted_entries(first, page, out, [](GroupId) { return true; });
+}
+
 size_t filter_index_page(ChunkId first, std::string_view page, std::span<const GroupId> groups,
                          std::vector<IndexEntry>& out) {
-  const auto* at = reinterpret_cast<const uint8_t*>(page.data());
-  const uint8_t* const end = at + page.size();
   uint64_t group_bits = 0;
   for (const GroupId group : groups) group_bits |= uint64_t{1} << group.value % 64;
-  IndexEntry entry{.id = first};
-  size_t count = 0;
-  for (; at < end; at += sizeof entry.units.hash, ++count) {
-    const uint64_t head = take_valid_varint(at);
-    for (uint64_t changed = head >> kEntryFlagBits; changed != 0; changed &= changed - 1) {
-      entry.id.bytes[static_cast<size_t>(15 - std::countr_zero(changed))] = *at++;
-    }
-    entry.group.value = static_cast<uint32_t>(take_valid_varint(at));
-    const uint8_t* last_change = at;
-    (void)take_valid_varint(at);
-    if ((head & kEntryHasSize) != 0) entry.size = static_cast<uint32_t>(take_valid_varint(at));
-    if ((head & kEntryHasReferences) != 0) entry.units.references = take_valid_varint(at);
-    if ((group_bits >> entry.group.value % 64 & 1) == 0 || std::ranges::count(groups, entry.group) == 0) continue;
-    entry.last_change.value = take_valid_varint(last_change);
-    entry.is_scattered = (head & kEntryScattered) != 0;
-    entry.has_delta = (head & kEntryHasDelta) != 0;
-    entry.units.hash = static_cast<uint16_t>(at[0] | at[1] << 8);
-    out.push_back(entry);
-  }
-  ASSERT(at == end);
-  return count;
+  return append_wanted_entries(first, page, out, [&](GroupId group) {
+    return (group_bits >> group.value % 64 & 1) != 0 && std::ranges::count(groups, group) > 0;
+  });
 }
 
 }  // namespace cairn::engine

@@ -55,6 +55,8 @@ inline constexpr size_t kMaxIndexPageEntries = 64;
 std::string encode_index_page(std::span<const IndexEntry> entries);
 // Appends the entries of the page that begins with chunk `first`. Returns false if the page is malformed.
 [[nodiscard]] bool decode_index_page(ChunkId first, std::string_view page, std::vector<IndexEntry>& out);
+// The same, but faster, for a page that is known to be valid.
+void decode_valid_index_page(ChunkId first, std::string_view page, std::vector<IndexEntry>& out);
 // Appends the entries of a valid page that name one of `groups`. Returns the number of all its entries.
 size_t filter_index_page(ChunkId first, std::string_view page, std::span<const GroupId> groups,
                          std::vector<IndexEntry>& out);
