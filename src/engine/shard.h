@@ -192,6 +192,8 @@ class Shard {
   virtual Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token = {}) = 0;
   // The same for a client's chunk_write while there is plenty of room and nobody waits. Empty: ask admit().
   virtual Permit try_admit(const Entry& entry) = 0;
+  // Starts loading the chunk maps that admit() will need, for a caller that admits its entries one at a time.
+  virtual void start_map_loads(const Entry& /*entry*/) {}
   // Whether the admitted entry takes space for good: admit() refuses such a write of a client when the shard is full.
   virtual bool takes_space(const Entry& entry) const = 0;
   // Durable when it returns ok, payload included. Entries of one group come in index order without gaps (call in order;

@@ -19,6 +19,15 @@ uint32_t Slots::memory_bytes() const {
                                body_->inherited.capacity() * sizeof(Inherited));
 }
 
+void Chunk::prefetch_slots(SlotMask wanted) const {
+  slots.prefetch_body();
+  for (; wanted != 0; wanted &= wanted - 1) {
+    const uintptr_t slot = slots_address + std::countr_zero(wanted) * sizeof(UnitSlot);
+    __builtin_prefetch(std::bit_cast<const void*>(slot));
+    __builtin_prefetch(std::bit_cast<const void*>(slot + sizeof(UnitSlot) - 1));
+  }
+}
+
 std::vector<Unit> Chunk::units() const {
   std::vector<Unit> all;
   all.reserve(slots.size() + slots.inherited().size());
@@ -38,28 +47,32 @@ std::optional<ChunkStat> ChunkMap::stat_in_index(const ChunkId& id) const {
 }
 
 std::optional<ChunkStat> ChunkMap::stat(const ChunkId& id) const {
-  Iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
-  if (recent == end() || recent->first != id) recent = const_cast<Resident&>(resident_).find(id);
-  if (recent == end()) return stat_in_index(id);
-  const Chunk& chunk = recent->second;
+  const auto found = const_cast<ChunkMap&>(*this).find_resident(id);
+  if (found == end()) return stat_in_index(id);
+  const Chunk& chunk = found->second;
   return ChunkStat{.size = chunk.size, .last_change = chunk.last_change, .group = chunk.group};
 }
 
-ChunkMap::Iterator ChunkMap::look_up(const ChunkId& id) {
-  const auto at = resident_.lower_bound(id);
-  if (at != end() && at->first == id) return at;
+ChunkMap::Iterator ChunkMap::make_resident(const ChunkId& id, Chunk chunk) {
+  const auto [at, is_new] = resident_.try_emplace(id, std::move(chunk));
+  ASSERT(is_new);
+  table_of(id).insert(at);
+  return at;
+}
+
+ChunkMap::Iterator ChunkMap::find_in_index(const ChunkId& id) {
   const auto stored = stat_in_index(id);
   if (!stored) return end();
   Chunk chunk{.group = stored->group, .size = stored->size, .last_change = stored->last_change, .slots = {}};
   chunk.slots.unload();
-  return resident_.emplace_hint(at, id, std::move(chunk));
+  return make_resident(id, std::move(chunk));
 }
 
 Chunk& ChunkMap::operator[](const ChunkId& id) {
   if (const auto found = find(id); found != end()) return found->second;
   erased_.erase(id);
   if (on_create_) on_create_(id);
-  return resident_[id];
+  return make_resident(id, {})->second;
 }
 
 void ChunkMap::erase(Iterator chunk) {
@@ -68,7 +81,7 @@ void ChunkMap::erase(Iterator chunk) {
 }
 
 ChunkMap::Iterator ChunkMap::evict(Iterator chunk) {
-  recent_[ChunkHash()(chunk->first) % recent_.size()] = end();
+  table_of(chunk->first).erase(chunk->first);
   return resident_.erase(chunk);
 }
 

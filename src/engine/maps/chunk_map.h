@@ -2,6 +2,8 @@
 // (chunk_record.h). Only an index of the chunks is always in memory; their maps are cached (slot_cache.h).
 #pragma once
 
+#include <tsl/robin_set.h>
+
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -74,6 +76,8 @@ class Slots {
   auto end() const { return body().units.end(); }
   const std::vector<Inherited>& inherited() const { return body().inherited; }
 
+  void prefetch_body() const { __builtin_prefetch(body_.get()); }
+
   // To change them: nobody else has them from now on.
   Body& change() {
     ASSERT(loaded());
@@ -96,6 +100,12 @@ class Slots {
   std::shared_ptr<Body> body_;  // null: no slots; &none_: not loaded
 };
 
+// Where MapImage has recorded a chunk's last change.
+struct ChangeMark {
+  uint32_t generation = 0;  // 0: nowhere
+  uint32_t position = 0;
+};
+
 struct Chunk {
   GroupId group{};
   uint32_t size = 0;
@@ -105,10 +115,19 @@ struct Chunk {
   // The slot cache's:
   uint32_t counted_bytes = 0;
   bool used_lately = false;
+  // For MapImage:
+  uint8_t mapped_slots = 0;  // when it was last loaded or encoded; 0: unknown
+  ChangeMark change{};
+  // The address of the first slot when the slot cache last counted them. It may be stale, so it is only prefetched.
+  uintptr_t slots_address = 0;
+
+  // Unlike an access through `slots`, this waits for no cache miss.
+  void prefetch_slots(SlotMask wanted) const;
 
   // To change it.
   UnitSlot& slot(uint32_t index) {
     auto& units = slots.change().units;
+    if (index >= units.capacity()) units.reserve(std::bit_ceil(index + 1));  // resize() could exceed a full chunk
     if (index >= units.size()) units.resize(index + 1);
     return units[index];
   }
@@ -136,7 +155,7 @@ struct Chunk {
   }
 };
 
-static_assert(sizeof(Chunk) == 48);
+static_assert(sizeof(Chunk) == 64);
 
 // For tables that go by the low bits: ids count in their last bytes.
 struct ChunkHash {
@@ -156,17 +175,15 @@ class ChunkMap {
   using Iterator = Resident::iterator;
 
   // `splits` corrects the groups that the index names.
-  explicit ChunkMap(const Splits* splits = nullptr) : splits_(splits) { recent_.fill(resident_.end()); }
+  explicit ChunkMap(const Splits* splits = nullptr) : splits_(splits) {}
   ChunkMap(const ChunkMap&) = delete;
   ChunkMap& operator=(const ChunkMap&) = delete;
 
   // Makes the chunk resident, without loading its slots. Unless it is pinned or changed, the result is valid only until
   // the slot cache shrinks.
   Iterator find(const ChunkId& id) {
-    // A request looks its chunk up several times, so recent results are remembered.
-    Iterator& recent = recent_[ChunkHash()(id) % recent_.size()];
-    if (recent == end() || recent->first != id) recent = look_up(id);
-    return recent;
+    const auto found = find_resident(id);
+    return found != end() ? found : find_in_index(id);
   }
   Resident::const_iterator find(const ChunkId& id) const { return const_cast<ChunkMap&>(*this).find(id); }
   Iterator end() { return resident_.end(); }
@@ -193,7 +210,14 @@ class ChunkMap {
 
   ChunkIndex& index() { return index_; }
   const ChunkIndex& index() const { return index_; }
-  // Only evict() and erase() may remove from it.
+  Iterator find_resident(const ChunkId& id) {
+    const Table& table = table_of(id);
+    const auto found = table.find(id);
+    return found != table.end() ? *found : end();
+  }
+  // The chunk is not resident yet.
+  Iterator make_resident(const ChunkId& id, Chunk chunk);
+  // Callers must not add or remove chunks.
   Resident& resident() { return resident_; }
   const Resident& resident() const { return resident_; }
   // The index has the chunk as it is. Returns the next resident one.
@@ -205,17 +229,31 @@ class ChunkMap {
   }
 
  private:
-  Iterator look_up(const ChunkId& id);
+  static const ChunkId& id_of(const ChunkId& id) { return id; }
+  static const ChunkId& id_of(Iterator chunk) { return chunk->first; }
+  struct IdHash {
+    size_t operator()(const auto& key) const { return ChunkHash()(id_of(key)); }
+  };
+  struct SameId {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming): the table looks for this name
+    bool operator()(const auto& a, const auto& b) const { return id_of(a) == id_of(b); }
+  };
+  using Table = tsl::robin_set<Iterator, IdHash, SameId, std::allocator<Iterator>, /*StoreHash=*/true>;
+  static constexpr uint32_t kTableBits = 4;
+
+  Table& table_of(const ChunkId& id) { return tables_[ChunkHash()(id) >> (32 - kTableBits)]; }
+  Iterator find_in_index(const ChunkId& id);
   std::optional<ChunkStat> stat_in_index(const ChunkId& id) const;
 
   const Splits* splits_;
   std::function<void(ChunkId)> on_create_;
   ChunkIndex index_;
   Resident resident_;
+  // Exactly the resident chunks, by hash. There are several tables so that growing one doesn't stall the reactor.
+  std::array<Table, 1U << kTableBits> tables_;
   // Both only until the chunk is saved.
   std::set<ChunkId> erased_;
   std::set<ChunkId> scattered_;
-  mutable std::array<Iterator, 512> recent_;
 };
 
 }  // namespace cairn::engine

@@ -9,13 +9,16 @@
 //
 // A chunk of which few slots have changed gets a delta beside its record. The delta has all changes since the record,
 // so a map is never more than two values, and either write is atomic.
+//
+// Parts follow the order of the ids, also for chunks that were encoded early, so each index page is rewritten once.
 #pragma once
 
 #include <tsl/robin_map.h>
 
-#include <deque>
 #include <map>
-#include <set>
+#include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "engine/maps/chunk_map.h"
@@ -29,12 +32,18 @@ class MapImage {
   explicit MapImage(ChunkMap& chunks) : chunks_(chunks) {}
 
   // Before each change of a chunk, its creation and removal included. Its slots are loaded.
-  void before_change(ChunkId chunk, SlotMask slots = kAllSlots);
+  void before_change(ChunkId id, SlotMask slots = kAllSlots);
+  // The same for a change after which the chunk references the same units. It reads none of the other slots.
+  void before_overwrite(ChunkId id, Chunk& chunk, SlotMask slots);
+  // Two steps that prefetch what before_overwrite() reads. The second reads what the first has fetched.
+  void prefetch_change(const Chunk& chunk) const;
+  void prefetch_encoding(const Chunk& chunk) const;
   // Before `clone` takes over anything from `source`; before_change(clone) follows.
   void before_clone(ChunkId source, ChunkId clone);
   // The store doesn't have the chunk yet as it is.
-  bool holds(ChunkId chunk) const { return stored_units_.contains(chunk); }
-  size_t held() const { return stored_units_.size(); }
+  bool holds(ChunkId id) const;
+  bool holds(ChunkId id, const Chunk& chunk) const { return is_unsaved(chunk.change) || remapped_.contains(id); }
+  size_t held() const { return changed_.size() + image_.size() - changed_again_; }
   bool has_changes() const { return !changed_.empty(); }
   size_t changes() const { return changed_.size(); }
 
@@ -51,9 +60,8 @@ class MapImage {
     struct Saved {
       ChunkId id;
       std::vector<Unit> units;
-      SlotMask delta_slots = 0;
     };
-    std::vector<Saved> chunks;
+    std::vector<Saved> remapped;
     size_t bytes = 0;  // with an estimate for the index
 
     bool empty() const { return records.empty(); }
@@ -73,23 +81,51 @@ class MapImage {
  private:
   using Clones = std::map<ChunkId, std::vector<ChunkId>>;  // by source
 
-  using SlotMasks = tsl::robin_map<ChunkId, SlotMask, ChunkHash>;
+  struct Encoded {
+    MapUpdate update;  // `added` has all units of a remapped chunk
+    std::optional<std::string> value{};
+  };
+  // What has happened to a chunk in one generation, which is the time from one begin() to the next.
+  struct Change {
+    ChunkId id;
+    SlotMask slots = 0;
+    Chunk* overwritten = nullptr;  // Null if the chunk is remapped. Valid until the change is encoded.
+    std::unique_ptr<Encoded> preserved{};
+    bool is_taken = false;  // by next()
 
-  void encode(ChunkId chunk, SlotMask changed, Part& out) const;
-  void take(ChunkId chunk, Part& out);
+    bool is_encoded() const { return is_taken || preserved != nullptr; }
+  };
+  struct Position {
+    ChunkId id;
+    uint32_t in_image = 0;
+  };
+  // A chunk whose units may differ from those of its stored map.
+  struct Remapped {
+    ChangeMark change;  // of the last before_change(), since the chunk may not exist
+    std::vector<Unit> stored_units;
+  };
+
+  bool is_unsaved(ChangeMark mark) const { return mark.generation + (active_ ? 1 : 0) >= generation_; }
+  ChangeMark record_change(ChunkId id, Chunk* chunk, SlotMask slots);
+  Encoded encode(const Change& change);
+  void take(Change& change, Part& out);
+  void take_with_clones(Change& source, Part& out);
+  static void prefetch_slots(const Change& change);
+  void prefetch_ahead() const;
+  void drop_image();
 
   ChunkMap& chunks_;
-  SlotMasks changed_;  // since begin()
-  Clones clones_;      // since begin()
+  uint32_t generation_ = 1;
+  std::vector<Change> changed_;  // this generation
+  Clones clones_;                // this generation
   bool active_ = false;
-  std::map<ChunkId, SlotMask> waiting_;  // of the image, not encoded yet
-  // Encoded early; what must be written together.
-  std::deque<Part> preserved_;
-  std::set<ChunkId> done_;  // handed out
+  std::vector<Change> image_;  // the previous generation, while active
   Clones image_clones_;
-  // The units that each chunk's map in the store references.
-  // Invariant: it has exactly the chunks in changed_, waiting_ and done_.
-  tsl::robin_map<ChunkId, std::vector<Unit>, ChunkHash> stored_units_;
+  std::vector<Position> order_;  // by id
+  size_t next_ = 0;              // in order_
+  size_t changed_again_ = 0;     // chunks in both generations
+  // Invariant: it has exactly the chunks that are remapped in changed_ or image_.
+  tsl::robin_map<ChunkId, Remapped, ChunkHash> remapped_;
   bool writes_deltas_ = false;
   bool has_planted_bug_ = false;
 };

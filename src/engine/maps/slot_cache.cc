@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
+#include <memory>
 #include <utility>
 
 #include "base/assert.h"
@@ -11,9 +13,10 @@
 namespace cairn::engine {
 namespace {
 
-constexpr uint64_t kChunkNodeBytes = 112;   // a resident chunk, without its slots
+constexpr uint64_t kChunkNodeBytes = 160;   // a resident chunk, without its slots
 constexpr uint64_t kChangeNoteBytes = 384;  // what MapImage keeps of a changed chunk
 constexpr size_t kLookAtOnce = 64;
+constexpr size_t kMaxEarlyLoads = 256;  // Other reads of the store wait behind them.
 // However small the cache is, fewer changed maps don't justify a checkpoint.
 constexpr size_t kMapsWorthSaving = 64;
 
@@ -52,11 +55,11 @@ bool SlotCache::is_overfull() const {
 
 void SlotCache::offer(ChunkId id, Chunk chunk) {
   if (memory_bytes() + kChunkNodeBytes + chunk.slots.memory_bytes() > budget()) return;
-  count(map_.chunks.resident().emplace_hint(map_.chunks.end(), id, std::move(chunk))->second);
+  count(map_.chunks.make_resident(id, std::move(chunk))->second);
 }
 
 void SlotCache::done_with(ChunkId chunk) {
-  const auto found = map_.chunks.resident().find(chunk);
+  const auto found = map_.chunks.find_resident(chunk);
   if (found != map_.chunks.end()) found->second.used_lately = false;
 }
 
@@ -64,6 +67,7 @@ void SlotCache::count(Chunk& chunk) {
   const uint32_t now = chunk.slots.memory_bytes();
   slot_bytes_ += now - uint64_t{std::exchange(chunk.counted_bytes, now)};
   chunk.used_lately = true;
+  chunk.slots_address = std::bit_cast<uintptr_t>(std::to_address(chunk.slots.begin()));
 }
 
 void SlotCache::forget(Chunk& chunk) { slot_bytes_ -= std::exchange(chunk.counted_bytes, 0); }
@@ -86,6 +90,11 @@ Task<Result<void>> SlotCache::load(ChunkId chunk) {
     }
   }
   co_return Result<void>{};
+}
+
+void SlotCache::start_load(ChunkId chunk, Scope& scope) {
+  if (loading_.size() >= kMaxEarlyLoads || has(chunk) || loading_.contains(chunk)) return;
+  scope.spawn([](SlotCache* self, ChunkId id) -> Task<void> { (void)co_await self->load(id); }, this, chunk);
 }
 
 Task<void> SlotCache::block_loads(ChunkId chunk) {
@@ -138,14 +147,15 @@ Task<Result<void>> SlotCache::fetch(ChunkId id) {
   ASSERT(!chunk.slots.loaded());
   chunk.slots = std::move(stored->slots);
   chunk.delta_slots = stored->delta_slots;
+  chunk.mapped_slots = static_cast<uint8_t>(entry.units.references - chunk.slots.inherited().size());
   count(chunk);
   map_.damaged.forget_corrupt_map(id);
   metrics_.loads.add();
   co_return Result<void>{};
 }
 
-bool SlotCache::may_go(ChunkId id) const {
-  return !pins_.contains(id) && !map_.image.holds(id) && !map_.damaged.has_pages_of(id);
+bool SlotCache::may_go(ChunkId id, const Chunk& chunk) const {
+  return !map_.image.holds(id, chunk) && !pins_.contains(id) && !map_.damaged.has_pages_of(id);
 }
 
 // By the clock: a chunk that was used since the hand came by last stays once more.
@@ -156,7 +166,7 @@ void SlotCache::shrink() {
     for (size_t i = 0; i < kLookAtOnce && !resident.empty() && memory_bytes() > budget(); ++i) {
       if (at == resident.end()) at = resident.begin();
       hand_ = at->first;
-      if (std::exchange(at->second.used_lately, false) || !may_go(hand_)) {
+      if (std::exchange(at->second.used_lately, false) || !may_go(hand_, at->second)) {
         ++at;
         ++passed_;
         continue;

@@ -26,6 +26,7 @@
 #include "engine/maps/stored_maps.h"
 #include "engine/scrub/damaged_pages.h"
 #include "kv/ordered_store.h"
+#include "reactor/scope.h"
 #include "reactor/sync.h"
 #include "reactor/task.h"
 
@@ -60,6 +61,8 @@ class SlotCache final : public ChunkPinOwner {
   bool has(ChunkId chunk) const;  // or there is no such chunk
   // Afterwards has(chunk), until the caller waits for something again. Errors: corrupt, those of the store, closed.
   Task<Result<void>> load(ChunkId chunk);
+  // Loads in the background, unless many loads are in flight. A later load() reports any error.
+  void start_load(ChunkId chunk, Scope& scope);
   // Between these two calls, every load() of the chunk waits, so that its stored map can be replaced.
   Task<void> block_loads(ChunkId chunk);
   Task<Result<void>> load_and_unblock(ChunkId chunk);
@@ -93,7 +96,7 @@ class SlotCache final : public ChunkPinOwner {
  private:
   Task<Result<void>> fetch(ChunkId chunk);
   Result<Chunk> decode_and_verify(const Result<StoredMap>& values, const IndexEntry& entry);
-  bool may_go(ChunkId id) const;
+  bool may_go(ChunkId id, const Chunk& chunk) const;
   uint64_t budget() const;
 
   Loop& loop_;

@@ -41,18 +41,26 @@ kv::ScanOptions index_scan() {
   return {.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 32768, .max_bytes = 4 * kMiB};
 }
 
+IndexEntry entry_without_units(ChunkId id, const Chunk& chunk, bool has_delta) {
+  return {.id = id,
+          .group = chunk.group,
+          .size = chunk.size,
+          .last_change = chunk.last_change,
+          .is_scattered = !chunk.slots.inherited().empty(),
+          .has_delta = has_delta};
+}
+
 }  // namespace
 
+MapUpdate MapUpdate::without_units(ChunkId id, const Chunk& chunk, bool has_delta) {
+  return {.id = id, .entry = entry_without_units(id, chunk, has_delta)};
+}
+
 MapUpdate MapUpdate::of(ChunkId id, const Chunk& chunk, bool has_delta) {
-  MapUpdate update{.id = id, .added = chunk.units()};
-  update.entry = IndexEntry{.id = id,
-                            .group = chunk.group,
-                            .size = chunk.size,
-                            .last_change = chunk.last_change,
-                            .units = UnitDigest::of(update.added),
-                            .is_scattered = !chunk.slots.inherited().empty(),
-                            .has_delta = has_delta};
-  return update;
+  std::vector<Unit> units = chunk.units();
+  IndexEntry entry = entry_without_units(id, chunk, has_delta);
+  entry.units = UnitDigest::of(units);
+  return {.id = id, .entry = entry, .added = std::move(units)};
 }
 
 int64_t StoredIndex::extra_references(GroupId group) const {

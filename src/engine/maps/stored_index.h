@@ -35,6 +35,8 @@ struct MapUpdate {
 
   // For a chunk that the store did not have.
   static MapUpdate of(ChunkId id, const Chunk& chunk, bool has_delta);
+  // Changes no reference. The caller supplies the entry's digest.
+  static MapUpdate without_units(ChunkId id, const Chunk& chunk, bool has_delta);
 };
 
 class StoredIndex {

@@ -179,6 +179,12 @@ Permit ShardImpl::try_admit(const Entry& entry) {
   return permit;
 }
 
+void ShardImpl::start_map_loads(const Entry& entry) {
+  if (!is_of_chunk(entry.kind) || closing_ || !health()) return;
+  state_.slots.start_load(entry.chunk, scope_);
+  if (entry.kind == EntryKind::chunk_clone) state_.slots.start_load(entry.source, scope_);
+}
+
 // How far the chunk may reach when an entry that is appended now is applied.
 uint32_t ShardImpl::furthest_end(const GroupLog& log, ChunkId chunk) const {
   const auto found = state_.chunks.find(chunk);

@@ -47,6 +47,7 @@ class ShardImpl final : public Shard,
 
   Task<Result<Permit>> admit(const Entry& entry, mem::Purpose purpose, CancelToken token) override;
   Permit try_admit(const Entry& entry) override;
+  void start_map_loads(const Entry& entry) override;
   bool takes_space(const Entry& entry) const override {
     return admission_.lane_of(entry, mem::Purpose::client) == Admission::Lane::client;
   }

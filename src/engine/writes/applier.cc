@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/prefetch.h"
 #include "engine/space/group_units.h"
 #include "mem/copy.h"
 
@@ -50,36 +49,56 @@ void Applier::dispatch(PendingEntry& entry) {
   }
 }
 
-const UnitSlot* Applier::find_slot(ChunkId chunk, uint32_t offset) const {
-  const auto found = state_.chunks.find(chunk);
-  return found == state_.chunks.end() ? nullptr : found->second.find_slot(offset / kUnitBytes);
-}
-
 void Applier::prefetch_slot(ChunkId chunk, uint32_t offset) const {
-  if (const UnitSlot* slot = find_slot(chunk, offset)) prefetch(std::as_bytes(std::span(slot, 1)));
+  const auto found = state_.chunks.find(chunk);
+  if (found == state_.chunks.end()) return;
+  found->second.prefetch_slots(SlotMask{1} << offset / kUnitBytes);
+  state_.image.prefetch_change(found->second);
 }
 
 void Applier::prefetch_dirty(ChunkId chunk, uint32_t offset) const {
-  if (const UnitSlot* slot = find_slot(chunk, offset)) state_.dirty.prefetch(slot->unit);
+  const auto found = state_.chunks.find(chunk);
+  if (found == state_.chunks.end()) return;
+  state_.image.prefetch_encoding(found->second);
+  if (const UnitSlot* slot = found->second.find_slot(offset / kUnitBytes)) state_.dirty.prefetch(slot->unit);
+}
+
+// Returns the write's chunk if the write neither takes nor releases a unit.
+Chunk* Applier::find_overwritten(const Record& record) const {
+  const auto found = state_.chunks.find(record.chunk);
+  if (found == state_.chunks.end() || record.plan.unit_count > 0) return nullptr;
+  Chunk& chunk = found->second;
+  for (uint32_t i = 0; i < record.plan.inline_pages(); ++i) {
+    const uint32_t page = record.chunk_page(i);
+    const uint32_t slot = page / kPagesPerUnit;
+    if (!units_.has_own(chunk, slot) || (chunk.inherited_pages(slot) >> page % kPagesPerUnit & 1) != 0) return nullptr;
+  }
+  return &chunk;
 }
 
 // The chunk of an entry that makes one if there is none.
-Chunk& Applier::changed_chunk(const Record& record) {
-  state_.image.before_change(record.chunk, slots_changed_by(record));
-  for (SlotWatch* watch : state_.slot_watches) watch->on_change(record.chunk, slots_changed_by(record));
-  Chunk& chunk = state_.chunks[record.chunk];
+Chunk& Applier::changed_chunk(const Record& record, Chunk* overwritten) {
+  const SlotMask slots = slots_changed_by(record);
+  if (overwritten != nullptr) {
+    state_.image.before_overwrite(record.chunk, *overwritten, slots);
+  } else {
+    state_.image.before_change(record.chunk, slots);
+  }
+  for (SlotWatch* watch : state_.slot_watches) watch->on_change(record.chunk, slots);
+  Chunk& chunk = overwritten != nullptr ? *overwritten : state_.chunks[record.chunk];
   chunk.group = record.group;
   chunk.last_change = record.index;
   return chunk;
 }
 
 void Applier::write(PendingEntry& entry) {
-  Chunk& chunk = changed_chunk(entry.record);
+  Chunk* const overwritten = find_overwritten(entry.record);
+  Chunk& chunk = changed_chunk(entry.record, overwritten);
   chunk.size = std::max(chunk.size, entry.record.reach());
   write_inline(entry, chunk);
   write_units(entry, chunk);
   state_.slots.count(chunk);
-  if (!chunk.slots.inherited().empty()) state_.chunks.note_scattered(entry.record.chunk);
+  if (overwritten == nullptr && !chunk.slots.inherited().empty()) state_.chunks.note_scattered(entry.record.chunk);
   state_.space.unreserve(std::exchange(entry.reserved_units, 0));
 }
 

@@ -30,8 +30,8 @@ class Applier {
   void clear_range(const PendingEntry& entry, Chunk& chunk, uint32_t from, uint32_t to);
   void clone(const PendingEntry& entry);
   void clone_range(const PendingEntry& entry, const Chunk* source);
-  const UnitSlot* find_slot(ChunkId chunk, uint32_t offset) const;
-  Chunk& changed_chunk(const Record& record);
+  Chunk* find_overwritten(const Record& record) const;
+  Chunk& changed_chunk(const Record& record, Chunk* overwritten = nullptr);
   mem::Buf own_page(mem::Buf page);
 
   ShardState& state_;
