@@ -24,6 +24,7 @@ void LogWriter::append(engine::Entry&& entry, engine::Permit&& permit) {
     if (!permit) permit = shard_.try_admit(entry);
     if (permit) return write(std::move(entry), std::move(permit));
   }
+  if (!permit && !failed_) shard_.start_map_loads(entry);
   add({.entry = std::move(entry), .permit = std::move(permit), .cut = std::nullopt});
 }
 
