@@ -85,6 +85,39 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.second.wait_for_log("was not handed over")
         self.assertEqual(self.source.connect().read(0, PAGE), B)
 
+    def test_a_saved_guest_is_restored_only_once(self):
+        attempts = []  # They wait for their refusals together.
+        for how in ("loadvm", "while-disconnected", "interrupted-start", "new-process"):
+            self.members[0].answer("volume", "create", how, "1MiB")
+            daemon, guest = self.serve(how)
+            for data in (B, A):
+                guest.write(0, data)
+            guest.stop()
+            saved = guest.save()
+            guest.load(saved).start().write(0, B)
+            guest.stop()
+            guest.load(saved)
+            if how == "interrupted-start":
+                guest.get_inflight_log()
+            if how == "new-process":
+                guest.disconnect()
+                guest = self.copy_of(guest, daemon).connect(plugs_in=True)
+            elif how == "loadvm":
+                guest.start()
+            else:
+                daemon.stop()
+                daemon.start()
+                guest.connect()
+            attempts.append((how, daemon, guest, guest.submit(WRITE, 0, A)))
+        for how, daemon, guest, head in attempts:
+            with self.subTest(how):
+                self.assertEqual(guest.wait(head)[0], IO_ERROR)
+                daemon.wait_for_log("outdated snapshot")
+                guest.reset()
+                self.assertEqual(guest.status(WRITE, 0, A), IO_ERROR)
+                guest.disconnect()
+                self.assertEqual(self.attach(daemon).read(0, PAGE), B)
+
     def test_a_new_guest_gets_the_volume_only_when_the_other_daemon_ends(self):
         self.source.stop()
         new = self.attach(self.second)

@@ -21,9 +21,11 @@ constexpr Duration kLastOfferTimeout = seconds(2);
 Error no_matching_offer() { return {Errc::condition_failed, "the volume is not offered to this guest"}; }
 
 Error not_handed_over() {
-  return {Errc::permission_denied,
-          "the volume was not handed over to this guest, because another guest uses it or the source's daemon was "
-          "down: shut this one down, and resume the source's guest if there is one"};
+  return {
+      Errc::permission_denied,
+      "the volume was not handed over to this guest, because its memory is from an outdated snapshot, another guest "
+      "uses the volume, or the source's daemon was down: quit this QEMU, then boot the guest again, or resume the "
+      "source's guest if there is one"};
 }
 
 }  // namespace
@@ -135,7 +137,10 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
     if (!guests.is_offered_to(guest->ticket)) co_return no_matching_offer();
   }
   if (guests.must_redeem(guest->ticket)) {
-    CO_TRY(const GuestTicket next, co_await guests.redeem(guest->ticket, cancel));
+    const GuestTicket shown = guest->ticket;
+    CO_TRY(const GuestTicket next, co_await guests.redeem(shown, cancel));
+    // A queue that has started meanwhile can reveal that this is another copy of the guest.
+    if (guest->ticket != shown) co_return no_matching_offer();
     CO_TRY(guest->replace_ticket(next));
   }
   const Result<void> claimed = co_await guests.claim(guest->ticket, cancel);

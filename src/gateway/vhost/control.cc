@@ -166,17 +166,19 @@ Result<void> Control::save_ticket(block::GuestTicket ticket) {
 }
 
 Result<void> Control::start_queue(uint32_t index, Fd kick) {
-  device_.start(index, std::move(kick));
   Disk& disk = device_.disk();
+  // QEMU doesn't migrate the in-flight log, and `loadvm` discards it. Such a guest's memory may be older than the
+  // volume, so it loses its ticket and must match an offer. That comes first, since the start updates the log.
+  if (disk.guests() != nullptr && device_.is_restored(index, has_new_log_.test(index))) {
+    TRY(disk.guest().replace_ticket(block::GuestTicket::migrated(0)));
+  }
+  has_new_log_.reset(index);
+  device_.start(index, std::move(kick));
   if (disk.guests() == nullptr) return {};
   const bool resumes = started_queues_.test(index);
   started_queues_.set(index);
-  // QEMU migrates neither place of the ticket. A guest without one whose ring has been used comes from another process.
-  const bool seems_new = has_created_inflight_log_ && !has_ticket_from_memory_ && !resumes;
   const bool is_undecided = disk.ticket().is_migrated() || disk.ticket() == block::GuestTicket::pending();
-  if ((seems_new || is_undecided) && device_.has_been_used(index)) {
-    TRY(disk.guest().replace_ticket(device_.migration_ticket()));
-  }
+  if (is_undecided && device_.has_been_used(index)) TRY(disk.guest().replace_ticket(device_.migration_ticket()));
   // Otherwise the front end has reconnected, and its guest may be paused.
   if (resumes || known_sectors_ != 0) device_.claim_volume(index);
   return {};
@@ -241,7 +243,7 @@ Result<void> Control::create_inflight_log(const Message& request, Message& reply
   // A reset gives no new ticket: a guest that resumes from suspend resets its disk, and keeps its page cache.
   if (device_.disk().guests() != nullptr)
     TRY(InflightLog::store_ticket(reply.fds.back().get(), area, device_.disk().ticket()));
-  has_created_inflight_log_ = true;
+  has_new_log_.set();
   reply.append(area);
   return {};
 }

@@ -134,6 +134,14 @@ bool Device::has_been_used(uint32_t index) {
   return queue.ring && queue.ring->has_been_used();
 }
 
+bool Device::is_restored(uint32_t index, bool log_is_new) {
+  if (!inflight_ || queue_at(index).ring) return false;
+  const Result<InflightQueue*> log = inflight_->queue(index, disk_.id());
+  const Result<Virtqueue> ring = Virtqueue::open(layout(index), memory_, nullptr, false);
+  // The daemon that created the log may have died before it saw the ring.
+  return log && ring && ring->has_been_used() && (log_is_new || !(*log)->matches(ring->next_used()));
+}
+
 block::GuestTicket Device::migration_ticket() const {
   uint32_t digest = 0;
   for (const auto& [index, queue] : queues_) digest += queue.digest * (2 * index + 1);

@@ -60,6 +60,8 @@ class Device final : private Poller {
 
   // Whether a running queue has served requests before, here or in another process.
   bool has_been_used(uint32_t index);
+  // Before start(): whether the ring has been used without this in-flight log, so its memory was migrated or restored.
+  bool is_restored(uint32_t index, bool log_is_new);
   // Of the queues, each as it was when it last started or stopped.
   block::GuestTicket migration_ticket() const;
   // Ends a handover without waiting for the guest's next request. This queue's stop waits for that.

@@ -149,7 +149,7 @@ class FrontEnd:
 
     def start(self):
         self.send_features()
-        self.inflight = self.inflight or self.ask(GET_INFLIGHT, struct.pack("<QQHHI", 0, 0, 1, QUEUE_SIZE, 0))
+        self.get_inflight_log()
         self.ask(SET_INFLIGHT, *self.inflight)
         self.share_memory()
         self.ask(SET_NUM, struct.pack("<II", 0, QUEUE_SIZE))
@@ -160,6 +160,21 @@ class FrontEnd:
         if self.log:
             self.send_log()
         self.ask(SET_ENABLE, struct.pack("<II", 0, 1))
+        return self
+
+    def get_inflight_log(self):
+        self.inflight = self.inflight or self.ask(GET_INFLIGHT, struct.pack("<QQHHI", 0, 0, 1, QUEUE_SIZE, 0))
+
+    def save(self):
+        """The state of a stopped guest."""
+        return self.memory[:self.free], dict(self.pending), self.seen
+
+    def load(self, state):
+        """Like `loadvm`, it resets the stopped device first."""
+        self.clear()
+        memory, pending, self.seen = state
+        self.pending, self.free = dict(pending), len(memory)
+        self.memory[:self.free] = memory
         return self
 
     def send_features(self):
@@ -276,9 +291,7 @@ class VhostMixin:
         """What a migration transfers of a stopped guest. It has not connected yet."""
         copy = FrontEnd(daemon.path)
         self.addCleanup(copy.close)
-        copy.memory[:source.free] = source.memory[:source.free]
-        copy.pending, copy.seen, copy.free = dict(source.pending), source.seen, source.free
-        return copy
+        return copy.load(source.save())
 
     def serve(self, volume, *options):
         daemon = self.launch(volume, *options).wait_ready()

@@ -32,6 +32,8 @@ class InflightQueue {
     store_shared<uint8_t>(marks_.at(head), 0);
     store_shared(used_index_, used_index);
   }
+  // Whether this log has recorded the completions of a ring with that index. It can be one behind.
+  bool matches(uint16_t used_index) const { return static_cast<uint16_t>(used_index - load_shared(used_index_)) <= 1; }
   // The heads to execute again. A driver relies on no order among requests that are in flight together.
   std::vector<uint16_t> recover(uint16_t used_index, uint16_t queue_size);
 

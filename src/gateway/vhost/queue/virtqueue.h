@@ -24,6 +24,7 @@ class Virtqueue {
                                 InflightQueue* inflight, bool event_index);
 
   uint16_t next_available() const { return next_available_; }
+  uint16_t next_used() const { return next_used_; }
   bool has_requests() const { return !recovered_.empty() || load_shared(available_->index) != next_available_; }
   // After has_requests(). Errors: protocol_error; the request stays in the ring.
   Result<DescriptorChain> fetch(std::shared_ptr<const GuestMemory> memory);
