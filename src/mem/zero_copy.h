@@ -31,7 +31,8 @@ class ZeroCopy {
   struct Options {
     bool enabled = true;
     // A closed connection is aborted when its peer has accepted nothing for so long.
-    Duration close_timeout = seconds(60);
+    // Linux gives an ordinary closed socket about 5.5 minutes, and a paused download must not get less.
+    Duration close_timeout = seconds(360);
     bool stop_if_copied = true;  // false for tests, since loopback always copies
   };
 
