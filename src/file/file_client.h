@@ -107,6 +107,8 @@ class FileClient {
   Task<void> write_piece(Request& request, Piece piece, Reply& reply, CallContext context);
   uint64_t new_ticket();
   std::string inline_bytes(const mem::BufChain& data) const;
+  // The content of the planned copy, with the piece. Empty: they are written separately, and `planned` is unchanged.
+  mem::BufChain merge_with_inline_data(Reply& planned, const Piece& piece);
   // Makes and installs the copy that `reply` plans. `missing`: the last source that was not found.
   // If `reply` ends with Status::ok, the piece went into the copy and is complete.
   Task<void> replace_chunk(Request& request, const Piece& piece, Reply& reply, Id128& missing, CallContext context);

@@ -114,20 +114,36 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
   }
 }
 
+mem::BufChain FileClient::merge_with_inline_data(Reply& planned, const Piece& piece) {
+  const uint64_t end = piece.write.offset + piece.write.length;
+  if (!planned.chunk.source.is_zero() || end > kMergedWriteBytes || !has_scale_format()) return {};
+  ASSERT(piece.data.size() == piece.write.length);  // The leader punches holes into inline data itself.
+  // A writer must not wait for more client memory, and the write itself needs the pool's reserves to complete.
+  mem::BufChain merged =
+      context_.pool.try_alloc_blocks(std::max<size_t>(planned.data.size(), end), mem::kMaxBlock, mem::Purpose::client);
+  if (merged.empty()) return merged;
+  planned.data.resize(merged.size());
+  planned.data.replace(piece.write.offset, piece.write.length, inline_bytes(piece.data));
+  mem::copy_payload(context_.pool.copied(), merged, std::as_bytes(std::span(planned.data)));
+  return merged;
+}
+
 Task<void> FileClient::replace_chunk(Request& request, const Piece& piece, Reply& reply, Id128& missing,
                                      CallContext context) {
   const uint64_t offset = piece.write.offset;
-  const uint64_t end = offset + piece.write.length;
   const ChunkName name{request.file_system, request.node.inode, offset / kChunkBytes};
   const auto [entry, is_first] = copies_.try_emplace(name, std::make_shared<Event>(context_.loop));
   const std::shared_ptr<Event> copied = entry->second;
-  const bool merges = is_first && reply.chunk.source.is_zero() && end <= kMergedWriteBytes && has_scale_format();
+  mem::BufChain merged = is_first ? merge_with_inline_data(reply, piece) : mem::BufChain();
+  const bool merges = !merged.empty();
+  Result<void> made;
   if (merges) {
-    ASSERT(piece.data.size() == piece.write.length);  // The leader punches holes into inline data itself.
-    reply.data.resize(std::max<size_t>(reply.data.size(), end));
-    reply.data.replace(offset, piece.write.length, inline_bytes(piece.data));
+    made = co_await context_.client.chunk_write(reply.chunk.id, 0, std::move(merged), context);
+  } else if (is_first) {
+    made = co_await make_copy(reply, context);
+  } else {
+    made = co_await copied->wait(context.cancel);
   }
-  const Result<void> made = is_first ? co_await make_copy(reply, context) : co_await copied->wait(context.cancel);
   // The source has been replaced and deleted since, unless the leader names it again.
   const bool replaced =
       made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;

@@ -2,6 +2,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/units.h"
 #include "file/catalog.h"
@@ -96,6 +97,22 @@ TEST_F(FileCommitsTest, ACopyOfInlineDataThatHasChangedIsRefused) {
   EXPECT_TRUE(has_content("b.c", kTarRecord));
 }
 
+TEST_F(FileCommitsTest, WithoutClientMemoryAWriteIsNotMergedWithTheInlineData) {
+  create("second");
+  fill(0, kTarRecord, 'a');
+  world.sim.run_for(milliseconds(100));
+  const mem::BufChain data = bytes(b.pool(), kTarRecord, 'b');
+  std::vector<mem::Buf> held;
+  while (Result<mem::Buf> page = b.pool().try_alloc(mem::kPage)) held.push_back(*std::move(page));
+  const uint64_t before = log_entries();
+  const file::Reply written =
+      world.sim.run(b.loop(), &file::FileClient::write, &files(), request(), 5 * kTarRecord, data, within(seconds(10)));
+  held.clear();
+  EXPECT_TRUE(written.ok());
+  EXPECT_EQ(log_entries() - before, 4U) << "data and metadata, for the copy and for the write";
+  EXPECT_TRUE(has_content("a....b", kTarRecord));
+}
+
 TEST_F(FileCommitsTest, UnstableWritesShareOneEntryForTheirMetadata) {
   const uint64_t verifier = commit();
   const uint64_t before = log_entries();
@@ -131,6 +148,15 @@ TEST_F(FileCommitsTest, ALostWriteChangesTheVerifierAndLeavesNothingBehind) {
   const std::string copies = file::keys::prefix(file_system) + file::keys::kCopy;
   const kv::ScanOptions all{.begin = copies, .end = kv::prefix_end(copies)};
   EXPECT_TRUE(call(&client::Client::kv_scan, kGroup, all).value().items.empty());
+}
+
+TEST_F(FileCommitsTest, AFormerLeaderDoesNotStoreItsUnstableWriteOverANewerWrite) {
+  const file::Durability lost = fill(kBlock, kBlock, 'b', Stability::unstable);
+  make_leader(b);
+  EXPECT_NE(fill(kBlock, 2 * kBlock, 'c').verifier, lost.verifier);
+  make_leader(a);
+  EXPECT_NE(commit(), lost.verifier);
+  EXPECT_TRUE(has_content("acc"));
 }
 
 TEST_F(FileCommitsTest, WhatAReaderHasSeenIsDurable) {
