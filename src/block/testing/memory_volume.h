@@ -31,6 +31,7 @@ class MemoryVolume final : public Volume {
   MemoryVolume(Loop& loop, mem::Pool& pool, VolumeInfo info, Options options);
   MemoryVolume(Loop& loop, mem::Pool& pool, VolumeInfo info) : MemoryVolume(loop, pool, std::move(info), Options{}) {}
 
+  void set_latency_max(Duration latency) { options_.latency_max = latency; }
   void fail_next(Error error) { next_error_ = std::move(error); }
   // As if a change were under way, until go_on().
   void hang() { hanging_.emplace(changes_); }

@@ -122,6 +122,7 @@ class Connection : public HostMemory {
   CancelToken serving() override { return serving_; }
   Abortables& abortables() override { return abortables_; }
   void begin_move(uint32_t reactor) override;
+  void preempt_held(uint32_t nsid) override;
 
   static void on_answer(Answer&& answer, void* self);
   Task<Answer> connect(Request request);

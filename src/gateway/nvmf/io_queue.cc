@@ -88,12 +88,13 @@ Landing IoQueue::landing(const Command& command) const {
 }
 
 Task<Answer> IoQueue::execute(Request request) {
-  const Fuse fuse = request.command.fuse();
+  const Fuse fuse = request.preempted ? Fuse::none : request.command.fuse();
   if (fused_first_) {
     Request first = *std::exchange(fused_first_, std::nullopt);
     if (fuse == Fuse::second) return compare_and_write(std::move(first), std::move(request));
     host_.answer(answer_to(first.command, status::missing_fused));
   }
+  if (request.preempted) return refuse(std::move(request), status::preempted);
   if (fuse == Fuse::first) {
     fused_first_ = std::move(request);
     return refuse({}, status::unanswered);  // until its second comes

@@ -41,6 +41,7 @@ class IoQueue final : public Queue, private block::Exports::Listener {
   Task<Answer> execute(Request request) override;
   bool hand_over(QueueHandover& handover) override;
   void set_affinity(const block::QueueAffinity& affinity) { affinity_ = affinity; }
+  void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
 
  private:
   enum class Access : uint8_t { none, read, write };
@@ -59,7 +60,6 @@ class IoQueue final : public Queue, private block::Exports::Listener {
 
   void targets_changed() override;
   void paths_changed() override {}
-  void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
   bool was_preempted(const Place& since) const;
   void sample_affinity(const Command& command);
 

@@ -46,6 +46,7 @@ struct Request {
   std::vector<std::byte> bytes{};  // for us, or payload that found no memory when it came
   bool with_data = false;          // in the capsule
   bool damaged = false;            // its digest was wrong: fetch() says so
+  bool preempted = false;          // by Preempt and Abort, while a move held it
   Room room{};                     // for payload that the host was asked for
   CancelToken cancel{};            // for what waits for room or memory for the data
 };
@@ -94,6 +95,7 @@ class HostMemory {
   virtual Abortables& abortables() = 0;
   // Later commands are held until those in flight have completed, and the queue then moves if it can.
   virtual void begin_move(uint32_t reactor) = 0;
+  virtual void preempt_held(uint32_t nsid) = 0;
 
  protected:
   ~HostMemory() = default;

@@ -44,6 +44,11 @@ Task<bool> TcpConnection::receive_while_moving() {
   co_return *n > 0;
 }
 
+void Connection::preempt_held(uint32_t nsid) {
+  for (Request& request : held_)
+    request.preempted |= request.command.opcode != Admin::fabrics && request.command.nsid == nsid;
+}
+
 bool Connection::abandon_overdue_move() {
   if (loop_.now() < move_->until) return false;
   server_.metrics_->moves_abandoned.add();
@@ -67,6 +72,7 @@ void Connection::hand_over(std::unique_ptr<Stream>& stream, const Batch::Format&
   stream->detach();
   handover->to = move_->to;
   handover->left_at = loop_.now();
+  handover->reservation_count = server_.reservation_count_;
   handover->stream = std::move(stream);
   handover->format = format;
   handover->way = way_;
@@ -121,6 +127,16 @@ bool Controller::relocate(QueueHandover& handover) {
 
 // --- On the new reactor ---
 
+void Server::record_reservation(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
+  if (notices.empty()) return;
+  const Time now = context_.loop.now();
+  // The old reactor applies each change before the next one begins. So a queue has missed an event only if it left
+  // before the following one, and adopt() drops it if that is too long ago.
+  while (recent_reservations_.size() > 1 && now - recent_reservations_[1].at > kMaxHandoverTime)
+    recent_reservations_.pop_front();
+  recent_reservations_.push_back({++reservation_count_, now, volume, notices});
+}
+
 void Server::adopt(std::unique_ptr<QueueHandover> handover) {
   if (stopping_) {
     if (!group_drained_.is_set()) parked_.push_back(std::move(handover->stream));
@@ -159,6 +175,9 @@ void Connection::take_over(QueueHandover& handover) {
   held_ = std::move(handover.held);
   auto queue = std::make_unique<IoQueue>(server_, handover.identity, handover.counts, *this);
   queue->set_affinity(handover.affinity);
+  for (const auto& event : server_.recent_reservations_) {
+    if (event.number > handover.reservation_count) queue->reservation_changed(event.volume, event.notices);
+  }
   queue_ = std::move(queue);
   become_io_queue();
 }

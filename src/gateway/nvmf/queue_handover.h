@@ -21,6 +21,7 @@ namespace cairn::nvmf {
 struct QueueHandover {
   size_t to = 0;
   Time left_at{};
+  uint64_t reservation_count = 0;  // of the changes that the old reactor had applied
 
   std::unique_ptr<Stream> stream;  // detached, between two PDUs
   Batch::Format format;

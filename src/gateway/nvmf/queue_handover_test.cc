@@ -4,6 +4,7 @@
 
 #include "block/queue_affinity.h"
 #include "gateway/nvmf/testing/rig.h"
+#include "gateway/nvmf/wire_bytes.h"
 
 namespace cairn::nvmf {
 namespace {
@@ -82,6 +83,29 @@ class QueueMove : public ::testing::TestWithParam<bool> {
     EXPECT_FALSE(is_written(2));
     EXPECT_EQ(moves(), 0U);
   }
+  void register_host() {
+    TestHost::Bytes keys(8);
+    append(keys, Le64(1));
+    EXPECT_EQ(rig_.call(*queues_.io, admin_command(Nvm::reservation_register, 0, 2), {.out = keys}).status, 0);
+  }
+  // It leaves no reservation, so only the abort stops the host's writes.
+  Task<void> preempt_host() {
+    rig_.volume(2).set_latency_max({});
+    using Action = block::ReservationCommand::Action;
+    block::ReservationCommand command{.action = Action::register_key, .host = "other", .new_key = 2};
+    const auto registered = co_await rig_.volume(2).reserve(command, {});
+    command = {.action = Action::preempt_and_abort, .host = "other", .key = 2, .victim = 1};
+    const auto preempted = co_await rig_.volume(2).reserve(command, {});
+    EXPECT_TRUE(registered && preempted);
+  }
+  void expect_held_writes_preempted() {
+    EXPECT_TRUE(next());
+    for (int i = 0; i < 2; ++i) EXPECT_EQ(next().value().as<CapsuleResp>().completion.status, status::preempted.wire());
+    EXPECT_FALSE(is_written(2));
+    EXPECT_EQ(read(3), TestHost::Bytes(4096));
+    EXPECT_EQ(moves(), 1U);
+  }
+  void begin_preemption(Scope& scope) { scope.spawn(&QueueMove::preempt_host, this); }
 
   Rig rig_{{}, 32 << 20, 1 << 20};
   Rig::Queues queues_;
@@ -125,6 +149,23 @@ TEST_P(QueueMove, AResetDropsHeldWrites) {
   begin_move();
   EXPECT_EQ(rig_.call(*queues_.admin, property_set(0x14, 0)).status, 0);
   expect_dropped();
+}
+
+TEST_P(QueueMove, PreemptAndAbortReachesHeldWrites) {
+  Scope scope(rig_.loop);
+  register_host();
+  begin_move();
+  begin_preemption(scope);
+  pass(5);
+  send_data();
+  expect_held_writes_preempted();
+}
+
+TEST_P(QueueMove, PreemptAndAbortReachesAQueueInTransit) {
+  Scope scope(rig_.loop);
+  register_host();
+  in_transit([&] { begin_preemption(scope); });
+  expect_held_writes_preempted();
 }
 
 TEST_P(QueueMove, ARevocationReachesAQueueInTransit) {

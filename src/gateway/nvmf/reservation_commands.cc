@@ -101,6 +101,10 @@ void IoQueue::reservation_changed(Id128 volume, const std::vector<block::Reserva
   for (const block::ReservationNotice& notice : notices) {
     if (notice.kind == block::ReservationNotice::Kind::commands_aborted && notice.host == registrant_) {
       last_preemption_[volume] = ++preemptions_;
+      if (target_ == nullptr) continue;
+      for (const auto& [nsid, member] : target_->volumes) {
+        if (member->info().id == volume) host_.preempt_held(nsid);
+      }
     }
   }
 }

@@ -258,6 +258,7 @@ void Server::list_sessions(std::vector<block::HostSession>& sessions) const {
 }
 
 void Server::reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) {
+  record_reservation(volume, notices);
   for (const auto& [id, controller] : controllers_) controller->on_reservation(volume, notices);
 }
 

@@ -16,6 +16,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -146,6 +147,7 @@ class Server final : private block::Exports::Listener {
   void forward(std::unique_ptr<QueueHandover> handover);
   void relocate(std::unique_ptr<QueueHandover> handover);
   void adopt(std::unique_ptr<QueueHandover> handover);
+  void record_reservation(Id128 volume, const std::vector<block::ReservationNotice>& notices);
 
   void targets_changed() override;
   void reservation_changed(Id128 volume, const std::vector<block::ReservationNotice>& notices) override;
@@ -172,6 +174,15 @@ class Server final : private block::Exports::Listener {
   size_t drained_servers_ = 0;
   Event group_drained_;
   std::vector<std::unique_ptr<Stream>> parked_;  // of queues that arrive during the stop; open until then
+  // Recent reservation changes, for the queues that were between two reactors. All servers count the same changes.
+  struct ReservationEvent {
+    uint64_t number;
+    Time at;
+    Id128 volume;
+    std::vector<block::ReservationNotice> notices;
+  };
+  std::deque<ReservationEvent> recent_reservations_;
+  uint64_t reservation_count_ = 0;
   LogGate complaints_;
   LogGate arrivals_;
   LogGate departures_;
