@@ -232,6 +232,29 @@ TEST_F(AdminCommands, PathsThatChangeAreTold) {
             status::inaccessible.code());
 }
 
+TEST(AnaGroups, FitTheBufferOfAHostThatConnectedBeforeAnUpgrade) {
+  Rig rig({}, 32 << 20, 4096);
+  block::Paths paths;
+  std::vector<block::WindowLeaders::Run> runs;
+  for (uint16_t number = 1; number <= 70; ++number) {
+    paths.add({.number = number});
+    runs.push_back({number, number});
+    rig.add_volume(number, 512)->make_narrow(number);
+  }
+  paths.set_leaders(block::WindowLeaders(runs));
+  const Limits limits;
+  const ControllerView view{.target = &rig.target, .paths = &paths, .limits = &limits};
+  const uint32_t reported = read_at<IdentifyController>(identify(view, {.structure = 1}).page, 0).ana_groups;
+  EXPECT_LE(reported * 32 + 512 * 4, 16 * 32 + kMaxNamespaces * 4);
+  const auto groups = ana_groups(view);
+  EXPECT_EQ(groups.size(), reported);
+  for (uint32_t nsid = 1; nsid <= 70; ++nsid) {
+    const uint32_t id = read_at<IdentifyNamespace>(identify(view, {.nsid = nsid}).page, 0).ana_group;
+    EXPECT_EQ(id > block::Paths::kGroups, nsid <= 64);
+    EXPECT_THAT(groups.at(static_cast<uint16_t>(id)), ::testing::Contains(nsid));
+  }
+}
+
 TEST_F(AdminCommands, EventRequestsHaveALimit) {
   for (int i = 0; i <= kEventRequests; ++i) ask_for_event(*queues.admin);
   EXPECT_EQ(rig.call(*queues.admin, admin_command(Admin::async_event)).status, status::too_many_event_requests.code());

@@ -11,6 +11,12 @@
 namespace cairn::nvmf {
 namespace {
 
+uint16_t ana_group_of(const ControllerView& controller, const block::Volume& volume) {
+  const uint16_t id = controller.paths->current_group(volume);
+  const bool all_fit = block::Paths::kGroups + controller.paths->gateways().size() <= kMaxAnaGroups;
+  return all_fit || ana_groups(controller).contains(id) ? id : block::Paths::group_of(volume.info().id);
+}
+
 using How = IdentifyResult::How;
 using block::Volume;
 
@@ -58,7 +64,8 @@ IdentifyResult controller_page(const ControllerView& controller, const IdentifyR
   page.firmware_updates = 0x03;      // one slot, read-only
   page.ana_transition_seconds = 10;
   page.ana_capabilities = 0x17;  // optimized, non-optimized, inaccessible, change; a namespace may change its group
-  page.ana_group_max = page.ana_groups = block::Paths::kLastGroup;
+  page.ana_group_max = block::Paths::kLastGroup;
+  page.ana_groups = kMaxAnaGroups;
   page.sqes = 0x66;
   page.cqes = 0x44;
   page.namespaces = kHighestNamespace;
@@ -108,7 +115,7 @@ IdentifyResult namespace_page(const ControllerView& controller, const IdentifyRe
   page.write_granularity = page.write_alignment = page.deallocate_granularity = page.deallocate_alignment =
       blocks_less_one(kAtomicBytes, info.block_bytes);
   page.optimal_write = blocks_less_one(kOptimalWrite, info.block_bytes);
-  page.ana_group = controller.paths->current_group(*volume);
+  page.ana_group = ana_group_of(controller, *volume);
   page.attributes = info.read_only ? 1 : 0;
   set_bytes(page.nguid, info.id);
   set_bytes(page.eui64, eui64_of(info.id));
@@ -180,7 +187,7 @@ IdentifyResult independent_page(const ControllerView& controller, const Identify
   Page page(kPageBytes);
   page[1] = std::byte{0x01};  // NMIC
   page[2] = std::byte{0xff};  // RESCAP
-  const uint16_t ana_group = controller.paths->current_group(*volume);
+  const uint16_t ana_group = ana_group_of(controller, *volume);
   page[4] = static_cast<std::byte>(ana_group & 0xff);
   page[5] = static_cast<std::byte>(ana_group >> 8);
   page[8] = std::byte{volume->info().read_only};

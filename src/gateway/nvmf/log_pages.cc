@@ -223,6 +223,24 @@ Page changed_namespaces_page(const std::set<uint32_t>& changed) {
   return to_bytes(list);
 }
 
+std::map<uint16_t, std::vector<uint32_t>> ana_groups(const ControllerView& controller) {
+  // Empty groups too: a host may get a volume of one later, and go by what it has read.
+  std::map<uint16_t, std::vector<uint32_t>> groups;
+  for (uint16_t id = 1; id <= block::Paths::kGroups; ++id) groups[id];
+  if (controller.target != nullptr) {
+    for (const auto& [nsid, volume] : controller.target->volumes) {
+      const uint16_t id = controller.paths->current_group(*volume);
+      const bool fits = groups.size() < kMaxAnaGroups || groups.contains(id);
+      groups[fits ? id : block::Paths::group_of(volume->info().id)].push_back(nsid);
+    }
+  }
+  if (controller.paths->leaders().runs().empty()) return groups;
+  for (const auto& [number, gateway] : controller.paths->gateways()) {
+    if (groups.size() < kMaxAnaGroups) groups[static_cast<uint16_t>(block::Paths::kGroups + number)];
+  }
+  return groups;
+}
+
 Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, bool groups_only) {
   struct Header {
     Le64 changes;
@@ -237,18 +255,7 @@ Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, 
     uint8_t reserved[15];
   };
   static_assert(sizeof(Header) == 16 && sizeof(Group) == 32);
-  // All of them: a host may get a volume of any later, and go by what it has read.
-  std::map<uint16_t, std::vector<uint32_t>> groups;
-  for (uint16_t id = 1; id <= block::Paths::kGroups; ++id) groups[id];
-  if (!controller.paths->leaders().runs().empty()) {
-    for (const auto& [number, gateway] : controller.paths->gateways())
-      groups[static_cast<uint16_t>(block::Paths::kGroups + number)];
-  }
-  if (controller.target != nullptr) {
-    for (const auto& [nsid, volume] : controller.target->volumes) {
-      groups[controller.paths->current_group(*volume)].push_back(nsid);
-    }
-  }
+  const auto groups = ana_groups(controller);
   const block::Paths paths =
       controller.paths->of_target(controller.target == nullptr ? "" : controller.target->name, controller.gateway);
   Page page;
@@ -263,7 +270,7 @@ Page asymmetric_access_page(const ControllerView& controller, uint64_t changes, 
     for (const uint32_t nsid : namespaces) append(page, Le32(nsid));
   }
   // Hosts ask for as much as there could be.
-  constexpr size_t most = sizeof(Header) + block::Paths::kLastGroup * sizeof(Group) + kMaxNamespaces * sizeof(Le32);
+  constexpr size_t most = sizeof(Header) + kMaxAnaGroups * sizeof(Group) + kMaxNamespaces * sizeof(Le32);
   page.resize(std::max(page.size(), most));
   return page;
 }

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -60,6 +61,12 @@ struct ControllerView {
   uint16_t gateway = 1;  // that it is a controller of
   const Limits* limits = nullptr;
 };
+
+// NANAGRPID. SPDK's bdev_nvme sizes its log buffer once, and stops reading the log if it outgrows that. With up to 512
+// namespaces, this many groups fit the buffer that it has made for a release with 16.
+inline constexpr uint16_t kMaxAnaGroups = 80;
+// The sorted namespaces of each group. Those whose leader's group finds no room stay in their hashed groups.
+std::map<uint16_t, std::vector<uint32_t>> ana_groups(const ControllerView& controller);
 
 using Page = std::vector<std::byte>;
 
