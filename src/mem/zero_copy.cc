@@ -23,6 +23,8 @@ namespace {
 
 constexpr Duration kMinSweepInterval = milliseconds(2);
 constexpr Duration kMaxSweepInterval = milliseconds(32);
+// Replaces close_timeout after an unfinished send, whose reply can never arrive in full.
+constexpr Duration kStalledCloseTimeout = seconds(5);
 
 ssize_t send_vectors(int fd, std::span<iovec> from, int flags) {
   msghdr message{};
@@ -133,6 +135,7 @@ class ZeroCopy::Sender final : public SendHook {
     // An unread completion raises POLLERR, which would end each wait for the socket at once.
     if (socket_->owner == &loop) socket_->tracker->reap(*socket_);
     const ssize_t sent = may_pin(loop) ? send_next_run(fd, from) : send_vectors(fd, from, 0);
+    is_stalled_ = sent < 0;
     if (sent > 0) advance(from, static_cast<size_t>(sent));
     return sent;
   }
@@ -145,7 +148,7 @@ class ZeroCopy::Sender final : public SendHook {
   // The duplicate keeps the socket open, so the kernel neither sends a FIN nor treats it as an orphan.
   void before_close(int fd) override {
     if (socket_->owner == nullptr) return;
-    const auto timeout_ms = static_cast<unsigned>(close_timeout_.ms());
+    const auto timeout_ms = static_cast<unsigned>((is_stalled_ ? kStalledCloseTimeout : close_timeout_).ms());
     (void)::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
     (void)::shutdown(fd, SHUT_RDWR);
   }
@@ -222,7 +225,8 @@ class ZeroCopy::Sender final : public SendHook {
   const Duration close_timeout_;
   ZeroCopy* local_ = nullptr;  // of the reactor that made the offers
   std::vector<Buf> offered_;
-  size_t next_ = 0;  // the first of offered_ that is not completely sent
+  size_t next_ = 0;          // the first of offered_ that is not completely sent
+  bool is_stalled_ = false;  // the last call sent nothing
 };
 
 ZeroCopy::ZeroCopy(Pool& pool, Registry& registry, Options options)

@@ -3,7 +3,10 @@
 #include "mem/zero_copy.h"
 
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <optional>
@@ -86,6 +89,21 @@ struct ZeroCopyTest : ::testing::Test {
     co_await receive_expected();
     co_await sending.join();
   }
+  Task<void> send_until_stalled() {
+    const std::vector<std::byte> bytes(kReply);
+    for (;;) {
+      Deadline limit(*one.reactor, one.reactor->now() + milliseconds(20));
+      if (!co_await server->send_all(std::span(bytes), limit.token())) co_return;
+    }
+  }
+  unsigned timeout_ms_after_close() {
+    const Fd copy(::dup(server->socket().fd()));
+    server->close();
+    unsigned timeout_ms = 0;
+    socklen_t size = sizeof timeout_ms;
+    EXPECT_EQ(::getsockopt(copy.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, &size), 0);
+    return timeout_ms;
+  }
 
   Core one;
   Core two;
@@ -130,6 +148,20 @@ TEST_F(ZeroCopyTest, AbortsAClosedConnectionWhosePeerNeverReads) {
   server->close();
   EXPECT_GT(one.zero_copy->pinned_bytes(), 0U);
   EXPECT_TRUE(one.releases_all_of(one));
+}
+
+TEST_F(ZeroCopyTest, ACompleteReplyWaitsAsLongAsOnAnOrdinaryClosedSocket) {
+  start();
+  send(one, one.reply('a'));
+  EXPECT_GT(timeout_ms_after_close(), 330'000U);
+  receive();
+}
+
+TEST_F(ZeroCopyTest, AReplyThatWasCutShortIsDiscardedSoon) {
+  start();
+  send(one, one.reply('a'));
+  one.reactor->run_task(&ZeroCopyTest::send_until_stalled, this);
+  EXPECT_EQ(timeout_ms_after_close(), 5000U);
 }
 
 TEST_F(ZeroCopyTest, StopsWhereTheKernelCopies) {
