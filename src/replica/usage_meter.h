@@ -20,8 +20,14 @@ class GroupHost;
 
 class UsageMeter {
  public:
-  void count_read(const engine::ChunkId& chunk, uint64_t bytes) { count(chunk, cost_of(bytes), false); }
-  void count_write(const engine::ChunkId& chunk, uint64_t bytes) { count(chunk, kWriteCost * cost_of(bytes), true); }
+  // An empty read is part of a search through all layers, and says nothing about its volume.
+  void count_read(const engine::ChunkId& chunk, uint64_t bytes, bool is_miss = false) {
+    const uint64_t weight = (is_miss ? kMissWeight : 1) * cost_of(bytes);
+    count(chunk, cost_of(bytes), bytes == 0 ? 0 : weight);
+  }
+  void count_write(const engine::ChunkId& chunk, uint64_t bytes) {
+    count(chunk, kWriteCost * cost_of(bytes), kWriteCost * cost_of(bytes));
+  }
 
   // What is measured. The meter starts over when this changes.
   struct Subject {
@@ -48,19 +54,22 @@ class UsageMeter {
  private:
   // A leader also journals and replicates a write.
   static constexpr uint64_t kWriteCost = 3;
+  // A volume tries its own layer before it reads from a snapshot or an image (block::LayeredData). So the miss
+  // identifies the volume, and must outweigh the read that follows.
+  static constexpr uint64_t kMissWeight = 9;
   static uint64_t cost_of(uint64_t bytes) { return 1 + (bytes >> 15); }
 
   struct WindowCounts {
     uint64_t cost = 0;  // since the last sample
-    // By a hash of the layer that is written. Reads tell nothing: one volume reads from many layers.
-    std::array<uint64_t, 8> writes{};
+    // The weights of requests by a hash of their layer, which stands for their volume.
+    std::array<uint64_t, 8> layers{};
     double load = 0;
     uint64_t chunks = 0;
     uint64_t listed_chunks = 0;
     double shared = 0;  // the part of the load that is not from the busiest volume
   };
 
-  void count(const engine::ChunkId& chunk, uint64_t cost, bool is_write);
+  void count(const engine::ChunkId& chunk, uint64_t cost, uint64_t weight);
   void fold(Time now);
   void begin_listing(Time now);
 

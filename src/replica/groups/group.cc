@@ -249,12 +249,12 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   // As a rule there is nothing to wait for, and that needs no coroutine.
   if (!open_for_calls() || !log_->may_read()) CO_TRY(co_await before_read(cancel));
   CO_TRY(check_owner(chunk));
-  if (io_class == engine::IoClass::client) meter_.count_read(chunk, length);
   measured.start();
-  if (raft_ == nullptr) co_return co_await context_.shard.read(chunk, offset, length, cancel, purpose, io_class);
   const uint64_t began = tenure();
   auto data = checked(co_await context_.shard.read(chunk, offset, length, cancel, purpose, io_class), began);
-  if (data.code() == Errc::corrupt) co_return co_await redirect_read(chunk, std::move(data).error());
+  if (io_class == engine::IoClass::client) meter_.count_read(chunk, length, data.code() == Errc::not_found);
+  if (raft_ != nullptr && data.code() == Errc::corrupt)
+    co_return co_await redirect_read(chunk, std::move(data).error());
   co_return data;
 }
 
@@ -264,8 +264,8 @@ Task<Result<engine::ChunkStat>> Group::read_stat(engine::ChunkId chunk, CancelTo
   CO_TRY(check_owner(chunk));
   if (Result<void> health = context_.shard.health(); health.code() == Errc::corrupt) co_return refusal(health.error());
   const auto stat = context_.shard.stat(chunk);
+  meter_.count_read(chunk, engine::kPageBytes, !stat);
   if (!stat) co_return Error(Errc::not_found, "no such chunk");
-  meter_.count_read(chunk, 0);
   co_return *stat;
 }
 

@@ -39,16 +39,15 @@ void keep_main_windows(std::vector<control::WindowUsage>& windows) {
 
 }  // namespace
 
-void UsageMeter::count(const engine::ChunkId& chunk, uint64_t cost, bool is_write) {
+void UsageMeter::count(const engine::ChunkId& chunk, uint64_t cost, uint64_t weight) {
   cost_ += cost;
   const std::optional<engine::Window> window = engine::window_of(chunk);
   if (!window) return;
   WindowCounts& counts = windows_[*window];
   counts.cost += cost;
-  if (!is_write) return;
   const auto id = control::VersionedChunk::of(chunk);
   const uint64_t layer = uint64_t{id.family} + uint32_t{id.version};
-  counts.writes[layer * 0x9e3779b97f4a7c15 >> 61] += cost;
+  counts.layers[layer * 0x9e3779b97f4a7c15 >> 61] += weight;
 }
 
 void UsageMeter::sample(const Subject& subject, uint64_t stored_bytes, Time now) {
@@ -72,10 +71,10 @@ void UsageMeter::fold(Time now) {
   for (auto& [window, counts] : windows_) {
     const double rate = static_cast<double>(std::exchange(counts.cost, 0)) / period_s;
     counts.load += weight * (rate - counts.load);
-    const auto writes = std::exchange(counts.writes, {});
-    const auto all = static_cast<double>(std::accumulate(writes.begin(), writes.end(), uint64_t{0}));
+    const auto layers = std::exchange(counts.layers, {});
+    const auto all = static_cast<double>(std::accumulate(layers.begin(), layers.end(), uint64_t{0}));
     if (all == 0) continue;
-    const double shared = 1 - static_cast<double>(std::ranges::max(writes)) / all;
+    const double shared = 1 - static_cast<double>(std::ranges::max(layers)) / all;
     counts.shared += weight * rate / counts.load * (shared - counts.shared);
   }
   std::erase_if(windows_, [](const auto& one) {

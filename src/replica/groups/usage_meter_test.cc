@@ -33,6 +33,10 @@ class UsageMeterTest : public ::testing::Test {
   void read(int times) {
     for (int i = 0; i < times; ++i) meter_.count_read(chunk(5), 4096);
   }
+  void read_below(uint64_t window, uint32_t own_layer, uint32_t lower_layer) {
+    meter_.count_read(chunk(window, own_layer), 4096, true);
+    meter_.count_read(chunk(window, lower_layer), 4096);
+  }
 
   UsageMeter meter_;
   UsageMeter::Subject subject_;
@@ -58,7 +62,7 @@ TEST_F(UsageMeterTest, ClonesShareAWindowAndSnapshotsOfOneVolumeDoNot) {
     for (uint32_t layer = 1; layer <= 100; ++layer) {
       meter_.count_write(chunk(1, layer), 4096);
       meter_.count_write(chunk(2, 100 + period), 4096);
-      meter_.count_read(chunk(2, layer), 4096);
+      read_below(2, 100 + period, layer);
     }
     sample();
   }
@@ -66,8 +70,21 @@ TEST_F(UsageMeterTest, ClonesShareAWindowAndSnapshotsOfOneVolumeDoNot) {
   ASSERT_EQ(usage.windows.size(), 2U);
   EXPECT_EQ(usage.windows[0].load, 30U);
   EXPECT_GE(usage.windows[0].shared_load, 24U);
-  EXPECT_EQ(usage.windows[1].load, 40U);
-  EXPECT_EQ(usage.windows[1].shared_load, 0U);
+  EXPECT_EQ(usage.windows[1].load, 50U);
+  EXPECT_LT(usage.windows[1].shared_load, 50U / 8);  // the planner's limit for one host
+}
+
+TEST_F(UsageMeterTest, ReadingClonesShareAWindowAndIdleClonesOfABusyReaderDoNot) {
+  for (uint32_t clone = 2; clone < 102; ++clone) {
+    for (int i = 0; i < 10; ++i) read_below(1, clone, 1);
+    meter_.count_write(chunk(5, clone), 4096);
+    read(100);
+  }
+  const control::GroupUsage usage = sample();
+  ASSERT_EQ(usage.windows.size(), 2U);
+  EXPECT_EQ(usage.windows[0].load, 200U);
+  EXPECT_GT(usage.windows[0].shared_load, 140U);
+  EXPECT_LT(usage.windows[1].shared_load, usage.windows[1].load / 8);
 }
 
 TEST_F(UsageMeterTest, TheSummaryKeepsTheLargestAndTheBusiestWindows) {
