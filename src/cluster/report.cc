@@ -182,8 +182,7 @@ ReplicaReport report_of(const replica::Group& group) {
   report.membership_committed = !members.is_joint() && raft.log().members_since() <= raft.commit();
   for (const raft::MemberId member : members.all()) {
     // The planner has nothing to wait for in a standby: it is promoted as soon as the group needs its vote.
-    if (members.votes(member) || (member == log->standby() && members.voters.size() == 1))
-      report.voters.push_back(member.value);
+    if (members.votes(member) || member == log->standby()) report.voters.push_back(member.value);
     const raft::Progress* progress = raft.progress(member);
     const bool follows = progress != nullptr && !progress->silent && progress->state == raft::Progress::State::stream &&
                          progress->match + kInSyncLag >= raft.commit();

@@ -19,8 +19,8 @@ using control::ShardLoads;
 constexpr uint32_t kCopiesPerHost = 16;
 // Groups in which a replica moves within its node at a time.
 constexpr uint32_t kLocalMoves = 4;
-// Such a move gives one node two votes for a moment, so it must gain more than others; most of all if replicas can also
-// change nodes.
+// Before format 4 such a move gives one node two votes for a moment, so it must gain more than others; most of all if
+// replicas can also change nodes.
 constexpr double kLocalTolerance = 0.05;
 constexpr double kLocalToleranceWithSpareNodes = 0.15;
 // The best replica to give up depends on what the other groups give up, so the choice is made several times.
@@ -206,7 +206,7 @@ class ReplicaPlanner {
     const GroupCondition& group = groups_[number];
     if (!group.stable || !is_planned(number) || is_at_rest(number)) return;
     if (!plan_.groups[number].leaving.empty()) {
-      if (!keep_diverged(number) && !keep_needed_voter(number)) erase_departed(number);
+      if (!keep_diverged(number) && !keep_needed_voter(number) && !cancel_failed_swap(number)) erase_departed(number);
       return;
     }
     for (const ReplicaCondition& replica : group.replicas) {
@@ -397,8 +397,7 @@ class ReplicaPlanner {
     loads_.offer(std::move(movable), [this](ShardLoads::Replica replica) { return move_within_its_node(replica); });
   }
 
-  // For a moment the node has two votes, and the quorum needs it. Dropping the old replica first would make the quorum
-  // need all other nodes for the whole copy.
+  // Dropping the old replica first would make the quorum need all other nodes for the whole copy.
   bool may_copy_locally(uint32_t number, const ReplicaCondition& replica) const {
     const GroupCondition& group = groups_[number];
     const auto is_steady = [&](const ReplicaCondition& one) {
@@ -502,6 +501,21 @@ class ReplicaPlanner {
     if (absent == 0 || 2 * absent < std::ranges::count_if(replicas, stays) || needed == replicas.end()) return false;
     std::erase(edit(number).leaving, needed->member);
     return true;
+  }
+
+  // A replacement on the same node is a learner until the swap, and the leader would wait forever for one that failed.
+  bool cancel_failed_swap(uint32_t number) {
+    for (const ReplicaCondition& replica : groups_[number].replicas) {
+      const ReplicaCondition* successor = successor_of(number, replica);
+      if (successor == nullptr || !replica.leaving || !replica.votes || successor->leaving || successor->votes)
+        continue;
+      if (replica.is_whole() && (successor->absent || successor->misplaced)) {
+        std::erase(edit(number).leaving, replica.member);
+      } else if (fate_of(*successor) != Fate::stays) {
+        retire(number, *successor, DropGrounds::unreplaced);
+      }
+    }
+    return changed(number);
   }
 
   // A replica that was told to leave during its absence may return, and turn out to have diverged.

@@ -134,6 +134,27 @@ TEST(VolumePlannerTest, AMirrorOnOneNodePutsAWindowOnDifferentShards) {
   EXPECT_EQ(shards_of_window(model, window), 4U);
 }
 
+TEST(VolumePlannerTest, AMoveWithinANodeEndsIfTheReplacementFailsBeforeTheSwap) {
+  for (const bool node_is_lost : {false, true}) {
+    ModelVolumes model(3, 2);
+    control::ClusterMap& map = model.cluster.map;
+    const Id128 node = ModelCluster::node_id(2);
+    const Id128 device = model.cluster.add_device(2);
+    model.cluster.failed[device] = seconds(1);
+    if (node_is_lost) model.cluster.down[node] = seconds(3600);
+    std::vector<uint32_t> kept = map.groups[1].members;
+    add_member(map.groups[1], {.device = device});
+    for (size_t i = 0; i < kept.size(); ++i) {
+      if (map.locate(map.groups[1].replicas[i])->node == node) map.groups[1].replaced = kept[i];
+    }
+    map.groups[1].leaving = {map.groups[1].replaced};
+    if (node_is_lost) std::erase(kept, map.groups[1].replaced);
+    model.settle();
+    EXPECT_TRUE(map.groups[1].leaving.empty());
+    EXPECT_TRUE(std::ranges::is_permutation(map.groups[1].members, kept));
+  }
+}
+
 TEST(VolumePlannerTest, ClonesSpreadAndOneBusyVolumeStays) {
   ModelVolumes model(4, 2);
   const engine::Window window = model.add({.bytes = 1e10, .load = 500'000});

@@ -73,13 +73,47 @@ raft::Members next_members(const RaftLog& log, const control::GroupEntry& entry)
 // member that stays a learner.
 MemberId keep_sole_voter(const RaftLog& log, const control::GroupEntry& entry, raft::Members& next) {
   const MemberId self = log.raft().self();
-  if (log.raft().log().members().voters.size() != 1 || next.voters.size() != 2 || entry.is_leaving(self.value))
-    return {};
+  if (next.voters.size() != 2 || entry.is_leaving(self.value)) return {};
   if (log.corrupt_keys().has_local()) return {};  // only a voter can take over and serve them
   const MemberId other = next.voters[next.voters.front() == self ? 1 : 0];
   next.voters = {self};
   next.learners.insert(std::ranges::upper_bound(next.learners, other), other);
   return other;
+}
+
+bool is_move_within_node(const control::ClusterMap& map, const control::GroupEntry& entry) {
+  std::vector<Id128> nodes;
+  for (size_t i = 0; i < entry.members.size(); ++i) {
+    if (entry.members[i] == entry.replaced || entry.members[i] == entry.last_member)
+      nodes.push_back(map.find_device(entry.replicas[i].device)->node);
+  }
+  return nodes.size() == 2 && nodes.front() == nodes.back();
+}
+
+bool can_another_voter_lead(const RaftLog& log, const control::GroupEntry& entry) {
+  return std::ranges::any_of(log.raft().log().members().voters, [&](MemberId member) {
+    const raft::Progress* progress = log.raft().progress(member);
+    return member != log.raft().self() && !entry.is_leaving(member.value) && !log.is_demoted(member) &&
+           progress != nullptr && progress->state == raft::Progress::State::stream && !progress->silent &&
+           progress->may_lead;
+  });
+}
+
+// A node with two of four votes would stop the group by failing. So a replica's replacement on the same node gets its
+// vote in the joint change that removes the replica. Returns the member that stays a learner until then.
+MemberId defer_second_vote(const RaftLog& log, const control::ClusterMap& map, const control::GroupEntry& entry,
+                           raft::Members& next) {
+  const raft::Members& now = log.raft().log().members();
+  const MemberId replaced(entry.replaced);
+  const MemberId replacement(entry.last_member);
+  // The controller of an earlier release could not cancel the move if the replacement failed.
+  if (map.format < control::kScaleFormat || now.voters.size() < 3) return {};
+  if (!now.votes(replaced) || now.votes(replacement) || !next.votes(replacement)) return {};
+  if (!std::ranges::includes(next.voters, now.voters) || !is_move_within_node(map, entry)) return {};
+  if (entry.is_leaving(log.raft().self().value) && !can_another_voter_lead(log, entry)) return {};
+  std::erase(next.voters, replacement);
+  next.learners.insert(std::ranges::upper_bound(next.learners, replacement), replacement);
+  return replacement;
 }
 
 // The child that the group has yet to split off. After a recovery it may lack several splits; the oldest comes first.
@@ -127,7 +161,8 @@ void steer(RaftLog& log, const control::ClusterMap& map, engine::GroupId group) 
       return;
     }
     raft::Members next = next_members(log, entry);
-    log.set_standby(map.rule_of(group).replicas >= 3 ? keep_sole_voter(log, entry, next) : MemberId());
+    const bool grows_from_one = now.voters.size() == 1 && map.rule_of(group).replicas >= 3;
+    log.set_standby(grows_from_one ? keep_sole_voter(log, entry, next) : defer_second_vote(log, map, entry, next));
     if (next != now) {
       (void)log.change_members(std::move(next.voters), std::move(next.learners), entry.epoch);
       return;

@@ -3,6 +3,7 @@
 //
 //   map adds a member      learner ──(has the state and nearly all of the log)──▶ voter
 //   map marks one leaving  it stays a voter until every replacement is one; a leader hands over first
+//   a move within a node   the new replica stays a learner until one joint change swaps it for the old one
 //
 // Each membership entry names the epoch of the group's entry in the map, and a leader records every epoch that it
 // sees. So a leader with an older map changes nothing, and a committed membership with the current epoch that lacks a

@@ -205,7 +205,7 @@ class RaftLog final : public Log,
   CorruptKeys& corrupt_keys() { return keys_; }
   const CorruptKeys& corrupt_keys() const { return keys_; }
 
-  // The learner that steering would promote if the group had a third replica; 0: none.
+  // The learner that steering would promote if that did not make the group depend on one node; 0: none.
   raft::MemberId standby() const { return standby_; }
   void set_standby(raft::MemberId member) { standby_ = member; }
 
