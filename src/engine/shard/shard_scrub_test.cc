@@ -458,10 +458,10 @@ TEST_F(ShardScrubTest, ThePassIsSpreadOverTheIntervalAndSurvivesRestarts) {
 }
 
 TEST_F(ShardScrubTest, ARequestedPassResumesAfterARestartUnlessItIsRequestedAgain) {
-  constexpr uint64_t kChunks = 40;
+  constexpr uint64_t kStoredChunks = 40;
   rig.options.has_scale_formats = true;
   rig.start();
-  for (uint64_t i = 1; i <= kChunks; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, pattern(kUnitBytes, i)));
+  for (uint64_t i = 1; i <= kStoredChunks; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, pattern(kUnitBytes, i)));
   ASSERT_TRUE(rig.checkpoint());
   for (const bool is_requested_again : {false, true}) {
     rig.shard->start_scrub();
@@ -473,7 +473,7 @@ TEST_F(ShardScrubTest, ARequestedPassResumesAfterARestartUnlessItIsRequestedAgai
     if (is_requested_again) rig.shard->start_scrub();
     rig.loop.run_for(seconds(60));
     EXPECT_EQ(rig.counter("engine_scrubbed_bytes_total"),
-              kChunks * kUnitBytes - (is_requested_again ? 0 : resumed.checked_bytes));
+              kStoredChunks * kUnitBytes - (is_requested_again ? 0 : resumed.checked_bytes));
     rig.crash();
     rig.open();
     EXPECT_FALSE(rig.shard->scrub_status().asked);
