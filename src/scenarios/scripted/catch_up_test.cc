@@ -533,7 +533,7 @@ TEST_F(TwoCopiesTest, OfOneGroupAreTrackedApart) {
   world.sim.run_for(seconds(1));
   replica::Group* hung = machine(1).node().groups().own(kGroup);
   replica::Group* replacement = machine(2).node().groups().own(kGroup);
-  replica::CatchUps copies(machine(1).node().groups(), nullptr);
+  replica::CatchUps copies(machine(1).node().groups(), nullptr, nullptr);
   copies.begin(*hung);
   copies.cancel(hung);
   EXPECT_EQ(copies.status().groups, 0U) << "a cancelled copy keeps no place";
