@@ -31,7 +31,7 @@ constexpr uint32_t kNamespaceNoticesEnabled = 1U << 8;
 
 // Hosts may be this late: what they count in, and a little for the way.
 constexpr Duration kKeepAliveSlack = seconds(1);
-constexpr Duration kAcknowledgementPoll = milliseconds(250);
+constexpr Duration kAcknowledgementPoll = milliseconds(50);
 
 uint64_t capabilities(const Limits& limits) {
   return uint64_t{limits.queue_entries} - 1  // MQES

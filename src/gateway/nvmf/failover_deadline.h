@@ -2,12 +2,12 @@
 //
 // A host fails over when a Keep Alive times out, and it announces a timeout (KATO) when it connects:
 //
-//   host                  its real timeout    it sends a Keep Alive after
-//   Linux 5.13 and later  KATO                KATO / 2
+//   host                  its real timeout    from a response to the next Keep Alive
+//   Linux 5.13 and later  KATO                at most KATO / 2, and no time after a slow response
 //   older Linux           KATO - 10 s         KATO - 10 s
 //
-// An older host's next Keep Alive is due just when the previous one would time out. So only the transport's
-// acknowledgement of the response shows in time that the path works.
+// The network may have held a Keep Alive for most of its timeout, or until after the failover. So it extends the
+// deadline only once the host has the response, as the transport's acknowledgement or the next Keep Alive shows.
 #pragma once
 
 #include <algorithm>
@@ -27,59 +27,57 @@ class FailoverDeadline {
   }
   // Hosts may start their keep-alive timer only after they have connected all queues.
   void note_queue(Time now) {
-    if (!interval_) renewed_at_ = now;
+    if (renewal_ != Renewal::keep_alives) renewed_at_ = now;
   }
-  // Another admin command can arrive although the response to the last Keep Alive was lost. So it counts only for a
-  // host that sends no Keep Alives, or has stayed connected for long after its last one.
+  // Another admin command can arrive although a Keep Alive or its response was lost. So it counts only for a host that
+  // has stayed connected without Keep Alives for longer than Linux would.
   void note_other_command(Time now) {
-    if (interval_ && now - renewed_at_ > announced_ * 2) restart(now, announced_);
-    if (!interval_) other_command_at_ = now;
+    if (renewal_ != Renewal::other_commands && now - unacknowledged_.value_or(renewed_at_) <= announced_ * 2) return;
+    restart(now, announced_);
+    renewal_ = Renewal::other_commands;
   }
   void note_keep_alive(Time now) {
-    was_late_ = now >= at();
-    interval_ = now - renewed_at_;
-    renewed_at_ = now;
-    acknowledged_ = false;
+    note_acknowledgement();
+    renewal_ = Renewal::keep_alives;
+    unacknowledged_ = now;
   }
-  bool needs_acknowledgement() const { return !acknowledged_ && (host_timeout() < announced_ || is_infrequent()); }
-  void note_acknowledgement() { acknowledged_ = true; }
+  bool needs_acknowledgement() const { return unacknowledged_ && announced_ != Duration{}; }
+  void note_acknowledgement() {
+    if (!unacknowledged_) return;
+    const Duration interval = *unacknowledged_ - renewed_at_;
+    lag_ = std::clamp(lag_ + interval - older_timeout() * 2, Duration{} - announced_, announced_);
+    renewed_at_ = *unacknowledged_;
+    unacknowledged_.reset();
+  }
 
   Time at() const {
     if (announced_ == Duration{}) return Time::never();
-    // The network may have held that Keep Alive until after the failover.
-    if (was_late_ && !acknowledged_ && host_timeout() < announced_) return renewed_at_;
-    // Its next Keep Alive has yet to be sent and to time out.
-    if (acknowledged_ && is_infrequent()) return renewed_at_ + announced_ + announced_ / 4;
-    const Duration valid_for = acknowledged_ ? acknowledged_timeout() : host_timeout();
-    return std::max(renewed_at_, other_command_at_) + (valid_for - std::min(kMargin, valid_for / 10));
+    const Time confirmed = renewed_at_ + less_margin(std::min(announced_, host_timeout() * 2));
+    return unacknowledged_ ? std::min(confirmed, *unacknowledged_ + less_margin(host_timeout())) : confirmed;
   }
 
  private:
+  enum class Renewal : uint8_t { unknown, keep_alives, other_commands };
+
   static constexpr Duration kLinuxGrace = seconds(10);
   static constexpr Duration kLinuxDefaultTimeout = seconds(5);
   static constexpr Duration kMargin = milliseconds(500);
 
+  static Duration less_margin(Duration time) { return time - std::min(kMargin, time / 10); }
+  Duration older_timeout() const { return announced_ > kLinuxGrace ? announced_ - kLinuxGrace : announced_; }
   Duration host_timeout() const {
-    if (announced_ <= kLinuxGrace) return announced_;
-    const Duration without_grace = announced_ - kLinuxGrace;
-    if (without_grace >= kLinuxDefaultTimeout) return without_grace;
-    // So short a timeout would expire between the Keep Alives of a newer host, so the interval must confirm it.
-    const bool is_older = interval_ && *interval_ + kMargin > without_grace && *interval_ < without_grace + kMargin;
-    return is_older ? without_grace : announced_;
-  }
-
-  Duration acknowledged_timeout() const { return std::min(announced_, host_timeout() * 2); }
-  // The usual deadline would pause this host's writes before each Keep Alive.
-  bool is_infrequent() const {
-    return announced_ != Duration{} && interval_ && *interval_ > acknowledged_timeout() * 3 / 4;
+    // So short a timeout would expire between the Keep Alives of a newer host.
+    const bool is_newer = older_timeout() < kLinuxDefaultTimeout && lag_ >= older_timeout();
+    return is_newer || renewal_ == Renewal::other_commands ? announced_ : older_timeout();
   }
 
   Duration announced_{};
   Time renewed_at_{};
-  Time other_command_at_{};
-  std::optional<Duration> interval_;  // before the last Keep Alive
-  bool was_late_ = false;
-  bool acknowledged_ = true;
+  std::optional<Time> unacknowledged_;  // when that Keep Alive arrived
+  // How far the host is behind one Keep Alive in twice older_timeout(). Older Linux fails over before the network
+  // can make this older_timeout().
+  Duration lag_{};
+  Renewal renewal_ = Renewal::unknown;
 };
 
 }  // namespace cairn::nvmf

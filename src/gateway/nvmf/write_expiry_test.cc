@@ -1,6 +1,7 @@
 // Writes that wait in the gateway while their path is silent.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "gateway/nvmf/failover_deadline.h"
@@ -84,14 +85,13 @@ TEST_F(NvmfWriteExpiry, AHostThatSendsOtherCommandsInsteadOfKeepAlivesCanWrite) 
   }
 }
 
-TEST_F(NvmfWriteExpiry, AHostThatUsesUpItsTimeoutIsNotPausedInEachInterval) {
-  host_ = rig_.connect({.keep_alive_ms = 15'000});
-  wait_ms(15'000);
+TEST_F(NvmfWriteExpiry, ALateKeepAliveDoesNotLengthenTheNextInterval) {
+  host_ = rig_.connect({.keep_alive_ms = 5'000});
+  wait_ms(4'800);
   keep_alive();
   wait_ms(500);
-  EXPECT_TRUE(survives_ms(14'400));
-  keep_alive();
   EXPECT_TRUE(survives_ms(0));
+  EXPECT_FALSE(survives_ms(4'200));
 }
 
 TEST_F(NvmfWriteExpiry, OlderLinuxKeepsItsWritesUntilAKeepAliveIsMissing) {
@@ -117,19 +117,76 @@ TEST_F(NvmfWriteExpiry, AKeepAliveThatArrivesAfterTheFailoverReleasesNoWrite) {
   EXPECT_FALSE(survives_ms(500));
 }
 
-TEST(FailoverDeadline, LiesBetweenTheNextKeepAliveAndTheFailover) {
+// Linux's keep-alive timers, and the deadline of its controller.
+struct LinuxTimers {
+  enum class Kind : uint8_t { adds_grace, halves_interval, subtracts_round_trip };
+
+  LinuxTimers(Kind its_kind, Duration its_timeout) : kind(its_kind), timeout(its_timeout), sent(Time{} + period()) {
+    deadline.restart({}, kind == Kind::adds_grace ? timeout + seconds(10) : timeout);
+  }
+  Duration period() const { return kind == Kind::adds_grace ? timeout : timeout / 2; }
+  void complete(Time now) {
+    sent = kind == Kind::subtracts_round_trip ? std::max(now, sent + period()) : now + period();
+  }
+  bool is_safe() const { return deadline.at() < sent + timeout; }
+
+  // Tries delays in both directions. The path may fall silent after any step.
+  bool is_safe_for(int keep_alives) const {
+    if (!is_safe() || keep_alives == 0) return is_safe();
+    for (const int arrival_percent : {0, 46, 99, 150}) {
+      LinuxTimers arrived = *this;
+      const Time now = sent + timeout * arrival_percent / 100;
+      arrived.deadline.note_keep_alive(now);
+      if (!arrived.is_safe()) return false;
+      if (arrival_percent >= 100) continue;
+      for (const int response_percent : {arrival_percent, 99}) {
+        LinuxTimers next = arrived;
+        next.complete(sent + timeout * response_percent / 100);
+        next.deadline.note_acknowledgement();
+        if (!next.is_safe_for(keep_alives - 1)) return false;
+      }
+    }
+    return true;
+  }
+
+  Kind kind;
+  Duration timeout;
+  Time sent;  // of the Keep Alive that times out next
+  FailoverDeadline deadline;
+};
+
+std::vector<LinuxTimers> all_linux_timers() {
+  using enum LinuxTimers::Kind;
+  std::vector<LinuxTimers> all;
   for (int64_t timeout_s = 1; timeout_s <= 120; ++timeout_s) {
-    for (const bool is_older : {false, true}) {
-      const Duration timeout = seconds(timeout_s);
-      const Duration interval = is_older ? timeout : timeout / 2;
-      const Time now = Time{} + interval;
-      FailoverDeadline deadline;
-      deadline.restart({}, is_older ? timeout + seconds(10) : timeout);
-      deadline.note_keep_alive(now);
-      EXPECT_LT(deadline.at(), now + timeout) << timeout_s;
-      deadline.note_acknowledgement();
-      EXPECT_GT(deadline.at(), now + interval) << timeout_s;
-      EXPECT_LT(deadline.at(), now + interval + timeout) << timeout_s;
+    for (const auto kind : {adds_grace, halves_interval, subtracts_round_trip})
+      all.emplace_back(kind, seconds(timeout_s));
+  }
+  return all;
+}
+
+TEST(FailoverDeadline, PrecedesTheFailoverWhateverTheDelays) {
+  for (const LinuxTimers& host : all_linux_timers())
+    EXPECT_TRUE(host.is_safe_for(4)) << host.timeout.ms() << " ms, kind " << static_cast<int>(host.kind);
+}
+
+TEST(FailoverDeadline, IgnoresADelayedCommandBeforeTheFirstKeepAlive) {
+  for (LinuxTimers& host : all_linux_timers()) {
+    host.deadline.note_other_command(host.sent + host.timeout / 2);
+    EXPECT_TRUE(host.is_safe()) << host.timeout.ms();
+  }
+}
+
+TEST(FailoverDeadline, DoesNotPauseLinuxOnAWorkingPath) {
+  for (LinuxTimers& host : all_linux_timers()) {
+    const bool may_seem_older = host.timeout > seconds(10) && host.timeout < seconds(14);
+    for (int i = 0; i < 20; ++i) {
+      host.deadline.note_keep_alive(host.sent);
+      const bool pauses = host.deadline.at() < host.sent + milliseconds(300);
+      EXPECT_TRUE(!pauses || (may_seem_older && i < 6)) << host.timeout.ms() << " ms, interval " << i;
+      host.deadline.note_acknowledgement();
+      host.complete(host.sent);
+      EXPECT_TRUE(host.is_safe());
     }
   }
 }
