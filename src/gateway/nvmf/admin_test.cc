@@ -219,6 +219,9 @@ TEST_F(AdminCommands, PathsThatChangeAreTold) {
     EXPECT_EQ(read_at<IdentifyNamespace>(identify(0x00, 2).data, 0).ana_group, group);
     EXPECT_EQ(read_at<Le32>(identify(0x08, 2).data, 4), group);
   }
+  ask_for_event(*queues.admin);
+  rig.loop.advance(seconds(5));
+  EXPECT_EQ(next_event(*queues.admin), 0x0c0302U) << "a change soon after an Identify is announced again";
   paths.set_leaders(block::WindowLeaders({{0, 1}, {7, 250}}));
   rig.exports.set_paths(paths);
   EXPECT_THAT(groups(told).at(group_of(1)).second, ::testing::Contains(1U)) << "a wide volume stays";

@@ -32,6 +32,8 @@ constexpr uint32_t kNamespaceNoticesEnabled = 1U << 8;
 // Hosts may be this late: what they count in, and a little for the way.
 constexpr Duration kKeepAliveSlack = seconds(1);
 constexpr Duration kAcknowledgementPoll = milliseconds(50);
+// How long a host may take from a namespace's Identify to adding its path.
+constexpr Duration kNamespaceScanTime = seconds(5);
 
 uint64_t capabilities(const Limits& limits) {
   return uint64_t{limits.queue_entries} - 1  // MQES
@@ -50,7 +52,9 @@ Controller::Controller(Server& server, Identity identity)
       events_(server.context_.loop),
       path_states_(path_states()),
       silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this),
-      acknowledgement_poll_([](void* self) { static_cast<Controller*>(self)->check_acknowledgement(); }, this) {
+      acknowledgement_poll_([](void* self) { static_cast<Controller*>(self)->check_acknowledgement(); }, this),
+      second_path_notice_(
+          [](void* self) { static_cast<Controller*>(self)->events_.raise(AsyncEvent::asymmetric_access); }, this) {
   if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
   visible_ = known_.visible_part(looked_at_);
   seen_ = namespaces();
@@ -62,6 +66,7 @@ Controller::Controller(Server& server, Identity identity)
 Controller::~Controller() {
   server_.context_.loop.disarm(silence_);
   server_.context_.loop.disarm(acknowledgement_poll_);
+  server_.context_.loop.disarm(second_path_notice_);
   end_io_queues();
   server_.controllers_.erase({identity_.id, identity_.target});
   server_.metrics_->controllers.add(-1);
@@ -92,6 +97,7 @@ ControllerView Controller::view() const {
 
 IdentifyResult Controller::identify(const IdentifyRequest& request) {
   host_identifies_ = true;
+  if (request.nsid != 0) scans_until_ = server_.context_.loop.now() + kNamespaceScanTime;
   const bool is_list = request.structure == kActiveNamespacesCns || request.structure == kActiveNamespacesOfSetCns;
   const bool is_first_list = is_list && !std::exchange(has_listed_namespaces_, true);
   if (visible_ == nullptr || visible_->new_members.empty()) return nvmf::identify(view(), request);
@@ -317,14 +323,18 @@ void Controller::look_at_paths() {
   // Where else the volumes are is what discovery tells.
   if (is_discovery()) return events_.raise(AsyncEvent::discovery);
   const auto states = path_states();
-  bool changed = std::exchange(path_states_, states) != states;
+  const bool changed = std::exchange(path_states_, states) != states;
+  bool regrouped = false;
   if (visible_ != nullptr) {
     for (const auto& [nsid, volume] : visible_->volumes) {
       const uint16_t group = server_.context_.exports.paths().current_group(*volume);
-      changed |= std::exchange(seen_.at(nsid).ana_group, group) != group;
+      regrouped |= std::exchange(seen_.at(nsid).ana_group, group) != group;
     }
   }
-  if (!changed) return;
+  if (!changed && !regrouped) return;
+  // Linux adds a path with the group from its Identify, even if it has read a newer log since.
+  Loop& loop = server_.context_.loop;
+  if (regrouped && loop.now() < scans_until_) loop.arm_in(second_path_notice_, kNamespaceScanTime);
   ++path_changes_;
   events_.raise(AsyncEvent::asymmetric_access);
 }

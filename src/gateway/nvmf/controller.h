@@ -168,6 +168,8 @@ class Controller {
   Timer silence_;
   FailoverDeadline failover_;
   Timer acknowledgement_poll_;
+  Time scans_until_{};  // the host may still be adding a namespace that it has identified
+  Timer second_path_notice_;
 };
 
 }  // namespace cairn::nvmf
