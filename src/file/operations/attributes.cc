@@ -34,7 +34,12 @@ FsResult<void> check_xattr_room(const Xattrs& xattrs) {
 }  // namespace
 
 FsResult<void> perform(const Call& call, const op::GetAttributes& /*operation*/) {
-  TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
+  TRY(File file, load_file(call.transaction, call.request.node, call.request.caller));
+  // NFS's COMMIT makes the times stable too, so the next leader must not advance them.
+  if (call.request.stability == Stability::stable && file.node.snapshot == 0 && file.inode.writer != 0) {
+    file.inode.writer = 0;
+    save(call.transaction, file);
+  }
   call.reply.file.after = file.attributes();
   return {};
 }

@@ -114,7 +114,7 @@ TEST_F(FileCommitsTest, WithoutClientMemoryAWriteIsNotMergedWithTheInlineData) {
 }
 
 TEST_F(FileCommitsTest, UnstableWritesShareOneEntryForTheirMetadata) {
-  const uint64_t verifier = commit();
+  const uint64_t verifier = ask(file::op::BeginRead()).durability.verifier;
   const uint64_t before = log_entries();
   // The last one begins a new chunk.
   for (const uint64_t offset : {kBlock, 2 * kBlock, 3 * kBlock, 4 * kMiB}) {
@@ -126,6 +126,16 @@ TEST_F(FileCommitsTest, UnstableWritesShareOneEntryForTheirMetadata) {
   EXPECT_EQ(log_entries() - before, 5U);
   a.stop(End::power_loss);
   EXPECT_TRUE(has_content("abbb............"));
+}
+
+TEST_F(FileCommitsTest, ACommitMakesTheTimesStable) {
+  const file::Reply written = try_fill(kBlock, kBlock, 'b', Stability::unstable);
+  commit();
+  a.stop(End::power_loss);
+  const file::Reply found = ask(file::op::GetAttributes());
+  ASSERT_TRUE(written.ok() && found.ok());
+  EXPECT_EQ(found.file.after->mtime, written.file.after->mtime);
+  EXPECT_EQ(found.file.after->ctime, written.file.after->ctime);
 }
 
 TEST_F(FileCommitsTest, ALostWriteChangesTheVerifierAndLeavesNothingBehind) {
