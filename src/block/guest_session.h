@@ -44,7 +44,7 @@ class GuestSession {
   Task<void> close();
 
   bool is_on_standby() const { return session_ == nullptr; }
-  // On standby, the size may be out of date.
+  // On standby, the size is polled.
   const VolumeInfo& info() const { return session_ ? session_->volume().info() : info_; }
   // A writer's is valid from admit() until offer().
   HeldVolume& volume() { return session_->volume(); }
@@ -75,6 +75,7 @@ class GuestSession {
   Task<Result<void>> claim(Guest* guest, CancelToken cancel);
   // True: another daemon wants the offered volume or has it, and this one is now on standby.
   Task<bool> release_if_superseded();
+  Task<Result<void>> refresh_info(CancelToken cancel);
   Task<void> watch_offers();
 
   const DirectSession::Context context_;

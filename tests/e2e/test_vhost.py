@@ -15,7 +15,7 @@ import unittest.mock
 import xml.etree.ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import node, nvme, suite, vhost, volume_suite  # noqa: E402
+from cairntest import cluster, node, nvme, suite, vhost, volume_suite  # noqa: E402
 from cairntest.vhost import BUFFERS, INDIRECT, IO_ERROR, NEXT, OK, READ, UNSUPPORTED, WRITABLE, WRITE  # noqa: E402
 
 MIB = 1 << 20
@@ -204,6 +204,16 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
             self.assertEqual(source.start().status(WRITE, 0, A), IO_ERROR)
             source.disconnect()
             source = copy
+
+    def test_a_daemon_on_standby_follows_the_size(self):
+        daemon = self.launch("v", "--incoming").wait_ready()
+        disk = self.attach(daemon)
+        self.cairn("volume", "resize", "v", "32MiB")
+        cluster.eventually(lambda: disk.geometry() == (32 * MIB, 512), "the new size", vhost.SECONDS)
+        self.cairn("volume", "rename", "v", "w")
+        self.cairn("volume", "resize", "w", "64MiB")
+        cluster.eventually(lambda: disk.geometry() == (64 * MIB, 512), "the size after a rename", vhost.SECONDS)
+        self.assertNotIn("now has the volume", daemon.log())
 
     def test_a_malformed_descriptor_stops_the_device_until_a_reset(self):
         daemon, disk = self.serve("v")

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "block/direct/last_writer.h"
+#include "kv/prefix_store.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -17,6 +18,28 @@ constexpr Duration kSlowHandoverPoll = milliseconds(500);
 // The source stores its offer after its queues have stopped, and may have to rejoin first.
 constexpr Duration kHandoverTimeout = seconds(30);
 constexpr Duration kLastOfferTimeout = seconds(2);
+constexpr Duration kStandbyRefreshTimeout = seconds(2);
+constexpr Duration kDeletedVolumePoll = seconds(60);
+
+// Scans the catalog only if the volume no longer has that name.
+Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, std::string name, CancelToken cancel) {
+  const std::string key = VolumeRecord{.name = std::move(name)}.key();
+  CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, {.cancel = cancel}));
+  if (stored) {
+    CO_TRY(VolumeRecord record, VolumeRecord::decode(*stored));
+    if (record.id == id) co_return record;
+  }
+  const std::string prefix = VolumeRecord().key();
+  for (kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
+    CO_TRY(const auto page, co_await client.kv_scan(client.system_group(), range, {.cancel = cancel}));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(VolumeRecord record, VolumeRecord::decode(item.value));
+      if (record.id == id) co_return record;
+    }
+    if (!page.more || page.items.empty()) co_return Error(Errc::not_found);
+    range.begin = page.items.back().key + '\0';
+  }
+}
 
 Error no_matching_offer() { return {Errc::condition_failed, "the volume is not offered to this guest"}; }
 
@@ -48,6 +71,8 @@ Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToke
   }
   if (!standby) co_return std::move(standby).error();
   if (!*standby) co_return co_await join(true, cancel);
+  if (cancel.cancelled()) co_return Error(cancel.reason());
+  scope_.spawn(&GuestSession::watch_offers, this);
   LOG(info, "on standby until a guest migrates here");
   co_return Result<void>{};
 }
@@ -166,12 +191,31 @@ Task<bool> GuestSession::release_if_superseded() {
   co_return true;
 }
 
+Task<Result<void>> GuestSession::refresh_info(CancelToken cancel) {
+  // A session that opens closes the client.
+  CO_TRY(co_await lock_.take(1, cancel));
+  const Turn turn(lock_);
+  if (session_) co_return Result<void>{};
+  Deadline soon(context_.loop, context_.loop.now() + kStandbyRefreshTimeout, cancel);
+  CO_TRY(const VolumeRecord record,
+         co_await load_volume_record(context_.client, own_.volume, info_.name, soon.token()));
+  info_.name = record.name;
+  info_.bytes = record.bytes;
+  co_return Result<void>{};
+}
+
 Task<void> GuestSession::watch_offers() {
   Loop& loop = context_.loop;
   const CancelToken token = scope_.token();
   while (!token.cancelled()) {
     may_be_offered_.reset();
-    if (!session_ || !order().is_offered()) {
+    if (!session_) {
+      const bool is_deleted = (co_await refresh_info(token)).code() == Errc::not_found;
+      Deadline next(loop, loop.now() + (is_deleted ? kDeletedVolumePoll : kSlowHandoverPoll), token);
+      (void)co_await may_be_offered_.wait(next.token());
+      continue;
+    }
+    if (!order().is_offered()) {
       (void)co_await may_be_offered_.wait(token);
       continue;
     }
