@@ -106,6 +106,13 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
   co_return co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
 }
 
+kv::Mutation void_offer(Id128 volume, uint32_t new_layer) {
+  StoredOffer withdrawn{};
+  // Layer numbers grow, so no delayed batch expects this serial number.
+  withdrawn.serial = uint64_t{new_layer} << 32;
+  return {handover_key(volume), seal_guest_value(withdrawn)};
+}
+
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,
                                 client::CallContext context) {
   if (!writer.guests_are_recorded || !last_writer || last_writer->identity == writer.identity) co_return false;

@@ -46,8 +46,9 @@ Error no_matching_offer() { return {Errc::condition_failed, "the volume is not o
 Error not_handed_over() {
   return {
       Errc::permission_denied,
-      "the volume was not handed over to this guest, because its memory is from an outdated snapshot, another guest "
-      "uses the volume, or the source's daemon was down: quit this QEMU, then boot the guest again, or resume the "
+      "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
+      "rolled back, another guest uses it, or the source's daemon was down: quit this QEMU, then boot the guest again, "
+      "or resume the "
       "source's guest if there is one"};
 }
 

@@ -3,7 +3,9 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "block/direct/takeovers.h"
 #include "block/guest_order.h"
@@ -18,6 +20,8 @@ class Handover : public ::testing::Test {
 
   void SetUp() override {
     set_format(control::kScaleFormat);
+    ASSERT_TRUE(world_.create("v", 1 << 20));
+    volume_ = world_.volume("v")->info().id;
     open_next_daemon();
     source_ = order_->issue();
     ASSERT_EQ(claim(source_), Errc::ok);
@@ -31,9 +35,11 @@ class Handover : public ::testing::Test {
     world_.client.set_map(std::move(map));
   }
   DirectClient next_daemon() {
-    return {.identity = Id128::random(world_.loop.rng()),
-            .generation = last_ ? last_->generation + 1 : 1,
-            .guests_are_recorded = true};
+    DirectClient daemon{.identity = Id128::random(world_.loop.rng()),
+                        .generation = last_ ? last_->generation + 1 : 1,
+                        .guests_are_recorded = true};
+    daemon.volume = volume_;
+    return daemon;
   }
   void open_next_daemon() {
     const std::optional<DirectClient> predecessor = std::exchange(last_, next_daemon());
@@ -46,14 +52,15 @@ class Handover : public ::testing::Test {
     return world_.loop.run(&GuestOrder::redeem, &*order_, ticket, CancelToken());
   }
   LoadedGuestRecord load() {
-    return *world_.loop.run(&load_guest_record, std::ref(world_.client), Id128(), client::CallContext{});
+    return *world_.loop.run(&load_guest_record, std::ref(world_.client), volume_, client::CallContext{});
   }
   Errc store(const LoadedGuestRecord& before, const GuestRecord& after) {
-    return world_.loop.run(&store_guest_record, std::ref(world_.client), Id128(), before, after, client::CallContext{})
+    return world_.loop.run(&store_guest_record, std::ref(world_.client), volume_, before, after, client::CallContext{})
         .code();
   }
 
   BlockWorld world_;
+  Id128 volume_{};
   std::optional<DirectClient> last_;
   std::optional<GuestOrder> order_;
   GuestTicket source_;
@@ -73,6 +80,20 @@ TEST_F(Handover, AResumedSourceWithdrawsTheOffer) {
   EXPECT_EQ(claim(source_), Errc::ok);
   open_next_daemon();
   EXPECT_FALSE(redeem(kCopy));
+}
+
+TEST_F(Handover, ARollbackVoidsTheOfferButASnapshotDoesNot) {
+  ASSERT_TRUE(world_.run(&VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string("s")));
+  for (const bool daemon_restarts : {false, true}) {
+    EXPECT_TRUE(load().record.is_offered_to(kCopy));
+    ASSERT_TRUE(world_.run(&VolumeManager::roll_back, std::string("v"), std::string("s")));
+    if (daemon_restarts) open_next_daemon();
+    EXPECT_EQ(sync(), Errc::ok);
+    EXPECT_FALSE(redeem(kCopy));
+    ASSERT_EQ(claim(order_->issue()), Errc::ok);
+    order_->offer(kCopy);
+    ASSERT_EQ(sync(), Errc::ok);
+  }
 }
 
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {

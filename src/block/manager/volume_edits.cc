@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "block/direct/guest_record.h"
 #include "block/edit_steps.h"
 #include "block/manager/loss_acceptance.h"
 #include "block/targets/member_numbers.h"
@@ -229,12 +230,14 @@ Task<Result<void>> VolumeEdits::remove_snapshot(std::string volume, std::string 
 }
 
 Task<Result<void>> VolumeEdits::roll_back(std::string volume, std::string snapshot, CallContext context) {
+  const bool may_be_offered = client_.map().format >= control::kScaleFormat;
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord of, find_volume(edit.next(), volume));
         TRY(const SnapshotRecord to, find_snapshot(edit.next(), of, snapshot));
         TRY(of.layer, add_layer(edit, of.layer.family, to.layer));
         of.bytes = to.bytes;
+        if (may_be_offered) edit.receipt = void_offer(of.id, of.layer.number);
         edit.pauses.insert(of.id);
         edit.put(std::move(of));
         return {};
