@@ -129,6 +129,8 @@ IdentifyResult Controller::list_without_new_namespaces(const IdentifyRequest& re
 void Controller::note_life(const Command& command) {
   arm_keep_alive();
   if (command.opcode == Admin::keep_alive) return;
+  // Under a stream of admin commands, each poll may find a newer response in flight.
+  if (failover_.is_unacknowledged_for(kAcknowledgementPoll, server_.context_.loop.now())) check_acknowledgement();
   failover_.note_other_command(server_.context_.loop.now());
   publish_failover_deadline();
 }

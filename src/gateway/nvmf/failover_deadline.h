@@ -42,6 +42,9 @@ class FailoverDeadline {
     unacknowledged_ = now;
   }
   bool needs_acknowledgement() const { return unacknowledged_ && announced_ != Duration{}; }
+  bool is_unacknowledged_for(Duration time, Time now) const {
+    return unacknowledged_ && now - *unacknowledged_ >= time;
+  }
   void note_acknowledgement() {
     if (!unacknowledged_) return;
     const Duration interval = *unacknowledged_ - renewed_at_;
