@@ -19,9 +19,9 @@ class Handover : public ::testing::Test {
   static constexpr GuestTicket kCopy = GuestTicket::migrated(1234);
 
   void SetUp() override {
-    set_format(control::kScaleFormat);
     ASSERT_TRUE(world_.create("v", 1 << 20));
     volume_ = world_.volume("v")->info().id;
+    set_format(control::kScaleFormat);
     open_next_daemon();
     source_ = order_->issue();
     ASSERT_EQ(claim(source_), Errc::ok);
