@@ -19,9 +19,15 @@ TEST_P(SuccessorTest, AWriteWaitsLittleLongerThanTheLease) {
   ASSERT_TRUE(write(1, 'a'));
   world.sim.run_for(milliseconds(10));
   const Time began = world.sim.now();
-  leader().stop(GetParam());
-  ASSERT_TRUE(write(1, 'b'));
+  // Tearing a machine down takes simulated time, and the client times a stall from the start of its call.
+  ClusterMachine& failed = leader();
+  failed.begin_stop(GetParam());
+  // The machine of a killed process refuses connections, which the simulator does only after the teardown.
+  const bool is_silent = GetParam() == End::power_loss;
+  if (!is_silent) failed.finish_stop();
+  EXPECT_TRUE(write(1, 'b'));
   EXPECT_LE((world.sim.now() - began).ms(), 1120);
+  if (is_silent) failed.finish_stop();
   EXPECT_TRUE(first_successor_leads()) << world.describe();
   EXPECT_EQ(read(1), "b");
 }
@@ -32,8 +38,10 @@ TEST_P(SuccessorTest, AQuietGroupFollowsTheMap) {
   world.publish_map();
   ASSERT_TRUE(world.wait_until([this] { return leader().log(kGroup)->raft().is_quiet(); }, seconds(40)));
   world.sim.run_for(seconds(1));
+  const Time began = world.sim.now();
   leader().stop(GetParam());
   EXPECT_TRUE(world.wait_until([this] { return first_successor_leads(); }, milliseconds(1120))) << world.describe();
+  EXPECT_LE((world.sim.now() - began).ms(), 1120);
 }
 
 }  // namespace
