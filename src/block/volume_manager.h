@@ -52,6 +52,7 @@
 #include "block/manager/target_edits.h"
 #include "block/manager/volume_edits.h"
 #include "block/manager/volume_resizer.h"
+#include "block/placement/current_leader.h"
 #include "block/placement/volume_widths.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
@@ -108,6 +109,8 @@ class VolumeManager final : public CatalogKeeper {
   Task<Result<void>> create(NewVolume wanted, CallContext context);
   std::string_view pool_of(const VolumeRecord& volume) const;
   VolumePlacement placement_of(const VolumeRecord& volume) const { return widths_.placement_of(volume); }
+  // None: the volume is wide, or does not exist.
+  Task<std::optional<CurrentLeader>> current_leader(std::string name, CancelToken cancel);
   // Also widens the other volumes of its window. The groups split in the background.
   Task<Result<void>> widen(std::string name, uint32_t width, CallContext context);
   // The widths that the catalog has and the cluster map does not.

@@ -65,14 +65,28 @@ std::string note_of_rounding(const json& volume) {
                      number_of(volume, "bytes"));
 }
 
+std::string describe_volume_leader(const json& volume) {
+  if (const uint64_t groups = number_of(volume, "leaderless_groups"); groups > 0)
+    return fmt::format("no leader responds for {} of its groups", groups);
+  const bool is_current = volume.contains("leaderless_groups");
+  const std::string node = text_of(volume, is_current ? "leading_node" : "preferred_node");
+  return fmt::format("{}led by {}", is_current ? "" : "to be ", node.empty() ? "several nodes" : "node " + node);
+}
+
 // "4 (1 so far), led by node a"
 std::string describe_width(const json& volume) {
   if (!volume.contains("groups")) return "all";
   const uint64_t width = number_of(volume, "width");
   const size_t groups = list_of(volume, "groups").size();
-  const std::string node = text_of(volume, "leading_node");
-  return fmt::format("{}{}, led by {}", width, groups < width ? fmt::format(" ({} so far)", groups) : "",
-                     node.empty() ? "several nodes" : "node " + node);
+  return fmt::format("{}{}, {}", width, groups < width ? fmt::format(" ({} so far)", groups) : "",
+                     describe_volume_leader(volume));
+}
+
+// "": the volume has all its groups.
+std::string note_of_pending_splits(const json& volume) {
+  if (!volume.contains("groups") || list_of(volume, "groups").size() >= number_of(volume, "width")) return "";
+  return "Its groups split in the background. A split waits while a replica of the group is down, catching up or\n"
+         "moving, and in a cluster while etcd is down. To check for these: cairn health\n";
 }
 
 struct NewVolume {
@@ -207,7 +221,8 @@ void add_widen(CLI::App& volume, Action& chosen) {
     chosen = [name, width](Session& s) {
       return show(s, s.client.post(volume_path(*name) + "/update", {{"width", *width}}),
                   [](const json& answer, const Style&) {
-                    return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer));
+                    return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer)) +
+                           note_of_pending_splits(answer);
                   });
     };
   });

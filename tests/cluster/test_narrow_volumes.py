@@ -27,7 +27,7 @@ class NarrowVolumeTest(suite.unittest.TestCase):
             node = cluster.nodes[0]
             volumes = [node.answer("volume", "create", name, "32MiB") for name in "abc"]
             self.assertEqual([volume["width"] for volume in volumes], [1, 1, 1])
-            self.assertEqual(len({volume["leading_node"] for volume in volumes}), 3)
+            self.assertEqual(len({volume["preferred_node"] for volume in volumes}), 3)
             self.assertEqual(node.answer("volume", "create", "large", "1TiB")["width"], "all")
 
             old = {chunk * pools.CHUNK: payload.make(chunk, 4096) for chunk in range(8)}
@@ -49,12 +49,22 @@ class NarrowVolumeTest(suite.unittest.TestCase):
             node.answer("volume", "remove", "a")
             cluster.wait_healthy()
 
-            leader, listed = node.answer("volume", "show", "clone")["leading_node"], cluster.listed()
-            next(one for one in cluster.nodes if listed[one.id]["name"] == leader).kill()
+            def leading_node():
+                return cluster.any().answer("volume", "show", "clone").get("leading_node")
+            leader, listed = eventually(leading_node, "one node leads the clone"), cluster.listed()
+            victim = next(one for one in cluster.nodes if listed[one.id]["name"] == leader)
+            victim.kill()
             with pools.disk_of(cluster.any(), clone) as disk:
                 for offset, data in old.items():
                     write_as_a_host(disk, offset + 4096, new)
                     self.assertEqual(disk.read(offset, 8192), data + new)
+            shown = eventually(lambda: cluster.any().cli("volume", "show", "clone").stdout, "a manager responds")
+            self.assertIn(", led by ", shown)
+            self.assertNotEqual(leading_node(), leader)
+
+            self.assertIn("waits while a replica", cluster.any().cli("volume", "widen", "clone", "8").stdout)
+            victim.start()
+            eventually(lambda: len(cluster.any().answer("volume", "show", "clone")["groups"]) >= 8, "it is widened")
 
     def test_hard_disks_get_wide_volumes(self):
         with Cluster(2, replicas=1, settings={"device.rotational": "true"}) as cluster:

@@ -223,6 +223,13 @@ Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool 
   co_return Result<void>();
 }
 
+Task<std::optional<CurrentLeader>> VolumeManager::current_leader(std::string name, CancelToken cancel) {
+  const auto volume = find_volume(catalog(), name);
+  const auto window = volume ? volume->layer.window() : std::nullopt;
+  if (!window) co_return std::nullopt;
+  co_return co_await find_current_leader(&loop_, &client_, volume->layer.pool(), *window, cancel);
+}
+
 Task<Result<void>> VolumeManager::widen(std::string name, uint32_t width, CallContext context) {
   return widths_.widen(std::move(name), width, context);
 }

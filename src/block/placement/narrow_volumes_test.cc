@@ -113,7 +113,7 @@ TEST_F(NarrowVolumes, NewOnesGetDifferentLeadersAndAvoidTroubledGroups) {
     ASSERT_TRUE(create(name));
     ASSERT_EQ(placement(name).groups.size(), 1U);
     EXPECT_GT(placement(name).groups.front().value, 2U);
-    leaders.insert(placement(name).leading_node);
+    leaders.insert(placement(name).preferred_node);
   }
   EXPECT_EQ(leaders.size(), 3U);
 }

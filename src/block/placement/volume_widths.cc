@@ -112,7 +112,8 @@ VolumePlacement VolumeWidths::placement_of(const VolumeRecord& volume) const {
   const Catalog::Windows& used = changes_.catalog().windows();
   if (const auto use = used.find({pool, *window}); use != used.end())
     placement.width = std::max(placement.width, use->second.width());
-  if (const auto node = control::leading_node(map, pool, *window)) placement.leading_node = map.find_node(*node)->name;
+  if (const auto node = control::leading_node(map, pool, *window))
+    placement.preferred_node = map.find_node(*node)->name;
   return placement;
 }
 

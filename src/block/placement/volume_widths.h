@@ -16,7 +16,7 @@ namespace cairn::block {
 struct VolumePlacement {
   uint32_t width = kWidthAll;  // including the splits that are yet to be made
   std::vector<engine::GroupId> groups{};
-  std::string leading_node{};  // empty: several nodes lead it
+  std::string preferred_node{};  // empty: several nodes are to lead it
 };
 
 class VolumeWidths {

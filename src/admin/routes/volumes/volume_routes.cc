@@ -23,7 +23,12 @@ using nlohmann::json;
 void add_placement(json& answer, const block::VolumePlacement& placement) {
   answer["width"] = placement.width == block::kWidthAll ? json("all") : json(placement.width);
   for (const engine::GroupId group : placement.groups) answer["groups"].push_back(group.value);
-  if (!placement.leading_node.empty()) answer["leading_node"] = placement.leading_node;
+  if (!placement.preferred_node.empty()) answer["preferred_node"] = placement.preferred_node;
+}
+
+void add_current_leader(json& answer, const block::CurrentLeader& leader) {
+  if (!leader.node.empty()) answer["leading_node"] = leader.node;
+  answer["leaderless_groups"] = leader.leaderless_groups;
 }
 
 // Also takes a number as text, which is how command lines and storage classes have it.
@@ -313,24 +318,31 @@ JsonTask VolumeRoutes::update_volume(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"labels", "width"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels' or 'width'");
   CO_TRY(const std::optional<uint32_t> width, width_member(body));
+  std::optional<block::CurrentLeader> leader;
   if (width) {
     // A width can't be taken back, so bad labels are refused first.
     CO_TRY(const block::VolumeRecord volume, block::find_volume(node_.volumes().catalog(), call.name));
     CO_TRY(revise_labels(volume.labels, body));
+    // Before the splits, whose elections would delay the response.
+    leader = co_await node_.volumes().current_leader(call.name, call.cancel);
     CO_TRY(co_await node_.volumes().widen(call.name, *width, call.client_context()));
   }
   const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
   if (body.contains("labels")) CO_TRY(co_await node_.volumes().label(call.name, revise, call.client_context()));
-  co_return describe_volume(node_.volumes(), call.name);
+  auto updated = describe_volume(node_.volumes(), call.name);
+  if (updated && leader) add_current_leader(*updated, *leader);
+  co_return updated;
 }
 
 Task<Response> VolumeRoutes::show_volume(const Call& call) {
   const std::string& name = call.name;
   // A missing device hides how much there is, and nothing else of the volume.
   const auto mapped = co_await node_.volumes().mapped_bytes(name, call.client_context());
+  const auto leader = co_await node_.volumes().current_leader(name, call.cancel);
   const block::Activities activities = co_await node_.volumes().activity();
   const block::Catalog& catalog = node_.volumes().catalog();
   auto volume = describe_volume(node_.volumes(), name);
+  if (volume && leader) add_current_leader(*volume, *leader);
   if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
   if (volume) {
     const Id128 id = block::find_volume(catalog, name)->id;
