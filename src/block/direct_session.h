@@ -45,6 +45,8 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   HeldVolume& volume() { return *volume_; }
   // Null: the client is read-only.
   GuestOrder* guests() { return guests_ ? &*guests_ : nullptr; }
+  // All requests fail for good, as after a takeover.
+  bool has_ended() { return scope_.token().cancelled(); }
   void set_map(control::ClusterMap map);
   // Requests fail from now on.
   Task<void> leave();

@@ -45,17 +45,24 @@ class GuestOrder {
 
   static Error replaced_error();
 
-  // The current guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
-  void offer(GuestTicket to);
+  // True for the current guest, and for a later one that has not claimed the volume yet.
+  bool can_offer(GuestTicket from) const {
+    return is_current(from) || (!from.is_provisional() && from > record_.last && !is_offered_to(from));
+  }
+  // A guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
+  void offer(GuestTicket from, GuestTicket to);
   bool is_offered() const { return is_offered_; }
   bool is_offered_to(GuestTicket ticket) const {
+    if (unstored_offer_ && unstored_offer_->from == ticket) return true;
     return is_offered_ && (ticket == record_.last || record_.is_offered_to(ticket));
   }
   // One attempt, which also finds out whether this daemon is superseded.
   Task<Result<void>> sync_offer(CancelToken cancel);
   // Another daemon has asked for the offered volume, or has it. All calls fail from then on.
   bool is_superseded() const { return is_superseded_; }
-  bool must_redeem(GuestTicket ticket) const { return is_offered_to(ticket) && ticket != record_.last; }
+  bool must_redeem(GuestTicket ticket) const {
+    return is_offered_ && record_.is_offered_to(ticket) && ticket != record_.last;
+  }
   // Returns the ticket with which the guest can claim(). The offer stays, in case the daemon dies before the guest has
   // that ticket. Errors: condition_failed (there is no such offer), and those of claim().
   Task<Result<GuestTicket>> redeem(GuestTicket ticket, CancelToken cancel);

@@ -10,7 +10,8 @@
 //
 // Until the last step, the source's guest can take the volume back in the same way.
 //
-// Invariant: a session is given up only while the volume is offered, when no request uses it.
+// Invariant: a session is given up only when no request uses it: the volume is offered, or the only connected guest has
+// not used it.
 #pragma once
 
 #include <functional>
@@ -24,6 +25,7 @@ struct Guest {
   GuestTicket ticket{};
   // Saves a new ticket where the next daemon finds it.
   std::function<Result<void>(GuestTicket)> save{};
+  bool has_used_volume = false;  // on this connection
 
   Result<void> replace_ticket(GuestTicket next) {
     if (save) TRY(save(next));
@@ -63,8 +65,9 @@ class GuestSession {
   // Makes the guest current, which may change its ticket. It waits for as long as the cluster is unavailable.
   // Errors: permission_denied, not_found, the token's reason.
   Task<Result<void>> admit(Guest* guest, CancelToken cancel);
-  // The current guest has stopped its queues, and none of its requests is in flight.
-  void offer(GuestTicket to);
+  bool can_offer(GuestTicket from) const { return session_ && can_migrate() && order().can_offer(from); }
+  // The guest has stopped its queues, and no request is in flight.
+  void offer(GuestTicket from, GuestTicket to);
 
  private:
   GuestOrder& order() const { return *session_->guests(); }
@@ -75,6 +78,7 @@ class GuestSession {
   Task<Result<void>> claim(Guest* guest, CancelToken cancel);
   // True: another daemon wants the offered volume or has it, and this one is now on standby.
   Task<bool> release_if_superseded();
+  Task<void> release();
   Task<Result<void>> refresh_info(CancelToken cancel);
   Task<void> watch_offers();
 

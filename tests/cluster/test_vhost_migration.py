@@ -2,6 +2,7 @@
 """Live migration between two daemons, with a front end that sends QEMU's messages in QEMU's order."""
 
 import pathlib
+import signal
 import struct
 import sys
 
@@ -71,6 +72,54 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
             self.second.start()
             copy.connect().write(0, data)
         self.assertEqual(self.source.status(WRITE, 0, B), IO_ERROR)
+
+    def test_a_guest_migrates_to_a_replaced_daemon(self):
+        self.first.process.send_signal(signal.SIGSTOP)
+        try:
+            new = self.attach(self.second)
+            new.write(0, B)
+        finally:
+            self.first.process.send_signal(signal.SIGCONT)
+        self.first.wait_for_log("all requests fail from now on")
+        self.assertEqual(self.source.status(WRITE, 0, A), IO_ERROR)
+        self.source.disconnect()
+        new.stop()
+        copy = self.copy_of(new, self.first).connect(plugs_in=True)
+        copy.write(PAGE, B)
+        copy.disconnect()
+        self.assertEqual(self.source.connect().status(WRITE, 0, A), IO_ERROR)
+        self.assertEqual(new.start().status(WRITE, 0, A), IO_ERROR)
+        self.assertEqual(copy.connect().read(0, 2 * PAGE), B + B)
+
+    def test_a_guest_migrates_before_its_first_read_or_write(self):
+        earlier = self.source
+        for here, there, asks_for_id in (self.first, self.second, True), (self.second, self.first, False):
+            if not asks_for_id:
+                earlier.stop()  # It leaves an offer behind.
+            earlier.disconnect()
+            idle = self.attach(here)
+            if asks_for_id:
+                self.assertEqual(idle.status(vhost.GET_ID, length=20), OK)
+            idle.stop()
+            copy = self.copy_of(idle, there).connect(plugs_in=True)
+            copy.write(0, B)
+            self.assertEqual(idle.start().status(WRITE, 0, A), IO_ERROR)
+            idle.disconnect()
+            self.assertEqual(earlier.connect().status(WRITE, 0, A), IO_ERROR)
+            earlier.disconnect()
+            self.assertEqual(copy.read(0, PAGE), B)
+            earlier = copy
+
+    def test_an_idle_guest_resumes_before_its_offer_is_stored(self):
+        self.source.disconnect()
+        idle = self.attach(self.first)
+        self.members[0].pause()
+        try:
+            idle.stop()
+            idle.start()
+        finally:
+            self.members[0].resume()
+        self.assertEqual(idle.read(0, PAGE), A)
 
     def test_an_outdated_copy_is_refused_by_any_daemon(self):
         self.source.stop()

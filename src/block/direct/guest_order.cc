@@ -71,23 +71,29 @@ Error GuestOrder::replaced_error() {
           "one down, and start it again only when no other runs"};
 }
 
-void GuestOrder::offer(GuestTicket to) {
-  ASSERT(is_current(record_.last) && to.is_migrated());
+void GuestOrder::offer(GuestTicket from, GuestTicket to) {
+  ASSERT(can_offer(from) && to.is_migrated());
   is_offered_ = true;
-  unstored_offer_ = {.from = record_.last, .to = to, .source = own_.identity};
+  unstored_offer_ = {.from = from, .to = to, .source = own_.identity};
 }
 
 Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   if (!is_offered_) co_return Result<void>{};
   CO_TRY(co_await claiming_.take(1, cancel));
   const Turn turn(claiming_);
-  const Edit add = [this](Record& record) {
-    if (!unstored_offer_ || record.offer || record.last != unstored_offer_->from) return;
-    record.offer = unstored_offer_;
+  const std::optional<HandoverOffer> added = unstored_offer_;
+  const Edit add = [added](Record& record) {
+    if (!added) return;
+    // A guest that has not used the volume claims it in the same commit.
+    if (record.last < added->from) record = {.last = added->from, .offer_serial = record.offer_serial};
+    if (record.offer || record.last != added->from) return;
+    record.offer = added;
     ++record.offer_serial;
   };
   CO_TRY(co_await try_update(&add, cancel));
-  if (unstored_offer_ && record_.offer) LOG(info, "the disk has stopped, and the volume is offered for a migration");
+  // Another guest has made an offer meanwhile, which the next call stores.
+  if (unstored_offer_ && (!added || added->from != unstored_offer_->from)) co_return Result<void>{};
+  if (added && record_.offer) LOG(info, "the disk has stopped, and the volume is offered for a migration");
   unstored_offer_.reset();
   // A cancelled claim() may have withdrawn it.
   is_offered_ = record_.offer.has_value();

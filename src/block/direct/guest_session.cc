@@ -123,6 +123,12 @@ Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
     if (guest->ticket == GuestTicket::refused()) co_return not_handed_over();
     const Result<void> step = co_await (session_ ? claim(guest, cancel) : acquire(guest->ticket, cancel));
     if (step || co_await release_if_superseded()) continue;
+    // A replaced daemon starts over for an incoming guest, which still needs a matching offer.
+    const bool is_incoming = guest->ticket.is_migrated() && !guest->has_used_volume;
+    if (step.code() == Errc::condition_failed && is_incoming && session_ && session_->has_ended()) {
+      co_await release();
+      continue;
+    }
     const bool is_taken = step.code() == Errc::already_exists;
     if (!is_taken && step.code() != Errc::condition_failed && !is_outage(step.code())) co_return step;
     const Duration pause = is_taken || waited > kFastHandoverPollTime ? kSlowHandoverPoll : kFastHandoverPoll;
@@ -175,21 +181,26 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
   co_return claimed;
 }
 
-void GuestSession::offer(GuestTicket to) {
-  ASSERT(session_ && can_migrate());
-  order().offer(to);
+void GuestSession::offer(GuestTicket from, GuestTicket to) {
+  ASSERT(can_offer(from));
+  order().offer(from, to);
   polls_fast_until_ = context_.loop.now() + kFastHandoverPollTime;
   may_be_offered_.set();
 }
 
 Task<bool> GuestSession::release_if_superseded() {
   if (!session_ || !order().is_superseded()) co_return false;
+  co_await release();
+  LOG(info, "the volume is handed over; on standby until a guest migrates here");
+  co_return true;
+}
+
+Task<void> GuestSession::release() {
   info_ = info();
   const std::unique_ptr<DirectSession> session = std::move(session_);
   co_await session->leave();
   co_await session->close();
-  LOG(info, "the volume is handed over; on standby until a guest migrates here");
-  co_return true;
+  may_be_offered_.set();
 }
 
 Task<Result<void>> GuestSession::refresh_info(CancelToken cancel) {

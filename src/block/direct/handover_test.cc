@@ -25,7 +25,7 @@ class Handover : public ::testing::Test {
     open_next_daemon();
     source_ = order_->issue();
     ASSERT_EQ(claim(source_), Errc::ok);
-    order_->offer(kCopy);
+    order_->offer(source_, kCopy);
     ASSERT_EQ(sync(), Errc::ok);
   }
 
@@ -90,8 +90,9 @@ TEST_F(Handover, ARollbackVoidsTheOfferButASnapshotDoesNot) {
     if (daemon_restarts) open_next_daemon();
     EXPECT_EQ(sync(), Errc::ok);
     EXPECT_FALSE(redeem(kCopy));
-    ASSERT_EQ(claim(order_->issue()), Errc::ok);
-    order_->offer(kCopy);
+    const GuestTicket next = order_->issue();
+    ASSERT_EQ(claim(next), Errc::ok);
+    order_->offer(next, kCopy);
     ASSERT_EQ(sync(), Errc::ok);
   }
 }
@@ -108,7 +109,7 @@ TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
 TEST_F(Handover, ADelayedOfferFailsOnceTheSourceHasResumed) {
   const GuestRecord offered = load().record;
   ASSERT_EQ(claim(source_), Errc::ok);
-  order_->offer(kCopy);
+  order_->offer(source_, kCopy);
   const LoadedGuestRecord before = load();
   ASSERT_EQ(claim(source_), Errc::ok);
   EXPECT_EQ(store(before, offered), Errc::condition_failed);

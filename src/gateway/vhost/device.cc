@@ -163,7 +163,7 @@ Task<void> Device::await_claim() {
 }
 
 void Device::offer_volume() {
-  if (std::exchange(must_offer_, false) && disk_.can_offer()) disk_.guests()->offer(migration_ticket());
+  if (std::exchange(must_offer_, false) && disk_.can_offer()) disk_.guests()->offer(disk_.ticket(), migration_ticket());
 }
 
 void Device::cancel() {

@@ -114,6 +114,7 @@ Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, Ca
   GuestBuffer& guest = writes ? chain->readable : chain->writable;
   CO_TRY(const block::Range range, range_of(header.sector, guest.size()));
   if (must_claim()) CO_TRY(co_await claim(cancel));
+  guest_.has_used_volume = true;
   while (guest.size() > 0) {
     const uint64_t offset = range.end() - guest.size();
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(guest.size(), block::Volume::kMaxTransfer));
@@ -153,6 +154,7 @@ Task<Result<void>> Disk::clear(BlockType type, GuestBuffer* ranges, CancelToken 
   }
   CO_TRY(check_memory());
   if (must_claim()) CO_TRY(co_await claim(cancel));
+  guest_.has_used_volume = true;
   if (!volume().try_turn(0)) CO_TRY(co_await volume().wait_for_turn(0, cancel));
   for (const auto& [range, unmaps] : checked) {
     CO_TRY(co_await (unmaps ? volume().discard(range, cancel) : volume().zero(range, cancel)));

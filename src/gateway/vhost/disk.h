@@ -38,7 +38,7 @@ class Disk {
   bool is_guest_replaced() const { return guests_ != nullptr && guests_->is_replaced(ticket()); }
 
   bool can_migrate() const { return guests_ == nullptr || guests_->can_migrate(); }
-  bool can_offer() const { return guests_ != nullptr && guests_->can_migrate() && !must_claim(); }
+  bool can_offer() const { return guests_ != nullptr && guests_->can_offer(ticket()); }
   bool is_in_handover() const { return guests_ != nullptr && guests_->is_in_handover(ticket()); }
   Task<Result<void>> claim(CancelToken cancel) { return guests_->admit(&guest_, cancel); }
 

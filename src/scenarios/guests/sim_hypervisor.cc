@@ -76,7 +76,7 @@ void SimHypervisor::stop_queues(block::GuestSession& session, SimGuest& guest) {
   guest.state = SimGuest::State::stopped;
   if (!session.is_current(*guest.ticket)) return;
   guest.digest = static_cast<uint32_t>(world_.rng.next());
-  session.offer(block::GuestTicket::migrated(guest.digest));
+  session.offer(*guest.ticket, block::GuestTicket::migrated(guest.digest));
 }
 
 SimGuest* SimHypervisor::accept(block::GuestSession& order) {
