@@ -14,6 +14,28 @@
 namespace cairn::cluster {
 namespace {
 
+// A working replica changes nodes only in a complete group, and a full shard can't wait for the rebuild delay or the
+// end of maintenance. So the absent replica is replaced early, if that leaves a place for the crowded one.
+void replace_absent_replica(VolumeMoves& moves, control::ShardLoads::Replica crowded) {
+  const control::Topology& topology = moves.topology();
+  const GroupCondition& group = moves.condition(crowded.group);
+  const auto absent = std::ranges::find_if(group.replicas, &ReplicaCondition::absent);
+  if (absent == group.replicas.end()) return;
+  const auto has_turn = [&](uint32_t device) { return moves.takes_copies(topology.node_of({.device = device})); };
+  const control::ShardLoads::DeviceFilter for_crowded = moves.targets_for(crowded.group, crowded.slot);
+  const auto relief =
+      moves.loads().emptier(crowded, [&](uint32_t device) { return has_turn(device) && for_crowded(device); });
+  if (!relief) return;
+  const control::FailureDomain domain = topology.map().rule_of(crowded.group).domain;
+  const control::ShardLoads::DeviceFilter for_absent = moves.targets_for(crowded.group, absent->slot);
+  const auto to = moves.loads().best(crowded.group, group.bytes, [&](uint32_t device) {
+    return has_turn(device) && for_absent(device) &&
+           topology.node_of({.device = device}) != topology.node_of(absent->slot) &&
+           topology.domain_of(domain, device) != topology.domain_of(domain, relief->device);
+  });
+  if (to) moves.move(crowded.group, absent->slot, *to);
+}
+
 // Within its node if that helps, since that changes no leader.
 void relieve_replica(VolumeMoves& moves, control::ShardLoads::Replica replica) {
   const control::Topology& topology = moves.topology();
@@ -27,7 +49,8 @@ void relieve_replica(VolumeMoves& moves, control::ShardLoads::Replica replica) {
       return (may_leave || node == own) && moves.takes_copies(node) && allowed(device);
     });
   }
-  if (to && moves.takes_copies(topology.node_of(*to))) moves.move(replica.group, replica.slot, *to);
+  if (!to) return replace_absent_replica(moves, replica);
+  if (moves.takes_copies(topology.node_of(*to))) moves.move(replica.group, replica.slot, *to);
 }
 
 void relieve_crowded_shards(VolumeMoves& moves, const std::vector<Bundle>& bundles) {

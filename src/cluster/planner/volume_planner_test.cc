@@ -228,6 +228,41 @@ TEST(VolumePlannerTest, OneVolumeOutgrowsItsShardWhileANodeIsDown) {
   }
 }
 
+TEST(VolumePlannerTest, OneVolumeOutgrowsItsNodesWhileOneOfThemIsAbsent) {
+  for (const bool in_maintenance : {false, true}) {
+    SCOPED_TRACE(in_maintenance ? "in maintenance" : "down");
+    ModelVolumes model(5, 1);
+    const engine::Window window = model.add({.load = 50'000});
+    model.settle();
+    const Id128 absent = *model.leaders_of(window).begin();
+    model.cluster.down[absent] = seconds(in_maintenance ? 3600 : 5);
+    if (in_maintenance)
+      std::ranges::find(model.cluster.map.nodes, absent, &control::NodeEntry::id)->maintenance_until_unix_s = 86'400;
+    model.cluster.fewest_working = 100;
+    while (model.volumes[window].bytes < 1.05 * kModelShard) {
+      model.volumes[window].bytes += kModelShard / 100;
+      model.run(1);
+      ASSERT_LT(model.fullest_shard(), kRefusedAbove);
+    }
+    model.settle();
+    EXPECT_EQ(model.cluster.fewest_working, 3U);
+    model.cluster.down.clear();
+    model.settle();
+    EXPECT_LT(model.fullest_shard(), kRefusedAbove);
+  }
+}
+
+TEST(VolumePlannerTest, AnAbsentReplicaStaysIfReplacingItMakesNoRoom) {
+  ModelVolumes model(4, 1);
+  const engine::Window window = model.add({});
+  model.settle();
+  const Id128 absent = *model.leaders_of(window).begin();
+  model.cluster.down[absent] = seconds(5);
+  model.volumes[window].bytes = 0.9 * kModelShard;
+  model.settle();
+  EXPECT_EQ(model.cluster.copied_bytes, 0U);
+}
+
 TEST(VolumePlannerTest, ANewNodeTakesWholeWindows) {
   ModelVolumes model(3, 2);
   for (int i = 0; i < 16; ++i) model.add({.bytes = kModelShard / 16, .load = 20'000}, 2);
