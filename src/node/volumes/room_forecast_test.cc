@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cluster/testing/model_cluster.h"
+#include "replica/full_shards.h"
 
 namespace cairn::node {
 namespace {
@@ -27,6 +28,15 @@ TEST(RoomForecast, AFullShardNeedsADestinationInItsOwnFailureDomain) {
   EXPECT_EQ(room_with_full({}), Room::available);
   EXPECT_EQ(room_with_full({place.shard}), Room::possible);
   EXPECT_EQ(room_with_full({0, 1}), Room::none);
+}
+
+TEST(RoomForecast, ObjectChunksWaitInAClusterThatCanHaveNarrowVolumes) {
+  control::ClusterMap map = cluster::ModelCluster(4, 3).map;
+  const engine::ChunkId object_chunk{{1, 2, 3}};
+  map.format = control::kRecoveryFormat;
+  EXPECT_FALSE(replica::may_wait_for_room(map, object_chunk));
+  map.format = control::kScaleFormat;
+  EXPECT_TRUE(replica::may_wait_for_room(map, object_chunk));
 }
 
 TEST(RoomForecast, AWriteWaitsOnlyWhileAMoveCanHelp) {
