@@ -75,7 +75,12 @@ Task<std::optional<Response>> RequestForwarder::forward(const Route* route, cons
 }
 
 Task<Response> RequestForwarder::forward_to_volume_manager(const Route* route, const Request* request) {
-  Response response = unpack_response(co_await volumes_->forward(pack(*request), request->method == "GET"));
+  const bool read_only = request->method == "GET";
+  const Result<std::string> reply = co_await volumes_->forward(pack(*request), read_only);
+  Response response = unpack_response(reply);
+  // The manager has stepped down during the request. The second attempt waits for its successor.
+  if (read_only && reply && response.status == 503)
+    response = unpack_response(co_await volumes_->forward(pack(*request), read_only));
   if (route->input == Input::page && response.status == 200 && Page::is_requested(*request) &&
       !response.body.contains("\"next_cursor\":")) {
     co_return error_response(

@@ -28,6 +28,7 @@ class AllNodesTest : public ApiTest, private NodeForwarder, private VolumeForwar
 
   std::vector<std::string> sent_;
   bool manager_has_pages_ = true;
+  bool manager_steps_down_ = false;  // during the next request
 
  private:
   const control::ClusterMap& map() const override { return map_; }
@@ -39,6 +40,7 @@ class AllNodesTest : public ApiTest, private NodeForwarder, private VolumeForwar
   }
   bool forwards() const override { return true; }
   Task<Result<std::string>> forward(std::string request, bool /*read_only*/) override {
+    if (std::exchange(manager_steps_down_, false)) co_return pack_fields({"503", "application/json", "{}"});
     if (!manager_has_pages_) co_return pack_fields({"200", "application/json", R"({"volumes": []})"});
     co_return co_await api_.answer_forwarded(std::move(request));
   }
@@ -89,6 +91,14 @@ TEST_F(AllNodesTest, ForwardingRaisesNoRole) {
   EXPECT_EQ(outcome(call("GET", "/v1/status", "", credential)), "401 unauthenticated");
   ASSERT_EQ(outcome(call("GET", "/v1/nodes/two/config", "", "bearer  token")), "200 ");
   EXPECT_EQ(unpack_fields(sent_.back(), 5)->at(3), "Bearer token");
+}
+
+TEST_F(AllNodesTest, OnlyAReadIsRepeatedAtTheNextManager) {
+  ASSERT_TRUE(world_.create("vm", 4096));
+  manager_steps_down_ = true;
+  EXPECT_EQ(call("DELETE", "/v1/volumes/vm").status, 503);
+  manager_steps_down_ = true;
+  EXPECT_EQ(call("GET", "/v1/volumes/vm").status, 200);
 }
 
 TEST_F(AllNodesTest, TheManagerAppliesTheScope) {

@@ -48,6 +48,20 @@ Task<Response> handle_until_abandoned(const Route* route, Call call) {
   co_return co_await route->handler(call);
 }
 
+Task<Response> run_route_handler(const Route* route, const Call& call) {
+  return call.request.abandoned == CancelToken() ? route->handler(call) : handle_until_abandoned(route, call);
+}
+
+// A manager that has resigned keeps its catalog until the change in flight has ended, so that one's response is valid.
+bool has_dropped_catalog(const block::VolumeManager& volumes) {
+  return !volumes.known() && volumes.catalog().volumes.empty() && volumes.catalog().targets.empty();
+}
+
+Error manager_moved_during(const Request& request) {
+  return {Errc::unavailable, fmt::format("the volume manager moved during the request: {}",
+                                         request.method == "GET" ? "try again" : "check whether the change was made")};
+}
+
 }  // namespace
 
 Task<Response> Dispatcher::dispatch(Request request) {
@@ -88,8 +102,11 @@ Task<Response> Dispatcher::serve(const Route* route, const Request* request, std
     co_return error_response(within.error());
   if (route->recall && !request->idempotency_key.empty()) co_return co_await stages_.idempotent.serve(route, request);
   const Call call{*request, *decoded, rng_, clock_, cancel_};
-  if (request->abandoned != CancelToken()) co_return co_await handle_until_abandoned(route, call);
-  co_return co_await route->handler(call);
+  Response response = co_await run_route_handler(route, call);
+  // A handler that has waited may have read the empty catalog, and clients take "not found" for a completed removal.
+  if (route->trait == Trait::volumes && response.status < 500 && has_dropped_catalog(node_.volumes()))
+    co_return error_response(manager_moved_during(*request));
+  co_return response;
 }
 
 }  // namespace cairn::admin

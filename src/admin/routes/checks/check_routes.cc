@@ -113,12 +113,12 @@ JsonTask CheckRoutes::check_lost(const Call& call) {
   // As long as the volumes aren't known, an empty list would say that none has lost anything.
   if (const auto volumes = co_await node.volumes().find_lost(unavailable, call.client_context())) {
     answer["volumes"] = *volumes;
-    // These have lost nothing unless their groups are given up.
-    const block::Catalog& catalog = node.volumes().catalog();
-    for (const std::string& name : *volumes) {
-      const auto volume = catalog.volumes.find(name);
-      if (!unavailable.empty() && volume != catalog.volumes.end() && !node.volumes().may_have_lost(volume->second))
-        answer["unavailable_volumes"].push_back(name);
+    // Some have lost nothing unless their groups are given up. Only the manager's node has the catalog in memory.
+    if (!unavailable.empty() && !volumes->empty()) {
+      CO_TRY(const auto lost, co_await node.volumes().find_lost({}, call.client_context()));
+      for (const std::string& name : *volumes) {
+        if (!std::ranges::binary_search(lost, name)) answer["unavailable_volumes"].push_back(name);
+      }
     }
   }
   if (files_ == nullptr) co_return answer;

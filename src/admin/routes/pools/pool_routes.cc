@@ -214,7 +214,9 @@ Task<Result<std::vector<std::string>>> PoolRoutes::users_of_pool(const Call& cal
   for (const file::FileSystem& file_system : file_systems) {
     if (file_system.pool == pool) users.push_back("file system " + file_system.config.name);
   }
-  const block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = node_.volumes();
+  // The catalog of a former manager is empty or outdated, so the pool would seem unused.
+  CO_TRY(co_await volumes.confirm(call.client_context()));
   for (const auto& [name, volume] : volumes.catalog().volumes) {
     if (volumes.pool_of(volume) == pool) users.push_back("volume " + name);
   }

@@ -55,6 +55,29 @@ TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
             json::array());
 }
 
+Task<void> end_manager_term_soon(block::BlockWorld* world) {
+  (void)co_await world->loop.sleep(milliseconds(10));
+  co_await world->manager->end_term();
+}
+
+TEST_F(VolumeApiTest, NoResponseComesFromTheCatalogOfAFormerManager) {
+  ASSERT_TRUE(world_.create("vm", 1 << 20));
+  for (const char* path : {"/v1/volumes/vm", "/v1/activity/busiest-volumes"}) {
+    world_.loop.run_for(seconds(1));
+    // The first route waits for this group, and the second for its sample.
+    world_.client.set_leaderless({engine::GroupId(1)});
+    Scope scope(world_.loop);
+    scope.spawn(&end_manager_term_soon, &world_);
+    const Response response = call("GET", path);
+    world_.loop.run(&Scope::join, &scope);
+    EXPECT_EQ(outcome(response), "503 unavailable") << path;
+    EXPECT_THAT(response.body, HasSubstr("moved during the request"));
+    world_.client.set_leaderless({});
+    world_.stop();
+    world_.start();
+  }
+}
+
 TEST_F(VolumeApiTest, AVolumeChangesAndGoes) {
   ASSERT_TRUE(world_.create("vm", 1 << 20));
   EXPECT_EQ(post("/v1/volumes/vm/resize", {{"bytes", 2 << 20}}), "200 ");
