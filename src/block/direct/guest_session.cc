@@ -48,8 +48,7 @@ Error not_handed_over() {
       Errc::permission_denied,
       "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
       "rolled back, another guest uses it, or the source's daemon was down: quit this QEMU, then boot the guest again, "
-      "or resume the "
-      "source's guest if there is one"};
+      "or resume the source's guest if there is one"};
 }
 
 }  // namespace
