@@ -16,7 +16,9 @@ sys.path.insert(0, str(HERE.parent / "lib"))
 from cairntest import guest, suite, vhost  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
-MEMORY = "512M"
+# Without KVM, QEMU before 9.0 loses writes of the guest's CPUs in a migration, if the memory is a multiple of 64 pages:
+# that path of cpu_physical_memory_sync_dirty_bitmap() doesn't reset the TLB.
+MEMORY = f"{512 * 1024 + 8}K"
 SECONDS = 300
 SLOW, FAST = 8 << 10, 4 << 30  # bytes a second
 
