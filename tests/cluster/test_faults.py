@@ -228,7 +228,8 @@ class Disks(unittest.TestCase):
 
     def test_a_follower_is_full(self):
         with network.NetworkCluster(2) as cluster:
-            cluster.add({**ONE_DEVICE, "device.size": "256MiB"})
+            # With so few chunks, chance would decide when the first of several shards is full (see test_capacity.py).
+            cluster.add({**ONE_DEVICE, "device.size": "256MiB", "device.shards": 1, "reactors": 1})
             cluster.wait_healthy()
             with CheckedLoad(cluster) as load:
                 s3, body, stored = cluster.any().s3(), payload.make("filler", 4 * MIB), []
