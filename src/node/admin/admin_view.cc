@@ -78,6 +78,7 @@ bool start_owed_scrubs(StorageNode& storage, std::map<std::pair<Id128, uint32_t>
   bool started = false;
   for (const auto& own : storage.shards()) {
     const auto status = own.shard->scrub_status();
+    if (status.passes == UINT64_MAX) continue;  // Its device is missing, so the real count is not known yet.
     const uint64_t wanted =
         wanted_passes.try_emplace(std::pair(own.device, own.number), status.passes + 1).first->second;
     if ((status.asked && !status.is_resumed) || status.passes >= wanted) continue;
