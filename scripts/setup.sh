@@ -15,7 +15,7 @@ set -eu
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
-  libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev python3 etcd-server smartmontools"
+  libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev libzstd-dev libarchive-dev python3 etcd-server smartmontools"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
   libnfs-utils samba samba-vfs-modules smbclient libfaketime chromium"
