@@ -113,6 +113,37 @@ struct NotificationRule {
   bool is_for_minio() const { return arn.starts_with("arn:minio:"); }
 };
 
+struct ReplicationRule {
+  std::string id{};
+  bool enabled = false;
+  std::optional<uint32_t> priority{};  // of the rules that match, the highest decides
+  bool has_filter = false;             // as the rule was written: <Filter>, or the older <Prefix>
+  std::optional<std::string> prefix{};
+  Tags tags{};
+  bool delete_markers = false;
+  // None: the rule doesn't mention it, which means no.
+  std::optional<bool> existing_objects{};
+  std::optional<bool> named_key_objects{};  // SSE-KMS
+  std::string replica_key{};                // the remote's key for those
+  std::string storage_class{};              // of the replicas; empty: the remote's default
+  std::string destination_arn{};            // only shown
+
+  bool operator==(const ReplicationRule&) const = default;
+};
+
+// Stored only in cluster format 4.
+struct ReplicationConfig {
+  std::string allowed_remote{};  // the administrator's
+  std::string remote{};          // Invariant: empty without rules, and otherwise the allowed one
+  std::string role{};            // only shown
+  std::vector<ReplicationRule> rules{};
+  // A change of this number starts a scan that marks existing versions: for all rules, or for those that ask for it.
+  uint64_t scan = 0;
+  bool scans_all = false;
+
+  bool operator==(const ReplicationConfig&) const = default;
+};
+
 struct BucketConfig {
   Versioning versioning = Versioning::off;  // Invariant: never off again; enabled while there is object lock
   bool object_lock = false;                 // Invariant: never false again
@@ -136,6 +167,7 @@ struct BucketConfig {
   std::map<std::string, std::string> container_headers{};
   // It was migrated, and keeps the behaviour that MinIO's clients rely on (docs/guide/minio.md).
   bool from_minio = false;
+  ReplicationConfig replication{};  // Invariant: versioning is enabled while it has rules
 };
 
 }  // namespace cairn::object

@@ -27,6 +27,7 @@
 namespace cairn::object {
 
 class Directory;
+class Replication;
 
 // Who asks for a change, for event notifications.
 struct Origin {
@@ -366,6 +367,8 @@ class ObjectStore {
 
   // Users, named encryption keys and webhooks.
   virtual Directory& directory() = 0;
+  // See replication.h. Null: this store has no access to remotes.
+  virtual Replication* replication() { return nullptr; }
 };
 
 }  // namespace cairn::object

@@ -1,0 +1,88 @@
+// Replication: the state and the administration of bucket replication, and the way back after a loss (decision 0190).
+// ObjectStore::replication() returns it. Any reactor of any node answers for the whole cluster.
+//
+// The rules are part of BucketConfig, so restoring a bucket's configuration restores them. To restore its objects:
+//
+//   CO_TRY(co_await replication.start_pull(name, config.replication.remote, context));
+//   ...
+//   CO_TRY(const auto progress, co_await replication.pull_of(name, context));   // until progress->finished
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "object/object_store.h"
+
+namespace cairn::object {
+
+struct PullProgress {
+  std::string remote{};
+  uint64_t versions = 0;  // that the bucket now has, with delete markers
+  uint64_t bytes = 0;
+  uint64_t failed = 0;  // versions that can't be pulled. A new pull tries them again.
+  std::string first_failure{};
+  bool finished = false;
+  std::string obstacle{};  // why it waits; it continues by itself
+};
+
+struct ReplicationFailure {
+  std::string key{};
+  std::string error{};
+};
+
+struct ReplicationStatus {
+  std::string bucket{};
+  bool configured = false;  // it has an enabled rule
+  std::string remote{};
+  std::string allowed_remote{};
+  // The rules have no filter, and also cover the objects that are older than they are.
+  bool covers_all = false;
+  // Keys with a version that waits, or that has failed. Counting stops at a limit, and then sets `truncated`.
+  uint64_t pending = 0;
+  uint64_t failed = 0;
+  bool truncated = false;
+  int64_t oldest_pending_unix_ns = 0;          // 0: nothing is pending
+  std::string last_error{};                    // why pending keys wait; else why one has failed; else empty
+  std::vector<ReplicationFailure> failures{};  // the first few
+  bool scanning = false;                       // existing versions are still being marked
+  uint64_t scanned = 0;
+  std::optional<PullProgress> pull{};
+};
+
+class Replication {
+ public:
+  virtual ~Replication() = default;
+
+  // Errors of all: not_found "bucket"; invalid_argument and condition_failed, with a message for the user.
+  virtual Task<Result<ReplicationStatus>> status(std::string bucket, CallContext context) = 0;
+  // Of every bucket, also of those without rules. One that can't be read has only its name and `last_error`.
+  virtual Task<Result<std::vector<ReplicationStatus>>> statuses(CallContext context) = 0;
+
+  // Lets the bucket's owner name this remote in rules. Empty: none. Rules for another remote are removed.
+  virtual Task<Result<void>> allow(std::string bucket, std::string remote, CallContext context) = 0;
+  // Replaces the rules; without any, replication ends. `destination` names a remote, or a remote's bucket. The
+  // administrator needs no allow(). Errors also: permission_denied.
+  struct Rules {
+    std::string destination{};
+    std::string role{};
+    std::vector<ReplicationRule> rules{};
+    bool by_administrator = false;
+  };
+  virtual Task<Result<void>> configure(std::string bucket, Rules rules, CallContext context) = 0;
+  // Makes the failed keys pending at once, and returns their number.
+  virtual Task<Result<uint64_t>> retry(std::string bucket, CallContext context) = 0;
+  // Checks in the background every version that a rule matches, and sends those that the remote lacks.
+  virtual Task<Result<void>> resync(std::string bucket, CallContext context) = 0;
+
+  // Copies all versions and delete markers of the remote into the bucket, which must exist, and enables versioning if
+  // that is off. It runs in the background and survives restarts. Versions that the bucket has are kept. While a pull
+  // from that remote is unfinished, this does nothing.
+  virtual Task<Result<void>> start_pull(std::string bucket, std::string remote, CallContext context) = 0;
+  // Of the last pull, if there was one.
+  virtual Task<Result<std::optional<PullProgress>>> pull_of(std::string bucket, CallContext context) = 0;
+  virtual Task<Result<void>> cancel_pull(std::string bucket, CallContext context) = 0;
+};
+
+}  // namespace cairn::object
