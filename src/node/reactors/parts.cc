@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "node/machine/heap_pages.h"
 #include "reactor/scope.h"
 
 namespace cairn::node {
@@ -61,7 +62,10 @@ void Parts::start_threads() {
   for (const auto& part : parts_) {
     const NumaPlacement::Visit near(numa_, part->index());
     part->worker().start(fmt::format("cairn-{}", part->index()));
-    part->reactor().post_from_any_thread([pool = &part->pool()] { pool->bind_to_this_thread(); });
+    part->reactor().post_from_any_thread([pool = &part->pool()] {
+      pool->bind_to_this_thread();
+      use_huge_pages_for_large_heap();
+    });
   }
 }
 

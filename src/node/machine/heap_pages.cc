@@ -1,0 +1,54 @@
+#include "node/machine/heap_pages.h"
+
+#include <fmt/format.h>
+#include <jemalloc/jemalloc.h>
+#include <sys/mman.h>
+
+#include <cstddef>
+#include <string>
+
+// Tests and sanitizer builds don't link jemalloc.
+#pragma weak mallctl
+
+namespace cairn::node {
+namespace {
+
+// An arena grows by ever larger mappings, so a small heap has none of this size, and takes no more memory than it uses.
+constexpr size_t kLargeMappingBytes = size_t{4} << 20;
+
+struct HugePageHooks : extent_hooks_t {
+  explicit HugePageHooks(extent_hooks_t* its_defaults) : extent_hooks_t(*its_defaults), defaults(its_defaults) {
+    alloc = &allocate;
+  }
+
+  static void* allocate(extent_hooks_t* hooks, void* address, size_t bytes, size_t alignment, bool* zero, bool* commit,
+                        unsigned arena) {
+    extent_hooks_t* next = static_cast<HugePageHooks*>(hooks)->defaults;
+    void* mapped = next->alloc(next, address, bytes, alignment, zero, commit, arena);
+    if (mapped != nullptr && bytes >= kLargeMappingBytes) (void)madvise(mapped, bytes, MADV_HUGEPAGE);
+    return mapped;
+  }
+
+  extent_hooks_t* defaults;
+};
+
+template <typename T>
+bool read_allocator_value(const std::string& name, T& value) {
+  size_t size = sizeof(T);
+  return mallctl(name.c_str(), static_cast<void*>(&value), &size, nullptr, 0) == 0;
+}
+
+}  // namespace
+
+void use_huge_pages_for_large_heap() {
+  unsigned arena = 0;
+  if (&mallctl == nullptr || !read_allocator_value("thread.arena", arena)) return;
+  const std::string name = fmt::format("arena.{}.extent_hooks", arena);
+  extent_hooks_t* hooks = nullptr;
+  if (!read_allocator_value(name, hooks)) return;
+  static HugePageHooks huge_page_hooks(hooks);  // jemalloc keeps the pointer until the process ends
+  hooks = &huge_page_hooks;
+  (void)mallctl(name.c_str(), nullptr, nullptr, static_cast<void*>(&hooks), sizeof(void*));
+}
+
+}  // namespace cairn::node
