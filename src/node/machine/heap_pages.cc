@@ -46,7 +46,8 @@ void use_huge_pages_for_large_heap() {
   const std::string name = fmt::format("arena.{}.extent_hooks", arena);
   extent_hooks_t* hooks = nullptr;
   if (!read_allocator_value(name, hooks)) return;
-  static HugePageHooks huge_page_hooks(hooks);  // jemalloc keeps the pointer until the process ends
+  // cairn-allow(global): jemalloc keeps the pointer until the process ends
+  static HugePageHooks huge_page_hooks(hooks);
   hooks = &huge_page_hooks;
   (void)mallctl(name.c_str(), nullptr, nullptr, static_cast<void*>(&hooks), sizeof(void*));
 }
