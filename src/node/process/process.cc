@@ -235,6 +235,7 @@ Result<void> Process::make_parts() {
                                .file_cache = file_cache_.emplace(resources_.file_cache_bytes),
                                .index_quota = index_quota_.emplace(resources_.index_limit_bytes),
                                .copying_reactors = copying_reactors_,
+                               .remote_transfers = remote_transfers_,
                                .life = Id128::random(rng_)});
   TRY(parts_, Parts::create(*shared_, numa));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),

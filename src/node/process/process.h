@@ -33,6 +33,7 @@
 #include "node/web/web_front.h"
 #include "reactor/offload.h"
 #include "reactor/stop_signals.h"
+#include "remote/curl_factory.h"
 #include "replica/copying_reactors.h"
 
 namespace cairn::node {
@@ -102,6 +103,7 @@ class Process {
   std::optional<CacheBudget> file_cache_;
   std::optional<engine::IndexQuota> index_quota_;
   replica::CopyingReactors copying_reactors_;
+  remote::TransferPool remote_transfers_;
   std::optional<OffloadPool> helpers_;
   std::unique_ptr<kv::RocksStore> store_;
   std::optional<mem::Arena> arena_;

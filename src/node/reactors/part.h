@@ -24,6 +24,7 @@
 #include "node/storage_node.h"
 #include "reactor/offload.h"
 #include "reactor/worker.h"
+#include "remote/curl_factory.h"
 #include "replica/copying_reactors.h"
 #include "srpc/key_ring.h"
 
@@ -46,6 +47,7 @@ class Part {
     CacheBudget& file_cache;
     engine::IndexQuota& index_quota;
     replica::CopyingReactors& copying_reactors;
+    remote::TransferPool& remote_transfers;
     Id128 life;  // of this process
   };
 
@@ -63,6 +65,7 @@ class Part {
   const Clock& lease_clock() const { return lease_clock_; }
   const srpc::KeyRing& keys() const { return keys_; }
   SrpcTransports& transports() { return transports_; }
+  remote::ClientFactory& remotes() { return *remotes_; }
   StorageNode& storage() { return storage_; }
   ReactorDevices& devices() { return devices_; }
 
@@ -77,6 +80,7 @@ class Part {
   std::unique_ptr<SystemRng> rng_;
   std::unique_ptr<Registry> registry_;
   Worker worker_;
+  std::unique_ptr<remote::ClientFactory> remotes_;
   mem::Pool pool_;
   mem::HomeMail home_mail_;
   mem::ZeroCopy zero_copy_;
