@@ -19,6 +19,14 @@
 #include "reactor/loop.h"
 #include "reactor/task.h"
 
+namespace cairn::backup {
+class BackupManager;
+}
+
+namespace cairn::remote {
+class ClientFactory;
+}
+
 namespace cairn::file {
 class FileClient;
 }
@@ -49,6 +57,8 @@ class Api {
     NodeForwarder* nodes = nullptr;
     Monitor* monitor = nullptr;
     CancelToken cancel{};  // ends the requests that wait for a group
+    backup::BackupManager* backups = nullptr;
+    remote::ClientFactory* remotes = nullptr;
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.

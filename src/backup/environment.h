@@ -1,0 +1,62 @@
+// What the module needs from its process. A node, an offline command and the simulator each provide it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+
+#include "base/rng.h"
+#include "base/time.h"
+#include "reactor/loop.h"
+#include "reactor/task.h"
+
+namespace cairn::backup {
+
+// Runs hashing, compression, encryption and blocking file I/O off the loop.
+class Executor {
+ public:
+  virtual ~Executor() = default;
+  // Cannot be cancelled, so `work` may refer to the caller's frame. It must not use the loop or an Rng, nor copy or
+  // free a mem::Buf. Calls may overlap. Each costs two thread switches, so pass about 1 MiB of work.
+  virtual Task<void> run(std::function<void()> work) = 0;
+};
+
+// Runs the work on the loop, for the simulator and tests.
+class InlineExecutor final : public Executor {
+ public:
+  explicit InlineExecutor(Loop& loop) : loop_(loop) {}
+  Task<void> run(std::function<void()> work) override {
+    co_await loop_.yield();
+    work();
+  }
+
+ private:
+  Loop& loop_;
+};
+
+// For the simulator to find.
+enum class PlantedBug : uint8_t { none, prune_ignores_older_backups };
+
+// Readers depend on none of these values. Tests shrink them to reach every case with little data.
+struct Tuning {
+  size_t pack_bytes = size_t{32} << 20;
+  size_t node_bytes = size_t{16} << 10;
+  uint64_t checkpoint_bytes = uint64_t{1} << 30;
+  size_t concurrent_jobs = 2;
+  Duration prune_grace = seconds(86400);
+  Duration tick = seconds(1);            // of the scheduler
+  Duration standby_poll = seconds(60);   // for new backups
+  Duration retry_timeout = seconds(60);  // without progress, after which a job fails
+  PlantedBug planted_bug = PlantedBug::none;
+};
+
+// Copied freely. What it refers to outlives the module's objects, which all belong to the loop's thread.
+struct Environment {
+  Loop& loop;
+  const WallClock& wall;  // in a cluster, the quorum's BoundedClock
+  Rng& secrets;           // fit for keys
+  Executor& executor;
+  Tuning tuning{};
+};
+
+}  // namespace cairn::backup

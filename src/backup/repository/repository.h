@@ -1,0 +1,76 @@
+// Repository: the backups in one remote bucket. Reading needs only the bucket and the key, and writes nothing.
+//
+// An instance serves one job or request, and outlives the readers and chains that it returns.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "backup/environment.h"
+#include "backup/repository/chain.h"
+#include "backup/state_cell.h"
+#include "backup/tree/tree.h"
+#include "backup/types.h"
+
+namespace cairn::remote {
+class S3Client;
+}
+
+namespace cairn::backup {
+
+struct OpenBackup {
+  BackupInfo info{};
+  std::unique_ptr<TreeReader> tree{};
+};
+
+struct BackupListing {
+  std::vector<BackupInfo> backups{};      // oldest first
+  std::vector<std::string> unreadable{};  // a message for each corrupt manifest
+};
+
+struct Damage {
+  std::string cause{};  // names the object
+  KeyRange keys{};      // that cannot be restored
+};
+
+struct Verification {
+  uint64_t damaged = 0;          // blocks and nodes
+  std::vector<Damage> damage{};  // the first 100 ranges
+};
+
+class Repository {
+ public:
+  struct Options {
+    std::string key{};    // the text of the key file
+    bool create = false;  // initialize a bucket that has no repository
+    // Not 0: a read-only view of a versioned bucket, which ignores the versions and delete markers after this time.
+    int64_t as_of_unix_ns = 0;
+    CancelToken cancel{};          // ends all calls
+    Progress* progress = nullptr;  // outlives the repository
+  };
+
+  // Errors: not_found, if the bucket has no repository; permission_denied, for a wrong key; invalid_argument, for a
+  // malformed one; unsupported, for a later format; the remote's.
+  static Task<Result<std::unique_ptr<Repository>>> open(Environment environment,
+                                                        std::shared_ptr<remote::S3Client> client, Options options);
+  virtual ~Repository() = default;
+
+  // Of all clusters, in ascending order.
+  virtual Task<Result<std::vector<std::string>>> list_chains() = 0;
+  // Reads only the `newest` manifests; 0: all.
+  virtual Task<Result<BackupListing>> list(std::string chain, size_t newest) = 0;
+  // Errors: invalid_argument, not_found, corrupt.
+  virtual Task<Result<OpenBackup>> open_backup(std::string id) = 0;
+  // Reads and authenticates every node and block, and continues after damage. Updates the progress.
+  virtual Task<Result<Verification>> verify(std::string id) = 0;
+
+  // `state` belongs to one source and this remote, outlives the chain, and has one user at a time. A new chain begins
+  // if it is empty, is from another repository, or has another `owner`. Completes an interrupted commit or removal.
+  virtual Task<Result<std::unique_ptr<Chain>>> open_chain(StateCell* state, ChainOwner owner) = 0;
+  // Deletes a whole chain that this cluster does not own, manifests first. Only on an administrator's request.
+  virtual Task<Result<void>> delete_chain(std::string chain) = 0;
+};
+
+}  // namespace cairn::backup
