@@ -8,7 +8,7 @@ import random
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import iscsi, nvme, suite  # noqa: E402
+from cairntest import checked_load, iscsi, nvme, suite  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 NQN, IQN = "nqn.2026-12.io.cairn:default", "iqn.2026-12.io.cairn:default"
@@ -32,6 +32,50 @@ def agreed_leader(cluster):
         if [node.endpoint("nvmf") for node in optimized] == [gateway["nvmf"]]:
             return optimized[0]
     return None
+
+
+class Reconnecting:
+    """For a checked host: it stays with one node, and often connects anew, so that its queue has to move again."""
+
+    node = None
+
+    def pick(self):
+        return self.node
+
+    def step(self):
+        if self.done % 60 == 59:
+            while self.paths:
+                self.paths.popitem()[1].close()
+            if self.rng.random() < 0.5:  # Connections go to the reactors in turn.
+                nvme.Queue(self.node.endpoint("nvmf")).close()
+        super().step()
+
+
+class MovingDisk(Reconnecting, checked_load.Disk):
+    pass
+
+
+class MovingCounter(Reconnecting, checked_load.Counter):
+    pass
+
+
+def moving_hosts(cluster):
+    """Each protocol gets a disk and a counter. They use clones of v, which have its leader."""
+    shared, *own = (cluster.any().answer("volume", "create", name, "--from", "v") for name in "abc")
+    won = {}
+    return [*(MovingDisk(cluster, f"disk {number}", own[number - 1], number) for number in (1, 2)),
+            *(MovingCounter(cluster, f"counter {number}", shared, number, won) for number in (3, 4))]
+
+
+def wait_for_queue_moves(load, node):
+    Reconnecting.node = node
+    before = {name: node.metric(name) for name in ("nvmf_queue_moves_total", "iscsi_session_moves_total")}
+
+    def have_moved():
+        load.raise_violations()
+        return all(node.metric(name) >= count + 2 for name, count in before.items())
+    eventually(have_moved, "queues of both protocols move")
+    load.wait_for_progress()
 
 
 class PreferredPathsTest(suite.unittest.TestCase):
@@ -68,6 +112,22 @@ class PreferredPathsTest(suite.unittest.TestCase):
             self.check_queues_reach_the_leader(eventually(lambda: agreed_leader(cluster), "the successor's path"))
             first.start()
             eventually(lambda: agreed_leader(cluster) is first, "the first leader's return")
+
+    def test_hosts_see_one_history_while_queues_and_groups_move(self):
+        with Cluster(3, settings={"reactors": 2, "memory.arena": "192MiB"}) as cluster:
+            cluster.any().answer("volume", "create", "v", "64MiB", "--width", "1")
+            load = checked_load.CheckedLoad(cluster, block=False)
+            load.workers += moving_hosts(cluster)
+            Reconnecting.node = leader = eventually(lambda: agreed_leader(cluster), "the leader's path")
+            with load:
+                wait_for_queue_moves(load, leader)
+                # The balancer then moves the new groups to the other shard of each node.
+                leader.answer("volume", "widen", "v", "2")
+                cluster.wait_healthy()
+                leader = eventually(lambda: agreed_leader(cluster), "the leader's path")
+                wait_for_queue_moves(load, leader)
+                leader.kill()
+                wait_for_queue_moves(load, eventually(lambda: agreed_leader(cluster), "the successor's path"))
 
 
 if __name__ == "__main__":

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "scenarios/checkers/register_history.h"
+
 namespace cairn::scenarios {
 namespace {
 
@@ -74,6 +76,19 @@ TEST_F(HistoryTest, ACloneKeepsWhatItsSourceHad) {
   EXPECT_TRUE(is_linearizable());
   read(2, 1);
   EXPECT_FALSE(is_linearizable());
+}
+
+TEST(RegisterHistoryTest, AFailedWriteMayTakeEffectButOnlyOnce) {
+  RegisterHistory history;
+  uint64_t failed = 0;
+  for (size_t i = 0; i < 2 * History::kMaxOpen; ++i) failed = history.begin_write({});
+  history.finish(history.begin_read({}), 0, {});
+  history.finish(history.begin_read({}), failed, {});
+  const uint64_t written = history.begin_write({});
+  history.finish(written, written, {});
+  EXPECT_EQ(history.violation(), std::nullopt);
+  history.finish(history.begin_read({}), failed, {});
+  EXPECT_NE(history.violation(), std::nullopt);
 }
 
 }  // namespace

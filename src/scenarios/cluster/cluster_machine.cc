@@ -215,6 +215,7 @@ void ClusterMachine::start(Disk disk) {
     reactor.node = std::make_unique<node::StorageNode>(
         node::StorageNode::Context{loop_, *reactor.registry, reactor.pool, wall_clock, *reactor.connectors, &clock_},
         options);
+    reactor.node->set_room_forecast(world_.room_forecast);
   }
   if (world_.shape.witnesses) {
     witness_ = std::make_unique<cluster::Witness>(cluster::Witness::Context{

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <optional>
 
 #include "control/pools.h"
 #include "scenarios/cluster/cluster_troubles.h"
@@ -33,12 +34,19 @@ ClusterWorld::Shape draw_cluster_shape(const RunInput& input) {
   return shape;
 }
 
+std::optional<engine::Window> draw_cluster_window(ClusterWorld& world) {
+  SeededRng rng = world.sim.make_rng("window");
+  if (world.input.fixed_shape || world.shape.format < control::kScaleFormat || rng.chance(1, 2)) return std::nullopt;
+  // In any of the first groups, and far from their ends.
+  return static_cast<engine::Window>(0x1234 + 0x4000 * rng.below(4));
+}
+
 class ClusterScenario {
  public:
   explicit ClusterScenario(const RunInput& input)
       : single_(fails_one_at_a_time(input.seed)),
         world_(input, draw_cluster_shape(input)),
-        workload_(world_),
+        workload_(world_, draw_cluster_window(world_)),
         troubles_(world_, &workload_, single_) {}
   RunOutcome run();
 
@@ -237,6 +245,16 @@ RunOutcome ClusterScenario::run() {
   world_.coverage.expect("cluster.quiet");
   world_.coverage.expect("cluster.follower_read");
   world_.coverage.expect("cluster.format_step");
+  world_.coverage.expect("cluster.widened");
+  world_.coverage.expect("cluster.waited_for_room");
+  if (workload_.window()) {
+    // A forecast may change at any time, and differ between nodes.
+    world_.room_forecast = [&world = world_](engine::GroupId) {
+      if (world.rng.chance(1, 4)) return false;
+      world.coverage.hit("cluster.waited_for_room");
+      return true;
+    };
+  }
   if (world_.rng.chance(1, 4)) world_.net.set_faults({.delay_max = milliseconds(2)});
   troubles_.prepare();
   world_.start();

@@ -366,7 +366,14 @@ bool ClusterTroubles::change_members() {
 bool ClusterTroubles::split() {
   if (world_.map.group_count() >= world_.shape.groups + kMostSplits) return false;
   const bool is_used = filler_ != nullptr && world_.rng.chance(3, 4);
-  return world_.split(is_used ? filler_->any_used_group() : any_group());
+  const engine::GroupId group = is_used ? filler_->any_used_group() : any_group();
+  const std::optional<engine::Window> window = is_used ? filler_->window() : std::nullopt;
+  if (!window) return world_.split(group);
+  const uint32_t first = std::max(engine::range_of_window(*window).first, world_.map.range_of(group).first);
+  const uint32_t last = std::min(engine::range_of_window(*window).last, world_.map.range_of(group).last);
+  if (first == last || !world_.split(group, first + (last - first + 1) / 2)) return false;
+  world_.coverage.hit("cluster.widened");
+  return true;
 }
 
 bool ClusterTroubles::hold_map() {

@@ -19,10 +19,6 @@ constexpr uint32_t kMostFilledChunks = 48;
 constexpr Duration kCalmTimeout = seconds(20);
 constexpr const char* kSharedBucket = "bucket";
 
-engine::ChunkId cell_chunk(uint32_t family, uint8_t chunk) {
-  return control::VersionedChunk{.family = family + 1, .version = chunk + 1U, .number = 0}.id();
-}
-
 engine::ChunkId filler_chunk(uint32_t number) { return {.bytes = {0x70, static_cast<uint8_t>(number)}}; }
 
 // Every eight bytes are the value.
@@ -37,7 +33,8 @@ Task<Result<mem::BufChain>> cell_payload(mem::Pool* pool, uint64_t value, size_t
 
 }  // namespace
 
-ClusterWorkload::ClusterWorkload(ClusterWorld& world) : world_(world), gateway_scope_(world.gateway_loop()) {
+ClusterWorkload::ClusterWorkload(ClusterWorld& world, std::optional<engine::Window> window)
+    : world_(world), window_(window), gateway_scope_(world.gateway_loop()) {
   for (uint32_t family = 0; family < 2; ++family) {
     subjects_.push_back({Subject::Type::chunks, family, world.map.group_of_chunk(cell_chunk(family, 0))});
   }
@@ -47,11 +44,19 @@ ClusterWorkload::ClusterWorkload(ClusterWorld& world) : world_(world), gateway_s
   subjects_.push_back({Subject::Type::object, 0});
 }
 
+engine::ChunkId ClusterWorkload::cell_chunk(uint32_t subject, uint8_t chunk) const {
+  if (!window_) return control::VersionedChunk{.family = subject + 1, .version = chunk + 1U, .number = 0}.id();
+  // The two subjects hash into different halves of the window.
+  const uint64_t family = engine::kNarrowFamilyMark | uint64_t{*window_} << engine::kWindowShiftInFamily;
+  const uint32_t number = engine::kNarrowNumberMark | subject;
+  return control::VersionedChunk{.family = family, .version = chunk + 1U, .number = number}.id();
+}
+
 engine::GroupId ClusterWorkload::any_used_group() {
   return world_.map.group_of_chunk(cell_chunk(static_cast<uint32_t>(world_.rng.below(2)), 0));
 }
 
-engine::GroupId ClusterWorkload::group_of(const Subject& subject, const control::ClusterMap& map) {
+engine::GroupId ClusterWorkload::group_of(const Subject& subject, const control::ClusterMap& map) const {
   return subject.type == Subject::Type::chunks ? map.group_of_chunk(cell_chunk(subject.number, 0)) : subject.group;
 }
 

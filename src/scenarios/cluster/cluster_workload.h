@@ -4,8 +4,10 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 
+#include "engine/placement_hash.h"
 #include "scenarios/checkers/history.h"
 #include "scenarios/cluster/cluster_world.h"
 
@@ -13,8 +15,10 @@ namespace cairn::scenarios {
 
 class ClusterWorkload {
  public:
-  explicit ClusterWorkload(ClusterWorld& world);
+  // With a window, the chunks are those of a narrow volume.
+  ClusterWorkload(ClusterWorld& world, std::optional<engine::Window> window);
 
+  std::optional<engine::Window> window() const { return window_; }
   void make_bucket();
   // Of one of the chunks that the calls go to.
   engine::GroupId any_used_group();
@@ -60,7 +64,8 @@ class ClusterWorkload {
     bool attempted = true;  // false: it failed before anything could take effect
   };
 
-  static engine::GroupId group_of(const Subject& subject, const control::ClusterMap& map);
+  engine::ChunkId cell_chunk(uint32_t subject, uint8_t chunk) const;
+  engine::GroupId group_of(const Subject& subject, const control::ClusterMap& map) const;
   Caller caller_of(ClusterMachine* machine);
   Operation draw(const Subject& subject, const Caller& caller);
   Task<Errc> perform(Subject* subject, Operation operation, Caller caller, Duration timeout);
@@ -75,6 +80,7 @@ class ClusterWorkload {
   Task<void> fill();
 
   ClusterWorld& world_;
+  const std::optional<engine::Window> window_;
   std::deque<Subject> subjects_;
   Scope gateway_scope_;
   uint64_t last_value_ = 0;

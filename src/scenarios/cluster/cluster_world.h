@@ -2,6 +2,7 @@
 // changes as the controller changes it and reaches each of them when the scenario says so.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -102,6 +103,7 @@ class ClusterWorld {
   bool may_be_full = false;                                    // workloads repeat what is refused for lack of space
   bool file_worker = false;                                    // as the next
   std::optional<object::BucketWorker::Options> bucket_worker;  // for machines that start from now on
+  std::function<bool(engine::GroupId)> room_forecast;          // likewise
 
  private:
   struct Calendar final : WallClock {

@@ -1,15 +1,18 @@
 #include "scenarios/guests/sim_hypervisor.h"
 
 #include <algorithm>
+#include <cstring>
 #include <string>
 #include <utility>
 
 namespace cairn::scenarios {
 
-SimHypervisor::SimHypervisor(ClusterWorld& world, uint32_t number, Id128 volume, std::deque<SimGuest>& guests)
+SimHypervisor::SimHypervisor(ClusterWorld& world, uint32_t number, Id128 volume, std::deque<SimGuest>& guests,
+                             RegisterHistory& history)
     : world_(world),
       number_(number),
       guests_(guests),
+      history_(history),
       loop_(world.sim),
       arena_(*mem::Arena::create(4 * mem::kMaxBlock)),
       pool_(loop_, registry_, arena_.memory(), mem::kMaxBlock),
@@ -74,7 +77,7 @@ Task<void> SimHypervisor::serve(SimDaemon* daemon) {
 
 void SimHypervisor::stop_queues(block::GuestSession& session, SimGuest& guest) {
   guest.state = SimGuest::State::stopped;
-  if (!session.is_current(*guest.ticket)) return;
+  if (!session.can_offer(*guest.ticket)) return;
   guest.digest = static_cast<uint32_t>(world_.rng.next());
   session.offer(*guest.ticket, block::GuestTicket::migrated(guest.digest));
 }
@@ -90,13 +93,21 @@ SimGuest* SimHypervisor::accept(block::GuestSession& order) {
   return guest;
 }
 
+Task<Result<uint64_t>> SimHypervisor::read_value(SimDaemon* daemon) {
+  const uint64_t id = history_.begin_read(loop_.now());
+  CO_TRY(const mem::BufChain data, co_await daemon->volume().read(0, mem::kPage, daemon->requests().token()));
+  uint64_t value = 0;
+  std::memcpy(&value, data.slices().front().data(), sizeof value);
+  history_.finish(id, value, loop_.now());
+  co_return value;
+}
+
 Task<Result<void>> SimHypervisor::write_and_read(SimDaemon* daemon, SimGuest* guest) {
   const CancelToken token = daemon->requests().token();
   const Time began = loop_.now();
   const bool was_replaced = guest->replaced;
-  const auto value = static_cast<std::byte>(world_.rng.next());
   CO_TRY(mem::Buf page, co_await pool_.alloc(mem::kPage));
-  std::ranges::fill(page.writable_bytes(), value);
+  std::ranges::fill(page.writable_bytes(), std::byte{1});
   const auto save = [guest, token](block::GuestTicket ticket) -> Result<void> {
     if (token.cancelled()) return Error(token.reason());
     guest->ticket = ticket;
@@ -104,13 +115,19 @@ Task<Result<void>> SimHypervisor::write_and_read(SimDaemon* daemon, SimGuest* gu
   };
   block::Guest front_end{*guest->ticket, save};
   CO_TRY(co_await daemon->guests().admit(&front_end, token));
+  // A guest must find what its predecessor wrote. If the read is refused, the write must be refused too.
+  if (guest->successes == 0) (void)co_await read_value(daemon);
+  if (token.cancelled()) co_return Error(token.reason());
+  const uint64_t value = history_.begin_write(loop_.now());
+  std::memcpy(page.writable(), &value, sizeof value);
   CO_TRY(co_await daemon->volume().write(0, std::move(page), token));
+  history_.finish(value, value, loop_.now());
   world_.check.that(!was_replaced, "a replaced guest on hypervisor {} writes again", number_);
   guest->first_success = std::min(guest->first_success, loop_.now());
   for (SimGuest& other : guests_) other.replaced |= &other != guest && other.first_success < began;
   CO_TRY(co_await loop_.sleep(milliseconds(200), token));
-  CO_TRY(const mem::BufChain data, co_await daemon->volume().read(0, mem::kPage, token));
-  world_.check.that(*data.slices().front().data() == value, "a guest on hypervisor {} reads another's data", number_);
+  CO_TRY(const uint64_t found, co_await read_value(daemon));
+  world_.check.that(found == value, "a guest on hypervisor {} reads another's data", number_);
   ++guest->successes;
   co_return Result<void>{};
 }

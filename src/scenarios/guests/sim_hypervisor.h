@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "scenarios/checkers/register_history.h"
 #include "scenarios/guests/sim_daemon.h"
 
 namespace cairn::scenarios {
@@ -32,8 +33,9 @@ struct SimGuest {
 
 class SimHypervisor {
  public:
-  // `guests` has those of all hypervisors.
-  SimHypervisor(ClusterWorld& world, uint32_t number, Id128 volume, std::deque<SimGuest>& guests);
+  // `guests` and `history` are shared by all hypervisors.
+  SimHypervisor(ClusterWorld& world, uint32_t number, Id128 volume, std::deque<SimGuest>& guests,
+                RegisterHistory& history);
   SimHypervisor(const SimHypervisor&) = delete;
   SimHypervisor& operator=(const SimHypervisor&) = delete;
   // Before the destruction.
@@ -52,11 +54,13 @@ class SimHypervisor {
   Task<void> serve(SimDaemon* daemon);
   SimGuest* accept(block::GuestSession& order);
   void stop_queues(block::GuestSession& session, SimGuest& guest);
+  Task<Result<uint64_t>> read_value(SimDaemon* daemon);
   Task<Result<void>> write_and_read(SimDaemon* daemon, SimGuest* guest);
 
   ClusterWorld& world_;
   const uint32_t number_;
   std::deque<SimGuest>& guests_;
+  RegisterHistory& history_;
   SimLoop loop_;
   Registry registry_;
   mem::Arena arena_;

@@ -53,6 +53,7 @@ class WriterScenario {
   std::optional<SingleVolumeNode> single_;
   std::vector<std::optional<VolumeNode>> members_;
   std::deque<SimGuest> guests_;
+  RegisterHistory history_;
   std::deque<SimHypervisor> hypervisors_;
 };
 
@@ -218,6 +219,11 @@ void WriterScenario::run_migrations() {
   check.that(world_.wait_until([&] { return owner->successes > 0; }, block::Takeovers::kRejoinTime),
              "a handover without faults takes as long as a takeover");
   for (int i = 0; i < 3 && check.ok(); ++i) {
+    if (rng_.chance(1, 4)) {
+      // It migrates before its first request. Its offer counts as a use of the volume.
+      owner = &guests_.emplace_back(SimGuest{.hypervisor = owner->hypervisor, .first_success = sim_.now()});
+      world_.coverage.hit("writers.idle_guest_migrated");
+    }
     owner = &disturb_handover(*owner, migrate(*owner));
     expect_progress(*owner);
     world_.coverage.hit("writers.migration_disturbed");
@@ -235,12 +241,13 @@ void WriterScenario::run_migrations() {
 RunOutcome WriterScenario::run() {
   Check& check = world_.check;
   for (const auto* name : {"writers.guest_refused", "writers.owner_kept_by_node", "writers.owner_kept_by_cluster",
-                           "writers.migration_failed", "writers.migration_disturbed"})
+                           "writers.migration_failed", "writers.migration_disturbed", "writers.idle_guest_migrated"})
     world_.coverage.expect(name);
   start_nodes();
   const Result<Id128> volume = create_volume();
   check.that(volume.has_value(), "the volume can't be created");
-  for (uint32_t i = 0; i < kHypervisors && volume; ++i) hypervisors_.emplace_back(world_, i, *volume, guests_);
+  for (uint32_t i = 0; i < kHypervisors && volume; ++i)
+    hypervisors_.emplace_back(world_, i, *volume, guests_, history_);
   for (int round = 0; round < 2 && check.ok(); ++round) {
     const SimGuest& owner = start_only_guest();
     for (int i = 0; i < 2 && check.ok(); ++i) disturb_owner(owner);
@@ -252,6 +259,7 @@ RunOutcome WriterScenario::run() {
   }
   if (check.ok()) run_migrations();
   for (SimHypervisor& hypervisor : hypervisors_) hypervisor.stop();
+  if (const auto violation = history_.violation()) check.fail("not linearizable:{}", *violation);
   for (const auto& machine : world_.machines) stop_node(*machine, ClusterMachine::End::kill);
   return outcome_of(check, plan_, sim_, world_.coverage);
 }
