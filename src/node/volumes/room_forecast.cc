@@ -18,6 +18,7 @@ Duration longest_wait_for(Room room) {
     case Room::available:
       return kUnexplainedRefusalTimeout;
     case Room::coming:
+    case Room::delayed:
       return kStuckMoveTimeout;
     case Room::possible:
       return RoomForecast::kMoveTimeout;

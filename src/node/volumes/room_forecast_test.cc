@@ -30,6 +30,32 @@ TEST(RoomForecast, AFullShardNeedsADestinationInItsOwnFailureDomain) {
   EXPECT_EQ(room_with_full({0, 1}), Room::none);
 }
 
+TEST(RoomForecast, AMoveThatNeedsAnAbsentNodeIsAwaitedUntilThatIsOut) {
+  for (const uint32_t nodes : {4U, 5U}) {
+    cluster::ModelCluster model = cluster::cluster_of(nodes, 4);
+    const engine::GroupId group(1);
+    const auto node_at = [&](size_t rank) { return model.map.locate(model.map.groups[1].replicas[rank])->node; };
+    const auto room_with_full = [&](size_t shards, bool one_lags = false) {
+      cluster::Survey survey = model.survey();
+      cluster::NodeReport& leader = *survey.nodes.at(node_at(0)).report;
+      for (cluster::ShardReport& shard : leader.shards) {
+        if (shards == 2 || shard.place == model.map.groups[1].replicas[0]) shard.used_bytes = shard.total_bytes;
+      }
+      for (cluster::ReplicaReport& replica : leader.replicas) {
+        if (one_lags) std::erase(replica.in_sync, model.map.groups[1].members[2]);
+      }
+      return SpaceOutlook(std::move(survey)).room_for(group);
+    };
+    EXPECT_EQ(room_with_full(2), Room::possible);
+    EXPECT_EQ(room_with_full(2, true), Room::delayed);
+    model.down[node_at(2)] = seconds(5);
+    EXPECT_EQ(room_with_full(1), Room::possible);
+    EXPECT_EQ(room_with_full(2), nodes == 4 ? Room::delayed : Room::possible);
+    model.down[node_at(2)] = seconds(3600);
+    EXPECT_EQ(room_with_full(2), nodes == 4 ? Room::none : Room::possible);
+  }
+}
+
 TEST(RoomForecast, ObjectChunksWaitInAClusterThatCanHaveNarrowVolumes) {
   control::ClusterMap map = cluster::ModelCluster(4, 3).map;
   const engine::ChunkId object_chunk{{1, 2, 3}};
@@ -54,6 +80,8 @@ TEST(RoomForecast, AWriteWaitsOnlyWhileAMoveCanHelp) {
   EXPECT_FALSE(waits_after({}, Room::none));
   EXPECT_TRUE(waits_after(seconds(1), Room::possible));
   EXPECT_FALSE(waits_after(RoomForecast::kMoveTimeout, Room::possible));
+  EXPECT_TRUE(waits_after(seconds(1), Room::delayed));
+  EXPECT_TRUE(waits_after(seconds(600), Room::delayed));
   EXPECT_TRUE(waits_after(seconds(1), Room::coming));
   EXPECT_TRUE(waits_after(seconds(600), Room::coming));
   EXPECT_TRUE(waits_after(seconds(1), Room::available));

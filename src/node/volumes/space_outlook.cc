@@ -75,7 +75,8 @@ block::PoolSurvey SpaceOutlook::of_pool(control::PoolId pool) const {
   return found;
 }
 
-bool SpaceOutlook::has_destination(engine::GroupId group, const cluster::ReplicaCondition& replica) const {
+SpaceOutlook::Destination SpaceOutlook::destination_of(engine::GroupId group,
+                                                       const cluster::ReplicaCondition& replica) const {
   const control::FailureDomain domain = survey_.map.rule_of(group).domain;
   const cluster::GroupCondition& condition = groups_[group.value];
   std::set<uint32_t> taken;
@@ -84,11 +85,50 @@ bool SpaceOutlook::has_destination(engine::GroupId group, const cluster::Replica
   taken.erase(topology_.domain_of(domain, replica.slot.device));
   // A surplus replica may be the destination.
   if (taken.size() >= condition.wanted) taken.clear();
-  return std::ranges::any_of(shards_, [&](const Shard& shard) {
-    return shard.report != nullptr && has_room_to_spare(*shard.report) &&
-           topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device) &&
-           !taken.contains(topology_.domain_of(domain, shard.slot.device));
-  });
+  Destination found = Destination::none;
+  for (const Shard& shard : shards_) {
+    if (shard.report == nullptr || !has_room_to_spare(*shard.report)) continue;
+    if (!topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device)) continue;
+    if (taken.contains(topology_.domain_of(domain, shard.slot.device))) continue;
+    if (topology_.node_of(shard.slot) == topology_.node_of(replica.slot)) return Destination::own_node;
+    found = Destination::other_node;
+  }
+  return found;
+}
+
+bool SpaceOutlook::fits_without_node_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const {
+  const control::FailureDomain domain = survey_.map.rule_of(group).domain;
+  std::set<uint32_t> domains;
+  for (const cluster::ReplicaCondition& other : groups_[group.value].replicas) {
+    if (!other.absent && other.slot != replica.slot) domains.insert(topology_.domain_of(domain, other.slot.device));
+  }
+  for (const Shard& shard : shards_) {
+    if (shard.report == nullptr || refuses_writes(*shard.report)) continue;
+    if (topology_.node_of(shard.slot) != topology_.node_of(replica.slot) &&
+        topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device))
+      domains.insert(topology_.domain_of(domain, shard.slot.device));
+  }
+  return domains.size() >= groups_[group.value].wanted;
+}
+
+// This follows the planner: no replica moves while another catches up, and none changes nodes while another is absent.
+Room SpaceOutlook::room_for_replica(engine::GroupId group, const cluster::ReplicaCondition& full) const {
+  const Destination destination = destination_of(group, full);
+  if (destination == Destination::none) return Room::none;
+  bool is_delayed = false;
+  for (const cluster::ReplicaCondition& other : groups_[group.value].replicas) {
+    if (other.leaving) continue;
+    if (!other.absent) {
+      const cluster::ShardReport* shard = shard_of(other).report;
+      is_delayed |= other.votes && !other.in_sync && !other.diverged && shard != nullptr && !refuses_writes(*shard);
+    } else if (destination == Destination::other_node && !fits_without_node_of(group, full)) {
+      // Its rebuild takes the only destination.
+      if (other.absent_for >= survey_.rebuild_after && !other.rebuild_suspended) return Room::none;
+      is_delayed = true;
+    }
+  }
+  if (is_delayed) return Room::delayed;
+  return shard_of(full).has_moving_group ? Room::coming : Room::possible;
 }
 
 Room SpaceOutlook::room_for(engine::GroupId group) const {
@@ -97,8 +137,7 @@ Room SpaceOutlook::room_for(engine::GroupId group) const {
   for (const cluster::ReplicaCondition& replica : groups_[group.value].replicas) {
     const Shard& shard = shard_of(replica);
     if (shard.report == nullptr || !refuses_writes(*shard.report)) continue;
-    if (!has_destination(group, replica)) return Room::none;
-    worst = std::max(worst, shard.has_moving_group ? Room::coming : Room::possible);
+    worst = std::max(worst, room_for_replica(group, replica));
   }
   return worst;
 }

@@ -14,6 +14,7 @@ namespace cairn::node {
 enum class Room : uint8_t {
   available,  // no shard of it is full
   coming,     // a group is moving off the full shard
+  delayed,    // its replica can move once another has returned or caught up
   possible,   // another shard could take its replica
   none,
 };
@@ -38,7 +39,10 @@ class SpaceOutlook {
   const Shard& shard_of(const cluster::ReplicaCondition& replica) const {
     return shards_[topology_.index_of(replica.slot)];
   }
-  bool has_destination(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
+  enum class Destination : uint8_t { none, other_node, own_node };
+  Destination destination_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
+  bool fits_without_node_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
+  Room room_for_replica(engine::GroupId group, const cluster::ReplicaCondition& full) const;
 
   const cluster::Survey survey_;
   const control::Topology topology_;
