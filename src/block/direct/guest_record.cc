@@ -106,10 +106,10 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
   co_return co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
 }
 
-kv::Mutation void_offer(Id128 volume, uint32_t new_layer) {
+kv::Mutation void_offer(Id128 volume, uint32_t nonce) {
   StoredOffer withdrawn{};
-  // Layer numbers grow, so no delayed batch expects this serial number.
-  withdrawn.serial = uint64_t{new_layer} << 32;
+  // No delayed batch expects this serial number.
+  withdrawn.serial = uint64_t{nonce} << 32;
   return {handover_key(volume), seal_guest_value(withdrawn)};
 }
 

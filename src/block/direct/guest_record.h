@@ -48,8 +48,9 @@ Task<Result<LoadedGuestRecord>> load_guest_record(client::Client& client, Id128 
 Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, LoadedGuestRecord before, GuestRecord after,
                                       client::CallContext context);
 
-// For the batch of a rollback, after which no saved guest matches the volume. `new_layer` is the volume's from then on.
-kv::Mutation void_offer(Id128 volume, uint32_t new_layer);
+// For the batch of a change after which a saved guest may not match the volume. `nonce` is not 0, and differs from
+// those of the volume's earlier changes.
+kv::Mutation void_offer(Id128 volume, uint32_t nonce);
 
 // For the manager: whether the last writer hands the volume over to `writer`, and so needs no time to return.
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

@@ -47,8 +47,8 @@ Error not_handed_over() {
   return {
       Errc::permission_denied,
       "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
-      "rolled back, another guest uses it, or the source's daemon was down: quit this QEMU, then boot the guest again, "
-      "or resume the source's guest if there is one"};
+      "rolled back or attached to a target, another guest uses it, or the source's daemon was down: quit this QEMU, "
+      "then boot the guest again, or resume the source's guest if there is one"};
 }
 
 }  // namespace

@@ -97,6 +97,17 @@ TEST_F(Handover, ARollbackVoidsTheOfferButASnapshotDoesNot) {
   }
 }
 
+TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
+  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
+  ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
+  ASSERT_TRUE(world_.run(&VolumeManager::detach, std::string("t"), std::string("v")));
+  EXPECT_FALSE(redeem(kCopy));
+  EXPECT_EQ(claim(source_), Errc::ok);
+  order_->offer(source_, kCopy);
+  ASSERT_EQ(sync(), Errc::ok);
+  EXPECT_TRUE(redeem(kCopy));
+}
+
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
   open_next_daemon();
   const GuestTicket unclaimed = *redeem(kCopy);

@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "base/typed_text.h"
+#include "block/direct/guest_record.h"
 #include "block/edit_steps.h"
 #include "block/targets/member_numbers.h"
 #include "block/targets/target_names.h"
+#include "control/cluster_map.h"
 
 namespace cairn::block {
 namespace {
@@ -97,6 +99,9 @@ Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, A
         TRY(const VolumeRecord member, find_volume(edit.next(), volume));
         TRY(add_member(edit, target, member.id, how.number, stale));
         TRY(check_exclusion(edit.next(), member, target, how.exclusive));
+        // The target's hosts can write, and a saved guest would not know.
+        if (client_.map().format >= control::kScaleFormat)
+          edit.receipt = void_offer(member.id, static_cast<uint32_t>(loop_.rng().next()) | 1U);
         if (!how.exclusive) return {};
         TRY(TargetRecord to, find_target(edit.next(), target));
         to.exclusive.insert(member.id);
