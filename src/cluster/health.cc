@@ -116,6 +116,13 @@ bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition
   return control::next_move(survey.map, load).value_or(std::nullopt).has_value();
 }
 
+// The planner knows nothing of a width that is only in the volume catalog.
+bool map_lacks_widths(const Survey& survey) {
+  return std::ranges::any_of(survey.nodes, [&](const auto& node) {
+    return node.second.report && node.second.report->widths_epoch > survey.map.epoch;
+  });
+}
+
 // Nobody may be told to delete data of which an absent device could have an intact copy.
 void qualify_cures_of_losses(const std::vector<GroupCondition>& groups, Health& health) {
   const auto lacks_one = [](const GroupCondition& group) {
@@ -183,7 +190,7 @@ Health health_of(const Survey& survey) {
       survey.map.is_cluster()
           ? etcd_stays_down || (at_rest && !next.map && (etcd_down || etcd_matches(survey.map, survey.etcd.members)))
           : (!health.is_redundant || (at_rest && !next.map)) && !single_node_has_work(survey, groups);
-  health.settled = health.healthy && idle && !audits;
+  health.settled = health.healthy && idle && !audits && (etcd_stays_down || !map_lacks_widths(survey));
   return health;
 }
 

@@ -38,6 +38,17 @@ Survey survey_of_election(Duration silent_for) {
   return survey;
 }
 
+TEST(Health, IsNotSettledUntilTheMapHasTheWidthsOfVolumes) {
+  Survey survey = cluster_of(3).survey();
+  NodeReport& manager = *survey.nodes.at(ModelCluster::node_id(1)).report;
+  for (const uint64_t epoch : {UINT64_MAX, survey.map.epoch + 1, survey.map.epoch}) {
+    manager.widths_epoch = epoch;
+    EXPECT_EQ(NodeReport::decode(manager.encode())->widths_epoch, epoch);
+    EXPECT_TRUE(health_of(survey).healthy);
+    EXPECT_EQ(health_of(survey).settled, epoch == survey.map.epoch);
+  }
+}
+
 TEST(Health, AvailableSpaceIsWhatFitsAfterReplication) {
   ModelCluster model = cluster_of(3);
   model.group_bytes = 0;

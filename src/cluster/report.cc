@@ -201,6 +201,7 @@ std::string NodeReport::encode() const {
   message.set_copied_bytes(copied_bytes);
   message.set_copying_ms(copying_for.ms());
   message.set_etcd_failing(etcd_failing);
+  message.set_widths_epoch(widths_epoch);
   message.set_volume_problem(volume_problem);
   message.set_volumes_pending(volumes_pending);
   message.set_full_directory(full_directory);
@@ -274,7 +275,8 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                     .etcd_failing = message.etcd_failing(),
                     .volume_problem = message.volume_problem(),
                     .volumes_pending = message.volumes_pending(),
-                    .full_directory = message.full_directory()};
+                    .full_directory = message.full_directory(),
+                    .widths_epoch = message.widths_epoch()};
   report.demoted = message.demoted();
   report.not_serving = message.not_serving();
   for (const proto::LinkFault& fault : message.link_faults()) {

@@ -143,6 +143,8 @@ struct NodeReport {
   std::vector<Alarm> alarms{};
   std::vector<DroppedReport> dropped{};
   std::vector<Id128> unheard{};  // see Witness::unheard()
+  // From the manager of narrow volumes: a map of this epoch has the widths of its catalog. UINT64_MAX: none has yet.
+  uint64_t widths_epoch = 0;
 
   bool operator==(const NodeReport&) const = default;
 

@@ -47,7 +47,9 @@ class NarrowVolumeTest(suite.unittest.TestCase):
                 self.assertEqual({disk.read(offset, 4096) for offset in old}, {new})
             self.assertIn("can only grow", node.cli("volume", "widen", "a", "2").stderr)
             node.answer("volume", "remove", "a")
+            node.answer("volume", "widen", "b", "2")
             cluster.wait_healthy()
+            self.assertGreaterEqual(len(node.answer("volume", "show", "b")["groups"]), 2)
 
             def leading_node():
                 return cluster.any().answer("volume", "show", "clone").get("leading_node")

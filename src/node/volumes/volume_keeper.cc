@@ -149,6 +149,7 @@ void VolumeKeeper::add_health(cluster::NodeReport& report) const {
     report.volume_problem = health.error().message();
     report.volumes_pending = health.code() != Errc::no_space;  // no_space: there are too many gateways
   }
+  if (running_) report.widths_epoch = placer_.widths_epoch(manager_);
   if (auto alarm = loss_alarm()) report.alarms.push_back(*std::move(alarm));
 }
 

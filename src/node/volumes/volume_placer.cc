@@ -59,9 +59,15 @@ Task<block::PoolSurvey> VolumePlacer::survey_pool(control::PoolId pool) {
   co_return outlook_->of_pool(pool);
 }
 
+uint64_t VolumePlacer::widths_epoch(const block::VolumeManager& manager) const {
+  if (manager.catalog().windows().empty()) return 0;
+  // Groups never merge, so nobody must wait for a width that would need too many.
+  if (widening_result_ != Errc::no_space && !manager.missing_widths().empty()) return UINT64_MAX;
+  return node_.parts.first().storage().groups().map().epoch;
+}
+
 // It also looks unasked: a new manager inherits widths, and a restored map may have lost some.
 Task<void> VolumePlacer::request_widths(const block::VolumeManager* manager) {
-  Errc last_result = Errc::ok;
   while (!scope_.token().cancelled()) {
     width_raised_.reset();
     if (const std::vector<block::WindowWidth> widths = manager->missing_widths(); !widths.empty()) {
@@ -71,8 +77,10 @@ Task<void> VolumePlacer::request_widths(const block::VolumeManager* manager) {
         return cluster::MapChange([&widths](control::ClusterMap& map) { return widen_windows(map, widths); });
       };
       const Result<void> done = co_await cluster_.reconfigure(prepare);
-      if (std::exchange(last_result, done.code()) != done.code() && !done)
+      if (std::exchange(widening_result_, done.code()) != done.code() && !done)
         LOG(warn, "volumes have fewer groups than their width; retrying: {}", done.error().message());
+    } else {
+      widening_result_ = Errc::ok;
     }
     Deadline later(node_.home(), node_.home().now() + kWidthRetryInterval, scope_.token());
     (void)co_await width_raised_.wait(later.token());

@@ -21,6 +21,8 @@ class VolumePlacer final : public block::PoolSurveyor {
 
   void start(const block::VolumeManager& manager);
   Task<void> close() { return scope_.close(); }
+  // As in cluster::NodeReport.
+  uint64_t widths_epoch(const block::VolumeManager& manager) const;
 
   Task<block::PoolSurvey> survey_pool(control::PoolId pool) override;
   void on_width_raised() override { width_raised_.set(); }
@@ -36,6 +38,7 @@ class VolumePlacer final : public block::PoolSurveyor {
   Time surveyed_{};
   Semaphore surveying_;
   RoomForecast forecast_;
+  Errc widening_result_ = Errc::ok;  // of the last attempt
   Event width_raised_;
   Event write_refused_;
   Scope scope_;
