@@ -13,7 +13,7 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
+constexpr std::string_view kAlgorithm = remote::kSignatureAlgorithm;
 
 std::string hex(std::span<const std::byte> bytes) { return to_hex(bytes); }
 
@@ -36,21 +36,6 @@ std::string_view trim(std::string_view text) {
   while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
   while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
   return text;
-}
-
-// Inner runs of blanks count as one space.
-void append_canonical_value(std::string& out, std::string_view value) {
-  value = trim(value);
-  bool blank = false;
-  for (const char c : value) {
-    if (c == ' ' || c == '\t') {
-      blank = true;
-      continue;
-    }
-    if (blank) out.push_back(' ');
-    blank = false;
-    out.push_back(c);
-  }
 }
 
 bool parse_signed_headers(std::string_view text, Authorization& out) {
@@ -181,15 +166,7 @@ void append_canonical_query(std::string& out, const AuthRequest& request, bool p
   std::optional<QueryParameters> storage;
   const QueryParameters* const parameters = request.parameters(storage);
   if (parameters == nullptr) return;
-  std::vector<std::pair<std::string, std::string>> pairs;
-  pairs.reserve(parameters->size());
-  for (const auto& [name, value] : *parameters) {
-    if (presigned && name == "X-Amz-Signature") continue;
-    pairs.emplace_back(uri_encode(name, false), uri_encode(value, false));
-  }
-  if (!std::ranges::is_sorted(pairs)) std::ranges::sort(pairs);
-  for (const auto& [name, value] : pairs) out.append(name).append("=").append(value).append("&");
-  if (!pairs.empty()) out.pop_back();
+  remote::append_canonical_query(out, *parameters, presigned);
 }
 
 std::string canonical_request(const Authorization& authorization, const AuthRequest& request,
@@ -207,7 +184,7 @@ std::string canonical_request(const Authorization& authorization, const AuthRequ
       if (header != name) continue;
       if (!first) out.push_back(',');
       first = false;
-      append_canonical_value(out, name == "host" && host ? *host : value);
+      remote::append_canonical_value(out, name == "host" && host ? *host : value);
     }
     out.append("\n");
   }
@@ -278,11 +255,6 @@ const QueryParameters* AuthRequest::parameters(std::optional<QueryParameters>& s
 
 std::string Authorization::scope() const { return fmt::format("{}/{}/{}/aws4_request", date, region, service); }
 
-std::string format_amz_timestamp(int64_t unix_s) {
-  const http::CivilTime t = http::to_civil(unix_s);
-  return fmt::format("{:04}{:02}{:02}T{:02}{:02}{:02}Z", t.year, t.month, t.day, t.hour, t.minute, t.second);
-}
-
 S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& request) {
   std::optional<QueryParameters> storage;
   const QueryParameters* const parameters = request.parameters(storage);
@@ -324,18 +296,13 @@ S3Result<void> check_time(const Authorization& authorization, int64_t now_unix_s
 }
 
 Sha256 signing_key(std::string_view secret_key, const Authorization& authorization) {
-  const std::string start = "AWS4" + std::string(secret_key);
-  const Sha256 date = hmac_sha256(std::as_bytes(std::span(start)), authorization.date);
-  const Sha256 region = hmac_sha256(date, authorization.region);
-  const Sha256 service = hmac_sha256(region, authorization.service);
-  return hmac_sha256(service, "aws4_request");
+  return remote::derive_signing_key(secret_key, authorization.date, authorization.region, authorization.service);
 }
 
 std::string compute_signature(const Sha256& key, const Authorization& authorization, const AuthRequest& request,
                               std::optional<std::string_view> host) {
-  const std::string text = fmt::format("{}\n{}\n{}\n{}", kAlgorithm, authorization.timestamp, authorization.scope(),
-                                       hex(sha256(canonical_request(authorization, request, host))));
-  return hex(hmac_sha256(key, text));
+  return remote::sign_canonical_request(key, authorization.timestamp, authorization.scope(),
+                                        canonical_request(authorization, request, host));
 }
 
 S3Result<void> verify(const Sha256& key, const Authorization& authorization, const AuthRequest& request,

@@ -14,6 +14,7 @@
 #include "base/sha256.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/uri.h"
+#include "remote/signature.h"
 
 namespace cairn::s3 {
 
@@ -74,8 +75,7 @@ std::string compute_signature(const Sha256& key, const Authorization& authorizat
 S3Result<void> verify(const Sha256& key, const Authorization& authorization, const AuthRequest& request,
                       std::span<const std::string> public_hosts = {});
 
-// "20130524T000000Z"; http::parse_basic_iso8601 reads it.
-std::string format_amz_timestamp(int64_t unix_s);
+using remote::format_amz_timestamp;
 
 // The chain of signatures over the chunks of an aws-chunked body ("Signature calculations for the Authorization header:
 // transferring payload in multiple chunks").

@@ -7,13 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "remote/uri.h"
+
 namespace cairn::s3 {
 
-// Encodes every byte but the unreserved ones (RFC 3986 section 2.3) with upper-case digits; "/" too unless kept. This
-// is UriEncode of the signature's definition, and the encoding-type=url of listings.
-std::string uri_encode(std::string_view text, bool keep_slash);
-// None when a "%" isn't followed by two digits. "+" becomes a space only where asked (query strings, not paths).
-std::optional<std::string> uri_decode(std::string_view text, bool plus_is_space);
+using remote::uri_decode;
+using remote::uri_encode;
 
 // Decoded names and values in the order they came; a parameter without "=" has an empty value.
 using QueryParameters = std::vector<std::pair<std::string, std::string>>;
