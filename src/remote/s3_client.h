@@ -84,6 +84,8 @@ struct PutOptions {
   Headers headers{};  // content-type, x-amz-meta-*, if-none-match and the like; some servers ignore conditions
   Tags tags{};
   std::optional<Retention> retention{};
+  // The body carries its own MAC, so a CRC may protect the upload instead of the much slower MD5.
+  bool authenticated = false;
 };
 
 struct WriteResult {

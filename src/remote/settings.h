@@ -31,6 +31,9 @@ struct Location {
   bool operator==(const Location&) const = default;
 };
 
+// 1 to 63 letters, digits, ".", "-" or "_", starting with a letter or digit: the rule for remotes, buckets and regions.
+bool is_valid_name(std::string_view name);
+
 // Errors of these three: invalid_argument.
 Result<Location> parse_url(std::string_view url);
 // Checks everything except the name.

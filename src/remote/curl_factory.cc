@@ -1,0 +1,38 @@
+#include "remote/curl_factory.h"
+
+#include <map>
+#include <string>
+
+#include "remote/curl/curl_transport.h"
+#include "remote/http/http_client.h"
+
+namespace cairn::remote {
+namespace {
+
+class CurlFactory final : public ClientFactory {
+ public:
+  CurlFactory(TransferThreads& threads, Reactor& reactor) : threads_(threads), reactor_(reactor) {}
+
+  Result<std::unique_ptr<S3Client>> open(const Settings& settings) override {
+    TRY(validate(settings));
+    return make_http_client(Requester({reactor_, wall_clock_, traits_[settings.url]}, settings,
+                                      std::make_unique<CurlTransport>(threads_, reactor_, settings)));
+  }
+
+ private:
+  TransferThreads& threads_;
+  Reactor& reactor_;
+  SystemWallClock wall_clock_;
+  std::map<std::string, ServerTraits> traits_;  // by URL
+};
+
+}  // namespace
+
+TransferPool::TransferPool() : threads_(std::make_unique<TransferThreads>()) {}
+TransferPool::~TransferPool() = default;
+
+std::unique_ptr<ClientFactory> make_curl_factory(TransferPool& pool, Reactor& reactor) {
+  return std::make_unique<CurlFactory>(pool.threads(), reactor);
+}
+
+}  // namespace cairn::remote
