@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/units.h"
 #include "client/testing/memory_client.h"
 #include "mem/arena.h"
 #include "reactor/testing/test_loop.h"
