@@ -16,9 +16,14 @@ Result<void> check_size(uint64_t bytes, uint32_t block_bytes);
 // `what` names the feature that needs cluster format 3. Errors: condition_failed.
 Result<void> require_format_3(const client::Client& client, std::string_view what);
 
+// A hidden volume of a backup job (manager/staged_volumes.h).
+inline bool is_staged(const VolumeRecord& volume) { return volume.name.starts_with('.'); }
+// A snapshot with a label of this prefix and a remote's name can be removed only together with its volume.
+inline constexpr std::string_view kHoldLabelPrefix = "cairn/hold.";
+
 // No name has a colon.
 inline constexpr std::string_view kVolumeIdPrefix = "id:";
-// By its name, or by that prefix and its id. Errors: not_found.
+// By its name, or by that prefix and its id. Errors: not_found, also for a staged volume.
 Result<VolumeRecord> find_volume(const Catalog& catalog, std::string_view name);
 Result<TargetRecord> find_target(const Catalog& catalog, std::string_view name);
 

@@ -49,6 +49,7 @@
 #include "block/manager/manager_term.h"
 #include "block/manager/number_guard.h"
 #include "block/manager/requests.h"
+#include "block/manager/staged_volumes.h"
 #include "block/manager/target_edits.h"
 #include "block/manager/volume_edits.h"
 #include "block/manager/volume_resizer.h"
@@ -152,6 +153,8 @@ class VolumeManager final : public CatalogKeeper {
   // The volume becomes what it was; what was written since is lost unless there is another snapshot of it.
   Task<Result<void>> roll_back(std::string volume, std::string snapshot, CallContext context);
 
+  StagedVolumes& staged() { return staged_; }
+
   using TargetSettings = block::TargetSettings;
   Task<Result<void>> create_target(std::string name, TargetSettings settings, CallContext context);
   Task<Result<void>> update_target(std::string name, Revise<TargetSettings> revise, CallContext context);
@@ -207,6 +210,7 @@ class VolumeManager final : public CatalogKeeper {
   ChangeQueue changes_;
   VolumeWidths widths_;
   VolumeEdits volumes_;
+  StagedVolumes staged_;
   TargetEdits targets_;
   InitiatorEdits initiators_;
   VolumeResizer resizer_;

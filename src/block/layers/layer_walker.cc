@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "block/catalog/pagers.h"
-#include "block/layers/parallel_calls.h"
 #include "block/layers/pool_groups.h"
+#include "block/parallel_calls.h"
 
 namespace cairn::block {
 namespace {

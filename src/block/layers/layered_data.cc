@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "block/layers/mapped_chunks.h"
-#include "block/layers/parallel_calls.h"
+#include "block/parallel_calls.h"
 #include "client/losses.h"
 
 namespace cairn::block {

@@ -72,7 +72,7 @@ Task<Result<VolumeSalvage::Plan>> VolumeSalvage::plan() {
   CO_TRY(source, find(request_.source));
   if (source.layer.family != family) co_return salvage_source_changed();
   for (const auto& [name, other] : manager_.catalog().volumes) {
-    if (other.layer.family == family && other.id != source.id) plan.relatives.push_back(name);
+    if (other.layer.family == family && other.id != source.id && !is_staged(other)) plan.relatives.push_back(name);
   }
   for (auto& [number, layer] : plan.layers)
     layer.is_doubtful = !plan.relatives.empty() || !source.source.empty() || number > source.layer.number;

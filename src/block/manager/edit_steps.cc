@@ -53,9 +53,11 @@ Result<void> check_name(std::string_view what, std::string_view name) {
 }
 
 Result<VolumeRecord> find_volume(const Catalog& catalog, std::string_view name) {
-  if (const auto at = catalog.volumes.find(name); at != catalog.volumes.end()) return at->second;
+  if (const auto at = catalog.volumes.find(name); at != catalog.volumes.end() && !is_staged(at->second))
+    return at->second;
   const auto id = name.starts_with(kVolumeIdPrefix) ? Id128::parse(name.substr(kVolumeIdPrefix.size())) : std::nullopt;
-  if (const VolumeRecord* volume = id ? catalog.find(*id) : nullptr) return *volume;
+  if (const VolumeRecord* volume = id ? catalog.find(*id) : nullptr; volume != nullptr && !is_staged(*volume))
+    return *volume;
   return Error(Errc::not_found, fmt::format("there is no volume '{}'", name));
 }
 

@@ -23,6 +23,23 @@ Result<SnapshotRecord> find_snapshot(const Catalog& catalog, const VolumeRecord&
   return at->second;
 }
 
+Result<void> check_not_held(const VolumeRecord& volume, const SnapshotRecord& snapshot) {
+  for (const auto& [label, value] : snapshot.labels) {
+    if (!label.starts_with(kHoldLabelPrefix)) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("snapshot '{}@{}' is held for incremental backups to remote '{}': make a newer backup, "
+                             "or remove the snapshot's label '{}'",
+                             volume.name, snapshot.name, label.substr(kHoldLabelPrefix.size()), label));
+  }
+  return {};
+}
+
+// Also finds a staged volume by name, since a recovery of the catalog can leave one without its job.
+Result<VolumeRecord> find_removable_volume(const Catalog& catalog, const std::string& name) {
+  if (const auto at = catalog.volumes.find(name); at != catalog.volumes.end()) return at->second;
+  return find_volume(catalog, name);
+}
+
 // What the volume has now stays in its present layer, and it goes on in a new one.
 Result<void> freeze_layer(CatalogEdit& edit, VolumeRecord volume) {
   edit.pauses.insert(volume.id);
@@ -151,7 +168,7 @@ Task<Result<void>> VolumeEdits::label(std::string name, Revise<ResourceLabels> r
 Task<Result<void>> VolumeEdits::remove(std::string name, bool with_snapshots, CallContext context) {
   return changes_.change(
       [name = std::move(name), with_snapshots](CatalogEdit& edit) -> Result<void> {
-        TRY(const VolumeRecord volume, find_volume(edit.next(), name));
+        TRY(const VolumeRecord volume, find_removable_volume(edit.next(), name));
         const Id128 id = volume.id;
         const std::vector<const SnapshotRecord*> snapshots = edit.next().snapshots_of(id);
         if (!snapshots.empty() && !with_snapshots) {
@@ -223,6 +240,7 @@ Task<Result<void>> VolumeEdits::remove_snapshot(std::string volume, std::string 
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord of, find_volume(edit.next(), volume));
         TRY(const SnapshotRecord gone, find_snapshot(edit.next(), of, snapshot));
+        TRY(check_not_held(of, gone));
         edit.erase(gone);
         return {};
       },

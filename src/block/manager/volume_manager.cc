@@ -31,6 +31,7 @@ VolumeManager::VolumeManager(const Context& context)
       changes_(loop_, term_, committer_, numbers_, backup_, change_lock_, [this] { cleaner_.look(); }),
       widths_(client_, changes_, context.surveyor),
       volumes_(loop_, client_, context.wall, changes_, numbers_, widths_),
+      staged_(loop_, client_, context.wall, changes_, numbers_, widths_),
       targets_(loop_, client_, changes_, numbers_),
       initiators_(loop_, client_, term_, changes_, change_lock_),
       resizer_(loop_, client_, context.pool, term_, changes_, initiators_, resize_lock_),

@@ -10,7 +10,7 @@
 
 #include "block/cluster/cluster_records.h"
 #include "block/layers/mapped_chunks.h"
-#include "block/layers/parallel_calls.h"
+#include "block/parallel_calls.h"
 #include "block/volumes/read_interrupter.h"
 #include "control/cluster_map.h"
 #include "engine/geometry.h"

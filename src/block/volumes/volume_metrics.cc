@@ -7,6 +7,8 @@
 #include <tuple>
 #include <vector>
 
+#include "block/edit_steps.h"
+
 namespace cairn::block {
 namespace {
 
@@ -24,7 +26,8 @@ std::vector<Used> used_volumes(const Catalog& catalog, const Activities& activit
   std::vector<Used> used;
   for (const auto& [name, volume] : catalog.volumes) {
     const auto at = activities.volumes.find(volume.id);
-    if (at != activities.volumes.end()) used.push_back({name, volume.created_unix_ns, &at->second});
+    if (at != activities.volumes.end() && !is_staged(volume))
+      used.push_back({name, volume.created_unix_ns, &at->second});
   }
   std::ranges::sort(used, {}, [](const Used& one) { return std::tie(one.created_unix_ns, one.name); });
   return used;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/edit_steps.h"
 #include "block/pool_losses.h"
 #include "client/outages.h"
 #include "node/faults/fault_detector.h"
@@ -158,8 +159,17 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
   const block::PoolLosses losses(storage_.client());
   if (losses.empty()) return std::nullopt;
   const block::Catalog& catalog = manager_.catalog();
+  std::optional<Alarm> of_staged;
   for (const auto& [name, volume] : catalog.volumes) {
     if (!losses.affect(catalog.chain(volume.layer))) continue;
+    if (block::is_staged(volume)) {
+      of_staged = Alarm{.code = "volume_data_lost",
+                        .what = fmt::format("the temporary volume {} of a backup job may have lost data", name),
+                        .danger = "the job fails; a standby can't be promoted until it has applied another backup",
+                        .cure = "find the job with cairn backup jobs, cancel it, and start it again",
+                        .unhealthy = false};
+      continue;
+    }
     return Alarm{
         .code = "volume_data_lost",
         .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
@@ -169,7 +179,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
                             name),
         .unhealthy = false};
   }
-  return std::nullopt;
+  return of_staged;
 }
 
 void VolumeKeeper::on_map() {

@@ -8,6 +8,7 @@
 #include "admin/requests/page.h"
 #include "admin/routes/activity/volume_figures.h"
 #include "admin/routes/volumes/volume_routes.h"
+#include "block/edit_steps.h"
 
 namespace cairn::admin {
 
@@ -75,7 +76,7 @@ Task<Response> ActivityRoutes::volume_activity(const Call& call) {
   if (!only) co_return error_response(only.error());
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id) continue;
+    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     const auto at = activities.volumes.find(volume.id);
     if ((at == activities.volumes.end() && !*only) || !page->take(name)) continue;
     json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);

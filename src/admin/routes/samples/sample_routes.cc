@@ -108,7 +108,7 @@ Task<Response> SampleRoutes::busiest_volumes(const Call& /*call*/) {
   for (const auto& [id, activity] : after.volumes) {
     const VolumeGain gain = gain_of(before, after, id);
     const block::VolumeRecord* volume = gain.operations() == 0 ? nullptr : volumes.catalog().find(id);
-    if (volume != nullptr) busy.emplace_back(volume->name, gain);
+    if (volume != nullptr && !block::is_staged(*volume)) busy.emplace_back(volume->name, gain);
   }
   const size_t active = busy.size();
   keep_busiest(

@@ -287,6 +287,7 @@ Task<Response> VolumeRoutes::list_volumes(const Call& call) {
   const auto is_target = [&](const auto& place) { return place.first == target; };
   json list = json::array();
   for (const auto& [name, volume] : volumes.catalog().volumes) {
+    if (block::is_staged(volume)) continue;
     if (!page->has_labels(volume.labels) || !page->passes("pool", volumes.pool_of(volume))) continue;
     if (target && std::ranges::none_of(volumes.catalog().places_of(volume.id), is_target)) continue;
     if (page->take(name)) list.push_back(record_json(volume, volumes));
@@ -436,7 +437,7 @@ Task<Response> VolumeRoutes::list_snapshots(const Call& call) {
   if (!only) co_return error_response(only.error());
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id) continue;
+    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     for (const auto* snapshot : catalog.snapshots_of(volume.id)) {
       // A space sorts before all characters of a name, and '@' does not.
       if (page->has_labels(snapshot->labels) && page->take(name + "@" + snapshot->name, name + " " + snapshot->name))

@@ -27,6 +27,26 @@ TEST_F(VolumeApiTest, AWidthIsANumberOfGroupsOrAll) {
   EXPECT_EQ(create("all").status, 201);
 }
 
+TEST_F(VolumeApiTest, AStagedVolumeIsHiddenAndCanOnlyBeRemoved) {
+  control::ClusterMap map = world_.client.map();
+  map.format = control::kScaleFormat;
+  world_.client.set_map(map);
+  block::StagedVolumes* staged = &world_.manager->staged();
+  const block::StagedContent content{.job = Id128{{1}}, .backup = "b", .bytes = 4096};
+  const client::CallContext context;
+  const Id128 id = world_.loop.run(&block::StagedVolumes::begin_restore, staged, content, context).value().volume;
+  ASSERT_TRUE(world_.loop.run(&block::StagedVolumes::complete_restore, staged, id, content, context));
+  const std::string name = world_.manager->catalog().find(id)->name;
+  EXPECT_EQ(get("/v1/volumes")["volumes"], json::array());
+  EXPECT_EQ(get("/v1/snapshots")["snapshots"], json::array());
+  for (const std::string& given : {name, "id:" + id.to_string()}) {
+    EXPECT_EQ(call("GET", "/v1/volumes/" + given).status, 404);
+    EXPECT_THAT(post("/v1/volumes/" + given + "/rename", {{"name", "v"}}), HasSubstr("404"));
+    EXPECT_THAT(post("/v1/volumes", {{"name", "v"}, {"clone_of", given}}), HasSubstr("404"));
+  }
+  EXPECT_TRUE(world_.run(&block::VolumeManager::remove, name, true));
+}
+
 TEST_F(VolumeApiTest, AVolumeTellsWhereItIsServed) {
   EXPECT_EQ(post("/v1/volumes", {{"name", "first"}, {"bytes", 4096}}), "201 ");
   const auto made = call("POST", "/v1/volumes", R"({"name": "vm", "bytes": 8388608, "block_bytes": 4096})");
