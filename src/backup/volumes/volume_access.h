@@ -1,0 +1,36 @@
+// VolumeAccess: how one call of the volume driver reaches the block layer. It retries through elections and overload.
+#pragma once
+
+#include <memory>
+#include <type_traits>
+
+#include "backup/volumes/volume_backup.h"
+#include "block/volume.h"
+
+namespace cairn::backup {
+
+struct VolumeAccess : VolumeServices {
+  Environment environment;
+  CancelToken cancel;
+
+  client::CallContext context() const;
+  // Repeats `call(context)`, which is idempotent, until Tuning::retry_timeout or the end of the manager's term.
+  template <typename Call>
+  std::invoke_result_t<Call, client::CallContext> retry(Call call) const {
+    const Time until = environment.loop.now() + environment.tuning.retry_timeout;
+    while (true) {
+      CO_TRY(check_running());
+      auto result = co_await call(context());
+      if (result) co_return result;
+      if (!co_await wait_to_retry(result.code(), until)) co_return result;
+    }
+  }
+  // In a cluster, this node's gateway may learn of a new volume later than its manager.
+  Task<Result<std::shared_ptr<block::Volume>>> open(Id128 volume) const;
+
+ private:
+  Result<void> check_running() const;
+  Task<bool> wait_to_retry(Errc code, Time until) const;
+};
+
+}  // namespace cairn::backup
