@@ -48,6 +48,7 @@ struct Tuning {
   Duration standby_poll = seconds(60);   // for new backups
   Duration retry_timeout = seconds(60);  // without progress, after which a job fails
   PlantedBug planted_bug = PlantedBug::none;
+  size_t prune_batch_packs = 16384;
 };
 
 // Copied freely. What it refers to outlives the module's objects, which all belong to the loop's thread.

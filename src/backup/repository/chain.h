@@ -39,6 +39,7 @@ struct PruneResult {
 };
 
 // Calls do not overlap. After an error, only close() may be called.
+// distrust(), remove() and prune() are refused between begin() and commit().
 class Chain {
  public:
   virtual ~Chain() = default;

@@ -32,7 +32,7 @@ struct BackupListing {
 
 struct Damage {
   std::string cause{};  // names the object
-  KeyRange keys{};      // that cannot be restored
+  KeyRange keys{};      // that cannot be restored; none (begin == end) if only the pack table is damaged
 };
 
 struct Verification {

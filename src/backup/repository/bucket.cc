@@ -1,0 +1,193 @@
+#include "backup/repository/bucket.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::backup::repo {
+
+const remote::ListEntry* StoredObject::original() const {
+  const auto found =
+      std::find_if(versions.rbegin(), versions.rend(), [](const auto& version) { return !version.is_delete_marker; });
+  return found == versions.rend() ? nullptr : &*found;
+}
+
+Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client> client, const MasterKey& key,
+               const Repository::Options& options)
+    : environment_(environment),
+      client_(std::move(client)),
+      key_(key),
+      as_of_unix_ns_(options.as_of_unix_ns),
+      cancel_(options.cancel),
+      progress_(options.progress) {}
+
+// The client retries too, but a failure here costs all the work since the last checkpoint.
+template <typename T, typename Request>
+Task<Result<T>> Bucket::with_retries(CancelToken cancel, Request request) {
+  constexpr int kAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    Result<T> result = co_await request();
+    if (result.code() != Errc::unavailable || attempt == kAttempts) co_return std::move(result);
+    CO_TRY(co_await environment_.loop.sleep(environment_.tuning.tick * attempt / 4, cancel));
+  }
+}
+
+Result<void> Bucket::check_writable() const {
+  if (as_of_unix_ns_ != 0) return Error(Errc::invalid_argument, "a past state of a remote is read-only; omit --as-of");
+  return {};
+}
+
+Task<Result<void>> Bucket::connect() {
+  auto versioning = co_await client_->versioning(cancel_);
+  // Credentials that may only access objects are enough for a bucket without versions.
+  if (!versioning && (versioning.code() != Errc::permission_denied || as_of_unix_ns_ != 0))
+    co_return std::move(versioning).error();
+  versioned_ = versioning && *versioning != remote::Versioning::off;
+  if (as_of_unix_ns_ != 0 && !versioned_) {
+    co_return Error(Errc::invalid_argument, "the bucket has no versioning, so it keeps no past state; omit --as-of");
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> Bucket::refresh() {
+  CO_TRY(refreshed_unix_s_,
+         co_await with_retries<int64_t>(cancel_, [&] { return client_->server_time_unix_s(cancel_); }));
+  refreshed_at_ = environment_.loop.now();
+  if (!versioned_) co_return Result<void>();
+  auto lock =
+      co_await with_retries<remote::LockConfiguration>(cancel_, [&] { return client_->lock_configuration(cancel_); });
+  if (!lock) co_return std::move(lock).error().with_context("cannot read the bucket's object lock configuration");
+  lock_ = *lock;
+  co_return Result<void>();
+}
+
+int64_t Bucket::server_unix_s() const {
+  return refreshed_unix_s_ + (environment_.loop.now() - refreshed_at_).ms() / 1000;
+}
+
+int64_t Bucket::lock_period_s() const {
+  constexpr int64_t kMaxDays = 36'525;  // keeps dates in nanoseconds from overflowing
+  return lock_.enabled ? std::min<int64_t>(lock_.default_days, kMaxDays) * 86400 : 0;
+}
+
+std::optional<remote::Retention> Bucket::pack_retention() const {
+  if (lock_period_s() == 0) return std::nullopt;
+  return remote::Retention{lock_.default_mode, server_unix_s() + lock_period_s() * 3 / 2};
+}
+
+Task<Result<void>> Bucket::put(std::string name, remote::Body body, remote::PutOptions options, CancelToken cancel) {
+  CO_TRY(check_writable());
+  CO_TRY(co_await with_retries<remote::WriteResult>(cancel, [&] { return client_->put(name, body, options, cancel); }));
+  if (progress_ != nullptr) progress_->transferred_bytes += body.size();
+  co_return Result<void>();
+}
+
+Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions options) {
+  auto result = co_await with_retries<remote::GetResult>(cancel_, [&] { return client_->get(name, options, cancel_); });
+  if (result && progress_ != nullptr) progress_->transferred_bytes += result->body.size();
+  co_return std::move(result);
+}
+
+Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
+  auto page = co_await with_retries<remote::ListPage>(
+      cancel_, [&] { return versioned_ ? client_->list_versions(options, cancel_) : client_->list(options, cancel_); });
+  if (page && as_of_unix_ns_ != 0) {
+    std::erase_if(page->entries,
+                  [&](const auto& entry) { return entry.modified_unix_s > as_of_unix_ns_ / seconds(1).ns; });
+  }
+  co_return std::move(page);
+}
+
+Task<Result<StoredObject>> Bucket::find(std::string name) {
+  ObjectLister lister(*this, name);
+  CO_TRY(auto first, co_await lister.next());
+  if (first && first->name == name) co_return std::move(*first);
+  co_return StoredObject{.name = std::move(name)};
+}
+
+Task<Result<bool>> Bucket::remove(const StoredObject& object) {
+  CO_TRY(check_writable());
+  for (const remote::ListEntry& version : object.versions) {
+    auto removed = co_await with_retries<remote::WriteResult>(
+        cancel_, [&] { return client_->remove(object.name, {.version_id = version.version_id}, cancel_); });
+    if (removed.code() == Errc::permission_denied && lock_.enabled) co_return false;
+    if (!removed) co_return std::move(removed).error();
+  }
+  co_return true;
+}
+
+Task<Result<void>> Bucket::retain(const remote::ListEntry& version, int64_t needed_unix_s) {
+  ASSERT(lock_period_s() > 0);
+  CO_TRY(const auto current, co_await with_retries<std::optional<remote::Retention>>(cancel_, [&] {
+           return client_->get_retention(version.key, version.version_id, cancel_);
+         }));
+  if (current && current->until_unix_s >= needed_unix_s) co_return Result<void>();
+  remote::Retention wanted = *pack_retention();
+  wanted.until_unix_s = std::max(wanted.until_unix_s, needed_unix_s);
+  // Servers refuse to change the mode of a retention that is in force.
+  if (current && current->until_unix_s >= server_unix_s()) wanted.mode = current->mode;
+  auto extended = co_await with_retries<void>(
+      cancel_, [&] { return client_->put_retention(version.key, version.version_id, wanted, cancel_); });
+  if (!extended) co_return std::move(extended).error().with_context("cannot extend the object lock");
+  co_return Result<void>();
+}
+
+Task<Result<std::optional<StoredObject>>> ObjectLister::next() {
+  // The versions of a page's last object may continue on the next page.
+  while (listed_.size() < 2 && !ended_) {
+    CO_TRY(remote::ListPage page, co_await bucket_.list_page(options_));
+    for (remote::ListEntry& entry : page.entries) {
+      if (!entry.key.starts_with(options_.prefix) || (!listed_.empty() && entry.key < listed_.back().name)) {
+        co_return Error(Errc::protocol_error,
+                        "the server does not list keys by prefix in ascending order; use a general-purpose bucket");
+      }
+      if (listed_.empty() || listed_.back().name != entry.key) listed_.push_back({.name = entry.key});
+      listed_.back().versions.push_back(std::move(entry));
+    }
+    ended_ = page.cursor.empty();
+    options_.cursor = std::move(page.cursor);
+  }
+  std::optional<StoredObject> object;
+  if (!listed_.empty()) {
+    object = std::move(listed_.front());
+    listed_.pop_front();
+  }
+  co_return std::move(object);
+}
+
+Task<Result<std::vector<StoredObject>>> ObjectLister::next_batch(size_t limit) {
+  std::vector<StoredObject> batch;
+  while (batch.size() < limit) {
+    CO_TRY(auto object, co_await next());
+    if (!object) break;
+    batch.push_back(std::move(*object));
+  }
+  co_return std::move(batch);
+}
+
+VersionReader::VersionReader(Bucket& bucket, std::string name, uint64_t offset, uint64_t length)
+    : bucket_(bucket), name_(std::move(name)), options_{.offset = offset, .length = length, .max_bytes = kMiB} {
+  if (bucket.as_of_unix_ns_ == 0) version_ids_.emplace_back();  // the current version needs no listing
+}
+
+Task<Result<std::optional<std::string>>> VersionReader::next() {
+  for (;;) {
+    if (version_ids_.empty() && bucket_.versioned_ && !std::exchange(listed_, true)) {
+      CO_TRY(const StoredObject object, co_await bucket_.find(name_));
+      for (const remote::ListEntry& version : object.versions) {
+        if (!version.is_delete_marker) version_ids_.push_back(version.version_id);
+      }
+    }
+    if (version_ids_.empty()) co_return std::optional<std::string>();
+    options_.version_id = std::move(version_ids_.front());
+    version_ids_.pop_front();
+    auto got = co_await bucket_.get(name_, options_);
+    if (got.code() == Errc::not_found) continue;
+    found_ = true;
+    if (got) co_return std::optional(std::move(got->body));
+    // The range is past the end, or the version needs an SSE-C key.
+    if (got.code() == Errc::invalid_argument || got.code() == Errc::too_large) co_return std::optional(std::string());
+    co_return std::move(got).error();
+  }
+}
+
+}  // namespace cairn::backup::repo

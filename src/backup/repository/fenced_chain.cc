@@ -1,0 +1,286 @@
+#include "backup/repository/fenced_chain.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "backup/repository/backup_writer.h"
+#include "backup/repository/history.h"
+#include "backup/repository/pack_table.h"
+#include "backup/repository/parallel.h"
+#include "backup/repository/pruner.h"
+#include "base/bounded_clock.h"
+#include "base/log.h"
+
+namespace cairn::backup::repo {
+namespace {
+
+constexpr size_t kRemovalsPerStore = 512;
+
+class FencedChain final : public Chain {
+ public:
+  FencedChain(Bucket& bucket, StateCell& cell, ChainState state)
+      : bucket_(bucket), cell_(cell, std::move(state)), state_(cell_.state()) {}
+
+  Task<Result<void>> open(ChainOwner owner);
+
+  const std::string& id() const override { return state_.chain; }
+  const std::optional<BackupInfo>& head() const override { return head_; }
+  Task<Result<Upload>> begin(Snapshot snapshot, bool full) override;
+  Task<Result<BackupInfo>> commit(BackupInfo info) override;
+  Task<Result<void>> distrust() override;
+  Task<Result<void>> remove(std::vector<std::string> ids) override;
+  Task<Result<PruneResult>> prune() override;
+  Task<void> close() override;
+
+ private:
+  Task<Result<bool>> matches(const History& history);
+  Task<Result<History>> list_own_history();
+  Task<Result<bool>> has_packs(const Trees& trees);
+  Task<Result<void>> complete_pending();
+  Task<Result<Checkpoint>> choose_start(std::string identity, bool full);
+  Task<Result<void>> check_and_lock(Trees& trees);
+  Task<Result<bool>> needs_tombstone(BackupId backup);
+  Result<void> check_idle() const;
+  const WallClock& wall() const { return bucket_.environment().wall; }
+
+  Bucket& bucket_;
+  ChainCell cell_;
+  ChainState& state_;
+  std::optional<BackupInfo> head_;
+  std::unique_ptr<BackupWriter> writer_;
+};
+
+Task<Result<void>> FencedChain::open(ChainOwner owner) {
+  const std::string key_check = bucket_.key().check();
+  bool continues =
+      state_.key_check == key_check && state_.cluster == owner.cluster && state_.last_loss == owner.last_loss;
+  if (continues) {
+    CO_TRY(const History history, co_await list_history(bucket_, id()));
+    CO_TRY(continues, co_await matches(history));
+  }
+  if (continues && state_.head_pending) {
+    CO_TRY(continues, co_await has_packs(state_.head->trees));  // the remote may point to another bucket by now
+  }
+  if (continues) co_return co_await complete_pending();
+
+  const std::string previous = id();
+  state_ = {.key_check = key_check,
+            .cluster = owner.cluster,
+            .last_loss = owner.last_loss,
+            .chain = new_chain_id(bucket_.environment().secrets)};
+  CO_TRY(co_await cell_.store());
+  if (!previous.empty()) {
+    LOG(warn,
+        "backup chain {} may differ from this cluster's records, and is left as it is; chain {} begins with a full "
+        "backup",
+        previous, id());
+  }
+  co_return Result<void>();
+}
+
+// Whether the remote's history ends as the cell says. A corrupt head becomes pending, since the cell can repair it.
+Task<Result<bool>> FencedChain::matches(const History& history) {
+  if (history.upper_bound(state_.sequence) != history.end()) co_return false;
+  if (!state_.head) co_return true;
+  const auto listed = history.find(state_.sequence);
+  if (listed == history.end()) co_return state_.head_pending;
+  if (listed->second.tombstone.original() != nullptr) co_return false;
+  auto manifest = co_await read_manifest(bucket_, state_.head_id());
+  if (manifest) co_return manifest->encode() == state_.head->encode();
+  if (manifest.code() == Errc::not_found || manifest.code() == Errc::unsupported) co_return false;
+  if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
+  state_.head_pending = true;
+  co_return true;
+}
+
+Task<Result<History>> FencedChain::list_own_history() {
+  CO_TRY(History history, co_await list_history(bucket_, id()));
+  CO_TRY(const bool is_own, co_await matches(history));
+  if (!is_own) {
+    co_return Error(
+        Errc::unavailable,
+        fmt::format("someone else has changed backup chain {} on the remote; the next backup begins a new chain",
+                    id()));
+  }
+  CO_TRY(co_await complete_pending());
+  co_return std::move(history);
+}
+
+Task<Result<bool>> FencedChain::has_packs(const Trees& trees) {
+  PackReader reader(bucket_, id());
+  Result<void> checked = co_await check_packs(reader, trees.table, 0);
+  if (checked) co_return true;
+  if (checked.code() != Errc::corrupt) co_return std::move(checked).error();
+  LOG(warn, "{}; the next backup does not reuse that data, and `cairn backup verify` shows what is affected",
+      checked.error().message());
+  co_return false;
+}
+
+Task<Result<void>> FencedChain::complete_pending() {
+  std::vector<uint64_t>& removals = state_.pending_removals;
+  if (state_.head_pending || !removals.empty()) {
+    if (state_.head_pending) CO_TRY(co_await write_manifest(bucket_, state_.head_id(), *state_.head));
+    const auto write = [&](size_t i) { return write_tombstone(bucket_, {id(), removals[i]}, state_.removed_unix_ns); };
+    CO_TRY(co_await in_parallel(bucket_.environment().loop, removals.size(), write));
+    state_.head_pending = false;
+    removals.clear();
+    CO_TRY(co_await cell_.store());
+  }
+  head_ = state_.head ? std::optional(state_.head->to_info(state_.head_id())) : std::nullopt;
+  co_return Result<void>();
+}
+
+Task<Result<Checkpoint>> FencedChain::choose_start(std::string identity, bool full) {
+  if (const auto& last = state_.checkpoint; last && (!full || (last->is_full && last->identity == identity))) {
+    CO_TRY(const bool usable, co_await has_packs(last->trees));
+    if (usable && last->identity == identity) co_return *last;
+    if (usable) co_return Checkpoint{.trees = last->trees, .identity = identity};
+  }
+  state_.checkpoint.reset();
+  if (state_.head && !state_.head_distrusted && !full) {
+    CO_TRY(const bool usable, co_await has_packs(state_.head->trees));
+    if (usable) co_return Checkpoint{.trees = state_.head->trees, .identity = identity, .base = state_.head->snapshot};
+  }
+  co_return Checkpoint{.identity = identity, .is_full = true};
+}
+
+Task<Result<Upload>> FencedChain::begin(Snapshot snapshot, bool full) {
+  co_await close();
+  CO_TRY(co_await bucket_.refresh());
+  CO_TRY(Checkpoint start, co_await choose_start(std::move(snapshot.identity), full));
+  const int64_t new_packs_unix_s = bucket_.pack_retention().value_or(remote::Retention()).until_unix_s;
+  int64_t& retained_unix_s = start.trees.retained_until_unix_s;
+  retained_unix_s = start.trees.table.empty() ? new_packs_unix_s : std::min(retained_unix_s, new_packs_unix_s);
+  ++state_.writer;
+  CO_TRY(co_await cell_.store());
+
+  writer_ = std::make_unique<BackupWriter>(bucket_, cell_, start);
+  Upload upload{.tree = writer_.get(), .position = std::move(start.position)};
+  if (start.base) upload.base = start.base->to_snapshot();
+  co_return std::move(upload);
+}
+
+// Afterwards, all that a restore needs exists, and is locked for one period from the time of the call.
+Task<Result<void>> FencedChain::check_and_lock(Trees& trees) {
+  const std::optional<remote::Retention> retention = bucket_.pack_retention();
+  if (!retention) co_return co_await check_packs(writer_->reader(), trees.table, 0);
+  const int64_t needed_unix_s = bucket_.server_unix_s() + bucket_.lock_period_s();
+  const bool extends = trees.retained_until_unix_s < needed_unix_s;
+  CO_TRY(co_await check_packs(writer_->reader(), trees.table, extends ? retention->until_unix_s : 0));
+  if (extends) trees.retained_until_unix_s = retention->until_unix_s;
+
+  CO_TRY(const StoredObject descriptor, co_await bucket_.find(kDescriptorName));
+  if (descriptor.original() == nullptr) co_return Result<void>();
+  // Another chain may extend it further at the same time, which makes the server refuse this request.
+  if (co_await bucket_.retain(*descriptor.original(), needed_unix_s)) co_return Result<void>();
+  co_return co_await bucket_.retain(*descriptor.original(), needed_unix_s);
+}
+
+Task<Result<BackupInfo>> FencedChain::commit(BackupInfo info) {
+  ASSERT(writer_ != nullptr);
+  CO_TRY(Checkpoint result, co_await writer_->finish());
+  if (writer_->reader().found_damage()) {
+    co_return Error(Errc::corrupt, "the previous backup is corrupt; the next backup uploads all data again");
+  }
+  CO_TRY(co_await bucket_.refresh());
+  const Duration lock_period = seconds(bucket_.lock_period_s());
+  info.locked_until_unix_ns = lock_period.ns == 0 ? 0 : wall().unix_ns() + lock_period.ns;
+  CO_TRY(co_await check_and_lock(result.trees));
+  CO_TRY(co_await list_own_history());
+  co_await close();
+
+  info.cluster = state_.cluster;
+  info.uploaded_bytes = result.uploaded_bytes;
+  info.completed_unix_ns = wall().unix_ns();
+  ++state_.sequence;
+  state_.head = Manifest::of(info, result.trees);
+  state_.head_pending = true;
+  state_.head_distrusted = false;
+  state_.checkpoint.reset();
+  CO_TRY(co_await cell_.store());
+  CO_TRY(co_await complete_pending());
+  co_return *head_;
+}
+
+Result<void> FencedChain::check_idle() const {
+  if (writer_) return Error(Errc::busy, "a backup of this source is in progress; repeat this when it has ended");
+  return {};
+}
+
+Task<Result<void>> FencedChain::distrust() {
+  CO_TRY(check_idle());
+  state_.head_distrusted = true;
+  state_.checkpoint.reset();
+  co_return co_await cell_.store();
+}
+
+Task<Result<bool>> FencedChain::needs_tombstone(BackupId backup) {
+  auto manifest = co_await read_backup(bucket_, backup);
+  if (manifest.code() == Errc::not_found) co_return false;
+  if (manifest.code() == Errc::corrupt) co_return true;
+  if (!manifest) co_return std::move(manifest).error();
+  const int64_t now_unix_ns = earliest_unix_ns(wall());
+  if (manifest->locked_until_unix_ns == 0 || manifest->locked_until_unix_ns <= now_unix_ns) co_return true;
+  const int64_t hours = (manifest->locked_until_unix_ns - now_unix_ns) / seconds(3600).ns + 1;
+  co_return Error(Errc::condition_failed,
+                  fmt::format("backup {} is locked by the bucket's object lock; it can be removed in {} h",
+                              backup.to_string(), hours));
+}
+
+Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
+  CO_TRY(check_idle());
+  if (ids.empty()) co_return Result<void>();
+  CO_TRY(co_await list_own_history());
+  std::set<uint64_t> sequences;
+  for (const std::string& text : ids) {
+    CO_TRY(const BackupId backup, BackupId::parse(text));
+    if (backup.chain != id()) {
+      co_return Error(Errc::invalid_argument, fmt::format("backup {} is in a chain that this cluster does not write; "
+                                                          "`cairn backup prune --foreign-chain` deletes such a chain",
+                                                          text));
+    }
+    if (backup.sequence > state_.sequence) continue;
+    CO_TRY(const bool needed, co_await needs_tombstone(backup));
+    if (needed) sequences.insert(backup.sequence);
+  }
+  for (auto next = sequences.begin(); next != sequences.end();) {
+    for (; next != sequences.end() && state_.pending_removals.size() < kRemovalsPerStore; ++next) {
+      state_.pending_removals.push_back(*next);
+      if (*next == state_.sequence) state_.head.reset();
+    }
+    state_.removed_unix_ns = latest_unix_ns(wall());
+    CO_TRY(co_await cell_.store());
+    CO_TRY(co_await complete_pending());
+  }
+  co_return Result<void>();
+}
+
+Task<Result<PruneResult>> FencedChain::prune() {
+  CO_TRY(check_idle());
+  CO_TRY(const History history, co_await list_own_history());
+  co_return co_await prune_chain(bucket_, cell_, history);
+}
+
+Task<void> FencedChain::close() {
+  if (!writer_) co_return;
+  co_await writer_->close();
+  const bool found_damage = writer_->reader().found_damage();
+  writer_.reset();
+  // Otherwise every later backup would fail at the same place. If this fails, the next one finds the damage again.
+  if (found_damage) (void)co_await distrust();
+}
+
+}  // namespace
+
+Task<Result<std::unique_ptr<Chain>>> open_fenced_chain(Bucket& bucket, StateCell& cell, ChainOwner owner) {
+  CO_TRY(bucket.check_writable());
+  CO_TRY(const std::string stored, co_await cell.load());
+  auto chain = std::make_unique<FencedChain>(bucket, cell, ChainState::decode(stored).value_or(ChainState()));
+  CO_TRY(co_await chain->open(owner));
+  co_return std::unique_ptr<Chain>(std::move(chain));
+}
+
+}  // namespace cairn::backup::repo

@@ -1,0 +1,124 @@
+#include "backup/repository/history.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/repository/parallel.h"
+#include "base/decimal.h"
+#include "file/codec.h"
+
+namespace cairn::backup::repo {
+namespace {
+
+Task<Result<std::string>> read_sealed(Bucket& bucket, std::string name) {
+  VersionReader versions(bucket, name);
+  for (;;) {
+    CO_TRY(const auto body, co_await versions.next());
+    if (!body) co_return Error(versions.found() ? Errc::corrupt : Errc::not_found);
+    std::optional<std::string> plain = bucket.key().unseal(name, *body);
+    if (!plain) continue;
+    if (static_cast<uint8_t>(plain->front()) > kRecordVersion) {
+      co_return Error(Errc::unsupported, fmt::format("{} has a later format; upgrade Cairn to read it", name));
+    }
+    co_return std::move(*plain);
+  }
+}
+
+Task<Result<void>> write_sealed(Bucket& bucket, std::string name, std::string plain) {
+  const std::string sealed = bucket.key().seal(name, plain);
+  co_return co_await bucket.put(name, remote::Body(sealed), {}, bucket.cancel());
+}
+
+Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, BackupListing& listing) {
+  const bool may_be_removed = history.at(id.sequence).tombstone.original() != nullptr;
+  auto manifest = co_await (may_be_removed ? read_backup : read_manifest)(bucket, id);
+  if (manifest) {
+    listing.backups.push_back(manifest->to_info(id));
+  } else if (manifest.code() == Errc::corrupt || manifest.code() == Errc::unsupported) {
+    listing.unreadable.push_back(manifest.error().message());
+  } else if (manifest.code() != Errc::not_found) {
+    co_return std::move(manifest).error();
+  }
+  co_return Result<void>();
+}
+
+}  // namespace
+
+Task<Result<History>> list_history(Bucket& bucket, std::string chain) {
+  const std::string prefix = backups_prefix(chain);
+  ObjectLister lister(bucket, prefix);
+  History history;
+  for (;;) {
+    CO_TRY(auto object, co_await lister.next());
+    if (!object) co_return std::move(history);
+    const std::string_view rest = std::string_view(object->name).substr(prefix.size());
+    const BackupId id{chain, parse_decimal(rest.substr(0, rest.find('.'))).value_or(0)};
+    if (object->name == id.manifest_name()) {
+      history[id.sequence].manifest = std::move(*object);
+    } else if (object->name == id.tombstone_name()) {
+      history[id.sequence].tombstone = std::move(*object);
+    }
+  }
+}
+
+Task<Result<Manifest>> read_manifest(Bucket& bucket, BackupId id) {
+  auto plain = co_await read_sealed(bucket, id.manifest_name());
+  if (plain) {
+    if (auto manifest = Manifest::decode(*plain)) co_return std::move(*manifest);
+  } else if (plain.code() == Errc::not_found) {
+    co_return Error(Errc::not_found,
+                    fmt::format("the remote has no backup {}; `cairn backup list` shows its backups", id.to_string()));
+  } else if (plain.code() != Errc::corrupt) {
+    co_return std::move(plain).error();
+  }
+  co_return Error(Errc::corrupt, fmt::format("backup {} cannot be read: its manifest {} is corrupt", id.to_string(),
+                                             id.manifest_name()));
+}
+
+Task<Result<void>> write_manifest(Bucket& bucket, BackupId id, const Manifest& manifest) {
+  return write_sealed(bucket, id.manifest_name(), manifest.encode());
+}
+
+Task<Result<std::optional<int64_t>>> read_tombstone(Bucket& bucket, BackupId id) {
+  auto plain = co_await read_sealed(bucket, id.tombstone_name());
+  if (!plain && plain.code() != Errc::not_found && plain.code() != Errc::corrupt) co_return std::move(plain).error();
+  uint8_t version = 0;
+  int64_t removed_unix_ns = 0;
+  if (!plain || !file::decode(*plain, version, removed_unix_ns)) co_return std::optional<int64_t>();
+  co_return std::optional(removed_unix_ns);
+}
+
+Task<Result<void>> write_tombstone(Bucket& bucket, BackupId id, int64_t removed_unix_ns) {
+  return write_sealed(bucket, id.tombstone_name(), file::encode(kRecordVersion, removed_unix_ns));
+}
+
+Task<Result<Manifest>> read_backup(Bucket& bucket, BackupId id) {
+  CO_TRY(const auto removed, co_await read_tombstone(bucket, id));
+  if (removed) {
+    co_return Error(Errc::not_found,
+                    fmt::format("backup {} was removed; `cairn backup list` shows the others", id.to_string()));
+  }
+  co_return co_await read_manifest(bucket, id);
+}
+
+Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size_t newest) {
+  CO_TRY(check_chain_id(chain));
+  CO_TRY(const History history, co_await list_history(bucket, chain));
+  const size_t limit = newest == 0 ? history.size() : newest;
+  BackupListing listing;
+  for (auto next = history.rbegin(); next != history.rend() && listing.backups.size() < limit;) {
+    std::vector<uint64_t> batch;
+    for (; next != history.rend() && listing.backups.size() + batch.size() < limit; ++next) {
+      if (next->second.manifest.original() != nullptr) batch.push_back(next->first);
+    }
+    const auto add = [&](size_t i) { return add_to_listing(bucket, {chain, batch[i]}, history, listing); };
+    CO_TRY(co_await in_parallel(bucket.environment().loop, batch.size(), add));
+  }
+  std::ranges::sort(listing.backups, {}, &BackupInfo::sequence);
+  std::ranges::sort(listing.unreadable);
+  co_return std::move(listing);
+}
+
+}  // namespace cairn::backup::repo

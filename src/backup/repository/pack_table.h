@@ -1,0 +1,34 @@
+// The pack table: a tree with a row for each pack that a content tree uses. It answers which packs a backup needs
+// without a walk of its content. The packs of its own nodes have no rows; its inner nodes name them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "backup/tree/editor.h"
+
+namespace cairn::backup::repo {
+
+struct PackRow {
+  Id128 pack{};
+  uint32_t live_bytes = 0;  // Invariant: 0 < live_bytes <= size_bytes
+  uint32_t size_bytes = 0;
+
+  static std::string key_of(const Id128& id) { return {id.bytes.begin(), id.bytes.end()}; }
+  static Result<PackRow> decode(const Item& entry);
+};
+
+// Returns the new root. Packs that are new in `delta` must get no further blocks.
+Task<Result<std::string>> update_table(PackReader& reader, PackWriter& writer, std::string root,
+                                       const UsageDelta& delta);
+
+// Fails with `corrupt` unless the remote lists all packs of the table and of its rows. If `retain_until_unix_s` is not
+// 0, it also extends their locks.
+Task<Result<void>> check_packs(PackReader& reader, std::string root, int64_t retain_until_unix_s);
+
+// Packs that are less than a quarter live. Empty while they waste little of the backup's space.
+Task<Result<std::set<Id128>>> find_sparse_packs(PackReader& reader, std::string root);
+
+}  // namespace cairn::backup::repo

@@ -1,0 +1,164 @@
+#include "backup/repository/repository.h"
+
+#include <fmt/format.h>
+
+#include <set>
+#include <utility>
+
+#include "backup/repository/fenced_chain.h"
+#include "backup/repository/history.h"
+#include "backup/repository/pruner.h"
+#include "backup/repository/verifier.h"
+#include "backup/tree/stored_tree.h"
+#include "base/decimal.h"
+
+namespace cairn::backup::repo {
+namespace {
+
+constexpr std::string_view kDescriptorMagic = "cairn-backup ";
+constexpr uint64_t kRepositoryVersion = 1;
+constexpr size_t kManifestsToTry = 8;
+
+Error wrong_key() {
+  return {Errc::permission_denied,
+          "wrong key: the backups in this bucket were made with another key; use the key file that was saved when the "
+          "remote was first created"};
+}
+
+Error descriptor_mismatch(std::string_view body) {
+  uint64_t version = 0;
+  if (body.starts_with(kDescriptorMagic)) {
+    body.remove_prefix(kDescriptorMagic.size());
+    version = parse_decimal(body.substr(0, body.find('\n'))).value_or(0);
+  }
+  if (version == kRepositoryVersion) return wrong_key();
+  if (version == 0) {
+    return {Errc::corrupt,
+            fmt::format("{} is corrupt, and the key opens no backup; check the URL and the key file", kDescriptorName)};
+  }
+  return {Errc::unsupported,
+          fmt::format("the backups in this bucket have format {}; upgrade Cairn to read them", version)};
+}
+
+class BucketRepository final : public Repository {
+ public:
+  BucketRepository(const Environment& environment, std::shared_ptr<remote::S3Client> client, const MasterKey& key,
+                   const Options& options)
+      : bucket_(environment, std::move(client), key, options), progress_(options.progress) {}
+
+  Task<Result<void>> connect(bool create) {
+    CO_TRY(co_await bucket_.connect());
+    Result<void> described = co_await check_descriptor();
+    const Errc code = described.code();
+    if (code != Errc::not_found && code != Errc::corrupt && code != Errc::permission_denied)
+      co_return std::move(described);
+    // The loss of one small object must neither lock the owner out, nor let a second key in.
+    Result<void> proven = co_await check_key_on_manifests();
+    if (!proven && proven.code() != Errc::not_found) co_return std::move(proven);
+    if (create && code == Errc::not_found) co_return co_await create_descriptor();
+    co_return proven ? proven : described;
+  }
+
+  Task<Result<std::vector<std::string>>> list_chains() override {
+    std::set<std::string> chains;
+    remote::ListOptions options{.prefix = kChainsPrefix, .delimiter = "/"};
+    do {
+      CO_TRY(remote::ListPage page, co_await bucket_.list_page(options));
+      for (std::string_view prefix : page.common_prefixes) {
+        if (!prefix.starts_with(options.prefix)) continue;
+        prefix.remove_prefix(options.prefix.size());
+        if (const auto chain = prefix.substr(0, prefix.find('/')); check_chain_id(chain)) chains.emplace(chain);
+      }
+      options.cursor = std::move(page.cursor);
+    } while (!options.cursor.empty());
+    co_return std::vector(chains.begin(), chains.end());
+  }
+
+  Task<Result<BackupListing>> list(std::string chain, size_t newest) override {
+    return list_backups(bucket_, std::move(chain), newest);
+  }
+
+  Task<Result<OpenBackup>> open_backup(std::string id) override {
+    CO_TRY(const BackupId backup, BackupId::parse(id));
+    CO_TRY(const Manifest manifest, co_await read_backup(bucket_, backup));
+    co_return OpenBackup{manifest.to_info(backup),
+                         std::make_unique<StoredTree>(bucket_, backup.chain, manifest.trees.content)};
+  }
+
+  Task<Result<Verification>> verify(std::string id) override {
+    CO_TRY(const BackupId backup, BackupId::parse(id));
+    Progress unused;
+    co_return co_await verify_backup(bucket_, backup, progress_ != nullptr ? *progress_ : unused);
+  }
+
+  Task<Result<std::unique_ptr<Chain>>> open_chain(StateCell* state, ChainOwner owner) override {
+    return open_fenced_chain(bucket_, *state, owner);
+  }
+
+  Task<Result<void>> delete_chain(std::string chain) override { return delete_whole_chain(bucket_, std::move(chain)); }
+
+ private:
+  std::string descriptor() const {
+    return fmt::format("{}{}\n{}\n", kDescriptorMagic, kRepositoryVersion, bucket_.key().check());
+  }
+
+  Task<Result<void>> check_descriptor() {
+    Error error(Errc::not_found, "the bucket has no backup repository; check the bucket and the prefix in the URL");
+    VersionReader versions(bucket_, kDescriptorName);
+    for (;;) {
+      CO_TRY(const auto body, co_await versions.next());
+      if (!body) co_return std::move(error);
+      if (*body == descriptor()) co_return Result<void>();
+      error = descriptor_mismatch(*body);
+    }
+  }
+
+  // Errors: not_found, if there is no manifest.
+  Task<Result<void>> check_key_on_manifests() {
+    CO_TRY(const auto chains, co_await list_chains());
+    size_t failures = 0;
+    for (const std::string& chain : chains) {
+      CO_TRY(const History history, co_await list_history(bucket_, chain));
+      for (auto backup = history.rbegin(); backup != history.rend(); ++backup) {
+        if (backup->second.manifest.original() == nullptr) continue;
+        auto manifest = co_await read_manifest(bucket_, {chain, backup->first});
+        if (manifest) co_return Result<void>();
+        if (manifest.code() == Errc::not_found) continue;
+        if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
+        if (++failures == kManifestsToTry) co_return wrong_key();
+      }
+    }
+    co_return failures > 0 ? wrong_key() : Error(Errc::not_found);
+  }
+
+  // Of two creators with different keys, the condition or the second read stops one.
+  Task<Result<void>> create_descriptor() {
+    const std::string text = descriptor();
+    remote::PutOptions if_absent;
+    if_absent.headers["if-none-match"] = "*";
+    Result<void> created = co_await bucket_.put(kDescriptorName, remote::Body(text), if_absent, bucket_.cancel());
+    if (created.code() == Errc::unsupported || created.code() == Errc::invalid_argument) {
+      created = co_await bucket_.put(kDescriptorName, remote::Body(text), {}, bucket_.cancel());
+    }
+    if (!created && created.code() != Errc::condition_failed) co_return std::move(created);
+    co_return co_await check_descriptor();
+  }
+
+  Bucket bucket_;
+  Progress* progress_;
+};
+
+}  // namespace
+}  // namespace cairn::backup::repo
+
+namespace cairn::backup {
+
+Task<Result<std::unique_ptr<Repository>>> Repository::open(Environment environment,
+                                                           std::shared_ptr<remote::S3Client> client, Options options) {
+  CO_TRY(const repo::MasterKey key, repo::MasterKey::parse(options.key));
+  auto repository = std::make_unique<repo::BucketRepository>(environment, std::move(client), key, options);
+  CO_TRY(co_await repository->connect(options.create));
+  co_return std::unique_ptr<Repository>(std::move(repository));
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,11 @@
+// Reads a whole backup back from the remote.
+#pragma once
+
+#include "backup/repository/bucket.h"
+#include "backup/repository/layout.h"
+
+namespace cairn::backup::repo {
+
+Task<Result<Verification>> verify_backup(Bucket& bucket, BackupId id, Progress& progress);
+
+}  // namespace cairn::backup::repo
