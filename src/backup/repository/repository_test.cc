@@ -1,0 +1,159 @@
+#include "backup/repository/records.h"
+#include "backup/testing/repository_rig.h"
+#include "backup/tree/node.h"
+#include "reactor/deadline.h"
+
+namespace cairn::backup::repo {
+namespace {
+
+class BackupRepository : public RepositoryRig {
+ public:
+  Errc open_code(Repository::Options options) {
+    return code_of([&] { return open(options); });
+  }
+  Verification verified(const BackupInfo& info) {
+    return must([&] { return repository_->verify(info.id); });
+  }
+  BlockRef block_at(const BackupInfo& info, size_t index) {
+    const OpenBackup backup = must([&] { return repository_->open_backup(info.id); });
+    return *must([&] { return backup.tree->find(key_at(index)); })->block;
+  }
+  void corrupt_root(std::string Trees::* tree) {
+    const BlockRef root = *decode_node(ChainState::decode(cell_.stored)->head->trees.*tree)->items[0].block;
+    bucket_.corrupt(pack_name(chain_->id(), root.pack), root.offset);
+  }
+  Task<Result<BackupInfo>> back_up_within(Duration limit) {
+    Deadline deadline(loop_, loop_.now() + limit);
+    CO_TRY(const auto repository, co_await open({.cancel = deadline.token()}));
+    CO_TRY(const auto chain, co_await repository->open_chain(&cell_, {}));
+    auto result = co_await try_backup(chain.get(), random_content(100));
+    co_await chain->close();
+    co_return std::move(result);
+  }
+};
+
+TEST_F(BackupRepository, OpeningNamesWhatIsWrong) {
+  EXPECT_EQ(open_code({.key = " " + std::string(64, 'A') + "\r\n"}), Errc::ok);
+  EXPECT_EQ(open_code({.key = "abc"}), Errc::invalid_argument);
+  EXPECT_EQ(open_code({.key = std::string(64, 'b'), .create = true}), Errc::permission_denied);
+  EXPECT_EQ(open_code({.as_of_unix_ns = unix_ns()}), Errc::invalid_argument);
+  EXPECT_EQ(code_of([&] { return repository_->open_backup("../x-1"); }), Errc::invalid_argument);
+  EXPECT_EQ(code_of([&] { return repository_->open_backup(chain_->id() + "-1"); }), Errc::not_found);
+  EXPECT_EQ(code_of([&] { return repository_->delete_chain(""); }), Errc::invalid_argument);
+  bucket_.find(kDescriptorName)->body = "cairn-backup 2\n";
+  EXPECT_EQ(open_code({}), Errc::unsupported);
+  bucket_.lose(kDescriptorName);
+  EXPECT_EQ(open_code({}), Errc::not_found);
+  EXPECT_TRUE(bucket_.objects.empty());
+}
+
+TEST_F(BackupRepository, AManifestProvesTheKeyWithoutTheDescriptor) {
+  back_up({});
+  bucket_.corrupt(kDescriptorName, 30);
+  EXPECT_EQ(open_code({}), Errc::ok);
+  bucket_.lose(kDescriptorName);
+  EXPECT_EQ(open_code({}), Errc::ok);
+  EXPECT_EQ(open_code({.key = std::string(64, 'b'), .create = true}), Errc::permission_denied);
+}
+
+TEST_F(BackupRepository, ChainsAreListedAndDeleted) {
+  server_.options().short_pages = true;
+  for (int i = 0; i < 11; ++i) back_up(random_content(1));
+  remove_backup(back_up({}));
+  const std::string old_chain = chain_->id();
+  const auto newest = must([&] { return repository_->list(old_chain, 2); }).backups;
+  ASSERT_EQ(newest.size(), 2U);
+  EXPECT_EQ(newest[0].id, old_chain + "-10");
+  EXPECT_EQ(newest[1].id, old_chain + "-11");
+  cell_.stored.clear();
+  restart();
+  const BackupInfo kept = back_up(random_content(1));
+  must([&] { return repository_->delete_chain(old_chain); });
+  EXPECT_EQ(must([&] { return repository_->list_chains(); }), std::vector{kept.chain});
+  EXPECT_TRUE(restores(kept));
+}
+
+TEST_F(BackupRepository, VerificationNamesEachPackAndItsKeys) {
+  const Content content = random_content(64);  // 16 blocks in each pack
+  const BackupInfo info = back_up(content);
+  EXPECT_EQ(verified(info).damaged, 0U);
+  const std::string flipped = pack_name(info.chain, block_at(info, 3).pack);
+  const std::string lost = pack_name(info.chain, block_at(info, 32).pack);
+  bucket_.corrupt(flipped, block_at(info, 3).offset);
+  bucket_.lose(lost);
+  const Verification result = verified(info);
+  EXPECT_EQ(result.damaged, 17U);
+  ASSERT_EQ(result.damage.size(), 2U);
+  EXPECT_EQ(result.damage[0].cause, "pack " + flipped + " is corrupt");
+  EXPECT_EQ(result.damage[1].cause, "pack " + lost + " is missing");
+  EXPECT_EQ(result.damage[1].keys.begin, key_at(32));
+  EXPECT_EQ(result.damage[1].keys.end, key_at(47) + '\0');
+  EXPECT_EQ(code_of([&] { return try_restore(info.id); }), Errc::corrupt);
+  EXPECT_TRUE(restores(back_up(content)));
+}
+
+TEST_F(BackupRepository, KnownDamageIsNotInherited) {
+  const Content content = random_content(20);
+  BackupInfo info = back_up(content);
+  bucket_.corrupt(pack_name(info.chain, block_at(info, 0).pack), 0);
+  must([&] { return chain_->distrust(); });
+  info = back_up(content);
+  corrupt_root(&Trees::table);
+  EXPECT_TRUE(restores(info));
+  EXPECT_EQ(verified(info).damaged, 1U);
+  EXPECT_EQ(verified(back_up(content)).damaged, 0U);
+
+  corrupt_root(&Trees::content);
+  EXPECT_EQ(code_of([&] { return try_backup(chain_.get(), content); }), Errc::corrupt);
+  restart();
+  EXPECT_TRUE(restores(back_up(content)));
+}
+
+TEST_F(BackupRepository, APackThatVanishesPreventsTheCommit) {
+  const Content content = random_content(20);
+  const Upload upload = must([&] { return chain_->begin({}, false); });
+  must([&] { return write_all(upload.tree, content); });
+  must([&] { return upload.tree->checkpoint("end"); });
+  bucket_.lose(pack_names().front());
+  EXPECT_EQ(code_of([&] { return chain_->commit({}); }), Errc::corrupt);
+  EXPECT_TRUE(listed().empty());
+}
+
+TEST_F(BackupRepository, ReadersLookBehindOverwritesAndDeleteMarkers) {
+  bucket_.enable_lock(10);
+  restart();
+  const BackupInfo info = back_up(random_content(40));
+  for (const std::string& name : bucket_.keys()) {
+    ASSERT_TRUE(bucket_.put(name, "overwritten", {}, server_.now_unix_s()));
+    if (rng_.chance(1, 2)) ASSERT_TRUE(bucket_.remove(name, {}, server_.now_unix_s()));
+  }
+  ASSERT_TRUE(bucket_.put(BackupId::parse(info.id)->tombstone_name(), noise(57), {}, server_.now_unix_s()));
+  close_chain();
+  repository_ = must([&] { return open({}); });
+  EXPECT_EQ(must([&] { return repository_->list(info.chain, 0); }).backups.size(), 1U);
+  EXPECT_TRUE(restores(info));
+}
+
+TEST_F(BackupRepository, APastViewIgnoresLaterRemovalsAndBackups) {
+  bucket_.versioning = remote::Versioning::enabled;
+  restart();
+  const BackupInfo first = back_up(random_content(5));
+  const int64_t then_unix_ns = unix_ns();
+  loop_.advance(kDay);
+  remove_backup(first);
+  const BackupInfo second = back_up(random_content(5));
+  close_chain();
+  repository_ = must([&] { return open({.as_of_unix_ns = then_unix_ns}); });
+  EXPECT_TRUE(restores(first));
+  EXPECT_EQ(code_of([&] { return try_restore(second.id); }), Errc::not_found);
+  EXPECT_EQ(code_of([&] { return repository_->open_chain(&cell_, {}); }), Errc::invalid_argument);
+}
+
+TEST_F(BackupRepository, CancellingEndsSlowUploads) {
+  server_.options().bytes_per_s = 100;
+  EXPECT_EQ(code_of([&] { return back_up_within(seconds(10)); }), Errc::timed_out);
+  EXPECT_TRUE(pack_names().empty());
+}
+
+}  // namespace
+}  // namespace cairn::backup::repo
