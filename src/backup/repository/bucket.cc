@@ -20,17 +20,6 @@ Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client>
       cancel_(options.cancel),
       progress_(options.progress) {}
 
-// The client retries too, but a failure here costs all the work since the last checkpoint.
-template <typename T, typename Request>
-Task<Result<T>> Bucket::with_retries(CancelToken cancel, Request request) {
-  constexpr int kAttempts = 3;
-  for (int attempt = 1;; ++attempt) {
-    Result<T> result = co_await request();
-    if (result.code() != Errc::unavailable || attempt == kAttempts) co_return std::move(result);
-    CO_TRY(co_await environment_.loop.sleep(environment_.tuning.tick * attempt / 4, cancel));
-  }
-}
-
 Result<void> Bucket::check_writable() const {
   if (as_of_unix_ns_ != 0) return Error(Errc::invalid_argument, "a past state of a remote is read-only; omit --as-of");
   return {};
@@ -49,12 +38,10 @@ Task<Result<void>> Bucket::connect() {
 }
 
 Task<Result<void>> Bucket::refresh() {
-  CO_TRY(refreshed_unix_s_,
-         co_await with_retries<int64_t>(cancel_, [&] { return client_->server_time_unix_s(cancel_); }));
+  CO_TRY(refreshed_unix_s_, co_await client_->server_time_unix_s(cancel_));
   refreshed_at_ = environment_.loop.now();
   if (!versioned_) co_return Result<void>();
-  auto lock =
-      co_await with_retries<remote::LockConfiguration>(cancel_, [&] { return client_->lock_configuration(cancel_); });
+  auto lock = co_await client_->lock_configuration(cancel_);
   if (!lock) co_return std::move(lock).error().with_context("cannot read the bucket's object lock configuration");
   lock_ = *lock;
   co_return Result<void>();
@@ -76,20 +63,21 @@ std::optional<remote::Retention> Bucket::pack_retention() const {
 
 Task<Result<void>> Bucket::put(std::string name, remote::Body body, remote::PutOptions options, CancelToken cancel) {
   CO_TRY(check_writable());
-  CO_TRY(co_await with_retries<remote::WriteResult>(cancel, [&] { return client_->put(name, body, options, cancel); }));
-  if (progress_ != nullptr) progress_->transferred_bytes += body.size();
+  const size_t bytes = body.size();
+  CO_TRY(co_await client_->put(std::move(name), std::move(body), std::move(options), cancel));
+  if (progress_ != nullptr) progress_->transferred_bytes += bytes;
   co_return Result<void>();
 }
 
 Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions options) {
-  auto result = co_await with_retries<remote::GetResult>(cancel_, [&] { return client_->get(name, options, cancel_); });
+  auto result = co_await client_->get(name, options, cancel_);
   if (result && progress_ != nullptr) progress_->transferred_bytes += result->body.size();
   co_return std::move(result);
 }
 
 Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
-  auto page = co_await with_retries<remote::ListPage>(
-      cancel_, [&] { return versioned_ ? client_->list_versions(options, cancel_) : client_->list(options, cancel_); });
+  const auto list = versioned_ ? &remote::S3Client::list_versions : &remote::S3Client::list;
+  auto page = co_await (*client_.*list)(std::move(options), cancel_);
   if (page && as_of_unix_ns_ != 0) {
     std::erase_if(page->entries,
                   [&](const auto& entry) { return entry.modified_unix_s > as_of_unix_ns_ / seconds(1).ns; });
@@ -107,8 +95,7 @@ Task<Result<StoredObject>> Bucket::find(std::string name) {
 Task<Result<bool>> Bucket::remove(const StoredObject& object) {
   CO_TRY(check_writable());
   for (const remote::ListEntry& version : object.versions) {
-    auto removed = co_await with_retries<remote::WriteResult>(
-        cancel_, [&] { return client_->remove(object.name, {.version_id = version.version_id}, cancel_); });
+    auto removed = co_await client_->remove(object.name, {.version_id = version.version_id}, cancel_);
     if (removed.code() == Errc::permission_denied && lock_.enabled) co_return false;
     if (!removed) co_return std::move(removed).error();
   }
@@ -117,16 +104,13 @@ Task<Result<bool>> Bucket::remove(const StoredObject& object) {
 
 Task<Result<void>> Bucket::retain(const remote::ListEntry& version, int64_t needed_unix_s) {
   ASSERT(lock_period_s() > 0);
-  CO_TRY(const auto current, co_await with_retries<std::optional<remote::Retention>>(cancel_, [&] {
-           return client_->get_retention(version.key, version.version_id, cancel_);
-         }));
+  CO_TRY(const auto current, co_await client_->get_retention(version.key, version.version_id, cancel_));
   if (current && current->until_unix_s >= needed_unix_s) co_return Result<void>();
   remote::Retention wanted = *pack_retention();
   wanted.until_unix_s = std::max(wanted.until_unix_s, needed_unix_s);
   // Servers refuse to change the mode of a retention that is in force.
   if (current && current->until_unix_s >= server_unix_s()) wanted.mode = current->mode;
-  auto extended = co_await with_retries<void>(
-      cancel_, [&] { return client_->put_retention(version.key, version.version_id, wanted, cancel_); });
+  auto extended = co_await client_->put_retention(version.key, version.version_id, wanted, cancel_);
   if (!extended) co_return std::move(extended).error().with_context("cannot extend the object lock");
   co_return Result<void>();
 }

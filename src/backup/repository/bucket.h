@@ -1,4 +1,4 @@
-// Bucket: the remote as the repository uses it, with retries, versions and object lock.
+// Bucket: the remote as the repository uses it, with versions and object lock.
 //
 // Cairn never changes an object, and deletes versions by their ids. So a delete marker or a version with other content
 // is someone else's, and readers look behind it.
@@ -57,8 +57,6 @@ class Bucket {
  private:
   friend class VersionReader;
   Task<Result<remote::GetResult>> get(std::string name, remote::GetOptions options);
-  template <typename T, typename Request>
-  Task<Result<T>> with_retries(CancelToken cancel, Request request);
 
   Environment environment_;
   std::shared_ptr<remote::S3Client> client_;

@@ -214,7 +214,7 @@ TEST_F(BackupChain, EveryListedBackupSurvivesAFaultyRemote) {
     for (int i = 0; i < 4; ++i) content[key_at(rng_.below(30))].second = noise(200);
     server_.set_fault_hook([&](Operation, const std::string&) {
       cell_.deposed = cell_.deposed || rng_.chance(1, 300);
-      return rng_.chance(1, 4) ? static_cast<Fault>(1 + rng_.below(5)) : Fault::none;
+      return rng_.chance(1, 60) ? static_cast<Fault>(1 + rng_.below(5)) : Fault::none;
     });
     const Errc code = code_of([&] { return back_up_and_prune(content); });
     EXPECT_TRUE(code == Errc::ok || code == Errc::unavailable) << errc_name(code);

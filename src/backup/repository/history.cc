@@ -28,7 +28,7 @@ Task<Result<std::string>> read_sealed(Bucket& bucket, std::string name) {
 
 Task<Result<void>> write_sealed(Bucket& bucket, std::string name, std::string plain) {
   const std::string sealed = bucket.key().seal(name, plain);
-  co_return co_await bucket.put(name, remote::Body(sealed), {}, bucket.cancel());
+  co_return co_await bucket.put(name, remote::Body(sealed), {.authenticated = true}, bucket.cancel());
 }
 
 Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, BackupListing& listing) {

@@ -64,8 +64,8 @@ Task<void> PackWriter::upload(Pack pack) {
     encrypt_pack(bucket_.key().pack_key(name), pack.blocks);
     for (const std::string& block : pack.blocks) body.append(block);
   });
-  Result<void> stored =
-      co_await bucket_.put(name, std::move(body), {.retention = bucket_.pack_retention()}, uploads_.token());
+  Result<void> stored = co_await bucket_.put(
+      name, std::move(body), {.retention = bucket_.pack_retention(), .authenticated = true}, uploads_.token());
   if (!stored && status_) {
     status_ = std::move(stored);
     uploads_.cancel();
