@@ -14,6 +14,7 @@
 #include "control/sealed.h"
 #include "file/codec.h"
 #include "file/exports.h"
+#include "file/snapshots/stored_records.h"
 #include "kv/prefix_store.h"
 
 namespace cairn::file {
@@ -79,6 +80,16 @@ Error no_file_system(const std::string& name) {
   return {Errc::not_found, fmt::format("there is no file system '{}'; 'cairn fs list' shows all", printable(name))};
 }
 
+Error held_snapshot_error(const std::string& name, const std::string& snapshot, const ResourceLabels& labels) {
+  std::string remote = "a remote";
+  for (const auto& [label, value] : labels) {
+    if (label.starts_with(kHoldLabelPrefix)) remote = fmt::format("remote '{}'", label.substr(kHoldLabelPrefix.size()));
+  }
+  return {Errc::condition_failed,
+          fmt::format("snapshot '{}@{}' is held as the base of backups to {}; the next backup releases it", name,
+                      snapshot, remote)};
+}
+
 Result<void> as_result(Status status, const std::string& name) {
   switch (status) {
     case Status::ok:
@@ -97,6 +108,10 @@ Result<void> as_result(Status status, const std::string& name) {
 
 }  // namespace
 
+Result<void> check_file_system_name(std::string_view name) { return check_catalog_name("a file system", name, "._-"); }
+
+std::vector<Export> default_exports() { return {{.network = "127.0.0.0/8"}, {.network = "::1/128"}}; }
+
 Task<Result<std::optional<std::string>>> Catalog::read_entry(const std::string& name, CallContext context) {
   if (name.size() > kMaxCatalogNameBytes) co_return std::optional<std::string>();
   co_return co_await files_.client().kv_get(files_.client().system_group(), catalog_key(name), context);
@@ -113,7 +128,7 @@ Task<Result<void>> Catalog::replace_entry(const std::string& name, std::optional
 
 Task<Result<FileSystem>> Catalog::describe(const std::string& name, std::optional<std::string> entry,
                                            CallContext context) {
-  if (!entry) co_return no_file_system(name);
+  if (!entry || hides(name)) co_return no_file_system(name);
   CO_TRY(CatalogEntry stored, unseal_entry(*entry));
   const Id128 id = stored.id;
   Reply reply = co_await files_.call({.file_system = id, .operation = op::Describe()}, context);
@@ -150,7 +165,8 @@ Task<Result<FileSystem>> Catalog::find(std::string name, CallContext context) {
 Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
                                          std::string pool, ResourceLabels labels) {
   CO_TRY(check_can_store(labels));
-  CO_TRY(check_catalog_name("a file system", name, "._-"));
+  const bool is_staged = staged_ == Staged::visible && is_staged_name(name);
+  if (!is_staged) CO_TRY(check_file_system_name(name));
   CO_TRY(const control::PoolId pool_id, control::replicated_pool_named(files_.client().map(), pool));
   const Error taken(Errc::already_exists, fmt::format("file system '{}' exists already", name));
   CO_TRY(auto old, co_await read_entry(name, context));
@@ -162,7 +178,7 @@ Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, R
                       .handle_key = Id128::random(secrets),
                       .quota_bytes = quota.bytes.value_or(0),
                       .quota_files = quota.files.value_or(0),
-                      .exports = {{.network = "127.0.0.0/8"}, {.network = "::1/128"}}};
+                      .exports = is_staged ? std::vector<Export>() : default_exports()};
   CO_TRY(as_result(co_await change(id, op::Format{config, secrets.next() >> 9}, context), name));
   const std::string entry = seal_entry({.id = id, .labels = std::move(labels)});
   const Result<void> named = co_await replace_entry(name, std::move(old), entry, context);
@@ -179,7 +195,8 @@ Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context, Selecto
     std::vector<kv::KeyValue> selected;
     for (const kv::KeyValue& item : page.items) {
       CO_TRY(const CatalogEntry entry, unseal_entry(item.value));
-      if (selects && !selects(item.key.substr(kCatalogPrefix.size()), entry.labels)) continue;
+      const std::string name = item.key.substr(kCatalogPrefix.size());
+      if (hides(name) || (selects && !selects(name, entry.labels))) continue;
       groups.push_back(files_.client().group_of_key(entry.id));
       selected.push_back(item);
     }
@@ -286,8 +303,33 @@ Task<Result<FileSystem>> Catalog::remove_snapshot(std::string name, std::string 
   const Status status = co_await change(found.id, op::RemoveSnapshot{snapshot}, context);
   if (status == Status::not_found)
     co_return Error(Errc::not_found, fmt::format("there is no snapshot '{}@{}'", name, printable(snapshot)));
+  if (status == Status::locked) {
+    CO_TRY(auto labels, co_await read_snapshot_labels(stored_records(files_.client(), found.id, context)));
+    const auto held = std::ranges::find(found.config.snapshots, snapshot, &Snapshot::name);
+    co_return held_snapshot_error(name, snapshot, labels[held == found.config.snapshots.end() ? 0 : held->number]);
+  }
   CO_TRY(as_result(status, name));
   co_return co_await find(name, context);
+}
+
+Task<Result<void>> Catalog::move_entry(std::string staged_name, FileSystem published, CallContext context) {
+  using Kind = kv::Condition::Kind;
+  const std::string& name = published.config.name;
+  for (;;) {
+    CO_TRY(const auto old, co_await read_entry(name, context));
+    const Result<FileSystem> existing = co_await describe(name, old, context);
+    if (!existing && existing.code() != Errc::not_found) co_return existing.error();
+    if (existing && existing->id != published.id)
+      co_return Error(Errc::already_exists, fmt::format("file system '{}' exists already", name));
+    if (existing) published.labels.insert(existing->labels.begin(), existing->labels.end());
+    kv::Batch batch{.conditions = {{catalog_key(name), old ? Kind::equals : Kind::absent, old.value_or("")}},
+                    .mutations = {{catalog_key(staged_name), std::nullopt},
+                                  {catalog_key(name), seal_entry({.id = published.id, .labels = published.labels})}}};
+    client::Client& client = files_.client();
+    Result<void> moved =
+        co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
+    if (moved.code() != Errc::condition_failed) co_return moved;
+  }
 }
 
 Task<Result<void>> restore_catalog_entry(client::Client& client, std::string name, Id128 id,

@@ -27,7 +27,10 @@ class Catalog {
  public:
   using CallContext = client::CallContext;
 
-  explicit Catalog(FileClient& files) : files_(files) {}
+  // Whether staged file systems (types.h) can be created, found and listed. They can always be removed.
+  enum class Staged : uint8_t { hidden, visible };
+
+  explicit Catalog(FileClient& files, Staged staged = Staged::hidden) : files_(files), staged_(staged) {}
 
   // Exported to this machine only. `secrets`: fit for keys. An empty `pool` is the default pool.
   Task<Result<FileSystem>> create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
@@ -51,7 +54,11 @@ class Catalog {
   Task<Result<FileSystem>> create_snapshot(std::string name, std::string snapshot, CallContext context);
   Task<Result<FileSystem>> remove_snapshot(std::string name, std::string snapshot, CallContext context);
 
+  // Moves a staged file system's entry to the name that op::Publish has given it. Errors: already_exists.
+  Task<Result<void>> move_entry(std::string staged_name, FileSystem published, CallContext context);
+
  private:
+  bool hides(std::string_view name) const { return staged_ == Staged::hidden && is_staged_name(name); }
   Task<Result<std::optional<std::string>>> read_entry(const std::string& name, CallContext context);
   Task<Result<void>> replace_entry(const std::string& name, std::optional<std::string> old,
                                    std::optional<std::string> entry, CallContext context);
@@ -61,7 +68,13 @@ class Catalog {
   Task<Status> change(Id128 id, Operation operation, CallContext context);
 
   FileClient& files_;
+  Staged staged_;
 };
+
+// Errors: invalid_argument.
+Result<void> check_file_system_name(std::string_view name);
+// Those of a new file system.
+std::vector<Export> default_exports();
 
 // For a file system with files whose name was lost, or was removed while it was unavailable. Errors: the client's;
 // already_exists, if another one has the name.

@@ -72,6 +72,7 @@ class FileClient {
   Task<Result<LeaseRecalls>> renew_leases(LeaseRenewal renewal, CallContext context);
 
   Loop& loop() { return context_.loop; }
+  mem::Pool& pool() { return context_.pool; }
   client::Client& client() { return context_.client; }
   // Whether every leader knows the operations that need cluster format 3.
   bool has_recovery_format() const { return context_.client.map().format >= control::kRecoveryFormat; }

@@ -41,7 +41,7 @@ LostFiles::LostFiles(FileClient& files, std::set<engine::GroupId> unavailable,
 
 Task<Result<LostFileReport>> LostFiles::find(CancelToken cancel) {
   cancel_ = cancel;
-  CO_TRY(auto all, co_await Catalog(files_).list({}));
+  CO_TRY(auto all, co_await Catalog(files_, Catalog::Staged::visible).list({}));
   for (FileSystem& file_system : all) {
     current_ = std::move(file_system);
     Result<void> checked = Errc::unavailable;

@@ -315,6 +315,48 @@ struct Destroy {
   auto fields(this auto& self) { return std::tie(self.with_content); }
 };
 
+// The rest is for backups, and needs cluster format 4.
+struct CreateLabeledSnapshot {
+  std::string name{};
+  std::vector<Label> labels{};
+  auto fields(this auto& self) { return std::tie(self.name, self.labels); }
+};
+// Does nothing if the snapshot is gone. RemoveSnapshot fails with Status::locked while there is a hold.
+struct HoldSnapshot {
+  uint32_t number = 0;
+  std::string holder{};
+  bool release = false;
+  auto fields(this auto& self) { return std::tie(self.number, self.holder, self.release); }
+};
+// Increments Config::exports_revision, so that requests with the old one fail.
+struct Fence {};
+// A Fence that turns a staged file system into an ordinary one.
+struct Publish {
+  std::string name{};
+  std::vector<Export> exports{};
+  auto fields(this auto& self) { return std::tie(self.name, self.exports); }
+};
+
+// Each of these replaces one record of Request::node in a staged file system. The sender makes the counts of links and
+// entries agree with the names before it publishes.
+struct ImportInode {
+  Attributes attributes{};  // FileType::none removes the inode with its data
+  uint64_t parent = 0;
+  uint64_t entries = 0;
+  std::string target{};
+  auto fields(this auto& self) { return std::tie(self.attributes, self.parent, self.entries, self.target); }
+};
+struct ImportName {
+  std::string name{};
+  uint64_t inode = 0;  // 0 removes the name
+  auto fields(this auto& self) { return std::tie(self.name, self.inode); }
+};
+struct ImportXattr {
+  std::string name{};
+  std::optional<std::string> value{};  // none: remove it
+  auto fields(this auto& self) { return std::tie(self.name, self.value); }
+};
+
 }  // namespace op
 
 using Operation =
@@ -324,7 +366,8 @@ using Operation =
                  op::Open, op::Close, op::SetLock, op::Format, op::Describe, op::SetQuota, op::SetExport,
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
                  op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups,
-                 op::InstallWrite>;
+                 op::InstallWrite, op::CreateLabeledSnapshot, op::HoldSnapshot, op::Fence, op::Publish, op::ImportInode,
+                 op::ImportName, op::ImportXattr>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);

@@ -207,6 +207,20 @@ struct Snapshot {
   auto fields(this auto& self) { return std::tie(self.name, self.number, self.created_unix_ns); }
 };
 
+struct Label {
+  std::string name{};
+  std::string value{};
+
+  auto fields(this auto& self) { return std::tie(self.name, self.value); }
+};
+
+// A snapshot cannot be removed while it has a label that begins with this. The rest is the name of a remote.
+inline constexpr std::string_view kHoldLabelPrefix = "cairn/hold.";
+
+// A staged file system is being restored, and clients cannot find it. No user can choose such a name.
+inline constexpr std::string_view kStagedPrefix = ".restore-";
+constexpr bool is_staged_name(std::string_view name) { return name.starts_with(kStagedPrefix); }
+
 // What an administrator sets on a file system.
 struct Config {
   std::string name{};

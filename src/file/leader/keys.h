@@ -4,6 +4,7 @@
 //   G                            Settings
 //   K                            LeaseHolders
 //   L                            the loss after which the header's numbers were advanced (client/losses.h)
+//   N snapshot                   SnapshotLabels; from cluster format 4
 //   S                            SnapshotsChange
 //   V loss                       Job: no chunk was missing after that loss in the pool; from cluster format 4
 //   i inode                      Inode                      *
@@ -40,6 +41,7 @@ inline constexpr std::string_view kSettings = "G";
 inline constexpr std::string_view kLeaseHolders = "K";
 inline constexpr std::string_view kLoss = "L";
 inline constexpr std::string_view kSnapshotsChange = "S";
+inline constexpr char kSnapshotLabels = 'N';
 inline constexpr char kVerified = 'V';
 inline constexpr char kInode = 'i';
 inline constexpr char kName = 'n';

@@ -189,6 +189,14 @@ struct SnapshotsChange {
   auto fields(this auto& self) { return std::tie(self.ctime); }
 };
 
+struct SnapshotLabels {
+  static constexpr uint8_t kType = 77;
+
+  std::vector<Label> list{};
+
+  auto fields(this auto& self) { return std::tie(self.list); }
+};
+
 template <typename Record>
 std::string seal_record(const Record& record, uint32_t epoch) {
   return control::seal(Record::kType, kFileRecordVersion, encode(epoch, record));

@@ -42,7 +42,8 @@ FsResult<void> Transaction::serve(const Request& request) {
   const Operation& operation = request.operation;
   // A snapshot must have the buffered writes, and a new quota or export must not fail them.
   if (std::holds_alternative<op::CreateSnapshot>(operation) || std::holds_alternative<op::SetQuota>(operation) ||
-      std::holds_alternative<op::SetExport>(operation) || std::holds_alternative<op::SetExportWithGroups>(operation)) {
+      std::holds_alternative<op::SetExport>(operation) || std::holds_alternative<op::SetExportWithGroups>(operation) ||
+      std::holds_alternative<op::CreateLabeledSnapshot>(operation) || std::holds_alternative<op::Fence>(operation)) {
     return wait_unless(leases.recall_everywhere(kWriteLease));
   }
   const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);

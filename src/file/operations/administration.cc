@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "engine/geometry.h"
+#include "file/leader/keys.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
 
@@ -89,6 +90,26 @@ FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation) {
   return {};
 }
 
+FsResult<void> perform(const Call& call, const op::CreateLabeledSnapshot& operation) {
+  TRY(perform(call, op::CreateSnapshot{operation.name}));
+  const uint32_t number = call.transaction.settings().newest_snapshot();
+  call.transaction.put(keys::numbered(keys::kSnapshotLabels, number), SnapshotLabels{operation.labels});
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::HoldSnapshot& operation) {
+  Transaction& transaction = call.transaction;
+  if (!transaction.settings().has_snapshot_between(operation.number, operation.number + 1)) return {};
+  const std::string key = keys::numbered(keys::kSnapshotLabels, operation.number);
+  TRY(const auto stored, transaction.find<SnapshotLabels>(key));
+  SnapshotLabels labels = stored.value_or(SnapshotLabels());
+  const std::string name = std::string(kHoldLabelPrefix) + operation.holder;
+  std::erase_if(labels.list, [&](const Label& label) { return label.name == name; });
+  if (!operation.release) labels.list.push_back({.name = name});
+  transaction.put(key, labels);
+  return {};
+}
+
 FsResult<void> perform(const Call& call, const op::AwaitSnapshot& /*operation*/) {
   const uint32_t newest = call.transaction.settings().newest_snapshot();
   if (call.transaction.activity().has_writes_up_to(newest)) return Status::try_again;
@@ -98,8 +119,17 @@ FsResult<void> perform(const Call& call, const op::AwaitSnapshot& /*operation*/)
 FsResult<void> perform(const Call& call, const op::RemoveSnapshot& operation) {
   Transaction& transaction = call.transaction;
   TRY(touch_snapshots_directory(transaction));
-  const auto is_named = [&](const Snapshot& snapshot) { return snapshot.name == operation.name; };
-  if (std::erase_if(transaction.edit_settings().config.snapshots, is_named) == 0) return Status::not_found;
+  std::vector<Snapshot>& snapshots = transaction.edit_settings().config.snapshots;
+  const auto found = std::ranges::find(snapshots, operation.name, &Snapshot::name);
+  if (found == snapshots.end()) return Status::not_found;
+  const std::string labels_key = keys::numbered(keys::kSnapshotLabels, found->number);
+  TRY(const auto labels, transaction.find<SnapshotLabels>(labels_key));
+  if (labels) {
+    const auto is_hold = [](const Label& label) { return label.name.starts_with(kHoldLabelPrefix); };
+    if (std::ranges::any_of(labels->list, is_hold)) return Status::locked;
+    transaction.erase(labels_key);
+  }
+  snapshots.erase(found);
   ++transaction.header.sweeps_wanted;
   transaction.wake_worker();
   return {};

@@ -355,7 +355,9 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
     mapping->length = length;
     save_mapping(transaction, file, span.index, *mapping, allocated);
   }
-  if (!changes_mapping || call.request.stability == Stability::unstable) {
+  const bool may_defer = !changes_mapping || call.request.stability == Stability::unstable;
+  // The mark would make the next leader advance the times of a restored file.
+  if (may_defer && !is_staged_name(transaction.settings().config.name)) {
     // Once the inode says that its times may be lost, they can be stored later.
     const bool marked = std::exchange(file.inode.writer, transaction.incarnation()) == transaction.incarnation();
     activity.note_overwrite(file.node.inode);

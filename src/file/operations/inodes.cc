@@ -160,6 +160,7 @@ FsResult<void> touch_snapshots_directory(Transaction& transaction) {
 }
 
 void note_modification(const Transaction& transaction, File& file, const Caller& caller) {
+  if (is_staged_name(transaction.settings().config.name)) return;  // A restore has already set the times.
   touch_mtime(transaction, file);
   if (!caller.is_privileged()) clear_set_id_bits(file.attributes());
 }

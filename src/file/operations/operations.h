@@ -74,5 +74,13 @@ FsResult<void> perform(const Call& call, const op::CreateSnapshot& operation);
 FsResult<void> perform(const Call& call, const op::AwaitSnapshot& operation);
 FsResult<void> perform(const Call& call, const op::RemoveSnapshot& operation);
 FsResult<void> perform(const Call& call, const op::Destroy& operation);
+FsResult<void> perform(const Call& call, const op::CreateLabeledSnapshot& operation);
+FsResult<void> perform(const Call& call, const op::HoldSnapshot& operation);
+// restores.cc
+FsResult<void> perform(const Call& call, const op::Fence& operation);
+FsResult<void> perform(const Call& call, const op::Publish& operation);
+FsResult<void> perform(const Call& call, const op::ImportInode& operation);
+FsResult<void> perform(const Call& call, const op::ImportName& operation);
+FsResult<void> perform(const Call& call, const op::ImportXattr& operation);
 
 }  // namespace cairn::file

@@ -210,7 +210,8 @@ Task<Result<std::vector<std::string>>> PoolRoutes::users_of_pool(const Call& cal
   for (const auto& bucket : buckets) {
     if (bucket.pool == pool || bucket.index_pool == pool) users.push_back("bucket " + bucket.name);
   }
-  CO_TRY(const auto file_systems, co_await file::Catalog(*files_).list(call.client_context()));
+  CO_TRY(const auto file_systems,
+         co_await file::Catalog(*files_, file::Catalog::Staged::visible).list(call.client_context()));
   for (const file::FileSystem& file_system : file_systems) {
     if (file_system.pool == pool) users.push_back("file system " + file_system.config.name);
   }
