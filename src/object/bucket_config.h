@@ -127,6 +127,8 @@ struct ReplicationRule {
   std::string replica_key{};                // the remote's key for those
   std::string storage_class{};              // of the replicas; empty: the remote's default
   std::string destination_arn{};            // only shown
+  // The elements that the rule has with the status Disabled, the only one that they may have. Only shown.
+  std::vector<std::string> disabled_features{};
 
   bool operator==(const ReplicationRule&) const = default;
 };

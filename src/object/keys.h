@@ -30,6 +30,10 @@
 //     w/ webhook 00 time unique             EventRecord: not delivered yet
 //     m/b bucket                            ConversionRecord: the bucket's data is being moved to another pool
 //     m/o unique                            ConversionRecord: this version's data is to be moved
+//     m/p bucket                            ReplicationJob: the last pull, once it has finished
+//     yl bucket, ys bucket                  ReplicationJob: a pull; a scan that marks existing versions
+//     yp bucket escaped-key 00 01 sequence  ReplicationMark: the version is pending (replication/marks.h)
+//     yf, yr, with the same components      ReplicationMark: it has failed; its replica is to be checked again
 //     d/ bucket data                        the bytes of a small object, as they are
 //     t/ bucket data                        PartTable
 //     u/ bucket escaped-key 00 01 upload    UploadRecord
@@ -40,8 +44,8 @@
 //     f/ session slot                       the last commit in this slot
 //     q/ time unique                        GarbageRecord: the delete queue
 //
-// Each further range of a split index (index/index_range.h) has all of these but c/, i/, l/ and m/b, with its own id in
-// place of the bucket's, in the group of that id.
+// Each further range of a split index (index/index_range.h) has all of these but c/, i/, l/, m/b, m/p, yl and ys,
+// with its own id in place of the bucket's, in the group of that id.
 //
 // A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
 //
@@ -89,6 +93,14 @@ inline constexpr std::string_view kExpiries = "x/";
 inline constexpr std::string_view kEvents = "w/";
 inline constexpr std::string_view kBucketConversions = "m/b";
 inline constexpr std::string_view kVersionConversions = "m/o";
+inline constexpr std::string_view kFinishedPulls = "m/p";
+// The prefix of the next five, so that one scan tells whether a group has work for replication.
+inline constexpr std::string_view kReplicationWork = "y";
+inline constexpr std::string_view kFailedMarks = "yf";
+inline constexpr std::string_view kPulls = "yl";
+inline constexpr std::string_view kPendingMarks = "yp";
+inline constexpr std::string_view kRecheckMarks = "yr";
+inline constexpr std::string_view kReplicationScans = "ys";
 
 // The longest key of an object: with its escaped form and an upload's id it must fit client::Client::kMaxKeyBytes for
 // all keys that hold no zero bytes.
@@ -131,6 +143,8 @@ std::string expiry(int64_t unix_s, Id128 bucket, std::string_view key);
 std::string event_prefix(std::string_view webhook);
 std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique);
 std::string split_request(Id128 range);
+std::string replication_mark(std::string_view tag, Id128 bucket, std::string_view key, uint64_t sequence);
+uint64_t sequence_of_mark(std::string_view stored);
 
 // For the spaces whose keys begin with a tag and a bucket's id.
 std::string space_prefix(std::string_view tag, Id128 bucket);

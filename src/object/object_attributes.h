@@ -70,4 +70,13 @@ struct Encryption {
   std::string key_arn{};      // as in EncryptionChoice
 };
 
+enum class ReplicationState : uint8_t { none, pending, completed, failed, replica };
+
+// What bucket replication knows about a version. Only in cluster format 4.
+struct VersionReplication {
+  ReplicationState state = ReplicationState::none;
+  uint32_t edits = 0;    // grows with each change of the attributes
+  std::string origin{};  // of a replica, as its source sent it (replication/version_origin.h)
+};
+
 }  // namespace cairn::object

@@ -90,6 +90,8 @@ struct ObjectInfo {
   bool delete_marker = false;
   bool latest = true;
   bool sole_version = false;  // in conditions of a removal by version: the key has no other
+  uint64_t sequence = 0;      // as in ObjectRecord
+  VersionReplication replication{};
 };
 
 // The id of a version that is being written, for a caller that may have to tell it before the commit has returned.
@@ -98,6 +100,17 @@ struct PendingVersion {
   VersionId id = kNullVersion;
   // Set by the caller at any time. The commit then makes that version, or fails with busy if the key has a later one.
   bool promised = false;
+};
+
+// A version that was first written in another bucket. It keeps its place among the key's versions, its id and its time.
+// If the key has it already, its data stays, and only later edits of its attributes are taken.
+struct ImportedVersion {
+  uint64_t sequence = 0;
+  bool is_null = false;  // unless the key has another null version
+  int64_t modified_unix_ns = 0;
+  uint32_t edits = 0;
+  std::string etag{};
+  std::string pulled_from{};  // a remote; empty: it is a replica, which its source has sent
 };
 
 // Conditions on the object that stands under the key, checked atomically with the change.
@@ -112,6 +125,8 @@ struct WriteConditions {
   bool only_if_known = false;   // a removal does and checks nothing if there is not even a delete marker
   // While versioning is suspended, the change makes a version rather than replace a noncurrent null version.
   bool keeps_noncurrent = false;
+  // Of a new version or delete marker. Ignored before cluster format 4.
+  std::shared_ptr<const ImportedVersion> imported{};
 };
 
 inline bool is_quota_error(const Error& error) {

@@ -46,6 +46,7 @@ struct ObjectRecord {
   bool versioned = false;  // the sequence is its version; otherwise it is the null version
   bool delete_marker = false;
   Encryption encryption{};
+  VersionReplication replication{};
 
   VersionId version() const { return versioned ? sequence : kNullVersion; }
   // Without the parts.

@@ -13,9 +13,17 @@
 #include <string>
 #include <vector>
 
+#include <string_view>
 #include "object/object_store.h"
 
 namespace cairn::object {
+
+// A source sends this header with the request that makes a replica. Other servers ignore it.
+inline constexpr std::string_view kReplicaHeader = "x-cairn-replica";
+// Errors: invalid_argument.
+Result<ImportedVersion> parse_replica_header(std::string_view value);
+// Responses about a replica have VersionReplication::origin in this one.
+inline constexpr std::string_view kReplicaOriginHeader = "x-cairn-origin";
 
 struct PullProgress {
   std::string remote{};
@@ -39,12 +47,12 @@ struct ReplicationStatus {
   std::string allowed_remote{};
   // The rules have no filter, and also cover the objects that are older than they are.
   bool covers_all = false;
-  // Keys with a version that waits, or that has failed. Counting stops at a limit, and then sets `truncated`.
+  // Versions and delete markers. Counting stops at a limit, and then sets `truncated`.
   uint64_t pending = 0;
   uint64_t failed = 0;
   bool truncated = false;
   int64_t oldest_pending_unix_ns = 0;          // 0: nothing is pending
-  std::string last_error{};                    // why pending keys wait; else why one has failed; else empty
+  std::string last_error{};                    // why pending versions wait; else why one has failed; else empty
   std::vector<ReplicationFailure> failures{};  // the first few
   bool scanning = false;                       // existing versions are still being marked
   uint64_t scanned = 0;
@@ -71,8 +79,8 @@ class Replication {
     bool by_administrator = false;
   };
   virtual Task<Result<void>> configure(std::string bucket, Rules rules, CallContext context) = 0;
-  // Makes the failed keys pending at once, and returns their number.
-  virtual Task<Result<uint64_t>> retry(std::string bucket, CallContext context) = 0;
+  // Tries the failed versions again now. They count as pending until then.
+  virtual Task<Result<void>> retry(std::string bucket, CallContext context) = 0;
   // Checks in the background every version that a rule matches, and sends those that the remote lacks.
   virtual Task<Result<void>> resync(std::string bucket, CallContext context) = 0;
 

@@ -28,6 +28,8 @@
 
 namespace cairn::object {
 
+class ReplicationService;
+
 // A batch that completes an upload holds this many parts with room to spare.
 inline constexpr uint32_t kMaxParts = 10'000;
 
@@ -46,14 +48,11 @@ class Store final : public ObjectStore {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
   // Closed before.
-  ~Store() override = default;
+  ~Store() override;
 
-  // Lifecycle rules, expiry, events, index splits and conversions, for the groups that this reactor leads. Once.
-  void start_worker(BucketWorker::Options options) {
-    core_.index_limits = options.index_limits;
-    converter_.emplace(core_, *this, buckets_, mover_, options.local_groups);
-    worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
-  }
+  // Lifecycle rules, expiry, events, index splits, conversions and replication, for the groups that this reactor leads.
+  // Once.
+  void start_worker(BucketWorker::Options options);
   // Ends background work (what it had to delete is left to a sweep) and the write session.
   Task<void> close();
 
@@ -111,6 +110,7 @@ class Store final : public ObjectStore {
   Task<Result<void>> remove_access_key(std::string access_key, CallContext context) override;
   Task<Result<std::vector<AccessKey>>> list_access_keys(CallContext context) override;
   Directory& directory() override { return directory_; }
+  Replication* replication() override;
 
  private:
   Task<Result<std::unique_ptr<Reader>>> read_stored(std::string bucket, ObjectName name, Objects::Found& found,
@@ -133,6 +133,7 @@ class Store final : public ObjectStore {
   DataMover mover_{core_, session_, objects_};
   std::optional<Converter> converter_;
   std::optional<BucketWorker> worker_;
+  std::unique_ptr<ReplicationService> replication_;
 };
 
 }  // namespace cairn::object

@@ -32,11 +32,12 @@ Task<Result<void>> StorageService::start() {
 void StorageService::start_background(Part& part) {
   StorageNode& storage = part.storage();
   storage.start_background();
-  storage.start_bucket_worker({.lifecycle_interval = node_.settings.s3_lifecycle_interval,
-                               .caller = &background_.of(part).webhooks,
-                               .region = node_.settings.s3_region,
-                               .index_limits = {.versions = node_.settings.s3_index_range_objects,
-                                                .bytes = node_.settings.s3_index_range_size}});
+  storage.start_bucket_worker(
+      {.lifecycle_interval = node_.settings.s3_lifecycle_interval,
+       .caller = &background_.of(part).webhooks,
+       .region = node_.settings.s3_region,
+       .index_limits = {.versions = node_.settings.s3_index_range_objects, .bytes = node_.settings.s3_index_range_size},
+       .replication = {.remotes = &part.remotes(), .alarms = &storage.alarms()}});
   storage.start_file_worker();
   storage.start_device_watch();
   background_.of(part).scope.spawn(&StorageService::watch_health, this, &part);

@@ -18,6 +18,7 @@
 #include "object/core.h"
 #include "object/index/splitter.h"
 #include "object/placement/groups.h"
+#include "object/replication/options.h"
 
 namespace cairn::object {
 
@@ -31,6 +32,7 @@ class BucketWorker {
     LocalGroups local_groups = nullptr;
     // Whether an absent node may have writes that this one lacks. They could save an object or upload from its expiry.
     std::function<bool()> may_lack_writes = nullptr;
+    ReplicationOptions replication{};
   };
   // Runs in the core's background until that is closed.
   BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, UsageCounters& usage, Options options);

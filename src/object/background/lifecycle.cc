@@ -32,6 +32,13 @@ bool rule_covers(const LifecycleRule& rule, const ObjectInfo& object) {
          std::ranges::includes(object.attributes.tags, rule.tags);
 }
 
+// It would never reach the remote. With a customer's key it never does anyway.
+bool awaits_replication(const ObjectInfo& version) {
+  const ReplicationState state = version.replication.state;
+  return state == ReplicationState::pending ||
+         (state == ReplicationState::failed && version.encryption.mode != EncryptionMode::customer);
+}
+
 constexpr uint64_t kTransitionMinimumBytes = uint64_t{128} << 10;
 
 // In AWS's order, in which objects only go down. 0: it has no such class.
@@ -108,6 +115,7 @@ class LifecyclePass {
   }
 
   bool is_due(const ObjectInfo& version) const {
+    if (awaits_replication(version)) return false;
     if (!version.latest) {
       return has_rule([&](const LifecycleRule& rule) {
         return rule.noncurrent_days && rule_covers(rule, version) &&

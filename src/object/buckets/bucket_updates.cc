@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "control/pools.h"
 #include "object/buckets/buckets.h"
 #include "object/buckets/config_record.h"
@@ -10,6 +11,7 @@
 #include "object/keys.h"
 #include "object/placement/destination.h"
 #include "object/placement/groups.h"
+#include "object/replication/marks.h"
 
 namespace cairn::object {
 namespace {
@@ -189,6 +191,10 @@ Task<Result<BucketPtr>> Buckets::change(std::string name, ObjectStore::BucketEdi
     if (converts) {
       commit.put(keys::space_prefix(keys::kBucketConversions, ref.id),
                  ConversionRecord{.bucket = ref.id, .name = name, .unique = Id128::random(core_.loop.rng())}.encode());
+    }
+    if (stored.config.replication.scan != ref.config().replication.scan) {
+      commit.put(keys::space_prefix(keys::kReplicationScans, ref.id),
+                 ReplicationJob{.bucket_name = name, .started_unix_ns = latest_unix_ns(core_.wall)}.encode());
     }
     // As a delete: the owner of a full store must be able to add a lifecycle rule, or to revoke access.
     CO_TRY(const auto blocked,

@@ -87,6 +87,51 @@ NotificationRule get_rule(const proto::Config::Notification& in) {
   return {in.id(), in.element(), in.arn(), in.webhook(), get_texts(in.events()), in.prefix(), in.suffix()};
 }
 
+void set_replication(proto::ReplicationConfig& out, const ReplicationConfig& config) {
+  out.set_allowed_remote(config.allowed_remote);
+  out.set_remote(config.remote);
+  out.set_role(config.role);
+  out.set_scan(config.scan);
+  out.set_scans_all(config.scans_all);
+  for (const ReplicationRule& rule : config.rules) {
+    proto::ReplicationConfig::Rule& stored = *out.add_rules();
+    stored.set_id(rule.id);
+    stored.set_enabled(rule.enabled);
+    stored.set_has_filter(rule.has_filter);
+    stored.set_delete_markers(rule.delete_markers);
+    stored.set_replica_key(rule.replica_key);
+    stored.set_storage_class(rule.storage_class);
+    stored.set_destination_arn(rule.destination_arn);
+    if (rule.priority) stored.set_priority(*rule.priority);
+    if (rule.prefix) stored.set_prefix(*rule.prefix);
+    if (rule.existing_objects) stored.set_existing_objects(*rule.existing_objects);
+    if (rule.named_key_objects) stored.set_named_key_objects(*rule.named_key_objects);
+    set_pairs(*stored.mutable_tags(), rule.tags);
+    set_texts(*stored.mutable_disabled_features(), rule.disabled_features);
+  }
+}
+
+ReplicationConfig get_replication(const proto::ReplicationConfig& in) {
+  ReplicationConfig config{in.allowed_remote(), in.remote(), in.role(), {}, in.scan(), in.scans_all()};
+  for (const proto::ReplicationConfig::Rule& stored : in.rules()) {
+    ReplicationRule& rule = config.rules.emplace_back();
+    rule.id = stored.id();
+    rule.enabled = stored.enabled();
+    rule.has_filter = stored.has_filter();
+    rule.delete_markers = stored.delete_markers();
+    rule.replica_key = stored.replica_key();
+    rule.storage_class = stored.storage_class();
+    rule.destination_arn = stored.destination_arn();
+    if (stored.has_priority()) rule.priority = stored.priority();
+    if (stored.has_prefix()) rule.prefix = stored.prefix();
+    if (stored.has_existing_objects()) rule.existing_objects = stored.existing_objects();
+    if (stored.has_named_key_objects()) rule.named_key_objects = stored.named_key_objects();
+    rule.tags = get_pairs(stored.tags());
+    rule.disabled_features = get_texts(stored.disabled_features());
+  }
+  return config;
+}
+
 }  // namespace
 
 Result<std::string> ConfigRecord::encode() const {
@@ -122,6 +167,7 @@ Result<std::string> ConfigRecord::encode() const {
   for (const NotificationRule& rule : config.notifications) set_rule(*message.add_notifications(), rule);
   set_pairs(*message.mutable_tags(), config.tags);
   set_pairs(*message.mutable_container_headers(), config.container_headers);
+  if (config.replication != ReplicationConfig()) set_replication(*message.mutable_replication(), config.replication);
   if (message.ByteSizeLong() > kMaxConfigBytes) {
     return Error(Errc::too_large, "the bucket's rules and metadata together would exceed 512 KiB");
   }
@@ -160,6 +206,7 @@ Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
   for (const auto& rule : message.cors()) config.cors.push_back(get_rule(rule));
   for (const auto& rule : message.lifecycle()) config.lifecycle.push_back(get_rule(rule));
   for (const auto& rule : message.notifications()) config.notifications.push_back(get_rule(rule));
+  config.replication = get_replication(message.replication());
   config.tags = get_pairs(message.tags());
   config.container_headers = get_pairs(message.container_headers());
   return record;
@@ -171,6 +218,8 @@ Result<void> check_config_change(const BucketConfig& before, const BucketConfig&
   }
   if (before.object_lock && !after.object_lock)
     return Error(Errc::condition_failed, "object lock can't be switched off");
+  if (!after.replication.rules.empty() && after.versioning != Versioning::enabled)
+    return Error(Errc::condition_failed, "replication needs versioning to be enabled for as long as it has rules");
   if (after.object_lock && after.versioning != Versioning::enabled) {
     return Error(Errc::condition_failed, "object lock needs versioning to be enabled, and to stay so");
   }

@@ -57,7 +57,8 @@ Task<Result<void>> KeyMover::read_target() {
 
 Task<Result<void>> KeyMover::visit_all() {
   // Erased in this order, a key reads as it was or as absent: KeyState takes its versions from r/ while h/ exists.
-  for (const std::string_view tag : {keys::kObjects, keys::kHistories, keys::kVersions, keys::kUploads}) {
+  for (const std::string_view tag : {keys::kObjects, keys::kHistories, keys::kVersions, keys::kUploads,
+                                     keys::kPendingMarks, keys::kFailedMarks, keys::kRecheckMarks}) {
     kv::ScanOptions options = keys_between(tag, id_, source_.range.moving_begin, source_.range.moving_end);
     for (bool more = true; more && options.begin < options.end;) {
       CO_TRY(auto page, co_await core_.client.kv_scan(group_, options, core_.background_call()));

@@ -1,5 +1,5 @@
-// KeyMover: the records of the keys that one step of a split moves. They are found by key (o/, h/, r/, u/), or through
-// those records (d/, t/, x/, p/). What only the delete queue refers to stays where that queue is.
+// KeyMover: the records of the keys that one step of a split moves. They are found by key (o/, h/, r/, u/, y), or
+// through those records (d/, t/, x/, p/). What only the delete queue refers to stays where that queue is.
 //
 // Both operations may be repeated, also by several nodes at once and long after the step has ended.
 #pragma once

@@ -8,6 +8,7 @@
 #include "object/index/ranges.h"
 #include "object/index/splitter.h"
 #include "object/keys.h"
+#include "object/replication/marks.h"
 #include "object/small_data.h"
 #include "object/versions/object_lock.h"
 
@@ -195,43 +196,62 @@ Task<Objects::Outcome> Objects::refuse(Buckets::Ref ref, std::string key, const 
   co_return *moved ? Outcome{.blocked = Guard::bucket} : Outcome{.error = std::move(error)};
 }
 
+Result<bool> Objects::plan_version(Change& change, const Buckets::Ref& ref, const KeyState& old,
+                                   Replacement& replacement) const {
+  ObjectRecord& record = replacement.record;
+  if (const auto& imported = replacement.conditions.imported)
+    return plan_import(change, ref, old, record, replacement.key, *imported);
+  PendingVersion* const pending = replacement.version;
+  VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
+  if (promised == kNullVersion && replacement.conditions.keeps_noncurrent) promised = old.id_that_keeps_noncurrent();
+  if (promised != kNullVersion && promised <= old.newest_sequence())
+    return Error(Errc::busy, "the key has got a later version during this request; try again");
+  record.replication.state = first_replication_state(ref.config(), replacement.key, record);
+  change.usage = old.add(change.commit, record, promised);
+  if (pending != nullptr) pending->id = record.version();
+  return true;
+}
+
 Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replacement, CallContext context) {
   const auto fail = [](Error error) { return Outcome{.error = std::move(error)}; };
   RetryBudget budget(core_.loop, context.deadline);
   const ObjectName name(replacement.key);
   ObjectRecord& record = replacement.record;
+  if (core_.client.map().format < control::kScaleFormat) replacement.conditions.imported = nullptr;
+  const ImportedVersion* const imported = replacement.conditions.imported.get();
+  // It gets no default retention, and is no news for webhooks.
+  const bool is_pulled = imported != nullptr && !imported->pulled_from.empty();
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();
-    const Result<KeyState> old = co_await KeyState::read(core_, bucket, name.key, std::nullopt, context);
+    Result<KeyState> old = co_await KeyState::read(core_, bucket, name.key, std::nullopt, context);
     if (old.code() == Errc::stale_epoch) co_return Outcome{.blocked = Guard::bucket};
     if (!old) co_return fail(old.error());
     Result<void> ready = check(replacement.conditions, *old, name);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
-    ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall),
-                                disagreement_of(core_.wall));
+    if (imported != nullptr) ready = co_await old->retarget(imported->sequence, context);
+    if (ready && !is_pulled)
+      ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall),
+                                  disagreement_of(core_.wall));
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     if (replacement.sink != nullptr) record.data = replacement.sink->data();
     Change change{.data = record.data.id};
-    PendingVersion* const pending = replacement.version;
-    VersionId promised = pending != nullptr && pending->promised ? pending->id : kNullVersion;
-    if (promised == kNullVersion && replacement.conditions.keeps_noncurrent) promised = old->id_that_keeps_noncurrent();
-    if (promised != kNullVersion && promised <= old->newest_sequence())
-      co_return fail(Error(Errc::busy, "the key has got a later version during this request; try again"));
-    change.usage = old->add(change.commit, record, promised);
-    if (pending != nullptr) pending->id = record.version();
+    const Result<bool> is_new = plan_version(change, bucket, *old, replacement);
+    if (!is_new) co_return fail(is_new.error());
     change.usage += replacement.usage;
     if (Quotas::may_apply(*bucket.state->bucket)) ready = co_await quotas_.admit(bucket, {change.usage}, true, context);
     if (!ready) co_return co_await refuse(bucket, name.key, *old, ready.error(), context);
     if (replacement.table) change.commit.put(keys::table(bucket.id, record.data.id), *replacement.table);
-    if (replacement.bytes) change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
+    if (replacement.bytes && *is_new)
+      change.commit.put_data(keys::small_data(bucket.id, record.data.id), *replacement.bytes);
     if (replacement.add) replacement.add(change.commit);
     if (const control::ClusterMap& map = core_.client.map();
-        !Destination::of(map, bucket, record.attributes.storage_class).holds(map, record, replacement.parts))
+        *is_new && !Destination::of(map, bucket, record.attributes.storage_class).holds(map, record, replacement.parts))
       request_conversion(change.commit, bucket, name.key, record, core_.loop.rng());
-    add_events(change.commit, core_, *bucket.state->bucket,
-               {replacement.event, name.key, record.data.size, record.etag, record.version(), &record.attributes},
-               context.origin);
+    if (*is_new && !is_pulled)
+      add_events(change.commit, core_, *bucket.state->bucket,
+                 {replacement.event, name.key, record.data.size, record.etag, record.version(), &record.attributes},
+                 context.origin);
     Outcome outcome = co_await run(bucket, name.key, std::move(change), budget, context);
     if (outcome.blocked != Guard::record) co_return outcome;
     if (const Result<void> paused = co_await core_.pause(attempt, context.cancel); !paused) {

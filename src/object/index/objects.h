@@ -86,6 +86,15 @@ class Objects {
   // How the bucket's usage would change if an object of this size were written now.
   Task<Result<Usage>> growth_of(Buckets::Ref ref, std::string key, uint64_t size, CallContext context);
 
+  // For replication, which names versions by their sequence. None: the key has no such version.
+  Task<Result<std::optional<ObjectRecord>>> find_at(std::string bucket, std::string key, uint64_t sequence,
+                                                    CallContext context);
+  // Changes the version's replication state and marks in one commit, unless `edit` leaves that empty. It may be called
+  // more than once, and gets null for a version that is gone.
+  using MarkEdit = std::function<void(Commit&, const Buckets::Ref&, ObjectRecord*)>;
+  Task<Result<void>> edit_marks(std::string bucket, std::string key, uint64_t sequence, MarkEdit edit,
+                                CallContext context);
+
  private:
   // Also reads the bucket again if the key shows that `ref` is outdated.
   Task<Result<KeyState>> read(Buckets::Ref& ref, const ObjectName& name, CallContext context);
@@ -114,6 +123,17 @@ class Objects {
                                       RetryBudget& budget, CallContext context);
   Result<Removed> plan_removal(Change& change, const Buckets::Ref& ref, const KeyState& state, const ObjectName& name,
                                const WriteConditions& conditions, const Origin* origin) const;
+  // Adds the replacement's version to the change. False: it is an import that the key has already.
+  Result<bool> plan_version(Change& change, const Buckets::Ref& ref, const KeyState& old,
+                            Replacement& replacement) const;
+
+  // In replication/imports.cc, as are find_at() and edit_marks().
+  Task<Result<KeyState>> read_at(Buckets::Ref& ref, std::string key, uint64_t sequence, CallContext context);
+  // `state` has been retargeted to the import's sequence. Returns as plan_version().
+  Result<bool> plan_import(Change& change, const Buckets::Ref& ref, const KeyState& state, ObjectRecord& record,
+                           std::string_view key, const ImportedVersion& imported) const;
+  Task<Result<Removed>> import_marker(std::string bucket, std::string key, ImportedVersion imported,
+                                      CallContext context);
 
   Core& core_;
   IndexRouter& router_;

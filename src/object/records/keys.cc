@@ -70,7 +70,9 @@ std::optional<std::string> unescaped_key(std::string_view stored, size_t suffix)
   return key;
 }
 
-bool has_escaped_keys(std::string_view space) { return space.starts_with(kVersions) || space.starts_with(kUploads); }
+bool has_escaped_keys(std::string_view space) {
+  return space.starts_with(kVersions) || space.starts_with(kUploads) || space.starts_with(kReplicationWork);
+}
 
 }  // namespace
 
@@ -207,6 +209,17 @@ std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique) {
 }
 
 std::string_view webhook_of_event(std::string_view stored) { return stored.substr(kTag, stored.find(kZero) - kTag); }
+
+std::string replication_mark(std::string_view tag, Id128 bucket, std::string_view key, uint64_t sequence) {
+  std::string out = bound(tag, bucket, key) + kZero + kEnd;
+  append_big_endian(out, sequence);
+  return out;
+}
+
+uint64_t sequence_of_mark(std::string_view stored) {
+  stored.remove_prefix(stored.size() - sizeof(uint64_t));
+  return uint64_t{parse_big_endian(stored.substr(0, 4))} << 32 | parse_big_endian(stored.substr(4));
+}
 
 std::string split_request(Id128 range) { return tagged(kSplitRequests, range); }
 std::string space_prefix(std::string_view tag, Id128 bucket) { return tagged(tag, bucket); }

@@ -30,6 +30,9 @@ enum class RecordType : uint8_t {
   secret = 15,
   conversion = 16,
   settled = 17,
+  replication_mark = 18,
+  replication_job = 19,
+  version_origin = 20,
 };
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.

@@ -174,7 +174,9 @@ ObjectInfo ObjectRecord::to_info(std::string key) const {
           .parts = {},
           .version = version(),
           .encryption = encryption,
-          .delete_marker = delete_marker};
+          .delete_marker = delete_marker,
+          .sequence = sequence,
+          .replication = replication};
 }
 
 std::string ObjectRecord::encode() const {
@@ -190,6 +192,9 @@ std::string ObjectRecord::encode() const {
   message.set_sequence(sequence);
   message.set_versioned(versioned);
   message.set_delete_marker(delete_marker);
+  message.set_replication_state(std::to_underlying(replication.state));
+  message.set_replication_edits(replication.edits);
+  if (!replication.origin.empty()) message.set_replica_origin(replication.origin);
   if (encryption.mode != EncryptionMode::none) set_encryption(*message.mutable_encryption(), encryption);
   if (needs_placed_version(data) || !attributes.storage_class.empty())
     return seal(Type::object, message, kPlacedVersion);
@@ -210,6 +215,9 @@ Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   record.sequence = message.sequence();
   record.versioned = message.versioned();
   record.delete_marker = message.delete_marker();
+  TRY(record.replication.state, get_enum(message.replication_state(), ReplicationState::replica));
+  record.replication.edits = message.replication_edits();
+  record.replication.origin = message.replica_origin();
   if (message.has_checksum()) record.checksum = get_checksum(message.checksum());
   record.part_count = message.part_count();
   if (message.has_beside_crc32c()) record.beside_crc = message.beside_crc32c();

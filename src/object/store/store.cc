@@ -9,6 +9,7 @@
 #include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/placement/groups.h"
+#include "object/replication/service.h"
 #include "object/small_data.h"
 #include "object/versions/version_listing.h"
 
@@ -41,7 +42,19 @@ Store::Store(Context context, Identity identity)
       quotas_(core_, buckets_, usage_, directory_),
       objects_(core_, router_, session_, usage_, quotas_),
       uploads_(core_, router_, session_, objects_, usage_, quotas_),
-      access_keys_(core_) {}
+      access_keys_(core_),
+      replication_(std::make_unique<ReplicationService>(core_, *this, buckets_, objects_, context.registry)) {}
+
+Store::~Store() = default;
+
+void Store::start_worker(BucketWorker::Options options) {
+  core_.index_limits = options.index_limits;
+  converter_.emplace(core_, *this, buckets_, mover_, options.local_groups);
+  if (options.replication.remotes != nullptr) replication_->start(options.replication, options.local_groups);
+  worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
+}
+
+Replication* Store::replication() { return replication_.get(); }
 
 Task<void> Store::close() {
   co_await background_.close();

@@ -6,6 +6,7 @@
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
+#include "object/replication/marks.h"
 
 namespace cairn::object {
 namespace {
@@ -112,6 +113,15 @@ Task<Result<std::optional<ObjectRecord>>> KeyState::read_version(uint64_t sequen
   co_return std::optional(std::move(record));
 }
 
+Task<Result<void>> KeyState::retarget(uint64_t sequence, CallContext context) {
+  if (target_ && target_->sequence == sequence) co_return Result<void>{};
+  target_.reset();
+  if (history_) {
+    CO_TRY(target_, co_await read_version(sequence, context));
+  }
+  co_return Result<void>{};
+}
+
 ObjectInfo KeyState::target_info() const {
   ObjectInfo info = target_->to_info(key_);
   info.latest = target_is_newest();
@@ -197,6 +207,8 @@ Usage KeyState::add(Commit& commit, ObjectRecord& record, VersionId promised) co
     record.versioned = true;
     record.sequence = promised;
   }
+  if (record.replication.state == ReplicationState::pending)
+    mark_pending(commit, bucket_.id, key_, record, {.unix_ns = core_->wall.unix_ns()});
   Usage change = set_current(commit, &record);
   change += stored_usage(record, 1);
   if (!history_ && current_ && record.versioned) {
@@ -216,12 +228,37 @@ Usage KeyState::add(Commit& commit, ObjectRecord& record, VersionId promised) co
   return change;
 }
 
+Usage KeyState::insert(Commit& commit, ObjectRecord& record) const {
+  ASSERT(!target_);
+  ASSERT(record.sequence != 0);
+  ASSERT(bucket_.config().versioning != Versioning::off);
+  require_unchanged(commit);
+  HistoryRecord history = history_.value_or(HistoryRecord());
+  if (!history_ && current_) {
+    commit.put(version_key(*current_), *current_bytes_);
+    history.null_sequence = current_->sequence;
+  }
+  if (history.null_sequence.value_or(record.sequence) != record.sequence) record.versioned = true;
+  if (!record.versioned) history.null_sequence = record.sequence;
+  if (record.replication.state == ReplicationState::pending)
+    mark_pending(commit, bucket_.id, key_, record, {.unix_ns = core_->wall.unix_ns(), .may_exist = true});
+  Usage change = stored_usage(record, 1);
+  if (!history_ || record.sequence > newest_.front().sequence) change += set_current(commit, &record);
+  commit.put(version_key(record), record.encode());
+  history.newest = std::max(history.newest, record.sequence);
+  set_history(commit, history);
+  return change;
+}
+
 Usage KeyState::erase_target(Commit& commit) const {
   ASSERT(target_.has_value());
   require_unchanged(commit);
   Usage change;
   if (target_is_newest()) change = set_current(commit, newest_.size() > 1 ? &newest_[1] : nullptr);
   change += discard(commit, *target_);
+  // A pending mark stays for the worker, which may have begun to send the version.
+  if (target_->replication.state == ReplicationState::failed)
+    commit.erase(keys::replication_mark(keys::kFailedMarks, bucket_.id, key_, target_->sequence));
   if (!history_) return change;
   commit.erase(version_key(*target_));
   newest_.size() > 1 ? set_history(commit, *history_) : commit.erase(keys::history(bucket_.id, key_));

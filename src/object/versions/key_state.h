@@ -36,6 +36,9 @@ class KeyState {
   static Task<Result<KeyState>> read(Core& core, Buckets::Ref bucket, std::string key, std::optional<VersionId> named,
                                      CallContext context);
 
+  // Makes the version with this sequence the target. Only a commit notices whether the key has changed since read().
+  Task<Result<void>> retarget(uint64_t sequence, CallContext context);
+
   // What o/ has.
   const std::optional<ObjectRecord>& current() const { return current_; }
   // The named version, or without a name the newest. It may be a delete marker. Null: there is none.
@@ -52,10 +55,14 @@ class KeyState {
   // Makes `record`, an object or a delete marker, the newest version, and sets its sequence. With `promised`, which
   // is above newest_sequence(), it becomes that version even if versioning has been suspended since.
   Usage add(Commit& commit, ObjectRecord& record, VersionId promised = kNullVersion) const;
+  // Adds `record` at the place that its sequence gives it, where retarget() has found nothing.
+  Usage insert(Commit& commit, ObjectRecord& record) const;
   Usage erase_target(Commit& commit) const;
   Usage rewrite_target(Commit& commit, const ObjectRecord& record) const;
   // The same, for a record with a copy of the data.
   Usage move_target(Commit& commit, const ObjectRecord& record) const;
+  // For a record that turns out not to be needed: queues its chunks for deletion.
+  void drop(Commit& commit, const ObjectRecord& record) const { (void)discard(commit, record); }
 
  private:
   KeyState(Core& core, Buckets::Ref bucket, std::string key)

@@ -5,6 +5,7 @@
 #include "object/events.h"
 #include "object/index/objects.h"
 #include "object/keys.h"
+#include "object/replication/marks.h"
 #include "object/versions/object_lock.h"
 
 namespace cairn::object {
@@ -38,6 +39,8 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
     if (conditions.only_if_stored && !state.current()) return removed;
     ObjectRecord marker{.modified_unix_ns = latest_unix_ns(core_.wall), .delete_marker = true};
     const VersionId id = conditions.keeps_noncurrent ? state.id_that_keeps_noncurrent() : kNullVersion;
+    // As in S3, the remote has its own lifecycle rules.
+    if (!conditions.by_lifecycle) marker.replication.state = first_replication_state(ref.config(), name.key, marker);
     change.usage = state.add(change.commit, marker, id);
     removed.version = marker.version();
     removed.delete_marker = true;
@@ -58,6 +61,8 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
 
 Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, WriteConditions conditions,
                                       CallContext context) {
+  if (conditions.imported && !name.version && core_.client.map().format >= control::kScaleFormat)
+    co_return co_await import_marker(std::move(bucket), std::move(name.key), *conditions.imported, context);
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
   if (name.key.size() > keys::kMaxObjectKey) co_return Removed{};
   RetryBudget budget(core_.loop, context.deadline);
@@ -100,6 +105,7 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     record.attributes = info.attributes;
     record.modified_unix_ns = info.modified_unix_ns;
     Change change;
+    if (!edit.storage_class) mark_edited(change.commit, ref, name.key, record, core_.wall.unix_ns());
     change.usage = state.rewrite_target(change.commit, record);
     if (edit.storage_class && !record.beside_crc && record.data.size > 0)
       request_conversion(change.commit, ref, name.key, record, core_.loop.rng());

@@ -1,0 +1,65 @@
+#include "object/replication/context.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include <algorithm>
+#include "remote/registry.h"
+
+namespace cairn::object {
+
+ReplicationMetrics::ReplicationMetrics(Registry& registry)
+    : sent(registry.counter("object_replication_sent_total", "Versions and delete markers sent to remotes")),
+      sent_bytes(registry.counter("object_replication_sent_bytes_total", "Bytes of those versions")),
+      errors(registry.counter("object_replication_errors_total", "Attempts to replicate a version that failed")),
+      pulled(registry.counter("object_replication_pulled_total", "Versions pulled from remotes")),
+      pulled_bytes(registry.counter("object_replication_pulled_bytes_total", "Bytes of those versions")),
+      pending(registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets")),
+      failed(registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets")),
+      lag_seconds(registry.gauge("object_replication_lag_seconds", "How long the oldest pending version has waited")) {}
+
+Task<Result<ReplicationLink>> ReplicationContext::connect(BucketPtr bucket, std::string remote_name,
+                                                          CallContext context) const {
+  if (options.remotes == nullptr) co_return Error(Errc::unavailable, "this node can't reach remotes yet; try again");
+  remote::Registry registry(core.client);
+  const Result<remote::Remote> found = co_await registry.get(remote_name, core.call(context));
+  if (found.code() == Errc::not_found)
+    co_return Error(Errc::invalid_argument,
+                    fmt::format("there is no remote '{}'; register it with 'cairn remote create'", remote_name));
+  if (!found) co_return found.error();
+  CO_TRY(auto client, options.remotes->open(found->settings));
+  co_return ReplicationLink{std::move(bucket), std::move(remote_name), std::move(client), context};
+}
+
+Task<Result<void>> BufferShare::take(uint64_t bytes) {
+  ASSERT(bytes_ == 0);
+  bytes = std::min(bytes, context_.options.buffer_bytes);
+  CO_TRY(co_await context_.buffer_bytes.take(bytes, context_.call().cancel));
+  bytes_ = bytes;
+  co_return Result<void>();
+}
+
+bool is_lasting_failure(const Error& error) {
+  const Errc code = error.code();
+  return code == Errc::invalid_argument || code == Errc::unsupported || code == Errc::too_large ||
+         code == Errc::permission_denied || code == Errc::corrupt ||
+         (code == Errc::not_found && error.message() == "encryption key");
+}
+
+std::string describe_failure(const Error& error) {
+  constexpr size_t kLongest = 600;
+  if (error.message() == "encryption key") return "its encryption key is missing; see 'cairn kms list'";
+  if (error.message() == "lost") return "its data is lost; see 'cairn check lost'";
+  // The store's errors are often one word, which needs the code.
+  return error.message().contains(' ') ? error.message().substr(0, kLongest) : error.to_string();
+}
+
+Task<Result<void>> require_remote_versioning(const ReplicationLink* link) {
+  CO_TRY(const remote::Versioning versioning, co_await link->client->versioning(link->call.cancel));
+  if (versioning == remote::Versioning::enabled) co_return Result<void>();
+  co_return Error(Errc::condition_failed,
+                  fmt::format("the bucket of remote '{}' needs versioning; enable it there", link->remote));
+}
+
+}  // namespace cairn::object

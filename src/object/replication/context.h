@@ -1,0 +1,73 @@
+// What the parts of one reactor's replication share.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/metrics.h"
+#include "object/index/objects.h"
+#include "object/replication/options.h"
+#include "reactor/sync.h"
+#include "remote/s3_client.h"
+
+namespace cairn::object {
+
+struct ReplicationMetrics {
+  explicit ReplicationMetrics(Registry& registry);
+
+  Counter& sent;
+  Counter& sent_bytes;
+  Counter& errors;
+  Counter& pulled;
+  Counter& pulled_bytes;
+  Gauge& pending;
+  Gauge& failed;
+  Gauge& lag_seconds;
+};
+
+// A bucket, and a client of the remote that it sends to or pulls from.
+struct ReplicationLink {
+  BucketPtr bucket{};
+  std::string remote{};
+  std::unique_ptr<remote::S3Client> client{};
+  CallContext call{};
+  mutable bool lists_nested_keys = false;  // a response has shown it (nested_keys.h)
+
+  const std::string& name() const { return bucket->info.name; }
+};
+
+struct ReplicationContext {
+  Core& core;
+  ObjectStore& store;
+  Buckets& buckets;
+  Objects& objects;
+  ReplicationMetrics metrics;
+  ReplicationOptions options{};
+  Semaphore buffer_bytes{core.loop, 0};
+
+  CallContext call(Id128 bucket = {}) const { return {.cancel = core.background.token(), .bucket = bucket}; }
+  Task<Result<ReplicationLink>> connect(BucketPtr bucket, std::string remote_name, CallContext context) const;
+};
+
+// A share of ReplicationOptions::buffer_bytes. A task has one at a time, so none waits while it holds another.
+class BufferShare {
+ public:
+  explicit BufferShare(ReplicationContext& context) : context_(context) {}
+  BufferShare(const BufferShare&) = delete;
+  BufferShare& operator=(const BufferShare&) = delete;
+  ~BufferShare() { context_.buffer_bytes.give(bytes_); }
+
+  Task<Result<void>> take(uint64_t bytes);
+
+ private:
+  ReplicationContext& context_;
+  uint64_t bytes_ = 0;
+};
+
+// Whether an error is about one version, and will stay until somebody acts.
+bool is_lasting_failure(const Error& error);
+std::string describe_failure(const Error& error);
+// Without versioning, a replica would overwrite the previous one. Errors also: condition_failed.
+Task<Result<void>> require_remote_versioning(const ReplicationLink* link);
+
+}  // namespace cairn::object

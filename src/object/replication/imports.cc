@@ -1,0 +1,126 @@
+// The part of Objects that takes in versions from other buckets, and changes the replication state of its own.
+#include <utility>
+
+#include "base/bounded_clock.h"
+#include "object/events.h"
+#include "object/index/objects.h"
+#include "object/replication/marks.h"
+#include "object/replication/version_origin.h"
+#include "object/versions/object_lock.h"
+
+namespace cairn::object {
+namespace {
+
+// A source that has been taken over must not weaken a lock, nor change the metadata that it protects.
+void adopt_edits(ObjectRecord& replica, const ObjectRecord& sent, int64_t now_unix_ns) {
+  replica.replication = sent.replication;
+  if (!check_may_remove(replica.attributes, false, now_unix_ns)) return;
+  replica.modified_unix_ns = sent.modified_unix_ns;
+  replica.attributes.content_type = sent.attributes.content_type;
+  replica.attributes.headers = sent.attributes.headers;
+  replica.attributes.user_metadata = sent.attributes.user_metadata;
+}
+
+}  // namespace
+
+Task<Result<KeyState>> Objects::read_at(Buckets::Ref& ref, std::string key, uint64_t sequence, CallContext context) {
+  for (const ObjectName name(std::move(key));;) {
+    CO_TRY(KeyState state, co_await read(ref, name, context));
+    CO_TRY(co_await state.retarget(sequence, context));
+    if (state.target() != nullptr) co_return state;
+    const Buckets::Ref known = ref;
+    CO_TRY(co_await router_.relocate(name.key, ref, context));
+    if (ref.reads_like(known)) co_return state;
+  }
+}
+
+Task<Result<std::optional<ObjectRecord>>> Objects::find_at(std::string bucket, std::string key, uint64_t sequence,
+                                                           CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
+  CO_TRY(const KeyState state, co_await read_at(ref, std::move(key), sequence, context));
+  co_return state.target() != nullptr ? std::optional(*state.target()) : std::nullopt;
+}
+
+Task<Result<void>> Objects::edit_marks(std::string bucket, std::string key, uint64_t sequence, MarkEdit edit,
+                                       CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
+  RetryBudget budget(core_.loop, context.deadline);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
+    CO_TRY(const KeyState state, co_await read_at(ref, key, sequence, context));
+    std::optional<ObjectRecord> record;
+    if (state.target() != nullptr) record = *state.target();
+    Change change;
+    edit(change.commit, ref, record ? &*record : nullptr);
+    if (change.commit.empty()) co_return Result<void>{};
+    if (record) change.usage = state.rewrite_target(change.commit, *record);
+    // Lifecycle rules wait for it.
+    change.commit.set_frees_space();
+    CO_TRY(const bool done, co_await run_or_clear_way(ref, key, std::move(change), attempt, budget, context));
+    if (done) co_return Result<void>{};
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
+}
+
+Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const KeyState& state, ObjectRecord& record,
+                                  std::string_view key, const ImportedVersion& imported) const {
+  const BucketConfig& config = ref.config();
+  if (config.versioning == Versioning::off)
+    return Error(Errc::invalid_argument, "A bucket needs versioning to take replicas.");
+  record.sequence = imported.sequence;
+  record.versioned = !imported.is_null;
+  record.modified_unix_ns = imported.modified_unix_ns;
+  record.replication.edits = imported.edits;
+  // It may have been sent in other parts than it was written in. Without parts, the ETag must verify the data.
+  if (record.part_count > 0 && !imported.etag.empty()) record.etag = imported.etag;
+  if (imported.pulled_from.empty()) {
+    record.replication.state = ReplicationState::replica;
+    if (auto origin = record.attributes.user_metadata.extract(std::string(kOriginMetadata)))
+      record.replication.origin = std::move(origin.mapped());
+  } else {
+    const bool is_there = imported.pulled_from == config.replication.remote;
+    record.replication.state = is_there ? ReplicationState::completed : first_replication_state(config, key, record);
+  }
+  if (state.target() == nullptr) {
+    change.usage = state.insert(change.commit, record);
+    return true;
+  }
+  ObjectRecord kept = *state.target();
+  const bool is_unsent =
+      kept.replication.state == ReplicationState::pending || kept.replication.state == ReplicationState::failed;
+  if (is_unsent && imported.pulled_from.empty())
+    return Error(Errc::invalid_argument, "A bucket can't replicate to itself.");
+  if (kept.delete_marker != record.delete_marker || kept.data.size != record.data.size || kept.etag != record.etag)
+    return Error(Errc::invalid_argument, "The key has a version with this id and other content.");
+  if (kept.replication.state == ReplicationState::replica && imported.pulled_from.empty() &&
+      imported.edits > kept.replication.edits)
+    adopt_edits(kept, record, earliest_unix_ns(core_.wall));
+  change.usage = state.rewrite_target(change.commit, kept);
+  ASSERT(record.delete_marker || record.data.id != kept.data.id);
+  state.drop(change.commit, record);
+  record.versioned = kept.versioned;
+  return false;
+}
+
+Task<Result<Removed>> Objects::import_marker(std::string bucket, std::string key, ImportedVersion imported,
+                                             CallContext context) {
+  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
+  RetryBudget budget(core_.loop, context.deadline);
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    context.deadline = budget.deadline();
+    CO_TRY(const KeyState state, co_await read_at(ref, key, imported.sequence, context));
+    ObjectRecord marker{.delete_marker = true};
+    Change change;
+    CO_TRY(const bool is_new, plan_import(change, ref, state, marker, key, imported));
+    const Removed removed{.version = marker.version(), .delete_marker = true};
+    if (!is_new) co_return removed;
+    if (imported.pulled_from.empty())
+      add_events(change.commit, core_, *ref.state->bucket,
+                 {.kind = EventKind::marker_created, .key = key, .version = marker.version()}, context.origin);
+    CO_TRY(const bool done, co_await run_or_clear_way(ref, key, std::move(change), attempt, budget, context));
+    if (done) co_return removed;
+  }
+  co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
+}
+
+}  // namespace cairn::object

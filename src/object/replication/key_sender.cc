@@ -1,0 +1,244 @@
+#include "object/replication/key_sender.h"
+
+#include <algorithm>
+
+#include "object/keys.h"
+#include "object/replication/nested_keys.h"
+#include "object/replication/replica_upload.h"
+
+namespace cairn::object {
+namespace {
+
+Result<void> check_replicable(const std::string& key, const ObjectRecord& record) {
+  if (record.encryption.mode == EncryptionMode::customer)
+    return Error(Errc::unsupported, "it is encrypted with a customer's key (SSE-C), which the cluster does not have");
+  if (is_reserved_remote_key(key))
+    return Error(Errc::invalid_argument,
+                 "its key is reserved for Cairn's own data at a remote; store it under another key");
+  if (("/" + key + "/").contains("/../"))
+    return Error(Errc::invalid_argument,
+                 "the '..' in its key could lead out of the remote's prefix; store it under another key");
+  return {};
+}
+
+bool has_open_mark(const ObjectRecord* record) {
+  return record != nullptr && (record->replication.state == ReplicationState::pending ||
+                               record->replication.state == ReplicationState::failed);
+}
+
+}  // namespace
+
+Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::KeyValue stored,
+                                std::optional<ReplicationMark> mark) {
+  Commit commit;
+  commit.require_unchanged(Guard::record, stored.key, std::move(stored.value));
+  mark ? commit.put(stored.key, mark->encode()) : commit.erase(stored.key);
+  CO_TRY(co_await commit.run(core->client, group, mem::Purpose::internal, core->background_call().deadline));
+  co_return Result<void>();
+}
+
+Task<Result<void>> KeySender::process(const StoredMark* mark) {
+  const uint64_t sequence = keys::sequence_of_mark(mark->stored.key);
+  CO_TRY(const auto found, co_await context_.objects.find_at(link_.name(), key_, sequence, link_.call));
+  const ObjectRecord* const record = found ? &*found : nullptr;
+  const ReplicationRule* const rule = found ? replication_rule_for(link_.bucket->config, key_, *found) : nullptr;
+  if (mark->stored.key.starts_with(keys::kRecheckMarks)) co_return co_await recheck(mark, record, rule);
+  // An earlier attempt may yet land, with a version that is gone or with outdated attributes.
+  needs_recheck_ = link_.client && (record == nullptr || record->replication.edits > 0 || mark->mark.may_exist);
+  if (!has_open_mark(record) || rule == nullptr)
+    co_return co_await settle(sequence, record, ReplicationState::none, "");
+  const Result<void> sent = co_await replicate(record, rule, mark->mark.may_exist || record->replication.edits > 0);
+  if (sent) co_return co_await settle(sequence, record, ReplicationState::completed, "");
+  context_.metrics.errors.add();
+  if (!is_lasting_failure(sent.error())) co_return sent;
+  co_return co_await settle(sequence, record, ReplicationState::failed, describe_failure(sent.error()));
+}
+
+Task<Result<void>> KeySender::recheck(const StoredMark* mark, const ObjectRecord* record, const ReplicationRule* rule) {
+  if (!link_.client) co_return co_await rewrite_mark(&context_.core, group_, mark->stored, std::nullopt);
+  CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
+  // Its own mark leads to another recheck.
+  const bool is_overtaken = !newest || newest->replication.state == ReplicationState::pending;
+  needs_recheck_ = false;
+  Result<void> checked;
+  if (rule != nullptr && record->replication.state == ReplicationState::completed && record->replication.edits > 0) {
+    checked = co_await replicate(record, rule, true);
+  } else if (!is_overtaken) {
+    checked = co_await make_current(&*newest);
+  }
+  if (!checked) context_.metrics.errors.add();
+  if (!checked && !is_lasting_failure(checked.error())) co_return checked;
+  if (!checked) {
+    // As a pending version, it gets another attempt, and then the status that reports the error.
+    const auto reopen = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* now) {
+      if (now != nullptr && now->replication.state == ReplicationState::completed)
+        mark_pending(commit, ref.id, key_, *now, {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true});
+    };
+    CO_TRY(co_await context_.objects.edit_marks(link_.name(), key_, keys::sequence_of_mark(mark->stored.key), reopen,
+                                                link_.call));
+  }
+  std::optional<ReplicationMark> next;
+  if (needs_recheck_ && checked) next = ReplicationMark{.unix_ns = context_.core.wall.unix_ns()};
+  co_return co_await rewrite_mark(&context_.core, group_, mark->stored, std::move(next));
+}
+
+Task<Result<ObjectInfo>> KeySender::describe(const ObjectRecord* record) {
+  if (record->part_count == 0) co_return record->to_info(key_);
+  co_return co_await context_.store.head(link_.name(), {key_, record->version()}, link_.call);
+}
+
+Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist) {
+  CO_TRY(check_replicable(key_, *record));
+  CO_TRY(const ObjectInfo info, co_await describe(record));
+  VersionOrigin origin = VersionOrigin::of(info, link_.bucket->config.object_lock);
+  if (!may_exist) co_return co_await upload(&info, rule, std::move(origin));
+  // What a marker needs depends on the last arrival.
+  if (!listed_ || info.delete_marker) {
+    CO_TRY(listed_, co_await list_remote_key(&link_, key_));
+  }
+  // Or each retry of a hidden key would add a copy.
+  if (record->replication.state == ReplicationState::failed && listed_->versions.empty() &&
+      co_await link_.client->head(key_, {}, link_.call.cancel))
+    CO_TRY(co_await require_listed(&link_, key_));
+  CO_TRY(const bool is_there, co_await (info.delete_marker ? has_marker(&info) : update_copies(&info, &origin)));
+  if (!is_there) CO_TRY(co_await upload(&info, rule, std::move(origin)));
+  CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
+  if (!newest) co_return Result<void>();
+  const bool may_be_hidden =
+      newest->sequence == info.sequence ? is_there : newest->replication.state == ReplicationState::completed;
+  if (may_be_hidden) CO_TRY(co_await make_current(&*newest));
+  co_return Result<void>();
+}
+
+Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigin* origin) {
+  const std::string id = format_version(origin->version.sequence);
+  const auto has_id = [&](const RemoteVersion& version) { return version.entry.version_id == id; };
+  const bool keeps_ids = std::ranges::any_of(listed_->versions, has_id);
+  const RemoteVersion* latest = nullptr;  // the copy that a pull would take
+  bool has_original = false;
+  for (RemoteVersion& version : listed_->versions) {
+    if (version.entry.is_delete_marker || version.entry.size != info->size || (keeps_ids && !has_id(version))) continue;
+    CO_TRY(co_await identify(&link_, key_, &version));
+    if (version.origin) {
+      if (version.origin->sequence != origin->version.sequence) continue;
+      if (latest == nullptr || version.origin->edits > latest->origin->edits) latest = &version;
+    } else {
+      // A client wrote it at the remote, and a pull brought it here.
+      if (unquoted_etag(version.entry.etag) != info->etag ||
+          seconds(version.entry.modified_unix_s).ns != info->modified_unix_ns)
+        continue;
+      has_original = true;
+    }
+    CO_TRY(co_await update_tags_and_locks(info, version.entry.version_id));
+  }
+  if (latest == nullptr) co_return has_original;
+  origin->version.edits = std::max(origin->version.edits, latest->origin->edits + 1);
+  co_return latest->digest == origin->digest;
+}
+
+Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {
+  if (listed_->versions.empty()) co_return false;
+  RemoteVersion& top = listed_->versions.front();
+  const std::string id = format_version(marker->version);
+  if (std::ranges::any_of(listed_->versions, [&](const RemoteVersion& version) {
+        return version.entry.is_delete_marker && version.entry.version_id == id;
+      }))
+    co_return true;
+  if (parse_version(top.entry.version_id).value_or(kNullVersion) != kNullVersion) co_return false;
+  // Other servers' markers have no identity, and a new one would hide whatever is newer.
+  CO_TRY(co_await identify(&link_, key_, &top));
+  if (top.origin) co_return top.origin->sequence > marker->sequence;
+  co_return top.entry.is_delete_marker || seconds(top.entry.modified_unix_s).ns > marker->modified_unix_ns;
+}
+
+Task<Result<void>> KeySender::update_tags_and_locks(const ObjectInfo* info, std::string remote_version) {
+  remote::S3Client& client = *link_.client;
+  const CancelToken cancel = link_.call.cancel;
+  const Attributes& attributes = info->attributes;
+  const remote::Tags tags(attributes.tags.begin(), attributes.tags.end());
+  const Result<remote::Tags> old_tags = co_await client.get_tags(key_, remote_version, cancel);
+  if (!old_tags && old_tags.code() != Errc::unsupported) co_return old_tags.error();
+  if (old_tags.value_or(remote::Tags()) != tags) CO_TRY(co_await client.put_tags(key_, remote_version, tags, cancel));
+  if (attributes.legal_hold)
+    CO_TRY(co_await client.put_legal_hold(key_, remote_version, *attributes.legal_hold, cancel));
+  std::optional<remote::Retention> wanted = retention_of_replica(attributes, context_.core.wall.unix_ns());
+  if (!wanted) co_return Result<void>();
+  CO_TRY(const auto old, co_await client.get_retention(key_, remote_version, cancel));
+  // A retention there is only extended. A shorter one or another mode would need the right to bypass it.
+  if (old && old->until_unix_s >= wanted->until_unix_s) co_return Result<void>();
+  if (old && old->until_unix_s > context_.core.wall.unix_ns() / seconds(1).ns) wanted->mode = old->mode;
+  co_return co_await client.put_retention(key_, remote_version, *wanted, cancel);
+}
+
+Task<Result<void>> KeySender::upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin) {
+  if (!info->delete_marker) CO_TRY(co_await require_no_nested_keys(&link_, key_));
+  CO_TRY(const remote::WriteResult written, co_await upload_replica(&context_, &link_, rule, info, std::move(origin)));
+  // The response names no id for a null version.
+  const std::optional<VersionId> id = written.version_id.empty() ? kNullVersion : parse_version(written.version_id);
+  needs_recheck_ |= id != info->version && id != imported_sequence(*info);
+  if (info->delete_marker || id == kNullVersion) co_return Result<void>();
+  if (may_hide_nested_keys(written.version_id)) co_return co_await require_listed(&link_, key_);
+  link_.lists_nested_keys = true;
+  co_return Result<void>();
+}
+
+Task<Result<std::optional<ObjectInfo>>> KeySender::newest_replicated() {
+  for (ListQuery query{.prefix = key_, .max_keys = 2, .end_before = key_ + '\0'};; query.max_keys = 100) {
+    CO_TRY(ListResult page, co_await context_.store.list_versions(link_.name(), query, link_.call));
+    for (ObjectInfo& version : page.objects) {
+      const ReplicationState state = version.replication.state;
+      if (state == ReplicationState::pending || state == ReplicationState::completed)
+        co_return std::optional(std::move(version));
+    }
+    if (!page.truncated) co_return std::optional<ObjectInfo>();
+    query.start_after = page.next;
+    query.after_version = page.next_version;
+  }
+}
+
+Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
+  const Result<remote::ObjectInfo> current = co_await link_.client->head(key_, {}, link_.call.cancel);
+  if (!current && current.code() != Errc::not_found) co_return current.error();
+  // The remote's marker may stand for one here that no scan has reached yet.
+  if (!current && (newest->delete_marker || !newest->latest)) co_return Result<void>();
+  if (current) {
+    if (may_hide_nested_keys(current->version_id)) CO_TRY(co_await require_listed(&link_, key_));
+    // What a client wrote there stays current, and so does a newer version that has been deleted here.
+    const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, *current);
+    if (!origin || origin->version.sequence >= imported_sequence(*newest)) co_return Result<void>();
+  }
+  CO_TRY(const auto record, co_await context_.objects.find_at(link_.name(), key_, newest->sequence, link_.call));
+  if (!record) co_return Error(Errc::busy, "the key has changed while it was sent");
+  const ReplicationRule* const rule = replication_rule_for(link_.bucket->config, key_, *record);
+  if (rule == nullptr) co_return Result<void>();
+  CO_TRY(check_replicable(key_, *record));
+  CO_TRY(const ObjectInfo info, co_await describe(&*record));
+  listed_.reset();
+  co_return co_await upload(&info, rule, VersionOrigin::of(info, link_.bucket->config.object_lock));
+}
+
+Task<Result<void>> KeySender::settle(uint64_t sequence, const ObjectRecord* seen, ReplicationState state,
+                                     std::string error) {
+  const auto edit = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* record) {
+    const auto key_in = [&](std::string_view tag) { return keys::replication_mark(tag, ref.id, key_, sequence); };
+    const int64_t now_unix_ns = context_.core.wall.unix_ns();
+    if (needs_recheck_) commit.put(key_in(keys::kRecheckMarks), ReplicationMark{.unix_ns = now_unix_ns}.encode());
+    if (!has_open_mark(record)) {
+      commit.erase(key_in(keys::kPendingMarks));
+      commit.erase(key_in(keys::kFailedMarks));
+      return;
+    }
+    const bool is_outdated = state == ReplicationState::none
+                                 ? replication_rule_for(ref.config(), key_, *record) != nullptr
+                                 : ref.config().replication.remote != link_.remote;
+    if (is_outdated || !has_open_mark(seen) || record->replication.edits != seen->replication.edits) return;
+    if (const ReplicationState old = std::exchange(record->replication.state, state); old != state)
+      commit.erase(key_in(old == ReplicationState::pending ? keys::kPendingMarks : keys::kFailedMarks));
+    if (state == ReplicationState::failed)
+      commit.put(key_in(keys::kFailedMarks),
+                 ReplicationMark{now_unix_ns, true, error, ref.state->config_revision}.encode());
+  };
+  co_return co_await context_.objects.edit_marks(link_.name(), key_, sequence, edit, link_.call);
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,60 @@
+// KeySender: brings the remote up to date with the marked versions of one key, the oldest first.
+//
+// Another Cairn puts each version in its place, however often and late it arrives. Any other server makes the last
+// arrival current. There, an older version that is sent late is followed by a new copy of the newest, and a recheck
+// does the same for a request that lands after its timeout. Two senders may work on one key after a change of leader.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "object/replication/context.h"
+#include "object/replication/marks.h"
+#include "object/replication/remote_versions.h"
+
+namespace cairn::object {
+
+struct StoredMark {
+  kv::KeyValue stored{};
+  ReplicationMark mark{};
+};
+
+class KeySender {
+ public:
+  // `link` has no client if the bucket has no rules. `group` has the marks.
+  KeySender(ReplicationContext& context, const ReplicationLink& link, engine::GroupId group, std::string key)
+      : context_(context), link_(link), group_(group), key_(std::move(key)) {}
+
+  // After an error the mark is still there, and the key's later versions must wait.
+  Task<Result<void>> process(const StoredMark* mark);
+
+ private:
+  Task<Result<void>> recheck(const StoredMark* mark, const ObjectRecord* record, const ReplicationRule* rule);
+  Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist);
+  // With its parts, and perhaps with later edits than the record.
+  Task<Result<ObjectInfo>> describe(const ObjectRecord* record);
+  // These two return whether the remote needs no new copy.
+  Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);
+  Task<Result<bool>> has_marker(const ObjectInfo* marker);
+  Task<Result<void>> update_tags_and_locks(const ObjectInfo* info, std::string remote_version);
+  Task<Result<void>> upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin);
+  // The newest version that is replicated, or is to be.
+  Task<Result<std::optional<ObjectInfo>>> newest_replicated();
+  Task<Result<void>> make_current(const ObjectInfo* newest);
+  // Stores the outcome, unless the version differs from `seen` by now.
+  Task<Result<void>> settle(uint64_t sequence, const ObjectRecord* seen, ReplicationState state, std::string error);
+
+  ReplicationContext& context_;
+  const ReplicationLink& link_;
+  const engine::GroupId group_;
+  const std::string key_;
+  std::optional<RemoteKey> listed_;  // may lack the copies that this sender has made
+  bool needs_recheck_ = false;       // for the mark at hand
+};
+
+// Replaces the mark, or erases it, unless it has changed.
+Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::KeyValue stored,
+                                std::optional<ReplicationMark> mark);
+
+}  // namespace cairn::object

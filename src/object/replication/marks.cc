@@ -1,0 +1,92 @@
+#include "object/replication/marks.h"
+
+#include <algorithm>
+
+#include "object/keys.h"
+#include "object/records/record_fields.h"
+
+namespace cairn::object {
+
+std::string ReplicationMark::encode() const {
+  proto::ReplicationMark message;
+  message.set_unix_ns(unix_ns);
+  message.set_may_exist(may_exist);
+  message.set_error(error);
+  message.set_revision(revision);
+  return seal(RecordType::replication_mark, message);
+}
+
+Result<ReplicationMark> ReplicationMark::decode(std::string_view bytes) {
+  TRY(const auto message, unseal<proto::ReplicationMark>(RecordType::replication_mark, "replication mark", bytes));
+  return ReplicationMark{message.unix_ns(), message.may_exist(), message.error(), message.revision()};
+}
+
+std::string ReplicationJob::encode() const {
+  proto::ReplicationJob message;
+  message.set_bucket_name(bucket_name);
+  message.set_started_unix_ns(started_unix_ns);
+  message.set_key(key);
+  message.set_version(version);
+  message.set_remote(progress.remote);
+  message.set_versions(progress.versions);
+  message.set_bytes(progress.bytes);
+  message.set_failed(progress.failed);
+  message.set_first_failure(progress.first_failure);
+  message.set_finished(progress.finished);
+  message.set_obstacle(progress.obstacle);
+  return seal(RecordType::replication_job, message);
+}
+
+Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
+  TRY(const auto in, unseal<proto::ReplicationJob>(RecordType::replication_job, "replication job", bytes));
+  return ReplicationJob{
+      in.bucket_name(),
+      in.started_unix_ns(),
+      in.key(),
+      in.version(),
+      {in.remote(), in.versions(), in.bytes(), in.failed(), in.first_failure(), in.finished(), in.obstacle()}};
+}
+
+const ReplicationRule* replication_rule_for(const BucketConfig& config, std::string_view key,
+                                            const ObjectRecord& record) {
+  const ReplicationRule* best = nullptr;
+  for (const ReplicationRule& rule : config.replication.rules) {
+    const bool matches = rule.enabled && (!rule.prefix || key.starts_with(*rule.prefix)) &&
+                         std::ranges::includes(record.attributes.tags, rule.tags);
+    if (matches && (best == nullptr || rule.priority > best->priority)) best = &rule;
+  }
+  if (best == nullptr || record.replication.state == ReplicationState::replica) return nullptr;
+  if (record.delete_marker && !best->delete_markers) return nullptr;
+  return record.encryption.mode != EncryptionMode::named_key || best->named_key_objects == true ? best : nullptr;
+}
+
+ReplicationState first_replication_state(const BucketConfig& config, std::string_view key, const ObjectRecord& record) {
+  return replication_rule_for(config, key, record) != nullptr ? ReplicationState::pending : ReplicationState::none;
+}
+
+void mark_pending(Commit& commit, Id128 range, std::string_view key, ObjectRecord& record,
+                  const ReplicationMark& mark) {
+  ASSERT(record.replication.state != ReplicationState::replica);
+  if (record.replication.state == ReplicationState::failed)
+    commit.erase(keys::replication_mark(keys::kFailedMarks, range, key, record.sequence));
+  record.replication.state = ReplicationState::pending;
+  commit.put(keys::replication_mark(keys::kPendingMarks, range, key, record.sequence), mark.encode());
+}
+
+void mark_edited(Commit& commit, const Buckets::Ref& ref, std::string_view key, ObjectRecord& record,
+                 int64_t now_unix_ns) {
+  VersionReplication& replication = record.replication;
+  const ReplicationRule* const rule = replication_rule_for(ref.config(), key, record);
+  if (replication.state == ReplicationState::replica) return;
+  if (replication.state == ReplicationState::none && (rule == nullptr || rule->existing_objects != true)) return;
+  ++replication.edits;
+  // Its mark keeps the time since when it waits.
+  if (replication.state == ReplicationState::pending) return;
+  if (rule == nullptr && replication.state == ReplicationState::completed) {
+    replication.state = ReplicationState::none;
+  } else {
+    mark_pending(commit, ref.id, key, record, {.unix_ns = now_unix_ns});
+  }
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,138 @@
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "base/printable.h"
+#include "object/keys.h"
+#include "object/replication/job_steps.h"
+#include "object/replication/replica_download.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr uint32_t kPulledPerStep = 256;
+// So that progress is stored and shown also among large objects.
+constexpr uint64_t kPulledBytesPerStep = uint64_t{1} << 30;
+constexpr size_t kKeysPulledAtOnce = 16;
+
+class PullStep {
+ public:
+  PullStep(ReplicationContext& context, ReplicationLink link, ReplicationJob job)
+      : context_(context), link_(std::move(link)), job_(std::move(job)) {}
+
+  Task<Result<ReplicationJob>> run() {
+    CO_TRY(co_await list());
+    Scope pullers(context_.core.loop);
+    for (size_t i = 0; i < kKeysPulledAtOnce; ++i) pullers.spawn(&PullStep::pull_keys, this);
+    co_await pullers.join();
+    CO_TRY(outcome_);
+    if (!keys_.empty()) job_.key = keys_.back().key;
+    co_return job_;
+  }
+
+ private:
+  // Whole keys only.
+  Task<Result<void>> list() {
+    uint64_t versions = 0;
+    uint64_t bytes = 0;
+    for (remote::ListOptions options{.start_after = job_.key, .max_keys = kPulledPerStep + 16};;) {
+      CO_TRY(remote::ListPage page, co_await link_.client->list_versions(options, link_.call.cancel));
+      for (remote::ListEntry& entry : page.entries) {
+        if (entry.key.empty() || entry.key == job_.key) continue;
+        if (keys_.empty() || keys_.back().key != entry.key) {
+          if (versions >= kPulledPerStep || bytes >= kPulledBytesPerStep) co_return Result<void>();
+          keys_.push_back({.key = entry.key});
+        }
+        ++versions;
+        if (is_reserved_remote_key(entry.key)) continue;
+        bytes += entry.size;
+        keys_.back().add(std::move(entry));
+      }
+      job_.progress.finished = page.cursor.empty();
+      if (job_.progress.finished) co_return Result<void>();
+      options.cursor = std::move(page.cursor);
+    }
+  }
+
+  Task<void> pull_keys() {
+    while (outcome_ && next_ < keys_.size()) {
+      Result<void> pulled = co_await pull_key(&keys_[next_++]);
+      if (!pulled) outcome_ = std::move(pulled);
+    }
+  }
+
+  Task<Result<void>> pull_key(RemoteKey* key) {
+    if (key->truncated) note_failure(key->key, fmt::format("only its last {} versions are pulled", kMaxRemoteVersions));
+    for (RemoteVersion& version : key->versions) {
+      const Result<void> known = co_await identify(&link_, key->key, &version);
+      if (known) continue;
+      if (known.code() != Errc::not_found && !is_lasting_failure(known.error())) co_return known;
+      note_failure(key->key, describe_failure(known.error()));
+    }
+    std::erase_if(key->versions,
+                  [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
+    // The newest first, so that clients never see an older one as current.
+    for (PlannedImport& planned : plan_imports(key->versions)) {
+      planned.version.pulled_from = link_.remote;
+      const Result<void> pulled = co_await pull_version(key->key, &planned);
+      if (pulled) {
+        ++job_.progress.versions;
+        job_.progress.bytes += planned.entry->size;
+      } else if (is_lasting_failure(pulled.error())) {
+        note_failure(key->key, describe_failure(pulled.error()));
+      } else {
+        co_return Error(pulled.code(), fmt::format("'{}': {}", key->key, describe_failure(pulled.error())));
+      }
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> pull_version(std::string key, const PlannedImport* planned) {
+    if (key.size() > keys::kMaxObjectKey) co_return Error(Errc::too_large, "its key is too long");
+    const ImportedVersion& version = planned->version;
+    CO_TRY(auto known, co_await context_.objects.find_at(link_.name(), key, version.sequence, link_.call));
+    if (known) co_return Result<void>();
+    if (version.is_null) {
+      // The bucket may be the one that it came from, where it has no sequence.
+      CO_TRY(known, co_await context_.objects.find_at(link_.name(), key, 0, link_.call));
+      if (known && known->etag == version.etag) co_return Result<void>();
+    }
+    if (!planned->entry->is_delete_marker)
+      co_return co_await download_replica(&context_, &link_, std::move(key), planned);
+    WriteConditions conditions{.imported = std::make_shared<ImportedVersion>(version)};
+    CO_TRY(co_await context_.store.remove(link_.name(), std::move(key), std::move(conditions), link_.call));
+    co_return Result<void>();
+  }
+
+  void note_failure(const std::string& key, const std::string& why) {
+    const std::string text = fmt::format("'{}': {}", key, why);
+    LOG(warn, "bucket {}: can't pull a version of {}", link_.name(), printable(text));
+    if (job_.progress.failed++ == 0) job_.progress.first_failure = text;
+  }
+
+  ReplicationContext& context_;
+  const ReplicationLink link_;
+  ReplicationJob job_;
+  std::vector<RemoteKey> keys_;
+  size_t next_ = 0;
+  Result<void> outcome_;
+};
+
+}  // namespace
+
+Task<Result<void>> pull_step(ReplicationContext* context, Id128 bucket, ReplicationJob* job) {
+  // With an older map, imports would become new versions.
+  if (context->core.client.map().format < control::kScaleFormat)
+    co_return Error(Errc::unavailable, "this node's cluster map is outdated");
+  CO_TRY(BucketPtr found, co_await context->store.find_bucket(job->bucket_name, context->call(bucket)));
+  CO_TRY(ReplicationLink link,
+         co_await context->connect(std::move(found), job->progress.remote, context->call(bucket)));
+  PullStep step(*context, std::move(link), *job);
+  CO_TRY(*job, co_await step.run());
+  co_return Result<void>();
+}
+
+}  // namespace cairn::object

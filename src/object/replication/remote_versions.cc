@@ -1,0 +1,90 @@
+#include "object/replication/remote_versions.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <ranges>
+#include <set>
+#include <utility>
+
+namespace cairn::object {
+namespace {
+
+// By its origin, or by the id that another Cairn has given it.
+std::optional<ImportedVersion> known_identity(const RemoteVersion& version) {
+  if (version.origin) return version.origin;
+  const VersionId id = parse_version(version.entry.version_id).value_or(kNullVersion);
+  if (id < kLowestImportedSequence) return std::nullopt;
+  return ImportedVersion{.sequence = id, .modified_unix_ns = seconds(version.entry.modified_unix_s).ns};
+}
+
+}  // namespace
+
+void RemoteKey::add(remote::ListEntry entry) {
+  std::string().swap(entry.key);
+  truncated = versions.size() == kMaxRemoteVersions;
+  if (!truncated) versions.push_back({.entry = std::move(entry)});
+}
+
+Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key) {
+  RemoteKey found{.key = key};
+  // Most keys have few versions, and may be the prefix of many others.
+  for (remote::ListOptions options{.prefix = key, .max_keys = 16};; options.max_keys = 1000) {
+    CO_TRY(remote::ListPage page, co_await link->client->list_versions(options, link->call.cancel));
+    for (remote::ListEntry& entry : page.entries) {
+      if (entry.key != key) co_return found;
+      found.add(std::move(entry));
+    }
+    if (page.cursor.empty() || found.truncated) co_return found;
+    options.cursor = std::move(page.cursor);
+  }
+}
+
+Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version) {
+  if (version->identified || version->entry.is_delete_marker) co_return Result<void>();
+  CO_TRY(const remote::ObjectInfo info,
+         co_await link->client->head(key, {.version_id = version->entry.version_id}, link->call.cancel));
+  version->identified = true;
+  if (std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key, info)) {
+    version->origin = std::move(origin->version);
+    version->digest = std::move(origin->digest);
+  }
+  co_return Result<void>();
+}
+
+std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versions) {
+  std::multiset<uint64_t> later;  // the known sequences that arrived after the version at hand
+  for (const RemoteVersion& version : versions) {
+    if (const auto known = known_identity(version)) later.insert(known->sequence);
+  }
+  std::map<uint64_t, PlannedImport, std::greater<>> history;
+  for (const RemoteVersion& version : std::views::reverse(versions)) {
+    const remote::ListEntry& entry = version.entry;
+    if (const auto known = known_identity(version)) {
+      later.erase(later.find(known->sequence));
+      PlannedImport& planned = history[known->sequence];
+      if (known->edits >= planned.version.edits) planned = {&entry, *known};
+      continue;
+    }
+    // A delete marker, or an object that a client wrote at the remote. It belongs above all that arrived before it.
+    const int64_t modified_unix_ns = seconds(entry.modified_unix_s).ns;
+    uint64_t sequence = history.empty() ? kLowestImportedSequence : history.begin()->first + 1;
+    const auto next = later.lower_bound(sequence);
+    if (!later.empty() && (next == later.end() || *next == sequence)) {
+      // Only older versions follow, or there is no room. It was superseded, and must not become current.
+      if (entry.is_delete_marker) continue;
+      for (sequence = kLowestImportedSequence; history.contains(sequence) || later.contains(sequence);) ++sequence;
+    } else if (const auto time = static_cast<uint64_t>(modified_unix_ns);
+               !entry.is_delete_marker && (later.empty() || time + kMaxRemoteVersions < *next)) {
+      // Not a marker: its time is that of its arrival, and would let it hide a version that was never sent.
+      sequence = std::max(sequence, time);
+    }
+    history[sequence] = {&entry, {sequence, entry.version_id == "null", modified_unix_ns}};
+  }
+  std::vector<PlannedImport> plan;
+  plan.reserve(history.size());
+  for (auto& [sequence, planned] : history) plan.push_back(std::move(planned));
+  return plan;
+}
+
+}  // namespace cairn::object

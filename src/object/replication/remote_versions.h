@@ -1,0 +1,44 @@
+// The versions that a remote has of one key, and which of the source's versions they are.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "object/replication/context.h"
+#include "object/replication/version_origin.h"
+
+namespace cairn::object {
+
+// A key's versions are held in memory together.
+inline constexpr size_t kMaxRemoteVersions = 100'000;
+
+struct RemoteVersion {
+  remote::ListEntry entry{};  // without the key
+  bool identified = false;
+  // Set by identify(), if it is a replica.
+  std::optional<ImportedVersion> origin{};
+  std::string digest{};
+};
+
+struct RemoteKey {
+  std::string key{};
+  std::vector<RemoteVersion> versions{};  // the last to arrive comes first
+  bool truncated = false;                 // at kMaxRemoteVersions
+
+  void add(remote::ListEntry entry);
+};
+
+Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
+Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
+
+struct PlannedImport {
+  const remote::ListEntry* entry = nullptr;
+  ImportedVersion version{};
+};
+// The history that identified versions stand for: each version once, the newest first. The same listing always gives
+// the same sequences, which makes a pull repeatable.
+std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versions);
+
+}  // namespace cairn::object

@@ -1,0 +1,258 @@
+#include "object/replication/replica_download.h"
+
+#include <fmt/format.h>
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <span>
+#include <utility>
+
+#include "base/hex.h"
+#include "mem/copy.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr size_t kPulledPieceBytes = size_t{256} << 10;
+constexpr uint64_t kLargestDetailsBytes = uint64_t{256} << 10;
+constexpr int64_t kPulledRangeAttempts = 4;
+// Among an upload's policy headers: a pull has created it.
+constexpr const char* kPullUploadHeader = "x-cairn-pull";
+
+class PulledMd5 {
+ public:
+  using Value = std::array<std::byte, 16>;
+  PulledMd5() {
+    const bool started = state_ != nullptr && EVP_DigestInit_ex(state_.get(), EVP_md5(), nullptr) == 1;
+    ASSERT(started);
+  }
+  void add(std::span<const std::byte> bytes) { EVP_DigestUpdate(state_.get(), bytes.data(), bytes.size()); }
+  Value finish() {
+    Value value{};
+    EVP_DigestFinal_ex(state_.get(), reinterpret_cast<unsigned char*>(value.data()), nullptr);
+    return value;
+  }
+
+ private:
+  std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> state_{EVP_MD_CTX_new(), &EVP_MD_CTX_free};
+};
+
+Attributes attributes_of_response(const remote::Headers& headers) {
+  Attributes attributes;
+  for (const auto& [name, value] : headers) {
+    if (name == "content-type") attributes.content_type = value;
+    if (is_portable_header(name)) attributes.headers[name] = value;
+    if (name.starts_with(kUserMetadataPrefix))
+      attributes.user_metadata[name.substr(kUserMetadataPrefix.size())] = value;
+  }
+  attributes.user_metadata.erase(std::string(kOriginMetadata));
+  return attributes;
+}
+
+class ReplicaDownload {
+ public:
+  ReplicaDownload(ReplicationContext& context, const ReplicationLink& link, std::string key,
+                  const PlannedImport& planned)
+      : context_(context),
+        store_(context.store),
+        link_(link),
+        key_(std::move(key)),
+        entry_(*planned.entry),
+        version_(planned.version) {}
+
+  Task<Result<void>> run() {
+    BufferShare share(context_);
+    CO_TRY(co_await share.take(window_bytes()));
+    CO_TRY(co_await fetch());
+    CO_TRY(co_await read_attributes());
+    if (details_.part_sizes.empty()) co_return co_await store_whole();
+    CO_TRY(co_await abort_earlier_uploads());
+    ObjectStore::UploadOptions options{.attributes = details_.attributes, .encrypt = encryption_};
+    options.policy_headers.emplace().emplace(kPullUploadHeader, "");
+    CO_TRY(const std::string upload, co_await store_.create_upload(link_.name(), key_, std::move(options), link_.call));
+    Result<void> stored = co_await store_parts(upload);
+    if (!stored) (void)co_await store_.abort_upload(link_.name(), key_, upload, link_.call);
+    co_return stored;
+  }
+
+ private:
+  uint64_t window_bytes() const {
+    return std::min(entry_.size - position_, std::max<uint64_t>(context_.options.buffer_bytes / 4, kPulledPieceBytes));
+  }
+  WriteConditions conditions() const { return {.imported = std::make_shared<ImportedVersion>(version_)}; }
+
+  // Moves the window to the position.
+  Task<Result<void>> fetch() {
+    std::string().swap(window_.body);
+    const remote::GetOptions range{.version_id = entry_.version_id, .offset = position_, .length = window_bytes()};
+    Result<remote::GetResult> got = co_await link_.client->get(key_, range, link_.call.cancel);
+    // A short outage must not cost all the bytes so far.
+    for (int64_t attempt = 1; attempt < kPulledRangeAttempts && position_ > 0 && got.code() == Errc::unavailable;
+         ++attempt) {
+      CO_TRY(co_await context_.core.loop.sleep(context_.options.poll * attempt * attempt, link_.call.cancel));
+      got = co_await link_.client->get(key_, range, link_.call.cancel);
+    }
+    // The next listing would name it again.
+    if (got.code() == Errc::not_found) co_return Error(Errc::corrupt, "the remote lists it, but does not have it");
+    if (!got) co_return got.error();
+    if (got->info.size != entry_.size || got->body.size() != range.length ||
+        (position_ > 0 && got->info.etag != window_.info.etag))
+      co_return Error(Errc::corrupt, "it differs from what the remote has listed");
+    window_ = *std::move(got);
+    window_offset_ = position_;
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> read_attributes() {
+    std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, window_.info);
+    if (origin) {
+      CO_TRY(co_await read_details(&*origin));
+      version_.etag = origin->version.etag;
+      encryption_ = {origin->encryption.mode, origin->encryption.key_name, origin->encryption.key_arn};
+      if (std::ranges::count(store_.storage_classes(), origin->storage_class) > 0)
+        details_.attributes.storage_class = origin->storage_class;
+    } else {
+      details_.attributes = attributes_of_response(window_.info.headers);
+      version_.etag = entry_.etag.contains('-') ? unquoted_etag(entry_.etag) : md5_of_remote_object(window_.info);
+      if (window_.info.headers.contains(kEncryptionHeader)) encryption_.mode = EncryptionMode::managed;
+    }
+    const Result<remote::Tags> tags = co_await link_.client->get_tags(key_, entry_.version_id, link_.call.cancel);
+    if (!tags && tags.code() != Errc::unsupported) co_return tags.error();
+    if (tags) details_.attributes.tags = Tags(tags->begin(), tags->end());
+    co_return co_await read_locks(origin && origin->object_lock);
+  }
+
+  Task<Result<void>> read_details(VersionOrigin* origin) {
+    if (origin->details.empty()) {
+      auto got =
+          co_await link_.client->get(origin->details_key(), {.max_bytes = kLargestDetailsBytes}, link_.call.cancel);
+      if (got.code() == Errc::not_found)
+        co_return Error(Errc::corrupt,
+                        fmt::format("the remote lacks its attributes, '{}'; copy its data with any S3 client",
+                                    origin->details_key()));
+      if (!got) co_return got.error();
+      origin->details = std::move(got->body);
+    }
+    CO_TRY(details_, origin->parse_details());
+    co_return Result<void>();
+  }
+
+  // A bucket that had no object lock doesn't get the locks that the remote has added.
+  Task<Result<void>> read_locks(bool had_object_lock) {
+    CO_TRY(const BucketPtr bucket, co_await store_.find_bucket(link_.name(), link_.call));
+    if (!bucket->config.object_lock) {
+      if (!had_object_lock) co_return Result<void>();
+      const auto enable = [](BucketInfo& /*info*/, BucketConfig& config) {
+        config.versioning = Versioning::enabled;
+        config.object_lock = true;
+        return Result<void>();
+      };
+      CO_TRY(co_await store_.update_bucket(link_.name(), enable, link_.call));
+    }
+    const remote::Headers& headers = window_.info.headers;
+    if (const auto hold = headers.find("x-amz-object-lock-legal-hold"); hold != headers.end())
+      details_.attributes.legal_hold = hold->second == "ON";
+    const auto found = co_await link_.client->get_retention(key_, entry_.version_id, link_.call.cancel);
+    // The remote has no object lock.
+    if (found.code() == Errc::invalid_argument || found.code() == Errc::unsupported) co_return Result<void>();
+    CO_TRY(const std::optional<remote::Retention> retention, found);
+    if (retention) {
+      details_.attributes.retention = {
+          retention->mode == remote::LockMode::compliance ? LockMode::compliance : LockMode::governance,
+          seconds(std::min(retention->until_unix_s, INT64_MAX / seconds(1).ns)).ns};
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<PulledMd5::Value>> copy_to(Writer* writer, uint64_t size) {
+    Core& core = context_.core;
+    CO_TRY(co_await writer->expect({size, details_.attributes.storage_class}));
+    PulledMd5 md5;
+    for (const uint64_t end = position_ + size; position_ < end;) {
+      const size_t length = std::min<uint64_t>(end - position_, kPulledPieceBytes);
+      if (position_ + length > window_offset_ + window_.body.size()) CO_TRY(co_await fetch());
+      CO_TRY(mem::BufChain piece, co_await core.pool.alloc_chain(length, mem::Purpose::client, link_.call.cancel));
+      const auto bytes = std::as_bytes(std::span(window_.body)).subspan(position_ - window_offset_, length);
+      md5.add(bytes);
+      mem::copy_payload(core.pool.copied(), piece, bytes);
+      position_ += length;
+      CO_TRY(co_await writer->write(std::move(piece)));
+      CO_TRY(co_await core.yield(link_.call.cancel));
+    }
+    co_return md5.finish();
+  }
+
+  // An ETag of another form, such as that of unknown parts, verifies nothing.
+  Result<void> verify(const std::string& computed) {
+    if (version_.etag.empty()) version_.etag = computed;
+    if (version_.etag.size() != computed.size() || version_.etag == computed) return {};
+    return Error(Errc::corrupt, "its data at the remote does not match its ETag");
+  }
+
+  Task<Result<void>> store_whole() {
+    CO_TRY(const auto writer, co_await store_.put(link_.name(), key_, link_.call));
+    if (encryption_.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(encryption_));
+    CO_TRY(const PulledMd5::Value md5, co_await copy_to(writer.get(), entry_.size));
+    CO_TRY(verify(to_hex(md5)));
+    Writer::Commit commit{version_.etag, details_.attributes, details_.checksum, conditions()};
+    CO_TRY(co_await writer->commit(std::move(commit)));
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> store_parts(std::string upload) {
+    ObjectStore::Completion completion{
+        .etag = version_.etag, .checksum = details_.checksum, .conditions = conditions()};
+    PulledMd5 of_parts;
+    for (const uint64_t size : details_.part_sizes) {
+      const auto number = static_cast<uint32_t>(completion.parts.size() + 1);
+      CO_TRY(const auto writer, co_await store_.put_part(link_.name(), key_, upload, number, link_.call));
+      CO_TRY(const PulledMd5::Value md5, co_await copy_to(writer.get(), size));
+      CO_TRY(co_await writer->commit({.etag = to_hex(md5)}));
+      of_parts.add(md5);
+      completion.parts.push_back({.number = number, .etag = to_hex(md5)});
+    }
+    CO_TRY(verify(fmt::format("{}-{}", to_hex(of_parts.finish()), completion.parts.size())));
+    CO_TRY(co_await store_.complete_upload(link_.name(), key_, upload, std::move(completion), link_.call));
+    co_return Result<void>();
+  }
+
+  // What a pull left when its node stopped.
+  Task<Result<void>> abort_earlier_uploads() {
+    CO_TRY(const auto page,
+           co_await store_.list_uploads(link_.name(), {.prefix = key_, .max_uploads = 16}, link_.call));
+    for (const UploadInfo& upload : page.uploads) {
+      if (upload.key != key_) break;
+      CO_TRY(const auto options, co_await store_.head_upload(link_.name(), key_, upload.upload_id, link_.call));
+      if (options.policy_headers && options.policy_headers->contains(kPullUploadHeader))
+        CO_TRY(co_await store_.abort_upload(link_.name(), key_, upload.upload_id, link_.call));
+    }
+    co_return Result<void>();
+  }
+
+  ReplicationContext& context_;
+  ObjectStore& store_;
+  const ReplicationLink& link_;
+  const std::string key_;
+  const remote::ListEntry& entry_;
+  ImportedVersion version_;
+  VersionDetails details_;
+  EncryptionChoice encryption_;
+  remote::GetResult window_;
+  uint64_t window_offset_ = 0;
+  uint64_t position_ = 0;  // of the next byte to store
+};
+
+}  // namespace
+
+Task<Result<void>> download_replica(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                    const PlannedImport* planned) {
+  ReplicaDownload download(*context, *link, std::move(key), *planned);
+  CO_TRY(co_await download.run());
+  context->metrics.pulled.add();
+  context->metrics.pulled_bytes.add(planned->entry->size);
+  co_return Result<void>();
+}
+
+}  // namespace cairn::object

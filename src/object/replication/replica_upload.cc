@@ -1,0 +1,189 @@
+#include "object/replication/replica_upload.h"
+
+#include <algorithm>
+#include <cctype>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "mem/copy.h"
+#include "object/replication.h"
+
+namespace cairn::object {
+namespace {
+
+// S3 allows 2 KiB, and servers differ in what they count.
+constexpr size_t kReplicaMetadataBytes = 2000;
+constexpr int64_t kReplicaPartAttempts = 4;
+
+// Swift and POST uploads accept more than a signed request can carry. The origin has all of it.
+bool fits_http_header(std::string_view name, std::string_view value) {
+  return !value.empty() && value.front() != ' ' && value.back() != ' ' &&
+         std::ranges::none_of(value, [](unsigned char c) { return c < ' ' || c == 0x7f; }) &&
+         std::ranges::all_of(name,
+                             [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; });
+}
+
+class ReplicaUpload final : private RangeChooser {
+ public:
+  ReplicaUpload(ReplicationContext& context, const ReplicationLink& link, const ObjectInfo& info)
+      : context_(context), link_(link), client_(*link.client), cancel_(link.call.cancel), info_(info) {}
+
+  Task<Result<remote::WriteResult>> run(const ReplicationRule* rule, VersionOrigin origin) {
+    remote::Headers identity;
+    identity.emplace(kReplicaHeader, format_replica_header(origin.version));
+    if (info_.delete_marker) co_return co_await client_.remove(info_.key, {.headers = identity}, cancel_);
+    remote::PutOptions options = options_for(*rule);
+    CO_TRY(co_await add_metadata(&options.headers, std::move(origin)));
+    const std::vector<uint64_t> sizes = part_sizes();
+    if (sizes.empty()) {
+      options.headers.merge(identity);
+      BufferShare share(context_);
+      CO_TRY(const std::string body, co_await read(&share, {0, info_.size}));
+      co_return co_await client_.put(info_.key, remote::Body(body), std::move(options), cancel_);
+    }
+    CO_TRY(const remote::Upload upload, co_await client_.create_upload(info_.key, std::move(options), cancel_));
+    Result<remote::WriteResult> written = co_await send_parts(upload, sizes, std::move(identity));
+    if (!written) (void)co_await client_.abort_upload(upload, cancel_);
+    co_return written;
+  }
+
+ private:
+  remote::PutOptions options_for(const ReplicationRule& rule) const {
+    const Attributes& attributes = info_.attributes;
+    remote::PutOptions options{.tags = remote::Tags(attributes.tags.begin(), attributes.tags.end()),
+                               .retention = retention_of_replica(attributes, context_.core.wall.unix_ns())};
+    const auto add = [&](std::string_view name, std::string_view value) {
+      if (fits_http_header(name, value)) options.headers.emplace(name, value);
+    };
+    add("content-type", attributes.content_type);
+    for (const auto& [name, value] : attributes.headers) {
+      if (is_portable_header(name)) add(name, value);
+    }
+    add("x-amz-storage-class", rule.storage_class);
+    if (attributes.legal_hold == true) add("x-amz-object-lock-legal-hold", "ON");
+    if (info_.encryption.mode == EncryptionMode::named_key && !rule.replica_key.empty()) {
+      add(kEncryptionHeader, "aws:kms");
+      add("x-amz-server-side-encryption-aws-kms-key-id", rule.replica_key);
+    } else if (info_.encryption.mode != EncryptionMode::none) {
+      add(kEncryptionHeader, "AES256");
+    }
+    return options;
+  }
+
+  Task<Result<void>> add_metadata(remote::Headers* headers, VersionOrigin origin) {
+    const auto size_of = [](std::string_view name, std::string_view value) {
+      return kUserMetadataPrefix.size() + name.size() + value.size();
+    };
+    size_t bytes = size_of(kOriginMetadata, origin.to_header());
+    for (const auto& [name, value] : info_.attributes.user_metadata) bytes += size_of(name, value);
+    if (bytes > kReplicaMetadataBytes) {
+      const std::string details = std::exchange(origin.details, {});
+      CO_TRY(co_await client_.put(origin.details_key(), remote::Body(details), {}, cancel_));
+    }
+    bytes = 0;
+    const auto add = [&](std::string_view name, std::string_view value) {
+      if (!fits_http_header(name, value) || (bytes > 0 && bytes + size_of(name, value) > kReplicaMetadataBytes)) return;
+      bytes += size_of(name, value);
+      headers->emplace(std::string(kUserMetadataPrefix).append(name), value);
+    };
+    // First, so that a user's entry of this name can't take its place.
+    add(kOriginMetadata, origin.to_header());
+    for (const auto& [name, value] : info_.attributes.user_metadata) add(name, value);
+    co_return Result<void>();
+  }
+
+  // The version's own where they fit, because the same parts give the same ETag. Empty: a single request.
+  std::vector<uint64_t> part_sizes() const {
+    const uint64_t limit = context_.options.buffer_bytes;
+    std::vector<uint64_t> sizes(info_.parts.size());
+    std::ranges::transform(info_.parts, sizes.begin(), &PartInfo::size);
+    // It was pulled with the ETag of parts that are unknown.
+    if (sizes.empty() && info_.etag.size() > kMd5HexDigits) sizes.push_back(info_.size);
+    if ((sizes.empty() ? info_.size : std::ranges::max(sizes)) <= limit) return sizes;
+    const uint64_t size = std::max(limit / 4, info_.size / remote::S3Client::kMaxParts + 1);
+    sizes.assign(info_.size / size, size);
+    if (info_.size % size != 0) sizes.push_back(info_.size % size);
+    return sizes;
+  }
+
+  Task<Result<remote::WriteResult>> send_parts(remote::Upload upload, std::vector<uint64_t> sizes,
+                                               remote::Headers identity) {
+    std::vector<std::string> etags;
+    ByteRange range;
+    for (const uint64_t size : sizes) {
+      range = {range.offset + range.length, size};
+      const auto number = static_cast<uint32_t>(etags.size() + 1);
+      Result<std::string> etag = co_await send_part(upload, number, range);
+      // A short outage must not cost all the parts so far.
+      for (int64_t attempt = 1; attempt < kReplicaPartAttempts && number > 1 && etag.code() == Errc::unavailable;
+           ++attempt) {
+        CO_TRY(co_await context_.core.loop.sleep(context_.options.poll * attempt * attempt, cancel_));
+        etag = co_await send_part(upload, number, range);
+      }
+      CO_TRY(etags.emplace_back(), std::move(etag));
+    }
+    co_return co_await client_.complete_upload(std::move(upload), std::move(etags), std::move(identity), cancel_);
+  }
+
+  Task<Result<std::string>> send_part(remote::Upload upload, uint32_t number, ByteRange range) {
+    BufferShare share(context_);
+    CO_TRY(const std::string body, co_await read(&share, range));
+    co_return co_await client_.upload_part(std::move(upload), number, remote::Body(body), cancel_);
+  }
+
+  // Into the heap, so that a slow remote holds none of the buffers that clients need. Each range opens the version
+  // anew, which also follows a conversion of its data.
+  Task<Result<std::string>> read(BufferShare* share, ByteRange range) {
+    CO_TRY(co_await share->take(range.length));
+    range_ = range;
+    CO_TRY(const auto reader, co_await context_.store.open(link_.name(), {info_.key, info_.version}, this, link_.call));
+    std::string body;
+    body.reserve(range.length);
+    while (body.size() < range.length) {
+      CO_TRY(const mem::BufChain piece, co_await reader->next());
+      ASSERT(!piece.empty());
+      piece.for_each([&](std::span<const std::byte> bytes) {
+        body.resize(body.size() + bytes.size());
+        mem::copy_payload(context_.core.pool.copied(), std::as_writable_bytes(std::span(body)).last(bytes.size()),
+                          bytes);
+      });
+    }
+    co_return body;
+  }
+
+  Result<ByteRange> choose(const ObjectInfo& now) override {
+    if (now.sequence != info_.sequence) return Error(Errc::not_found, "version");
+    return range_;
+  }
+
+  ReplicationContext& context_;
+  const ReplicationLink& link_;
+  remote::S3Client& client_;
+  const CancelToken cancel_;
+  const ObjectInfo& info_;
+  ByteRange range_;
+};
+
+}  // namespace
+
+Task<Result<remote::WriteResult>> upload_replica(ReplicationContext* context, const ReplicationLink* link,
+                                                 const ReplicationRule* rule, const ObjectInfo* info,
+                                                 VersionOrigin origin) {
+  ReplicaUpload upload(*context, *link, *info);
+  CO_TRY(remote::WriteResult written, co_await upload.run(rule, std::move(origin)));
+  context->metrics.sent.add();
+  context->metrics.sent_bytes.add(info->size);
+  co_return written;
+}
+
+std::optional<remote::Retention> retention_of_replica(const Attributes& attributes, int64_t now_unix_ns) {
+  const Retention& retention = attributes.retention;
+  // A server refuses a date that has passed by the time the request arrives.
+  if (!retention.in_force(now_unix_ns + seconds(5).ns)) return std::nullopt;
+  return remote::Retention{
+      retention.mode == LockMode::compliance ? remote::LockMode::compliance : remote::LockMode::governance,
+      (retention.until_unix_ns - 1) / seconds(1).ns + 1};
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,19 @@
+// Writes one copy of a version or delete marker to a remote.
+#pragma once
+
+#include <optional>
+
+#include "object/replication/context.h"
+#include "object/replication/version_origin.h"
+
+namespace cairn::object {
+
+// `info` has its parts. The pointers outlive the call.
+Task<Result<remote::WriteResult>> upload_replica(ReplicationContext* context, const ReplicationLink* link,
+                                                 const ReplicationRule* rule, const ObjectInfo* info,
+                                                 VersionOrigin origin);
+
+// None: the version has no retention that is worth sending.
+std::optional<remote::Retention> retention_of_replica(const Attributes& attributes, int64_t now_unix_ns);
+
+}  // namespace cairn::object

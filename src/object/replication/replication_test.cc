@@ -1,0 +1,309 @@
+#include "object/replication.h"
+
+#include "base/alarms.h"
+#include "object/index/split_test_fixture.h"
+#include "object/lifecycle.h"
+#include "object/replication/remote_versions.h"
+#include "remote/registry.h"
+#include "remote/testing/fake_server.h"
+
+namespace cairn::object {
+namespace {
+
+class ReplicationTest : public SplitTest {
+ public:
+  using State = ReplicationState;
+  using Operation = remote::FakeServer::Operation;
+  using Fault = remote::FakeServer::Fault;
+
+  ReplicationTest() {
+    far.enable_lock();
+    far.min_part_bytes = 1;
+    server.options().epoch_unix_s = world.wall.unix_ns() / seconds(1).ns;
+    remote::Registry registry(world.client);
+    EXPECT_TRUE(run(&remote::Registry::create, &registry,
+                    remote::Remote{Id128{{1}}, remote::FakeServer::settings("far")}, client::CallContext{}));
+    store->start_worker({.replication = {.remotes = &factory,
+                                         .alarms = &alarms,
+                                         .poll = seconds(1),
+                                         .recheck_delay = seconds(24),
+                                         .buffer_bytes = 64 << 10}});
+  }
+  // The worker refers to the members.
+  ~ReplicationTest() override {
+    loop.run(&Store::close, store.get());
+    store.reset();
+  }
+
+  template <typename T, typename... Parameters, typename... Arguments>
+  Result<T> ask(Task<Result<T>> (Replication::*method)(Parameters...), std::string bucket, Arguments... arguments) {
+    return run(method, store->replication(), std::move(bucket), std::move(arguments)..., CallContext{});
+  }
+  void replicate(std::vector<ReplicationRule> rules = {{.enabled = true, .delete_markers = true}}) {
+    set_versioning(Versioning::enabled);
+    ASSERT_TRUE(ask(&Replication::configure, "b", Replication::Rules{"far", "", std::move(rules), true}));
+  }
+  ReplicationStatus status() { return ask(&Replication::status, "b").value(); }
+  void drain() {
+    for (int i = 0; i < 60 && (status().pending > 0 || status().scanning); ++i) loop.run_for(milliseconds(500));
+    EXPECT_EQ(status().pending, 0U) << status().last_error;
+  }
+  State state_of(ObjectName name) { return wait(&Store::head, std::move(name)).value().replication.state; }
+  void edit(ObjectName name, const std::function<void(Attributes&)>& change) {
+    const auto apply = [&](ObjectInfo& info) {
+      change(info.attributes);
+      return Result<void>();
+    };
+    ASSERT_TRUE(wait(&Store::update_object, std::move(name), ObjectEdit{apply}));
+  }
+  // In the order of their arrival.
+  Lines arrived(const std::string& key) {
+    Lines lines;
+    if (!far.objects.contains(key)) return lines;
+    for (const auto& version : far.objects.at(key)) lines.push_back(version.is_delete_marker ? "marker" : version.body);
+    return lines;
+  }
+  PullProgress pull(const std::string& bucket) {
+    (void)run(&Store::create_bucket, store.get(), bucket, std::string(), CallContext{});
+    EXPECT_TRUE(ask(&Replication::start_pull, bucket, "far"));
+    loop.run_for(seconds(4));
+    PullProgress progress = ask(&Replication::pull_of, bucket).value().value();
+    EXPECT_TRUE(progress.finished) << progress.obstacle;
+    return progress;
+  }
+  // All that a pull must restore.
+  Lines contents(const std::string& bucket) {
+    Lines lines;
+    const ListResult all = run(&Store::list_versions, store.get(), bucket, ListQuery{}, CallContext{}).value();
+    for (const ObjectInfo& listed : all.objects) {
+      lines.push_back(line_of(listed));
+      if (listed.delete_marker) continue;
+      const auto reader =
+          run(&Store::open, store.get(), bucket, ObjectName(listed.key, listed.version), nullptr, CallContext{})
+              .value();
+      const Attributes& attributes = listed.attributes;
+      lines.push_back(fmt::format("{} {} {} {} {} {} {}", listed.version, etag_of(run(&read_all, reader.get()).value()),
+                                  etag_of(VersionOrigin::of(reader->info(), false).details), attributes.tags.size(),
+                                  attributes.retention.until_unix_ns, attributes.legal_hold == true,
+                                  std::to_underlying(listed.encryption.mode)));
+    }
+    return lines;
+  }
+  Result<ObjectInfo> receive(const std::string& body, ImportedVersion version) {
+    return must_put("k", body, {.imported = std::make_shared<ImportedVersion>(std::move(version))});
+  }
+
+  remote::FakeServer server{loop};
+  remote::FakeBucket& far = server.create_bucket("far");
+  remote::FakeFactory factory{server, loop};
+  Alarms alarms{loop};
+};
+
+TEST_F(ReplicationTest, VersionsArriveInOrderAndOutliveTheirDeletion) {
+  replicate();
+  server.options().reachable = false;
+  const VersionId first = write("k", "1");
+  hide("k");
+  write("k", "2");
+  loop.run_for(seconds(2));
+  EXPECT_EQ(state_of("k"), State::pending);
+  EXPECT_EQ(status().pending, 3U);
+  EXPECT_TRUE(status().last_error.contains("unreachable"));
+  server.options().reachable = true;
+  drain();
+  EXPECT_EQ(state_of("k"), State::completed);
+  ASSERT_TRUE(erase({"k", first}));
+  loop.run_for(seconds(35));
+  EXPECT_EQ(arrived("k"), (Lines{"1", "marker", "2"}));
+  EXPECT_EQ(records(keys::kReplicationWork), 0U);
+}
+
+TEST_F(ReplicationTest, TheMatchingRuleWithTheHighestPriorityDecides) {
+  write("a/old", "x");
+  replicate({{.enabled = true, .priority = 1, .prefix = "a/", .delete_markers = true},
+             {.enabled = true, .priority = 2, .prefix = "a/kept"},
+             {.enabled = true, .priority = 3, .tags = {{"copy", "yes"}}},
+             {.enabled = false, .priority = 4}});
+  for (const char* key : {"a/gone", "a/kept", "other"}) write(key, "x");
+  write("tagged", "x", {.tags = {{"copy", "yes"}}});
+  hide("a/gone");
+  hide("a/kept");
+  drain();
+  EXPECT_EQ(far.keys(), (Lines{"a/kept", "tagged"}));
+  EXPECT_EQ(state_of("other"), State::none);
+  EXPECT_FALSE(status().covers_all);
+}
+
+TEST_F(ReplicationTest, OnlyTheAdministratorChoosesARemoteAndNoTwoBucketsShareOne) {
+  set_versioning(Versioning::enabled);
+  const Replication::Rules rules{.destination = "far", .rules = {{.enabled = true}}};
+  EXPECT_EQ(ask(&Replication::configure, "b", rules).code(), Errc::permission_denied);
+  far.versioning = remote::Versioning::suspended;
+  EXPECT_EQ(ask(&Replication::allow, "b", "far").code(), Errc::condition_failed);
+  far.versioning = remote::Versioning::enabled;
+  ASSERT_TRUE(ask(&Replication::allow, "b", "far"));
+  ASSERT_TRUE(ask(&Replication::configure, "b", rules));
+  EXPECT_FALSE(configure([](BucketConfig& config) { config.versioning = Versioning::suspended; }));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), std::string("c"), std::string(), CallContext{}));
+  EXPECT_EQ(ask(&Replication::allow, "c", "far").code(), Errc::condition_failed);
+  server.options().reachable = false;
+  write("k", "x");
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  loop.run_for(seconds(3));
+  EXPECT_EQ(state_of("k"), State::none);
+  EXPECT_EQ(records(keys::kReplicationWork), 0U);
+}
+
+TEST_F(ReplicationTest, MarksMoveWithASplitAndHoldOffLifecycleRules) {
+  replicate();
+  server.options().reachable = false;
+  fill(30);
+  split_all({.versions = 10});
+  ASSERT_GT(ranges(), 1U);
+  EXPECT_EQ(records(keys::kPendingMarks), 30U);
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.lifecycle = {{.enabled = true, .expire_days = 1}}; }));
+  world.wall.offset = kTestDay * 3;
+  const auto expire = [&] {
+    return run(&apply_lifecycle, std::ref(*store), wait(&Store::find_bucket).value(), RangeKeys(),
+               std::cref(world.wall), CancelToken{})
+        .value();
+  };
+  EXPECT_EQ(expire(), 0U);
+  loop.run_for(seconds(16));
+  EXPECT_EQ(alarms.list().at(0).code, "replication_delayed");
+  server.options().reachable = true;
+  drain();
+  EXPECT_EQ(expire(), 30U);
+  drain();
+  EXPECT_EQ(far.keys().size(), 30U);
+}
+
+TEST_F(ReplicationTest, AFailedVersionBlocksNothingAndItsRetryDoesNotBecomeCurrent) {
+  enable_object_lock();
+  replicate();
+  far.lock.enabled = false;
+  const VersionId held = write("k", "1", {.legal_hold = true});
+  write("k", "2");
+  write("cairn-backup/repository", "x");
+  drain();
+  EXPECT_EQ(state_of({"k", held}), State::failed);
+  EXPECT_EQ(status().failed, 2U);
+  far.lock.enabled = true;
+  ASSERT_TRUE(ask(&Replication::retry, "b"));
+  drain();
+  EXPECT_EQ(arrived("k"), (Lines{"2", "1", "2"}));
+  EXPECT_EQ(far.keys(), Lines{"k"});
+  loop.run_for(seconds(16));
+  EXPECT_EQ(alarms.list().at(0).code, "replication_failed");
+}
+
+TEST_F(ReplicationTest, ARequestThatLandsLateIsCorrected) {
+  replicate();
+  write("k", "1");
+  write("k", "2");
+  drain();
+  const remote::FakeVersion first = far.objects.at("k").front();
+  ASSERT_TRUE(far.put("k", first.body, {.headers = first.headers}, server.now_unix_s()));
+  loop.run_for(seconds(35));
+  EXPECT_EQ(arrived("k"), (Lines{"1", "2", "1", "2"}));
+  EXPECT_EQ(pull("c").versions, 2U);
+}
+
+TEST_F(ReplicationTest, OnlyWhatTheRemoteLacksIsSentAgain) {
+  replicate();
+  server.set_fault_hook([this](Operation operation, const std::string& /*key*/) {
+    return operation == Operation::put && far.objects.empty() ? Fault::lose_response : Fault::none;
+  });
+  write("k", "1");
+  drain();
+  write("lost", "2");
+  edit("k", [](Attributes& attributes) { attributes.tags["t"] = "new"; });
+  drain();
+  EXPECT_EQ(far.find("k")->tags.size(), 1U);
+  far.lose("lost");
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_EQ(arrived("k"), Lines{"1"});
+  EXPECT_EQ(arrived("lost"), Lines{"2"});
+}
+
+TEST_F(ReplicationTest, APullRestoresEveryVersionAndMayBeRepeated) {
+  write("old", "null version");
+  enable_object_lock();
+  replicate({{.enabled = true, .delete_markers = true, .existing_objects = true}});
+  ASSERT_TRUE(must_put("empty", ""));
+  write("gone", "x");
+  hide("gone");
+  write("locked", "x",
+        {.tags = {{"a", "b"}}, .retention = {LockMode::compliance, seconds(2'000'000'000).ns}, .legal_hold = true});
+  write("wordy", "x", {.user_metadata = {{"long", std::string(3000, 'm')}}, .link = {Link::Kind::symlink, "c/o"}});
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.encryption.mode = EncryptionMode::managed; }));
+  ASSERT_TRUE(must_put("large", pattern(300'000, 1)));
+  ASSERT_TRUE(wait(&Store::complete_upload, "parts", upload_parts("parts"),
+                   ObjectStore::Completion{.parts = {{.number = 1, .etag = "e"}}, .etag = "e-1"}));
+  drain();
+  write("old", "newer");
+  edit({"old", kNullVersion}, [](Attributes& attributes) { attributes.owner = "alice"; });
+  drain();
+  EXPECT_EQ(far.find("old")->body, "newer");
+  EXPECT_EQ(far.find("large")->headers.at("x-amz-server-side-encryption"), "AES256");
+  server.options().short_pages = true;
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(pull("c").first_failure, "");
+    EXPECT_EQ(contents("c"), contents("b"));
+  }
+}
+
+TEST_F(ReplicationTest, APullTakesObjectsThatClientsWroteThereAndRefusesCorruptOnes) {
+  for (const char* key : {"bad", "good"}) {
+    ASSERT_TRUE(far.put(key, "abc", {.headers = {{"x-amz-meta-a", "b"}}}, server.now_unix_s()));
+    far.find(key)->etag = "\"900150983cd24fb0d6963f7d28e17f72\"";
+  }
+  far.corrupt("bad", 1);
+  EXPECT_EQ(pull("b").first_failure, "'bad': its data at the remote does not match its ETag");
+  EXPECT_EQ(read("bad").code(), Errc::not_found);
+  EXPECT_EQ(read("good").value(), "abc");
+  EXPECT_EQ(wait(&Store::head, "good").value().attributes.user_metadata, (Tags{{"a", "b"}}));
+}
+
+TEST_F(ReplicationTest, ADestinationPutsEachReplicaInItsPlaceOnceAndSendsNoneOn) {
+  replicate();
+  const std::string large = pattern(kChunkedBytes, 1);
+  ASSERT_TRUE(receive("new", {.sequence = 30, .modified_unix_ns = 7}));
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(receive(large, {.sequence = 10}).value().version, 10U);
+    ASSERT_TRUE(erase("k", {.imported = std::make_shared<ImportedVersion>(ImportedVersion{.sequence = 20})}));
+  }
+  EXPECT_EQ(receive("forged", {.sequence = 30}).code(), Errc::invalid_argument);
+  EXPECT_EQ(versions(), (Lines{"k=" + etag_of("new") + "*", "k=marker", "k=" + etag_of(large)}));
+  EXPECT_EQ(wait(&Store::head, "k").value().modified_unix_ns, 7);
+  EXPECT_EQ(state_of("k"), State::replica);
+  EXPECT_EQ(used().versions, 2);
+  reap_for(seconds(30));
+  EXPECT_EQ(world.client.chunks().size(), 1U);
+  EXPECT_EQ(read({"k", 10}).value(), large);
+  EXPECT_TRUE(far.objects.empty());
+}
+
+TEST(ReplicationPlan, MarkersGetTheirPlaceFromTheOrderOfArrival) {
+  using Sequences = std::vector<uint64_t>;
+  // 0 stands for a delete marker.
+  const auto plan = [](const Sequences& arrivals) {
+    std::vector<RemoteVersion> listed;
+    for (const uint64_t sequence : arrivals) {
+      listed.insert(listed.begin(), RemoteVersion{.entry = {.is_delete_marker = sequence == 0}});
+      if (sequence != 0) listed.front().origin = ImportedVersion{.sequence = sequence};
+    }
+    Sequences history;
+    for (const PlannedImport& each : plan_imports(listed)) history.push_back(each.version.sequence);
+    return history;
+  };
+  EXPECT_EQ(plan({10, 0, 20}), (Sequences{20, 11, 10}));
+  EXPECT_EQ(plan({20, 10, 0}), (Sequences{21, 20, 10}));
+  EXPECT_EQ(plan({10, 0, 20, 0, 20}), (Sequences{20, 11, 10}));
+  EXPECT_EQ(plan({10, 0, 10, 0}), (Sequences{11, 10}));
+}
+
+}  // namespace
+
+}  // namespace cairn::object

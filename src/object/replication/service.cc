@@ -1,0 +1,312 @@
+#include "object/replication/service.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/prefix_store.h"
+#include "object/keys.h"
+#include "remote/registry.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr uint64_t kMostCountedMarks = 10'000;
+constexpr size_t kListedFailures = 10;
+
+bool rules_cover_all(const ReplicationConfig& config) {
+  bool has_unfiltered = false;
+  for (const ReplicationRule& rule : config.rules) {
+    if (!rule.enabled) continue;
+    if (rule.named_key_objects != true || (rule.existing_objects != true && !config.scans_all)) return false;
+    has_unfiltered |= rule.prefix.value_or("").empty() && rule.tags.empty();
+  }
+  return has_unfiltered;
+}
+
+void clear_rules(ReplicationConfig& config) { config = {.allowed_remote = config.allowed_remote, .scan = config.scan}; }
+
+Result<void> require_rules(const ReplicationConfig& config) {
+  if (!config.rules.empty()) return {};
+  return Error(Errc::condition_failed, "the bucket has no replication rules; see 'cairn replication enable'");
+}
+
+Error remote_not_allowed(std::string_view bucket) {
+  return {Errc::permission_denied, fmt::format("the bucket may not replicate to this destination; the administrator "
+                                               "allows one with 'cairn replication allow {} --remote NAME'",
+                                               bucket)};
+}
+
+remote::Location location_of_remote(const std::vector<remote::Remote>& remotes, std::string_view name) {
+  const auto found =
+      std::ranges::find_if(remotes, [&](const remote::Remote& each) { return each.settings.name == name; });
+  return found == remotes.end() ? remote::Location()
+                                : remote::parse_url(found->settings.url).value_or(remote::Location());
+}
+
+}  // namespace
+
+void ReplicationService::start(const ReplicationOptions& options, LocalGroups local_groups) {
+  ASSERT(!worker_);
+  context_.options = options;
+  context_.buffer_bytes.give(options.buffer_bytes);
+  worker_.emplace(context_, *this, std::move(local_groups));
+}
+
+Result<void> ReplicationService::require_format() const {
+  if (core_.client.map().format >= control::kScaleFormat) return {};
+  return Error(Errc::condition_failed, "bucket replication needs cluster format 4: run 'cairn cluster upgrade'");
+}
+
+Task<Result<std::optional<ReplicationJob>>> ReplicationService::read_job(std::string_view tag, Id128 bucket,
+                                                                         CallContext context) {
+  CO_TRY(const auto bytes, co_await core_.client.kv_get(core_.client.group_of_key(bucket),
+                                                        keys::space_prefix(tag, bucket), core_.call(context)));
+  if (!bytes) co_return std::optional<ReplicationJob>();
+  CO_TRY(ReplicationJob job, ReplicationJob::decode(*bytes));
+  co_return std::optional(std::move(job));
+}
+
+Task<Result<void>> ReplicationService::count_marks(std::string prefix, uint64_t revision, ReplicationStatus* status,
+                                                   CallContext context) {
+  const bool of_failed = prefix.starts_with(keys::kFailedMarks);
+  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+  for (;;) {
+    // Each range is still asked for a few, so that no kind of mark is hidden behind many of the other.
+    const bool is_last = status->pending + status->failed >= kMostCountedMarks;
+    if (is_last) options.max_items = kListedFailures;
+    CO_TRY(const auto page, co_await core_.client.kv_scan(core_.client.group_of_key(keys::bucket_of(prefix)), options,
+                                                          core_.call(context)));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const ReplicationMark mark, ReplicationMark::decode(item.value));
+      if (of_failed && mark.revision == revision) {
+        if (status->failed++ < kListedFailures) status->failures.push_back({keys::key_at(item.key), mark.error});
+        continue;
+      }
+      if (status->pending++ == 0 || mark.unix_ns < status->oldest_pending_unix_ns)
+        status->oldest_pending_unix_ns = mark.unix_ns;
+      if (status->last_error.empty()) status->last_error = mark.error;
+    }
+    status->truncated |= page.more && is_last;
+    if (!page.more || is_last) co_return Result<void>();
+    options.begin = keys::fit(page.items.back().key + '\0');
+  }
+}
+
+Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
+  const ReplicationConfig& config = ref.config().replication;
+  ReplicationStatus out{.bucket = bucket,
+                        .configured = std::ranges::any_of(config.rules, &ReplicationRule::enabled),
+                        .remote = config.remote,
+                        .allowed_remote = config.allowed_remote,
+                        .covers_all = rules_cover_all(config)};
+  if (ref.config().versioning == Versioning::off) co_return out;
+  CO_TRY(out.pull, co_await pull_of(bucket, context));
+  if (config.rules.empty()) co_return out;
+  // In the order in which work moves, so that none is missed: from the scan to pending to failed, and to later ranges.
+  CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, ref.id, context));
+  if (scan) {
+    out.scanning = true;
+    out.scanned = scan->progress.versions;
+    out.last_error = scan->progress.obstacle;
+  }
+  for (Id128 id = ref.id; !id.is_zero();) {
+    for (const std::string_view tag : {keys::kPendingMarks, keys::kFailedMarks})
+      CO_TRY(co_await count_marks(keys::space_prefix(tag, id), ref.state->config_revision, &out, context));
+    CO_TRY(const StoredRange range, co_await read_linked_range(core_, ref.id, id, core_.call(context)));
+    id = range.record.range.next;
+  }
+  if (out.last_error.empty() && !out.failures.empty()) out.last_error = out.failures.front().error;
+  co_return out;
+}
+
+Task<Result<std::vector<ReplicationStatus>>> ReplicationService::statuses(CallContext context) {
+  CO_TRY(const std::vector<BucketInfo> buckets, co_await context_.store.list_buckets(context));
+  std::vector<ReplicationStatus> all;
+  for (const BucketInfo& bucket : buckets) {
+    // One unavailable group must not use up the time of all.
+    CallContext one = context;
+    one.deadline = std::min(context.deadline, core_.loop.now() + seconds(5));
+    Result<ReplicationStatus> found = co_await status(bucket.name, one);
+    if (context.cancel.cancelled()) co_return context.cancel.reason();
+    if (found.code() == Errc::not_found) continue;
+    all.push_back(found ? *std::move(found)
+                        : ReplicationStatus{.bucket = bucket.name, .last_error = describe_failure(found.error())});
+  }
+  co_return all;
+}
+
+Task<Result<void>> ReplicationService::change(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
+                                              CallContext context) {
+  const auto apply = [&](BucketInfo& /*info*/, BucketConfig& config) { return edit(config.replication); };
+  CO_TRY(co_await context_.store.update_bucket(std::move(bucket), apply, context));
+  co_return Result<void>();
+}
+
+// The keys of two buckets would mix, and a pull would hand the objects of one to the owner of the other.
+Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std::string remote, CallContext context) {
+  remote::Registry registry(core_.client);
+  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  const remote::Location wanted = location_of_remote(remotes, remote);
+  CO_TRY(const std::vector<BucketInfo> buckets, co_await context_.store.list_buckets(context));
+  for (const BucketInfo& info : buckets) {
+    const Result<BucketPtr> other = co_await context_.store.find_bucket(info.name, {context.deadline, context.cancel});
+    if (info.name == bucket || other.code() == Errc::not_found) continue;
+    if (!other) co_return other.error();
+    const remote::Location taken = location_of_remote(remotes, (*other)->config.replication.allowed_remote);
+    if (taken.host != wanted.host || taken.bucket != wanted.bucket) continue;
+    if (!taken.prefix.starts_with(wanted.prefix) && !wanted.prefix.starts_with(taken.prefix)) continue;
+    co_return Error(Errc::condition_failed, fmt::format("remote '{}' is assigned to bucket '{}', or overlaps its "
+                                                        "remote; register one with another bucket or prefix",
+                                                        remote, info.name));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::string remote, CallContext context) {
+  CO_TRY(const ReplicationLink link, co_await context_.connect(bucket, remote, context));
+  if (bucket->config.replication.allowed_remote != remote)
+    CO_TRY(co_await require_unshared(link.name(), remote, context));
+  Result<void> fits = co_await require_remote_versioning(&link);
+  if (fits && bucket->config.object_lock) {
+    const auto lock = co_await link.client->lock_configuration(context.cancel);
+    if (!lock) fits = lock.error();
+    if (lock && !lock->enabled)
+      fits = Error(Errc::condition_failed,
+                   fmt::format("the bucket has object lock, so the bucket of remote '{}' needs it too", remote));
+  }
+  // The remote's codes would read as if they were about the caller's request.
+  co_return fits ? fits : Error(Errc::condition_failed, describe_failure(fits.error()));
+}
+
+Task<Result<void>> ReplicationService::allow(std::string bucket, std::string remote, CallContext context) {
+  if (!remote.empty()) {
+    CO_TRY(require_format());
+    CO_TRY(BucketPtr found, co_await context_.store.find_bucket(bucket, context));
+    CO_TRY(co_await check_remote(std::move(found), remote, context));
+  }
+  const auto edit = [&](ReplicationConfig& config) {
+    config.allowed_remote = remote;
+    if (config.remote != remote) clear_rules(config);
+    return Result<void>();
+  };
+  co_return co_await change(std::move(bucket), edit, context);
+}
+
+Task<Result<std::string>> ReplicationService::choose_remote(BucketPtr bucket, const Rules* rules, CallContext context) {
+  remote::Registry registry(core_.client);
+  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  const std::string& allowed = bucket->config.replication.allowed_remote;
+  std::vector<std::string> by_bucket;
+  for (const remote::Remote& each : remotes) {
+    const std::string& name = each.settings.name;
+    if (!rules->by_administrator && name != allowed) continue;
+    if (name == rules->destination) co_return name;
+    if (location_of_remote(remotes, name).bucket == rules->destination) by_bucket.push_back(name);
+  }
+  if (std::ranges::count(by_bucket, allowed) > 0) co_return allowed;
+  if (by_bucket.size() == 1) co_return by_bucket.front();
+  // Users don't learn which remotes there are.
+  if (!rules->by_administrator) co_return remote_not_allowed(bucket->info.name);
+  if (by_bucket.empty())
+    co_return Error(Errc::invalid_argument,
+                    fmt::format("there is no remote '{}'; register it with 'cairn remote create'", rules->destination));
+  co_return Error(Errc::invalid_argument,
+                  fmt::format("several remotes have a bucket '{}'; name the remote instead", rules->destination));
+}
+
+Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules, CallContext context) {
+  if (rules.rules.empty()) {
+    const auto clear = [](ReplicationConfig& config) {
+      clear_rules(config);
+      return Result<void>();
+    };
+    co_return co_await change(std::move(bucket), clear, context);
+  }
+  CO_TRY(require_format());
+  CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
+  CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
+  // Rules can be changed while their remote is down.
+  if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
+  CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
+  CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
+  const auto edit = [&](ReplicationConfig& config) -> Result<void> {
+    if (!rules.by_administrator && config.allowed_remote != remote) return remote_not_allowed(bucket);
+    config.role = rules.role;
+    if (config.remote == remote && config.rules == rules.rules) return {};
+    const bool resyncs = scan && config.scans_all && config.remote == remote;
+    const bool asks = std::ranges::any_of(
+        rules.rules, [](const ReplicationRule& rule) { return rule.enabled && rule.existing_objects == true; });
+    if (resyncs || asks) ++config.scan;
+    // An empty bucket is covered without a scan.
+    config.scans_all = resyncs || (!asks && first.objects.empty());
+    config.allowed_remote = config.remote = remote;
+    config.rules = rules.rules;
+    return {};
+  };
+  co_return co_await change(bucket, edit, context);
+}
+
+// Any new revision of the configuration makes the failed marks due.
+Task<Result<void>> ReplicationService::retry(std::string bucket, CallContext context) {
+  return change(std::move(bucket), &require_rules, context);
+}
+
+Task<Result<void>> ReplicationService::resync(std::string bucket, CallContext context) {
+  const auto edit = [](ReplicationConfig& config) {
+    ++config.scan;
+    config.scans_all = true;
+    return require_rules(config);
+  };
+  return change(std::move(bucket), edit, context);
+}
+
+Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::string remote, CallContext context) {
+  CO_TRY(require_format());
+  CO_TRY(co_await context_.connect(nullptr, remote, context));
+  CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
+  const auto enable = [](BucketInfo& /*info*/, BucketConfig& config) {
+    config.versioning = Versioning::enabled;
+    return Result<void>();
+  };
+  if (ref.config().versioning == Versioning::off)
+    CO_TRY(co_await context_.store.update_bucket(bucket, enable, context));
+  const std::string key = keys::space_prefix(keys::kPulls, ref.id);
+  Commit commit;
+  commit.require_present(Guard::bucket, keys::bucket_state(ref.id));
+  commit.require_absent(Guard::record, key);
+  commit.put(
+      key,
+      ReplicationJob{.bucket_name = bucket, .started_unix_ns = core_.wall.unix_ns(), .progress = {.remote = remote}}
+          .encode());
+  commit.erase(keys::space_prefix(keys::kFinishedPulls, ref.id));
+  CO_TRY(const auto blocked, co_await commit.run_repeatable(core_, ref.group, mem::Purpose::client, context.deadline));
+  if (!blocked) co_return Result<void>();
+  CO_TRY(const auto running, co_await pull_of(bucket, context));
+  if (running && running->remote == remote) co_return Result<void>();
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("the bucket is being pulled from another remote; wait, or run 'cairn replication cancel-pull {}'",
+                  bucket));
+}
+
+Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::string bucket, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(std::move(bucket), context));
+  for (const std::string_view tag : {keys::kPulls, keys::kFinishedPulls}) {
+    CO_TRY(const auto job, co_await read_job(tag, ref.id, context));
+    if (job) co_return std::optional(job->progress);
+  }
+  co_return std::optional<PullProgress>();
+}
+
+Task<Result<void>> ReplicationService::cancel_pull(std::string bucket, CallContext context) {
+  CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(std::move(bucket), context));
+  Commit commit;
+  commit.erase(keys::space_prefix(keys::kPulls, ref.id));
+  CO_TRY(co_await commit.run(core_.client, ref.group, mem::Purpose::internal, context.deadline));
+  co_return Result<void>();
+}
+
+}  // namespace cairn::object

@@ -1,0 +1,156 @@
+#include "object/replication/worker.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/alarms.h"
+#include "base/log.h"
+#include "base/printable.h"
+#include "kv/prefix_store.h"
+#include "object/keys.h"
+#include "object/replication/job_steps.h"
+#include "remote/registry.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr int64_t kPollsPerReport = 15;
+constexpr Duration kWorryingLag = seconds(900);
+
+}  // namespace
+
+ReplicationWorker::ReplicationWorker(ReplicationContext& context, Replication& replication, LocalGroups local_groups)
+    : context_(context), core_(context.core), replication_(replication), local_groups_(std::move(local_groups)) {
+  core_.background.spawn(&ReplicationWorker::poll, this);
+  core_.background.spawn(&ReplicationWorker::watch, this);
+}
+
+bool ReplicationWorker::leads(engine::GroupId group) const {
+  return !context_.call().cancel.cancelled() && std::ranges::count(led_, group) > 0 && core_.client.is_near(group);
+}
+
+Task<void> ReplicationWorker::poll() {
+  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll), context_.call().cancel)) {
+    if (core_.client.map().format < control::kScaleFormat) continue;
+    led_ = led_groups(core_.client, local_groups_);
+    for (const engine::GroupId group : led_) {
+      // Others report a group that can't be read.
+      if (leads(group)) (void)co_await find_work(group);
+    }
+  }
+}
+
+Task<Result<void>> ReplicationWorker::find_work(engine::GroupId group) {
+  constexpr size_t kPrefixBytes = keys::kPendingMarks.size() + sizeof(Id128);
+  kv::ScanOptions options{.begin = std::string(keys::kReplicationWork),
+                          .end = kv::prefix_end(keys::kReplicationWork),
+                          .max_items = 1,
+                          .keys_only = true};
+  for (;;) {
+    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
+    if (page.items.empty()) co_return Result<void>();
+    const std::string prefix = page.items.front().key.substr(0, kPrefixBytes);
+    if (running_.insert(prefix).second) core_.background.spawn(&ReplicationWorker::work, this, group, prefix);
+    options.begin = kv::prefix_end(prefix);
+  }
+}
+
+Task<void> ReplicationWorker::work(engine::GroupId group, std::string prefix) {
+  Result<void> done;
+  if (prefix.starts_with(keys::kPulls) || prefix.starts_with(keys::kReplicationScans)) {
+    done = co_await run_job(group, prefix);
+  } else if (prefix.starts_with(keys::kPendingMarks) || prefix.starts_with(keys::kFailedMarks) ||
+             prefix.starts_with(keys::kRecheckMarks)) {
+    MarkQueue queue(context_, busy_keys_, group, prefix, [this, group] { return leads(group); });
+    done = co_await queue.run();
+  }
+  // The next poll starts it again, and the bucket's status shows what stays undone.
+  if (!done) LOG(debug, "group {}: replication is interrupted: {}", group.value, printable(done.error().to_string()));
+  running_.erase(prefix);
+}
+
+Task<Result<void>> ReplicationWorker::run_job(engine::GroupId group, std::string key) {
+  const bool pulls = key.starts_with(keys::kPulls);
+  const Id128 bucket = keys::bucket_of(key);
+  while (leads(group)) {
+    CO_TRY(const auto stored, co_await core_.client.kv_get(group, key, core_.background_call()));
+    if (!stored) break;
+    CO_TRY(ReplicationJob job, ReplicationJob::decode(*stored));
+    const Result<void> stepped = co_await (pulls ? &pull_step : &scan_step)(&context_, bucket, &job);
+    if (context_.call().cancel.cancelled()) break;
+    job.progress.obstacle = stepped ? "" : describe_failure(stepped.error());
+    if (const std::string bytes = job.encode(); bytes != *stored) {
+      Commit commit;
+      commit.require_unchanged(Guard::record, key, stored);
+      job.progress.finished ? commit.erase(key) : commit.put(key, bytes);
+      if (job.progress.finished && pulls) commit.put(keys::space_prefix(keys::kFinishedPulls, bucket), bytes);
+      CO_TRY(co_await commit.run(core_.client, group, mem::Purpose::internal, core_.background_call().deadline));
+    }
+    CO_TRY(stepped);
+  }
+  co_return Result<void>();
+}
+
+Task<void> ReplicationWorker::watch() {
+  remote::Registry registry(core_.client);
+  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerReport),
+                                         context_.call().cancel)) {
+    Result<std::vector<ReplicationStatus>> statuses;
+    if (leads(core_.client.system_group())) {
+      // A cluster without remotes is spared the reading of all its buckets.
+      const auto remotes = co_await registry.list(core_.background_call());
+      if (!remotes) continue;
+      if (!remotes->empty()) statuses = co_await replication_.statuses(context_.call());
+    }
+    if (statuses) report(*statuses);
+  }
+}
+
+void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
+  uint64_t pending = 0;
+  uint64_t failed = 0;
+  const ReplicationStatus* slowest = nullptr;
+  const ReplicationStatus* failing = nullptr;
+  for (const ReplicationStatus& status : statuses) {
+    pending += status.pending;
+    failed += status.failed;
+    if (status.failed > 0 && failing == nullptr) failing = &status;
+    if (status.pending > 0 && (slowest == nullptr || status.oldest_pending_unix_ns < slowest->oldest_pending_unix_ns))
+      slowest = &status;
+  }
+  const int64_t lag_ns =
+      slowest == nullptr ? 0 : std::max<int64_t>(core_.wall.unix_ns() - slowest->oldest_pending_unix_ns, 0);
+  context_.metrics.pending.set(static_cast<int64_t>(pending));
+  context_.metrics.failed.set(static_cast<int64_t>(failed));
+  context_.metrics.lag_seconds.set(lag_ns / seconds(1).ns);
+  Alarms* const alarms = context_.options.alarms;
+  if (alarms == nullptr) return;
+  const auto warn = [&](const std::string& code, const std::string& what, const std::string& cure) {
+    alarms->raise(code, {.code = code,
+                         .what = printable(what),
+                         .danger = "these versions have no up-to-date off-site copy",
+                         .cure = printable(cure),
+                         .unhealthy = false});
+  };
+  if (failing == nullptr) {
+    alarms->clear("replication_failed");
+  } else {
+    warn("replication_failed",
+         fmt::format("{} versions can't be replicated; in bucket {}: {}", failed, failing->bucket,
+                     failing->failures.front().error),
+         "remove the cause, then: cairn replication retry " + failing->bucket);
+  }
+  if (lag_ns < kWorryingLag.ns) {
+    alarms->clear("replication_delayed");
+  } else {
+    warn("replication_delayed",
+         fmt::format("versions of bucket {} have waited {} minutes for remote {}{}{}", slowest->bucket,
+                     lag_ns / seconds(60).ns, slowest->remote, slowest->last_error.empty() ? "" : ": ",
+                     slowest->last_error),
+         "check the remote and its rate limit; see: cairn replication status " + slowest->bucket);
+  }
+}
+
+}  // namespace cairn::object
