@@ -45,6 +45,7 @@ enum class Action : uint8_t {
   get_bucket_request_payment,
   get_bucket_website,
   get_replication_configuration,
+  put_replication_configuration,
   put_object,
   delete_object,
   delete_object_version,
@@ -68,6 +69,8 @@ enum class Action : uint8_t {
   put_object_retention,
   get_object_legal_hold,
   put_object_legal_hold,
+  replicate_object,  // besides put_object: the request chooses the version's id and time
+  replicate_delete,
   bypass_governance_retention,
   assume_role,
   administer,  // Swift: read and set an account's metadata, and a container's ACLs and secret keys

@@ -353,7 +353,7 @@ class Buckets(suite.NodeTest):
             # Either a truthful answer or a clear error: never a listing, never a 5xx other than NotImplemented.
             self.assertTrue(reply.status in (200, 404, 400, 403) or reply.code == "NotImplemented", (query, reply))
             self.assertNotIn(b"ListBucketResult", reply.body, query)
-        self.assert_code(self.s3.request("PUT", self.bucket, query=[("replication", "")], body=b"<ReplicationConfiguration/>"), 501, "NotImplemented")
+        self.assert_code(self.s3.request("PUT", self.bucket, query=[("website", "")], body=b"<WebsiteConfiguration/>"), 501, "NotImplemented")
         self.assertIn(self.s3.request("POST", self.bucket, "k", query=[("select", "")]).code, ("NotImplemented", "MethodNotAllowed"))
         self.assertEqual(self.s3.request("PATCH", self.bucket, "k").status, 405)
 

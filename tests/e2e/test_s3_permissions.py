@@ -11,6 +11,7 @@ import typing
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import s3, suite, tenants  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.tenants import policy, statement  # noqa: E402
 
 
@@ -35,6 +36,8 @@ DOCUMENTS = {
     "publicAccessBlock": "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>"
                          "</PublicAccessBlockConfiguration>",
     "policy": policy(statement("Deny", "s3:GetBucketWebsite", "*", "*")),
+    "replication": "<ReplicationConfiguration><Rule><Status>Disabled</Status><Destination><Bucket>arn:aws:s3:::replicas"
+                   "</Bucket></Destination></Rule></ReplicationConfiguration>",
     "tagging": tagging("new"),
     "versioning": "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
     "legal-hold": "<LegalHold><Status>ON</Status></LegalHold>",
@@ -112,7 +115,7 @@ CASES = [
     *bucket_cases("policy", "GetBucketPolicy", "PutBucketPolicy", "DeleteBucketPolicy", status=204),
     *bucket_cases("policyStatus", "GetBucketPolicyStatus"),
     *bucket_cases("publicAccessBlock", "GetBucketPublicAccessBlock", *["PutBucketPublicAccessBlock"] * 2, 404),
-    *bucket_cases("replication", "GetReplicationConfiguration", missing=404),
+    *bucket_cases("replication", "GetReplicationConfiguration", *["PutReplicationConfiguration"] * 2, 404),
     *bucket_cases("requestPayment", "GetBucketRequestPayment"),
     *bucket_cases("tagging", "GetBucketTagging", "PutBucketTagging", "PutBucketTagging", 404, 204),
     *bucket_cases("versioning", "GetBucketVersioning", "PutBucketVersioning"),
@@ -155,11 +158,16 @@ OTHER_OPERATIONS = {"ListBuckets", "CreateBucket", "Preflight", "AssumeRole"}
 class Scene:
     """A bucket with what one case needs."""
 
-    def __init__(self, owner, bucket, case):
+    def __init__(self, node, owner, bucket, case):
         self.owner, self.bucket, self.case, self.upload = owner, bucket, case, None
         owner.ok("PUT", bucket, headers={"x-amz-bucket-object-lock-enabled": "true"} if case.locked else {})
-        if case.by_version and not case.locked:
+        if (case.by_version and not case.locked) or case.subresource == "replication":
             owner.set_versioning(bucket)
+        if case.subresource == "replication" and case.method != "GET":
+            admin = AdminApi(node)
+            admin.ok("POST", "/v1/remotes", {"name": bucket, "url": f"{node.url}/replicas/{bucket}",
+                                             "access_key": node.access_key, "secret_key": node.secret_key})
+            admin.ok("POST", f"/v1/buckets/{bucket}/replication/allow", {"remote": bucket})
         if case.operation == "DeleteBucket":
             return
         headers = {"x-amz-tagging": "k=old", **tenants.content_md5(b"old")}
@@ -213,11 +221,15 @@ class Permissions(tenants.TenantTest):
         cls.stranger, cls.granted = cls.new_user("stranger"), cls.new_user("granted")
         # No case leads to an event for it. If one did, it would go to the node itself.
         tenants.answer(cls.node, "webhook", "create", "unused", f"{cls.node.url}/no-such-bucket")
+        root = tenants.User(cls.node.endpoint(), "admin", cls.node.access_key, cls.node.secret_key)
+        root.create_bucket("replicas")
+        root.set_versioning("replicas")
 
     def for_each_case(self, check):
         """Several at a time, because each change of a bucket's configuration waits for the gateways' caches."""
         with concurrent.futures.ThreadPoolExecutor(24) as pool:
-            runs = [pool.submit(lambda name, case: check(Scene(self.owner, name, case)), f"{self.bucket}-{n}", case)
+            runs = [pool.submit(lambda name, case: check(Scene(self.node, self.owner, name, case)),
+                                f"{self.bucket}-{n}", case)
                     for n, case in enumerate(CASES)]
         for case, run in zip(CASES, runs):
             with self.subTest(route=case.route, actions=case.actions):

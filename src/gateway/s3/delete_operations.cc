@@ -5,6 +5,7 @@
 #include "gateway/s3/new_object.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
+#include "gateway/s3/replication.h"
 #include "gateway/s3/xml_request.h"
 #include "gateway/s3/xml_response.h"
 #include "reactor/scope.h"
@@ -75,6 +76,7 @@ Answer delete_object(Call& call) {
   CO_TRY(auto name, object_name_of(call));
   CO_TRY(check_unsupported_headers(call.headers(), {.size_and_time = true}));
   CO_TRY(auto conditions, write_conditions(call.headers()));
+  CO_TRY(read_replica_header(call, access::Action::replicate_delete, conditions));
   CO_TRY(require_size_and_time(conditions, call.headers().get("x-amz-if-match-size"),
                                call.headers().get("x-amz-if-match-last-modified-time")));
   CO_TRY(const auto removed, co_await remove_as_requester(call, std::move(name), std::move(conditions)));

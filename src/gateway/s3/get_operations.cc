@@ -8,6 +8,7 @@
 #include "gateway/s3/encryption.h"
 #include "gateway/s3/new_object.h"
 #include "gateway/s3/part_number.h"
+#include "gateway/s3/replication.h"
 #include "gateway/s3/selection.h"
 
 namespace cairn::s3 {
@@ -39,6 +40,7 @@ void describe_version(Call& call, const objects::Entity& entity, const object::O
   const object::Attributes& attributes = info.attributes;
   const auto may = [&](access::Action action) { return call.requester.may(action, *entity.bucket, info.key, &info); };
   describe_encryption(call, info.encryption);
+  describe_replication(call, info);
   if (!attributes.storage_class.empty()) call.response.set_header("x-amz-storage-class", attributes.storage_class);
   if (entity.account.empty()) {
     set_version_header(call, info.version);

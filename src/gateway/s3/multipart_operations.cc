@@ -18,6 +18,7 @@
 #include "gateway/s3/owners.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
+#include "gateway/s3/replication.h"
 #include "gateway/s3/xml_request.h"
 #include "gateway/s3/xml_response.h"
 #include "object/lifecycle.h"
@@ -147,6 +148,7 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   CO_TRY(check_order(named));
   object::ObjectStore::Completion completion;
   CO_TRY(completion.conditions, write_conditions(call.headers()));
+  CO_TRY(read_replica_header(call, access::Action::replicate_object, completion.conditions));
   std::vector<std::string> etags;
   etags.reserve(named.size());
   for (const auto& part : named) etags.push_back(part.etag);
@@ -173,7 +175,7 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   CO_TRY(check_expectations(call.headers(), completion.checksum, named, *stored));
   expected.info = {.key = call.key, .attributes = options->attributes, .encryption = options->encryption};
   for (const auto& part : named) expected.info.size += stored->at(part.number).size;
-  CO_TRY(co_await expected.reserve_version(call));
+  if (!completion.conditions.imported) CO_TRY(co_await expected.reserve_version(call));
   co_return completion;
 }
 

@@ -9,6 +9,7 @@
 #include "gateway/s3/new_object.h"
 #include "gateway/s3/part_number.h"
 #include "gateway/s3/payload.h"
+#include "gateway/s3/replication.h"
 #include "gateway/s3/writer_pump.h"
 
 namespace cairn::s3 {
@@ -62,6 +63,7 @@ Answer put_object(Call& call) {
   object::Writer::Commit commit;
   CO_TRY(commit.attributes, attributes_of(call.headers()));
   CO_TRY(commit.conditions, write_conditions(call.headers()));
+  CO_TRY(read_replica_header(call, access::Action::replicate_object, commit.conditions));
   CO_TRY(const auto encryption, co_await read_new_object(call, commit.attributes));
   CO_TRY(auto payload, Payload::of_call(call, {.max_bytes = kMaxPutBytes}));
   CO_TRY(check_locked_upload(call, commit.attributes, *payload));

@@ -7,10 +7,12 @@
 #include "base/log.h"
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"
+#include "gateway/s3/config/replication_rules.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/new_object.h"
 #include "gateway/s3/payload.h"
 #include "gateway/s3/put_operations.h"
+#include "gateway/s3/replication.h"
 #include "gateway/s3/xml_response.h"
 #include "gateway/s3/xml_writer.h"
 #include "object/policy_warnings.h"
@@ -171,6 +173,7 @@ struct BucketSubresource {
   S3Result<void> (*remove)(BucketConfig& config) = nullptr;
   int put_status = 200;
   void (*describe)(Call& call, const BucketConfig& config) = nullptr;  // headers, of GET and PUT
+  Answer (*change)(Call& call) = nullptr;                              // in place of `put` and `remove`
 };
 
 constexpr BucketSubresource kBucketSubresources[] = {
@@ -230,6 +233,15 @@ constexpr BucketSubresource kBucketSubresources[] = {
      Action::put_bucket_public_access_block,
      &set_member<&BucketConfig::public_access_block, &parse_public_access_block>,
      &clear_member<&BucketConfig::public_access_block>},
+    {.name = "replication",
+     .reading = Action::get_replication_configuration,
+     .get =
+         [](const Call& call) {
+           return if_set(!call.config().replication.rules.empty(), render_replication(call.config().replication),
+                         Code::ReplicationConfigurationNotFoundError);
+         },
+     .writing = Action::put_replication_configuration,
+     .change = &change_replication},
     {"tagging", Action::get_bucket_tagging,
      [](const Call& call) {
        return if_set(!call.config().tags.empty(), render_tagging(call.config().tags), Code::NoSuchTagSet);
@@ -248,8 +260,6 @@ constexpr BucketSubresource kBucketSubresources[] = {
      [](const Call&) { return Document(XmlWriter("BucketLoggingStatus").finish()); }},
     {"requestPayment", Action::get_bucket_request_payment,
      [](const Call&) { return with_element("RequestPaymentConfiguration", "Payer", "BucketOwner"); }},
-    {"replication", Action::get_replication_configuration,
-     [](const Call&) { return Document(Code::ReplicationConfigurationNotFoundError); }},
     {"website", Action::get_bucket_website, [](const Call&) { return Document(Code::NoSuchWebsiteConfiguration); }},
 };
 
@@ -283,15 +293,15 @@ Answer bucket_subresource(Call& call) {
     co_return S3Result<void>();
   }
   const bool deletes = call.request.method() == http::Method::del;
-  ASSERT(deletes ? row->remove != nullptr : row->put != nullptr);
+  ASSERT(row->change != nullptr || (deletes ? row->remove != nullptr : row->put != nullptr));
   CO_TRY(authorize(call, deletes && row->name == "policy" ? Action::delete_bucket_policy : row->writing));
   CO_TRY(check_unsupported_headers(call.headers(), {.acl = row->name == "acl"}));
   ConfigEdit edit = row->remove;
-  if (!deletes) {
+  if (!deletes && row->put != nullptr) {
     CO_TRY(std::string body, co_await read_document(call, kMaxDocumentBytes, {.etag = false}));
     CO_TRY(edit, co_await row->put(call, std::move(body)));
   }
-  CO_TRY(co_await change_config(call, std::move(edit)));
+  CO_TRY(co_await (row->change != nullptr ? row->change(call) : change_config(call, std::move(edit))));
   if (!deletes && row->describe != nullptr) row->describe(call, call.config());
   LOG(info, "s3: access key {} at {} {} ?{} of bucket {}", call.authorization.access_key, call.request.peer(),
       deletes ? "deleted" : "set", row->name, call.bucket);
