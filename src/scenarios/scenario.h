@@ -31,6 +31,7 @@ enum class Sabotage : uint8_t {
   lives_look_alike,  // a restarted server says that it is the one of before
   bypass_locks,      // clients bypass governance retention, and the model isn't told
   no_fault_detection,
+  recheck_at_once,        // replication does not wait for late requests before it checks a replica
   stale_positions_count,  // a position that responds is taken to have all its fragments
   recovery_hides_coded_pools,
 };

@@ -13,6 +13,7 @@
 #include "scenarios/node/node_scenario.h"
 #include "scenarios/operator/operator_scenario.h"
 #include "scenarios/replica/replica_scenario.h"
+#include "scenarios/replication/replication_scenario.h"
 #include "scenarios/scenario.h"
 #include "scenarios/srpc/srpc_scenario.h"
 #include "scenarios/versions/version_scenario.h"
@@ -33,6 +34,9 @@ constexpr std::array kScenarios = {
              &run_cluster_scenario},
     Scenario{"versions", "object versions, locks, lifecycle rules and events on a cluster, through its faults",
              &run_version_scenario},
+    Scenario{"replication",
+             "a bucket that replicates to a faulty remote and is pulled back, through a cluster's faults",
+             &run_replication_scenario},
     Scenario{"files", "a file system with snapshots and locks on a cluster, through its faults", &run_file_scenario},
     Scenario{"writers", "hypervisors that compete for a volume, while guests, daemons and nodes hang and restart",
              &run_writer_scenario},

@@ -284,6 +284,7 @@ Task<void> ClusterMachine::open(Disk disk) {
   for (const SimReactor& reactor : reactors_) {
     reactor.node->start_background();
     if (world_.file_worker) reactor.node->start_file_worker();
+    if (world_.replication_remotes) world_.bucket_worker->replication.remotes = world_.replication_remotes(*this);
     if (world_.bucket_worker) reactor.node->start_bucket_worker(*world_.bucket_worker);
   }
 }

@@ -103,7 +103,8 @@ class ClusterWorld {
   bool may_be_full = false;                                    // workloads repeat what is refused for lack of space
   bool file_worker = false;                                    // as the next
   std::optional<object::BucketWorker::Options> bucket_worker;  // for machines that start from now on
-  std::function<bool(engine::GroupId)> room_forecast;          // likewise
+  std::function<remote::ClientFactory*(ClusterMachine&)> replication_remotes;  // for their bucket workers
+  std::function<bool(engine::GroupId)> room_forecast;                          // likewise
 
  private:
   struct Calendar final : WallClock {

@@ -148,6 +148,8 @@ INSTANTIATE_TEST_SUITE_P(Kv, SabotageTest,
 INSTANTIATE_TEST_SUITE_P(Srpc, SabotageTest,
                          ::testing::Values(SabotageCase{"srpc", Sabotage::intruder_has_the_key},
                                            SabotageCase{"srpc", Sabotage::lives_look_alike}));
+INSTANTIATE_TEST_SUITE_P(Replication, SabotageTest,
+                         ::testing::Values(SabotageCase{"replication", Sabotage::recheck_at_once}));
 INSTANTIATE_TEST_SUITE_P(Versions, SabotageTest,
                          ::testing::Values(SabotageCase{"versions", Sabotage::bypass_locks},
                                            SabotageCase{"versions", Sabotage::forget_a_write},

@@ -1,0 +1,288 @@
+#include "scenarios/replication/replication_scenario.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "control/pools.h"
+#include "kv/prefix_store.h"
+#include "object/keys.h"
+#include "object/replication.h"
+#include "object/small_data.h"
+#include "remote/registry.h"
+#include "remote/testing/fake_server.h"
+#include "scenarios/cluster/cluster_troubles.h"
+#include "scenarios/replication/replication_workload.h"
+#include "scenarios/runner/run_outcome.h"
+
+namespace cairn::scenarios {
+namespace {
+
+class ReplicationScenario {
+ public:
+  explicit ReplicationScenario(const RunInput& input) : world_(input, draw_shape(input)) {}
+  RunOutcome run();
+
+ private:
+  static constexpr const char* kSource = ReplicationWorkload::kBucket;
+  static constexpr const char* kPulled = "pulled";
+  static constexpr const char* kRemote = "offsite";
+  // Above the pauses of one storm and the remote's latest request together.
+  static constexpr Duration kRecheckDelay = seconds(16);
+  // An error says what isn't so yet.
+  using Goal = Task<Result<void>> (ReplicationScenario::*)(ClusterMachine* machine);
+
+  static ClusterWorld::Shape draw_shape(const RunInput& input);
+  void prepare();
+  void work_for(Duration time, bool writes);
+  void set_remote_faults();
+  void storm(uint64_t strikes, bool writes);
+  void calm();
+  void reach(Goal goal, std::string_view what);
+  object::CallContext within() const { return {.deadline = world_.sim.now() + seconds(20)}; }
+
+  Task<Result<void>> make_buckets(ClusterMachine* machine);
+  Task<Result<void>> enable_replication(ClusterMachine* machine);
+  Task<Result<void>> remote_has_converged(ClusterMachine* machine);
+  Result<void> check_replicas(const object::ObjectInfo& version);
+  Task<Result<void>> start_pull(ClusterMachine* machine) {
+    return machine->node().objects().replication()->start_pull(kPulled, kRemote, within());
+  }
+  Task<Result<void>> pull_is_complete(ClusterMachine* machine);
+  Task<Result<void>> check_pulled(ClusterMachine* machine, const object::ObjectInfo* version);
+
+  ClusterWorld world_;
+  ReplicationWorkload workload_{world_};
+  ClusterTroubles troubles_{world_, nullptr, false};
+  remote::FakeServer server_{world_.sim};
+  std::map<uint32_t, remote::FakeFactory> factories_;  // by machine
+};
+
+ClusterWorld::Shape ReplicationScenario::draw_shape(const RunInput& input) {
+  SeededRng rng(input.seed);
+  return {.machines = rng.chance(3, 4) ? 3U : 4U,
+          .groups = static_cast<uint32_t>(1 + rng.below(2)),
+          .replicas = 3,
+          .data_bytes = uint64_t{8} << 20,
+          .checkpoint_interval = seconds(30)};
+}
+
+void ReplicationScenario::prepare() {
+  for (const char* const name : {"replication.existing", "replication.marker", "replication.duplicate",
+                                 "replication.edited", "replication.parts", "replication.index_split"})
+    world_.coverage.expect(name);
+  control::upgrade_format(world_.map);
+  ++world_.map.epoch;
+  world_.publish_map();
+  const bool rechecks_early = world_.input.sabotage == Sabotage::recheck_at_once;
+  world_.bucket_worker = {.lifecycle_interval = milliseconds(800),
+                          .replication = {.poll = milliseconds(400),
+                                          .recheck_delay = rechecks_early ? Duration() : kRecheckDelay,
+                                          .buffer_bytes = object::kSmallObjectBytes}};
+  if (world_.rng.chance(1, 2)) world_.bucket_worker->index_limits.versions = 4 + world_.rng.below(12);
+  world_.replication_remotes = [this](ClusterMachine& machine) {
+    return &factories_.try_emplace(machine.number(), server_, machine.loop()).first->second;
+  };
+  remote::FakeBucket& bucket = server_.create_bucket(kRemote);
+  bucket.versioning = remote::Versioning::enabled;
+  bucket.min_part_bytes = 1;
+  server_.options().latency_max = world_.rng.chance(1, 2) ? milliseconds(20) : microseconds(200);
+  server_.options().late_max = seconds(4);
+  server_.options().short_pages = world_.rng.chance(1, 4);
+  troubles_.prepare();
+  world_.start();
+  world_.check.that(world_.wait_for_leaders(seconds(10)), "a new group has no leader");
+}
+
+void ReplicationScenario::work_for(Duration time, bool writes) {
+  for (const Time end = world_.sim.now() + time; world_.sim.now() < end && world_.check.ok();) {
+    if (writes) workload_.fire(1 + world_.rng.below(3));
+    world_.sim.run_for(milliseconds(static_cast<int64_t>(world_.rng.below(250))));
+    troubles_.control(false);
+  }
+}
+
+void ReplicationScenario::set_remote_faults() {
+  using Fault = remote::FakeServer::Fault;
+  server_.set_fault_hook([this, one_in = 4 + world_.rng.below(20)](auto /*operation*/, const std::string& /*key*/) {
+    if (world_.rng.below(one_in) != 0) return Fault::none;
+    return static_cast<Fault>(1 + world_.rng.below(std::to_underlying(Fault::repeat_late)));
+  });
+}
+
+void ReplicationScenario::storm(uint64_t strikes, bool writes) {
+  Rng& rng = world_.rng;
+  set_remote_faults();
+  for (; strikes > 0 && world_.check.ok(); --strikes) {
+    work_for(milliseconds(static_cast<int64_t>(rng.below(700))), writes);
+    server_.options().reachable = !rng.chance(1, 8);
+    server_.bucket(kRemote).capacity_bytes = rng.chance(1, 8) ? 0 : UINT64_MAX;
+    troubles_.strike();
+    work_for(milliseconds(static_cast<int64_t>(rng.below(1300))), writes);
+    if (rng.chance(2, 3)) troubles_.repair();
+  }
+  troubles_.repair();
+  server_.options().reachable = true;
+  server_.bucket(kRemote).capacity_bytes = UINT64_MAX;
+}
+
+void ReplicationScenario::calm() {
+  server_.set_fault_hook({});
+  for (const auto& machine : world_.machines) machine->loop().freeze({});
+  work_for(milliseconds(800), false);
+  const auto is_whole = [this] {
+    troubles_.control(true);
+    return workload_.is_idle() && troubles_.is_settled() && world_.replicas_are_level();
+  };
+  if (!world_.wait_until(is_whole, seconds(60)))
+    world_.check.fail("nothing is broken, and the cluster doesn't come to rest:{}", world_.describe());
+  server_.land_late_requests();
+}
+
+void ReplicationScenario::reach(Goal goal, std::string_view what) {
+  for (const Time end = world_.sim.now() + seconds(150); world_.check.ok(); world_.sim.run_for(milliseconds(500))) {
+    ClusterMachine* const machine = world_.any_of(world_.machines).get();
+    const Result<void> reached = world_.sim.run(machine->loop(), goal, this, machine);
+    if (reached) return;
+    world_.check.that(world_.sim.now() < end, "nothing is broken, and {}: {}", what, reached.error().to_string());
+  }
+}
+
+Task<Result<void>> ReplicationScenario::make_buckets(ClusterMachine* machine) {
+  object::BucketConfig config;
+  if (world_.rng.chance(1, 4)) config.encryption.mode = object::EncryptionMode::managed;
+  for (const char* const name : {kSource, kPulled}) {
+    const auto made =
+        co_await machine->node().objects().add_bucket({.name = name}, std::exchange(config, {}), within());
+    if (!made && made.code() != Errc::already_exists) co_return made.error();
+  }
+  remote::Registry registry(machine->client());
+  const auto made =
+      co_await registry.create({Id128{{1}}, remote::FakeServer::settings(kRemote)}, {.deadline = within().deadline});
+  co_return made || made.code() == Errc::already_exists ? Result<void>() : made.error();
+}
+
+Task<Result<void>> ReplicationScenario::enable_replication(ClusterMachine* machine) {
+  object::ObjectStore& store = machine->node().objects();
+  const auto enable_versioning = [](object::BucketInfo& /*info*/, object::BucketConfig& config) {
+    config.versioning = object::Versioning::enabled;
+    return Result<void>();
+  };
+  CO_TRY(co_await store.update_bucket(kSource, enable_versioning, within()));
+  workload_.fire(4);
+  object::Replication::Rules rules{.destination = kRemote, .by_administrator = true};
+  rules.rules.push_back({.enabled = true, .delete_markers = true, .existing_objects = true});
+  co_return co_await store.replication()->configure(kSource, std::move(rules), within());
+}
+
+Result<void> ReplicationScenario::check_replicas(const object::ObjectInfo& version) {
+  const auto wrong = [&](std::string_view what) {
+    return Error(Errc::condition_failed,
+                 fmt::format("version {} of {} {}", object::format_version(version.version), version.key, what));
+  };
+  if (version.replication.state != object::ReplicationState::completed) return wrong("is not completed");
+  remote::FakeBucket& bucket = server_.bucket(kRemote);
+  const std::string content = ReplicationWorkload::content_of(version.etag, version.size);
+  const remote::FakeVersion* const current = bucket.find(version.key);
+  if (version.latest && (current == nullptr ? "" : current->body) != content) return wrong("is not current there");
+  world_.coverage.hit("replication.marker", version.delete_marker ? 1 : 0);
+  if (version.delete_marker) return {};
+  if (!bucket.objects.contains(version.key)) return wrong("is missing");
+  uint64_t copies = 0;
+  for (const remote::FakeVersion& replica : bucket.objects.at(version.key)) {
+    if (replica.body != content) continue;
+    ++copies;
+    if (!std::ranges::equal(replica.tags, version.attributes.tags)) return wrong("has other tags there");
+  }
+  if (copies == 0) return wrong("is missing");
+  world_.coverage.hit("replication.duplicate", copies - 1);
+  world_.coverage.hit("replication.existing", version.version == object::kNullVersion ? 1 : 0);
+  world_.coverage.hit("replication.edited", version.replication.edits);
+  return {};
+}
+
+Task<Result<void>> ReplicationScenario::remote_has_converged(ClusterMachine* machine) {
+  // No request is late any more, so the rechecks need not be waited for.
+  world_.advance_calendar(kRecheckDelay);
+  client::Client& client = machine->client();
+  const kv::ScanOptions work{.begin = std::string(object::keys::kReplicationWork),
+                             .end = kv::prefix_end(object::keys::kReplicationWork),
+                             .max_items = 1};
+  for (const engine::GroupId group : client.all_groups()) {
+    CO_TRY(const auto page, co_await client.kv_scan(group, work, {.deadline = within().deadline}));
+    if (!page.items.empty())
+      co_return Error(Errc::condition_failed, "a record in " + page.items.front().key.substr(0, 2));
+  }
+  object::ObjectStore& store = machine->node().objects();
+  CO_TRY(const auto listed, co_await store.list_versions(kSource, {}, within()));
+  for (const object::ObjectInfo& version : listed.objects) CO_TRY(check_replicas(version));
+  CO_TRY(const uint64_t ranges, co_await store.index_ranges(kSource, within()));
+  world_.coverage.hit("replication.index_split", ranges - 1);
+  co_return Result<void>();
+}
+
+Task<Result<void>> ReplicationScenario::check_pulled(ClusterMachine* machine, const object::ObjectInfo* version) {
+  object::ObjectStore& store = machine->node().objects();
+  if (version->delete_marker) {
+    if (!version->latest) co_return Result<void>();
+    const Errc found = (co_await store.head(kPulled, version->key, within())).code();
+    world_.check.that(found != Errc::ok, "the deleted key {} is back after the pull", version->key);
+    co_return found == Errc::ok || found == Errc::not_found ? Result<void>() : found;
+  }
+  CO_TRY(const auto reader, co_await store.open(kPulled, {version->key, version->version}, nullptr, within()));
+  std::string content;
+  for (bool more = true; more;) {
+    CO_TRY(const mem::BufChain piece, co_await reader->next());
+    content += object::pack_small_data(machine->pool(), piece);
+    more = !piece.empty();
+  }
+  const auto fields = [](const object::ObjectInfo& info) {
+    return std::tie(info.etag, info.modified_unix_ns, info.latest, info.encryption.mode, info.attributes.tags,
+                    info.attributes.user_metadata);
+  };
+  world_.check.that(fields(reader->info()) == fields(*version) &&
+                        content == ReplicationWorkload::content_of(version->etag, version->size),
+                    "object {} of key {} differs after the pull", version->etag, version->key);
+  world_.coverage.hit("replication.parts", reader->info().parts.size());
+  co_return Result<void>();
+}
+
+Task<Result<void>> ReplicationScenario::pull_is_complete(ClusterMachine* machine) {
+  object::ObjectStore& store = machine->node().objects();
+  CO_TRY(const auto found, co_await store.replication()->pull_of(kPulled, within()));
+  const object::PullProgress progress = found.value_or(object::PullProgress());
+  if (!progress.finished) co_return Error(Errc::condition_failed, "it waits: " + progress.obstacle);
+  world_.check.that(progress.failed == 0, "the pull gave up on {}", progress.first_failure);
+  CO_TRY(const auto listed, co_await store.list_versions(kSource, {}, within()));
+  for (const object::ObjectInfo& version : listed.objects) CO_TRY(co_await check_pulled(machine, &version));
+  co_return Result<void>();
+}
+
+RunOutcome ReplicationScenario::run() {
+  prepare();
+  reach(&ReplicationScenario::make_buckets, "the buckets can't be made");
+  work_for(milliseconds(200), true);
+  reach(&ReplicationScenario::enable_replication, "replication can't be enabled");
+  storm(1 + world_.rng.below(3), true);
+  // So that the rechecks meet the remote's faults too.
+  if (world_.input.seed % 8 == 0) work_for(kRecheckDelay, false);
+  calm();
+  reach(&ReplicationScenario::remote_has_converged, "the remote does not converge");
+  reach(&ReplicationScenario::start_pull, "the pull can't be started");
+  if (world_.check.ok() && world_.rng.chance(1, 2)) {
+    storm(1, false);
+    calm();
+  }
+  reach(&ReplicationScenario::pull_is_complete, "the pull is incomplete");
+  world_.kill_all();  // Their workers refer to the remote.
+  return outcome_of(world_.check, troubles_, world_.sim, world_.coverage);
+}
+
+}  // namespace
+
+RunOutcome run_replication_scenario(const RunInput& input) {
+  ReplicationScenario scenario(input);
+  return scenario.run();
+}
+
+}  // namespace cairn::scenarios
