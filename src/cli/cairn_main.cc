@@ -104,6 +104,7 @@ int run(int argc, char** argv) {
   add_cluster_commands(app, chosen);
   add_membership_commands(app, chosen);
   add_bucket_commands(app, chosen);
+  add_replication_commands(app, chosen);
   add_user_commands(app, chosen);
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);

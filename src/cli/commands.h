@@ -31,6 +31,7 @@ void add_node_commands(CLI::App& app, Action& chosen);
 void add_cluster_commands(CLI::App& app, Action& chosen);
 void add_membership_commands(CLI::App& app, Action& chosen);
 void add_bucket_commands(CLI::App& app, Action& chosen);
+void add_replication_commands(CLI::App& app, Action& chosen);
 void add_key_commands(CLI::App& app, Action& chosen);
 void add_user_commands(CLI::App& app, Action& chosen);
 void add_kms_commands(CLI::App& app, Action& chosen);

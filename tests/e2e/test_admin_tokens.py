@@ -23,6 +23,7 @@ RIGHTS = [
     (rf"GET (openapi.json|identity|pools.*|gateways|addresses|activity/volumes|{STORAGE}.*)",
      "viewer provisioner operator"),
     (r"GET .*", "viewer operator"),
+    (r"POST buckets/x/replication/(retry|resync)", "operator"),
     (r"POST .*/(accept-loss|salvage)", ""),
     (r"DELETE (file-systems/x/nlm-clients|gateways/x)", "operator"),
     (rf"(POST|DELETE) {STORAGE}.*", "provisioner operator"),

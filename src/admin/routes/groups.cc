@@ -21,6 +21,7 @@
 #include "admin/routes/overview/overview_routes.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/recovery/recovery_routes.h"
+#include "admin/routes/replication/replication_routes.h"
 #include "admin/routes/samples/sample_routes.h"
 #include "admin/routes/shares/share_routes.h"
 #include "admin/routes/shares/share_store.h"
@@ -49,6 +50,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<BucketRoutes>(context.objects));
   table.add(std::make_unique<BucketSettingRoutes>(context.objects));
   table.add(std::make_unique<ConversionRoutes>(context.node, context.objects));
+  table.add(std::make_unique<ReplicationRoutes>(context.objects));
   table.add(std::make_unique<UserRoutes>(context.objects, shares, context.clock, context.wall_clock));
   table.add(std::make_unique<AccessKeyRoutes>(context.objects, context.wall_clock));
   table.add(std::make_unique<EncryptionKeyRoutes>(context.objects, context.rng));

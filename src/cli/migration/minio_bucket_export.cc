@@ -16,7 +16,7 @@ void add_bucket_file(ExportItem& bucket, const std::string& name, const std::str
     // Never sent: it has the credentials of other servers.
     if (content.contains("<Targets>")) bucket.omissions.emplace_back("remote targets are not supported");
   } else if (name == "replication.xml") {
-    bucket.omissions.emplace_back("replication to other servers is not supported");
+    bucket.omissions.emplace_back("its replication is not migrated; see 'cairn replication enable'");
   } else if (!is_utf8_text(content)) {
     bucket.omissions.push_back(fmt::format("{}: it is not text in UTF-8", name));
   } else if (content.size() > kMaxMigrationRequestBytes) {

@@ -1,0 +1,152 @@
+#include "admin/routes/replication/replication_routes.h"
+
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/routes/object_members.h"
+#include "gateway/s3/names.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+json bucket_replication_json(const object::ReplicationStatus& status) {
+  json failures = json::array();
+  for (const object::ReplicationFailure& failure : status.failures)
+    failures.push_back({{"key", failure.key}, {"error", failure.error}});
+  json pull;
+  if (const auto& progress = status.pull) {
+    pull = {
+        {"remote", progress->remote},    {"versions", progress->versions},           {"bytes", progress->bytes},
+        {"failed", progress->failed},    {"first_failure", progress->first_failure}, {"finished", progress->finished},
+        {"obstacle", progress->obstacle}};
+  }
+  return {{"bucket", status.bucket},
+          {"configured", status.configured},
+          {"remote", status.remote},
+          {"allowed_remote", status.allowed_remote},
+          {"covers_all", status.covers_all},
+          {"pending", status.pending},
+          {"failed", status.failed},
+          {"truncated", status.truncated},
+          {"oldest_pending_unix_ns", status.oldest_pending_unix_ns},
+          {"last_error", status.last_error},
+          {"failures", std::move(failures)},
+          {"scanning", status.scanning},
+          {"scanned", status.scanned},
+          {"pull", std::move(pull)}};
+}
+
+Result<std::string> replication_remote_of(const json& body) {
+  TRY(std::string remote, text_member(body, "remote", kMaxNameBytes));
+  if (remote.empty()) return Error(Errc::invalid_argument, "'remote' must name a remote; see 'cairn remote list'");
+  return remote;
+}
+
+}  // namespace
+
+std::vector<Route> ReplicationRoutes::routes() {
+  return {
+      {"GET", "/v1/replication", kViewers, handler(&ReplicationRoutes::list)},
+      {"GET", "/v1/buckets/{}/replication", kViewers, handler(&ReplicationRoutes::show)},
+      {"POST", "/v1/buckets/{}/replication", kAdministrators, handler(&ReplicationRoutes::enable), Input::body},
+      {"DELETE", "/v1/buckets/{}/replication", kAdministrators, handler(&ReplicationRoutes::disable)},
+      {"POST", "/v1/buckets/{}/replication/allow", kAdministrators, handler(&ReplicationRoutes::allow), Input::body},
+      {"POST", "/v1/buckets/{}/replication/retry", kOperators, handler(&ReplicationRoutes::retry)},
+      {"POST", "/v1/buckets/{}/replication/resync", kOperators, handler(&ReplicationRoutes::resync)},
+      {"POST", "/v1/buckets/{}/replication/pull", kAdministrators, handler(&ReplicationRoutes::pull), Input::body},
+      {"DELETE", "/v1/buckets/{}/replication/pull", kAdministrators, handler(&ReplicationRoutes::cancel_pull)},
+  };
+}
+
+Result<object::Replication*> ReplicationRoutes::service() {
+  if (objects_.replication() == nullptr) return Error(Errc::unsupported, "this node can't replicate buckets");
+  return objects_.replication();
+}
+
+JsonTask ReplicationRoutes::status_after(const Call& call, Result<void> change) {
+  if (!change) co_return naming("bucket", call.name, change.error());
+  CO_TRY(auto* const replication, service());
+  const auto status = co_await replication->status(call.name, call.within());
+  if (!status) co_return naming("bucket", call.name, status.error());
+  co_return bucket_replication_json(*status);
+}
+
+JsonTask ReplicationRoutes::list(const Call& call) {
+  CO_TRY(auto* const replication, service());
+  CO_TRY(const auto statuses, co_await replication->statuses(call.within()));
+  json buckets = json::array();
+  for (const object::ReplicationStatus& status : statuses) buckets.push_back(bucket_replication_json(status));
+  co_return json{{"buckets", std::move(buckets)}};
+}
+
+JsonTask ReplicationRoutes::enable(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"remote", "delete_markers"}));
+  CO_TRY(const std::string remote, replication_remote_of(body));
+  CO_TRY(const auto delete_markers, optional_flag_member(body, "delete_markers"));
+  CO_TRY(auto* const replication, service());
+  // It checks the remote, which must come first, because versioning can't be switched off again.
+  const Result<void> allowed = co_await replication->allow(call.name, remote, call.within());
+  if (!allowed) co_return naming("bucket", call.name, allowed.error());
+  const auto enable_versioning = [](object::BucketInfo& /*info*/, object::BucketConfig& config) {
+    config.versioning = object::Versioning::enabled;
+    return Result<void>();
+  };
+  CO_TRY(co_await objects_.update_bucket(call.name, enable_versioning, call.within()));
+  object::Replication::Rules rules{.destination = remote};
+  rules.rules.push_back({.id = "everything",
+                         .enabled = true,
+                         .priority = 0,
+                         .has_filter = true,
+                         .delete_markers = delete_markers.value_or(true),
+                         .existing_objects = true,
+                         .named_key_objects = true,
+                         .destination_arn = "arn:aws:s3:::" + remote});
+  co_return co_await status_after(call, co_await replication->configure(call.name, std::move(rules), call.within()));
+}
+
+JsonTask ReplicationRoutes::disable(const Call& call) {
+  CO_TRY(auto* const replication, service());
+  co_return co_await status_after(call, co_await replication->allow(call.name, "", call.within()));
+}
+
+JsonTask ReplicationRoutes::allow(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"remote"}));
+  CO_TRY(const std::string remote, replication_remote_of(body));
+  CO_TRY(auto* const replication, service());
+  co_return co_await status_after(call, co_await replication->allow(call.name, remote, call.within()));
+}
+
+JsonTask ReplicationRoutes::retry(const Call& call) {
+  CO_TRY(auto* const replication, service());
+  co_return co_await status_after(call, co_await replication->retry(call.name, call.within()));
+}
+
+JsonTask ReplicationRoutes::resync(const Call& call) {
+  CO_TRY(auto* const replication, service());
+  co_return co_await status_after(call, co_await replication->resync(call.name, call.within()));
+}
+
+JsonTask ReplicationRoutes::pull(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"remote"}));
+  CO_TRY(const std::string remote, replication_remote_of(body));
+  CO_TRY(auto* const replication, service());
+  // A wrong remote is reported before a missing bucket, so it leaves none behind.
+  Result<void> started = co_await replication->start_pull(call.name, remote, call.within());
+  if (started.code() == Errc::not_found) {
+    if (const auto valid = s3::check_bucket_name(call.name); !valid)
+      co_return Error(Errc::invalid_argument, std::string(valid.error().message()));
+    const auto created = co_await objects_.create_bucket(call.name, "", call.within());
+    if (!created) co_return naming("bucket", call.name, created.error());
+    started = co_await replication->start_pull(call.name, remote, call.within());
+  }
+  co_return co_await status_after(call, std::move(started));
+}
+
+JsonTask ReplicationRoutes::cancel_pull(const Call& call) {
+  CO_TRY(auto* const replication, service());
+  co_return co_await status_after(call, co_await replication->cancel_pull(call.name, call.within()));
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,225 @@
+#!/usr/bin/env python3
+"""Bucket replication to a second Cairn and to MinIO, and the way back into a new cluster."""
+
+import datetime
+import os
+import pathlib
+import sys
+import time
+import unittest
+
+import boto3
+from botocore.config import Config
+from botocore.exceptions import ClientError
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import minio, node as nodes, suite, tenants  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+
+MIB = 1 << 20
+BUCKET = "photos"
+UNTIL = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
+
+
+def root_of(node):
+    return tenants.User(node.endpoint(), "admin", node.access_key, node.secret_key)
+
+
+def boto(user):
+    return boto3.client("s3", endpoint_url=f"http://{user.netloc}", region_name="us-east-1",
+                        aws_access_key_id=user.access_key, aws_secret_access_key=user.secret_key,
+                        config=Config(s3={"addressing_style": "path"}, proxies={}))
+
+
+def rules(remote="far", **more):
+    return {"Role": "arn:aws:iam::123456789012:role/unused", "Rules": [{
+        "ID": "all", "Priority": 1, "Filter": {"Prefix": ""}, "Status": "Enabled",
+        "Destination": {"Bucket": f"arn:aws:s3:::{remote}"}, "DeleteMarkerReplication": {"Status": "Enabled"}, **more}]}
+
+
+def contents(user):
+    """All that a pull must restore."""
+    found = []
+    for key, version, is_marker in user.versions(BUCKET):
+        if is_marker:
+            found.append((key, "marker"))
+            continue
+        named = [("versionId", version)]
+        got = user.get(BUCKET, key, query=named)
+        headers = {name.lower(): value for name, value in got.headers.items()
+                   if name.lower() not in ("date", "x-amz-request-id", "x-amz-id-2", "x-amz-replication-status")}
+        documents = [user.get(BUCKET, key, query=[*named, (name, "")]).body for name in ("tagging", "acl")]
+        found.append((key, version, tenants.content_md5(got.body), headers, documents))
+    return found
+
+
+class ToAnyServer:
+    """`self.far` owns the bucket "copy" of the remote."""
+
+    maxDiff = None
+
+    def setUp(self):
+        self.node = self.new_node()
+        self.near, self.far = root_of(self.node), self.start_remote()
+        self.far.ok("PUT", "copy", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        self.register(self.node)
+
+    def new_node(self):
+        return self.enterContext(nodes.make(device_size="1GiB"))
+
+    def register(self, node):
+        AdminApi(node).ok("POST", "/v1/remotes", {"name": "far", "url": f"http://{self.far.netloc}/copy",
+                                                  "access_key": self.far.access_key, "secret_key": self.far.secret_key})
+
+    def command(self, verb, *more):
+        return tenants.answer(self.node, "replication", verb, BUCKET, *more)
+
+    def enable(self):
+        self.near.create_bucket(BUCKET)
+        self.command("enable", "--remote", "far", "--wait")
+
+    def status_of(self, key):
+        return self.near.head(BUCKET, key).headers["x-amz-replication-status"]
+
+    def test_a_new_cluster_pulls_everything_back(self):
+        near, client = self.near, boto(self.near)
+        near.create_bucket(BUCKET)
+        near.put(BUCKET, "old", b"from before versioning")
+        self.command("enable", "--remote", "far", "--wait")
+        client.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+        for key in ("old", "gone", "back", "a b+ü/%41&<", "tagged", "shared"):
+            near.put(BUCKET, key, key.encode(), {"content-type": "text/x-test", "x-amz-meta-camera": "one"})
+        near.delete(BUCKET, "gone")
+        near.delete(BUCKET, "back")
+        near.put(BUCKET, "back", b"again")
+        near.put(BUCKET, "empty")
+        near.put(BUCKET, "wordy", b"x", {"x-amz-meta-long": "m" * 2000})
+        near.put(BUCKET, "secret", os.urandom(100_000), {"x-amz-server-side-encryption": "AES256"})
+        near.put(BUCKET, "large", os.urandom(33 * MIB))
+        near.multipart(BUCKET, "parts", [os.urandom(5 * MIB + 1), os.urandom(6 * MIB), b"end"])
+        for number in range(300):
+            near.put(BUCKET, f"many/{number}", b"%d" % number)
+        self.command("status", "--wait")
+        client.put_object_tagging(Bucket=BUCKET, Key="tagged", Tagging={"TagSet": [{"Key": "k", "Value": "v w"}]})
+        client.put_object_retention(Bucket=BUCKET, Key="tagged",
+                                    Retention={"Mode": "COMPLIANCE", "RetainUntilDate": UNTIL})
+        client.put_object_legal_hold(Bucket=BUCKET, Key="tagged", LegalHold={"Status": "ON"})
+        client.put_object_acl(Bucket=BUCKET, Key="shared", ACL="public-read")
+        self.node.kill()
+        self.node.start()
+        self.near = root_of(self.node)
+        self.command("status", "--wait")
+
+        self.assertEqual(self.status_of("tagged"), "COMPLETED")
+        self.assertEqual(list(self.far.list_keys("copy", prefix="gone")), [])
+        self.assertEqual(self.far.head("copy", "parts").etag, self.near.head(BUCKET, "parts").etag)
+        self.assertEqual(self.far.head("copy", "secret").headers["x-amz-server-side-encryption"], "AES256")
+        self.assertEqual(tenants.User(self.far.netloc).request("GET", "copy", "shared").status, 403)
+        before = contents(self.near)
+        self.node.kill()
+
+        self.node = self.new_node()
+        self.register(self.node)
+        self.command("pull", "--remote", "far", "--no-wait")
+        self.node.restart()
+        self.assertEqual(self.command("pull", "--remote", "far")["pull"]["versions"], len(before))
+        self.assertEqual(contents(root_of(self.node)), before)
+        replicas = self.far.versions("copy")
+        self.command("enable", "--remote", "far", "--wait")
+        self.assertEqual(self.far.versions("copy"), replicas)
+
+    def test_an_owner_replicates_only_where_the_administrator_allows(self):
+        owner = tenants.User.create(self.node, "owner")
+        client = boto(owner)
+        owner.create_bucket(BUCKET)
+        with self.assertRaisesRegex(ClientError, "InvalidRequest.*versioning"):
+            client.put_bucket_replication(Bucket=BUCKET, ReplicationConfiguration=rules())
+        owner.set_versioning(BUCKET)
+        with self.assertRaisesRegex(ClientError, "AccessDenied.*cairn replication allow"):
+            client.put_bucket_replication(Bucket=BUCKET, ReplicationConfiguration=rules())
+        with self.assertRaisesRegex(ClientError, "InvalidRequest.*cairn remote create"):
+            boto(self.near).put_bucket_replication(Bucket=BUCKET, ReplicationConfiguration=rules("unknown"))
+        self.command("allow", "--remote", "far")
+        wanted = rules("copy", Filter={"Prefix": "sent/"})
+        client.put_bucket_replication(Bucket=BUCKET, ReplicationConfiguration=wanted)
+        self.assertEqual(client.get_bucket_replication(Bucket=BUCKET)["ReplicationConfiguration"], wanted)
+        swift = owner.swift()
+        self.assertEqual(swift("PUT", f"/{BUCKET}/sent/swift", body=b"data").status, 201)
+        owner.put(BUCKET, "stays", b"x")
+        self.command("status", "--wait")
+        self.assertEqual(swift("POST", f"/{BUCKET}/sent/swift", {"x-object-meta-colour": "red"}).status, 202)
+        self.assertFalse(self.command("status", "--wait")["covers_all"])
+        self.assertEqual(list(self.far.list_keys("copy")), ["sent/swift"])
+        self.assertEqual(self.far.head("copy", "sent/swift").headers["x-amz-meta-colour"], "red")
+        client.delete_bucket_replication(Bucket=BUCKET)
+        with self.assertRaisesRegex(ClientError, "ReplicationConfigurationNotFoundError"):
+            client.get_bucket_replication(Bucket=BUCKET)
+
+    def test_failures_are_named_and_a_resync_replaces_what_the_remote_lost(self):
+        self.enable()
+        self.near.put(BUCKET, "key", b"data")
+        made = boto(self.near).put_object(Bucket=BUCKET, Key="private", Body=b"x", SSECustomerAlgorithm="AES256",
+                                          SSECustomerKey="k" * 32)
+        done = self.node.cli("replication", "retry", BUCKET, "--wait")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stdout, "private: .*SSE-C")
+        listed, = AdminApi(self.node).ok("GET", "/v1/replication")["buckets"]
+        self.assertEqual((listed["pending"], listed["failed"]), (0, 1))
+        self.near.ok("DELETE", BUCKET, "private", query=[("versionId", made["VersionId"])])
+        (key, version, _), = self.far.versions("copy")
+        self.far.ok("DELETE", "copy", key, query=[("versionId", version)])
+        self.command("resync", "--wait")
+        self.assertEqual(self.far.get("copy", "key").body, b"data")
+
+
+class ToCairn(ToAnyServer, unittest.TestCase):
+    def start_remote(self):
+        self.far_node = self.new_node()
+        return tenants.User.create(self.far_node, "receiver")
+
+    def test_replicas_keep_their_ids_and_times_and_wait_out_a_full_remote(self):
+        self.enable()
+        tenants.answer(self.far_node, "bucket", "quota", "copy", "--size", "1MiB")
+        self.near.put(BUCKET, "key", os.urandom(2 * MIB))
+        self.near.delete(BUCKET, "key")
+        self.near.put(BUCKET, "key", b"new", {"x-amz-meta-a": "b"})
+        deadline = time.monotonic() + 60
+        while "quota" not in self.command("status")["last_error"]:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.5)
+        self.assertEqual(self.status_of("key"), "PENDING")
+        tenants.answer(self.far_node, "bucket", "quota", "copy", "--size", "1GiB")
+        self.command("status", "--wait")
+        self.assertEqual(self.far.versions("copy"), self.near.versions(BUCKET))
+        replica = boto(self.far).head_object(Bucket="copy", Key="key")
+        original = boto(self.near).head_object(Bucket=BUCKET, Key="key")
+        self.assertEqual((replica["ReplicationStatus"], replica["Metadata"], replica["LastModified"]),
+                         ("REPLICA", {"a": "b"}, original["LastModified"]))
+
+    def test_making_a_replica_needs_its_own_right(self):
+        writer = tenants.User.create(self.far_node, "writer")
+        self.far.configure("copy", "policy", tenants.policy(
+            tenants.statement("Allow", ["s3:PutObject", "s3:DeleteObject"], "copy/*", writer.name)))
+        for method in ("PUT", "DELETE"):
+            writer.ok(method, "copy", "key")
+            statuses = [user.request(method, "copy", "key", headers={"x-cairn-replica": "malformed"}).status
+                        for user in (writer, self.far)]
+            self.assertEqual(statuses, [403, 400])
+
+
+class ToMinio(ToAnyServer, unittest.TestCase):
+    def start_remote(self):
+        return self.enterContext(minio.Minio(self.node.folder / "minio")).root
+
+    def test_keys_that_a_pull_would_miss_fail(self):
+        self.enable()
+        for keys in (("a", "c/d", "e/", "e/f"), ("a/b", "c")):
+            for key in keys:
+                self.near.put(BUCKET, key)
+            self.node.cli("replication", "status", BUCKET, "--wait")
+        self.assertEqual([failure["key"] for failure in self.command("status")["failures"]], ["a/b", "c"])
+        self.assertEqual(list(self.far.list_keys("copy")), ["a", "c/d", "e/", "e/f"])
+
+
+if __name__ == "__main__":
+    suite.main()
