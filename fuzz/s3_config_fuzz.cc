@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"
+#include "gateway/s3/config/replication_rules.h"
 
 namespace {
 
@@ -25,11 +26,16 @@ void check_round_trip(std::string_view body, Parse parse, Render render) {
 
 S3Result<cairn::object::Tags> parse_tags(std::string_view body) { return parse_tagging(body, kMaxBucketTags); }
 
+std::string render_replication_rules(const cairn::object::Replication::Rules& parsed) {
+  return render_replication({.role = parsed.role, .rules = parsed.rules});
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view body(reinterpret_cast<const char*>(data), size);
   check_round_trip(body, &parse_lifecycle, &render_lifecycle);
+  check_round_trip(body, &parse_replication, &render_replication_rules);
   check_round_trip(body, &parse_cors, &render_cors);
   check_round_trip(body, &parse_notifications, &render_notifications);
   check_round_trip(body, &parse_tags, &render_tagging);
