@@ -1,0 +1,327 @@
+#include "backup/backup_manager.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+
+#include "backup/jobs/fenced_store.h"
+#include "backup/jobs/job_run.h"
+#include "backup/testing/text_driver.h"
+#include "client/testing/memory_client.h"
+#include "control/pools.h"
+#include "mem/arena.h"
+#include "remote/registry.h"
+#include "remote/testing/fake_server.h"
+#include "replica/testing/test_loop.h"
+
+namespace cairn::backup {
+namespace {
+
+// Two managers on one system group. The calendar starts 1 s into a slot of 100 s.
+class BackupManagerTest : public ::testing::Test {
+ protected:
+  using Fault = client::MemoryClient::Fault;
+  using Operation = client::MemoryClient::Operation;
+
+  void SetUp() override {
+    control::ClusterMap map = client_.map();
+    control::upgrade_format(map);
+    client_.set_map(map);
+    set_format(control::kScaleFormat);
+    server_.options().epoch_unix_s = 1'780'000'000;
+    server_.create_bucket("far");
+    remote::Registry remotes(client_);
+    const remote::Remote far{Id128{{9}}, remote::FakeServer::settings("far"), std::string(64, 'a')};
+    ASSERT_TRUE(loop_.run([&] { return remotes.create(far, {}); }));
+    volumes_.add("db", "one");
+    configuration_.items["configuration"].text = "users";
+    for (size_t i = 0; i < managers_.size(); ++i) {
+      managers_[i] = BackupManager::create({environment_, client_, factory_, [this, i] { return leader_ == i; }});
+      managers_[i]->start({{SourceKind::volume, &volumes_}}, nullptr);
+    }
+    repository_ = loop_.run([&] { return manager().open_repository("far", {.create = true}); }).value();
+  }
+  void TearDown() override {
+    for (const auto& one : managers_) loop_.run([&] { return one->stop(); });
+  }
+
+  void set_format(uint32_t format) {
+    control::ClusterMap map = client_.map();
+    map.format = format;
+    client_.set_map(map);
+  }
+  BackupManager& manager() { return *managers_[leader_]; }
+  template <typename T, typename... Parameters, typename... Arguments>
+  T call(Task<T> (BackupManager::*method)(Parameters...), Arguments... arguments) {
+    return loop_.run(method, &manager(), arguments..., client::CallContext());
+  }
+  template <typename Request>
+  Id128 submit(Request request) {
+    return call(&BackupManager::submit, JobRequest{.remote = "far", .what = request}).value().id;
+  }
+  Job wait(Id128 id) {
+    for (int i = 0; i < 1000; ++i) {
+      loop_.run_for(milliseconds(200));
+      if (auto job = call(&BackupManager::job, id); job && job->state >= JobState::standby) return *job;
+    }
+    ADD_FAILURE() << "the job does not end";
+    return {};
+  }
+  std::string back_up() {
+    const Job job = wait(submit(BackupRequest{.selection = {.volumes = {"db"}}}));
+    EXPECT_EQ(job.state, JobState::done) << job.error_message;
+    return job.items.at(0).backup;
+  }
+  static Schedule schedule(const std::string& remote) {
+    return {.name = "s", .selection = {.all = true}, .interval_seconds = 100, .keep = {2, 0, 0, 0}, .remote = remote};
+  }
+  size_t count_backups(const std::string& of) {
+    return loop_.run([&] { return repository_->list(of.substr(0, 16), 0); }).value().backups.size();
+  }
+  Protection protection() { return call(&BackupManager::protection).value().at(0); }
+  std::string alarms() {
+    (void)protection();
+    std::string codes;
+    for (const Alarm& alarm : manager().alarms()) codes += (codes.empty() ? "" : " ") + alarm.code;
+    return codes;
+  }
+  TextDriver::Item& db() { return volumes_.items.at("db"); }
+
+  replica::TestLoop loop_;
+  replica::TestWallClock wall_{loop_};
+  Registry metrics_;
+  mem::Arena arena_ = *mem::Arena::create(4 * kMiB);
+  mem::Pool pool_{loop_, metrics_, arena_.memory(), kMiB};
+  client::MemoryClient client_{loop_, pool_};
+  remote::FakeServer server_{loop_};
+  remote::FakeFactory factory_{server_, loop_};
+  InlineExecutor executor_{loop_};
+  Environment environment_{
+      loop_, wall_, loop_.rng(), executor_, {.pack_bytes = 128 * kKiB, .prune_grace = seconds(600)}};
+  TextDriver volumes_{loop_, wall_};
+  TextDriver configuration_{loop_, wall_};
+  size_t leader_ = 0;
+  std::array<std::unique_ptr<BackupManager>, 2> managers_;
+  std::unique_ptr<Repository> repository_;
+};
+
+TEST_F(BackupManagerTest, StoresNothingForRefusedRequests) {
+  const auto before = client_.contents(client_.system_group());
+  EXPECT_EQ(call(&BackupManager::create_schedule, schedule("typo")).code(), Errc::not_found);
+  EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"s", {.volumes = {"typo"}}}).code(), Errc::not_found);
+  EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"s"}).code(), Errc::invalid_argument);
+  EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"s", {.all = true}, 0}).code(), Errc::invalid_argument);
+  EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"a/b", {.all = true}}).code(), Errc::invalid_argument);
+  EXPECT_EQ(loop_.run([&] { return managers_[1]->create_schedule(schedule(""), {}); }).code(), Errc::unavailable);
+  set_format(control::kRecoveryFormat);
+  EXPECT_EQ(call(&BackupManager::create_schedule, schedule("")).code(), Errc::unsupported);
+  EXPECT_EQ(protection().backup, "");
+  EXPECT_EQ(client_.contents(client_.system_group()), before);
+}
+
+TEST_F(BackupManagerTest, FencesTheCellsOfAnEarlierTerm) {
+  FencedStore earlier(environment_, client_);
+  FencedStore later(environment_, client_);
+  FencedCell cell(earlier, "O/chain/x");
+  ASSERT_TRUE(loop_.run([&] { return earlier.open(); }));
+  ASSERT_TRUE(loop_.run([&] { return cell.store("first"); }));
+  ASSERT_TRUE(loop_.run([&] { return later.open(); }));
+  EXPECT_EQ(loop_.run([&] { return cell.store("second"); }).code(), Errc::unavailable);
+  EXPECT_EQ(client_.contents(client_.system_group()).at("O/chain/x"), "first");
+}
+
+TEST_F(BackupManagerTest, AScheduleRunsOncePerSlotAndPrunesOnlyItsOwn) {
+  EXPECT_EQ(alarms(), "no_offsite_copy");
+  db().snapshots.push_back({.name = "s-mine"});
+  const std::string manual = back_up();
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
+  for (int i = 0; i < 15; ++i) {
+    loop_.run_for(seconds(30));
+    leader_ ^= 1;
+  }
+  EXPECT_EQ(volumes_.frozen.size(), 1u + 5);
+  ASSERT_EQ(db().snapshots.size(), 1u + 2);
+  EXPECT_EQ(db().snapshots[0].name, "s-mine");
+  EXPECT_EQ(db().held, std::set{db().snapshots[2].name});
+  EXPECT_EQ(count_backups(manual), 1u + 2);
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, ASlowUploadDelaysNoSnapshotAndQueuesOneJob) {
+  volumes_.delay = seconds(10'000);
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
+  loop_.run_for(seconds(650));
+  EXPECT_EQ(volumes_.frozen.size(), 7u);
+  EXPECT_EQ(db().snapshots.size(), 3u);
+  EXPECT_EQ(call(&BackupManager::jobs)->size(), 2u);
+  EXPECT_EQ(alarms(), "backup_overdue no_offsite_copy");
+}
+
+TEST_F(BackupManagerTest, AFailedRunIsRepeatedWithinItsSlot) {
+  server_.options().reachable = false;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(alarms(), "backup_failed no_offsite_copy");
+  server_.options().reachable = true;
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(alarms(), "");
+  EXPECT_EQ(volumes_.frozen.size(), 1u);
+}
+
+TEST_F(BackupManagerTest, ARunningJobSurvivesOnlyAShortOutage) {
+  volumes_.delay = seconds(2);
+  for (const int outage_s : {20, 100}) {
+    const Id128 id = submit(BackupRequest{.selection = {.all = true}});
+    loop_.run_for(seconds(1));
+    server_.options().reachable = false;
+    loop_.run_for(seconds(outage_s));
+    server_.options().reachable = true;
+    EXPECT_EQ(wait(id).error, outage_s == 20 ? Errc::ok : Errc::unavailable);
+    EXPECT_EQ(db().snapshots.size(), 1u);
+  }
+}
+
+TEST_F(BackupManagerTest, OneFailingSourceStopsNeitherOthersNorTheConfiguration) {
+  loop_.run([&] { return manager().stop(); });
+  managers_[0] = BackupManager::create({environment_, client_, factory_, [] { return true; }});
+  manager().start({{SourceKind::volume, &volumes_}, {SourceKind::configuration, &configuration_}}, nullptr);
+  volumes_.add("web", "pages");
+  db().broken = true;
+  const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
+  EXPECT_EQ(job.error_message, "volume db: its device has failed");
+  std::string report;
+  for (const JobItem& item : job.items) report += item.name + ":" + item.state + " ";
+  EXPECT_EQ(report, "db:failed web:done configuration:done ");
+}
+
+TEST_F(BackupManagerTest, AnyLostWriteLeavesExactlyOneBackup) {
+  size_t expected = 0;
+  int countdown = 0;
+  for (const Fault fault : {Fault::lose_call, Fault::lose_reply}) {
+    countdown = 0;
+    for (int nth = 1; countdown <= 0; ++nth) {
+      const Id128 id = submit(BackupRequest{.selection = {.all = true}});
+      countdown = nth;
+      client_.set_fault_hook(
+          [&](Operation op) { return op == Operation::kv_batch && --countdown == 0 ? fault : Fault::none; });
+      const Job job = wait(id);
+      client_.set_fault_hook({});
+      ASSERT_EQ(job.state, JobState::done) << job.error_message;
+      ASSERT_EQ(count_backups(job.items.at(0).backup), ++expected);
+      ASSERT_EQ(protection().backup, job.items.at(0).backup);
+      ASSERT_EQ(db().snapshots.size(), 1u);
+    }
+  }
+  EXPECT_GT(expected, 10u);
+}
+
+TEST_F(BackupManagerTest, CancellingAndReleasingLeaveNoSnapshot) {
+  back_up();
+  const auto base = db().held;
+  volumes_.delay = seconds(1000);
+  const Id128 id = submit(BackupRequest{.selection = {.all = true}});
+  loop_.run_for(seconds(5));
+  EXPECT_EQ(db().held.size(), 2u);
+  EXPECT_EQ(call(&BackupManager::release_remote, "far").code(), Errc::condition_failed);
+  ASSERT_TRUE(call(&BackupManager::cancel, id));
+  EXPECT_EQ(wait(id).state, JobState::cancelled);
+  EXPECT_EQ(db().held, base);
+  EXPECT_EQ(db().snapshots.size(), 1u);
+  ASSERT_TRUE(call(&BackupManager::release_remote, "far"));
+  EXPECT_TRUE(db().snapshots.empty());
+}
+
+TEST_F(BackupManagerTest, AFailedRestoreIsResumedOrDiscarded) {
+  const RestoreRequest request{back_up(), {.name = "copy"}};
+  volumes_.restore_error = Errc::no_space;
+  const Job first = wait(submit(request));
+  EXPECT_EQ(first.error, Errc::no_space);
+  EXPECT_EQ(volumes_.staged.size(), 1u);
+  ASSERT_TRUE(call(&BackupManager::cancel, first.id));
+  EXPECT_EQ(wait(first.id).state, JobState::cancelled);
+  EXPECT_TRUE(volumes_.staged.empty());
+
+  const Job second = wait(submit(request));
+  EXPECT_NE(second.id, first.id);
+  volumes_.restore_error = Errc::ok;
+  leader_ = 1;
+  EXPECT_EQ(submit(request), second.id);
+  EXPECT_EQ(wait(second.id).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("copy").text, "one");
+}
+
+TEST_F(BackupManagerTest, AStandbyFollowsAndIsPromotedWithOrWithoutItsRemote) {
+  const std::string first = back_up();
+  const Id128 planned = wait(submit(RestoreRequest{first, {.name = "planned"}, true})).id;
+  const Id128 forced = wait(submit(RestoreRequest{first, {.name = "forced"}, true})).id;
+  EXPECT_EQ(wait(submit(PruneRequest{first})).error, Errc::condition_failed);
+  db().text = "two";
+  leader_ = 1;
+  back_up();
+  loop_.run_for(seconds(70));
+  db().text = "three";
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, planned));
+  EXPECT_EQ(wait(planned).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("planned").text, "three");
+
+  server_.options().reachable = false;
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(alarms(), "standby_failed no_offsite_copy");
+  ASSERT_TRUE(call(&BackupManager::promote, forced));
+  EXPECT_EQ(wait(forced).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("forced").text, "two");
+}
+
+TEST_F(BackupManagerTest, TheBackupAfterDamageReusesNothing) {
+  const std::string damaged = back_up();
+  remote::FakeBucket& bucket = server_.bucket("far");
+  for (const std::string& key : bucket.keys()) {
+    if (key.contains("/packs/")) bucket.corrupt(key, bucket.find(key)->body.size() - 1);
+  }
+  const Job verified = wait(submit(VerifyRequest{damaged}));
+  EXPECT_EQ(verified.error, Errc::corrupt);
+  EXPECT_FALSE(verified.items.empty());
+  EXPECT_EQ(alarms(), "backup_damaged");
+
+  Schedule verifying = schedule("far");
+  verifying.verify_interval_seconds = 1000;
+  verifying.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, verifying));
+  EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
+  EXPECT_NE(protection().verified_unix_ns, 0);
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, RemovedBackupsProtectNothingAndTheirPacksGo) {
+  const std::string first = back_up();
+  const std::string second = back_up();
+  EXPECT_EQ(wait(submit(PruneRequest{.foreign_chain = first.substr(0, 16)})).error, Errc::condition_failed);
+  EXPECT_EQ(wait(submit(PruneRequest{second})).state, JobState::done);
+  EXPECT_EQ(protection().backup, first);
+  EXPECT_EQ(wait(submit(PruneRequest{first})).state, JobState::done);
+  EXPECT_EQ(alarms(), "no_offsite_copy");
+  EXPECT_TRUE(db().snapshots.empty());
+  loop_.run_for(seconds(1500));
+  for (const std::string& key : server_.bucket("far").keys()) EXPECT_FALSE(key.contains("/packs/")) << key;
+  EXPECT_TRUE(manager().metrics().contains("cairn_backup_jobs_total{type=\"backup\",result=\"done\"} 2\n"));
+}
+
+TEST_F(BackupManagerTest, HistoryAndReportsAreBounded) {
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("")));
+  for (int i = 0; i < 105; ++i) wait(call(&BackupManager::run_schedule, "s")->id);
+  leader_ = 1;
+  EXPECT_EQ(call(&BackupManager::jobs)->size(), 100u);
+  EXPECT_EQ(db().snapshots.size(), 2u);
+
+  std::vector<JobItem> items(5000, {.name = "volume", .state = "done"});
+  items.back().state = "failed";
+  items = bounded_job_items(items);
+  EXPECT_LT(items.size(), 1000u);
+  EXPECT_EQ(std::ranges::count(items, "failed", &JobItem::state), 1);
+}
+
+}  // namespace
+}  // namespace cairn::backup

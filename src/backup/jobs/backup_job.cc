@@ -1,0 +1,171 @@
+// A backup job: snapshots, the upload of each source, the configuration, and the verifications that are due.
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "backup/jobs/job_run.h"
+#include "backup/jobs/source_chain.h"
+#include "backup/schedules/snapshot_set.h"
+
+namespace cairn::backup {
+namespace {
+
+class BackupJob {
+ public:
+  BackupJob(JobRun& run, BackupRequest request)
+      : run_(run), state_(run.state), job_(run.job), request_(std::move(request)), snapshots_(state_, run.token()) {}
+
+  Task<Result<void>> run() {
+    job_.items.clear();
+    job_.staged = !job_.request.remote.empty();
+    CO_TRY(co_await run_.save());
+    CO_TRY(co_await prepare_snapshots());
+    if (job_.request.remote.empty()) {
+      for (const Member& member : snapshots_.members()) report(member, "");
+    } else {
+      job_.progress.phase = "connecting to remote " + job_.request.remote;
+      CO_TRY(repository_, co_await run_.connect(run_.token()));
+      CO_TRY(co_await upload_sources());
+      CO_TRY(co_await upload_configuration());
+      co_await verify_due_sources();
+    }
+    CO_TRY(snapshots_.status());
+    if (!job_.snapshot_error.empty()) co_return Error(Errc::condition_failed, job_.snapshot_error);
+    // An interrupted attempt may have left a temporary clone.
+    if (job_.attempts == 1) job_.staged = false;
+    co_return Result<void>();
+  }
+
+ private:
+  using Member = SnapshotSet::Member;
+
+  Task<Result<void>> prepare_snapshots() {
+    job_.progress.phase = "taking snapshots";
+    co_await snapshots_.select(request_.selection);
+    if (job_.automatic || !request_.snapshot.empty()) {
+      co_await snapshots_.find(job_.snapshot, job_.schedule);
+    } else if (job_.schedule.empty()) {
+      co_await snapshots_.take(job_.snapshot, {{SnapshotSet::kManualLabel, job_.request.remote}}, request_.group);
+    } else {
+      co_await snapshots_.take(job_.snapshot, {{SnapshotSet::kScheduleLabel, job_.schedule}}, request_.group);
+      const auto pruned = co_await snapshots_.prune(job_.schedule);
+      job_.snapshot_error = pruned ? "" : job_error_text(pruned.error());
+    }
+    if (run_.token().cancelled()) co_return Error(Errc::cancelled);
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> upload_sources() {
+    const auto in_group = [this](const Member& member) {
+      return request_.group && member.status && member.source.kind == SourceKind::volume;
+    };
+    const auto group_size = static_cast<uint32_t>(std::ranges::count_if(snapshots_.members(), in_group));
+    for (Member& member : snapshots_.members()) {
+      if (!member.status) {
+        report(member, "");
+        continue;
+      }
+      BackupInfo info;
+      if (in_group(member)) info = {.group = job_.snapshot, .group_size = group_size};
+      co_await upload(member, info);
+      if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
+      if (member.status.code() != Errc::unavailable) continue;
+      // If the remote is down, each further source would wait for its own timeout.
+      auto reopened = co_await run_.connect(run_.token());
+      if (!reopened) co_return snapshots_.status();
+      repository_ = *std::move(reopened);
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> upload_configuration() {
+    const auto driver = state_.driver(SourceKind::configuration);
+    if (!driver) co_return Result<void>();
+    Member& member = snapshots_.members().emplace_back();
+    member.source = {.kind = SourceKind::configuration, .name = "configuration"};
+    if (!job_.configuration_backup.empty()) {
+      report(member, job_.configuration_backup);
+      co_return Result<void>();
+    }
+    CO_TRY(const auto taken, co_await (*driver)->snapshot({member.source}, job_.snapshot, {}, run_.token()));
+    member.snapshot = taken.at(0);
+    BackupInfo info;
+    co_await upload(member, info);
+    if (member.status) job_.configuration_backup = info.id;
+    co_return co_await run_.save();
+  }
+
+  Task<void> upload(Member& member, BackupInfo& info) {
+    info.source = member.source;
+    info.snapshot = member.snapshot;
+    info.schedule = job_.schedule;
+    job_.progress.phase = "backing up " + source_title(member.source);
+    SourceChain chain(run_, *repository_, member.source);
+    member.status = co_await chain.back_up(info, request_.full);
+    report(member, info.id);
+  }
+
+  Task<void> verify_due_sources() {
+    const ScheduleRecord* record = state_.find_schedule(job_.schedule);
+    if (record == nullptr || record->schedule.verify_interval_seconds == 0) co_return;
+    const Duration interval = seconds(static_cast<int64_t>(record->schedule.verify_interval_seconds));
+    for (Member& member : snapshots_.members()) {
+      const auto found = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
+      if (!member.status || found == state_.copies.end()) continue;
+      const CopyRecord& copy = found->second;
+      if (copy.backup.empty() || std::abs(state_.now_unix_ns() - copy.verified_unix_ns) < interval.ns) continue;
+      member.status = co_await verify_for_job(run_, *repository_, copy.backup);
+      if (!member.status && member.status.code() != Errc::corrupt) co_return;
+    }
+  }
+
+  void report(const Member& member, const std::string& backup) {
+    job_.items.push_back({.kind = job_item_kind(member.source.kind),
+                          .name = member.source.name,
+                          .backup = backup,
+                          .state = member.status ? "done" : "failed",
+                          .message = member.status ? "" : job_error_text(member.status.error())});
+  }
+
+  JobRun& run_;
+  ManagerState& state_;
+  JobRecord& job_;
+  const BackupRequest request_;
+  SnapshotSet snapshots_;
+  std::unique_ptr<Repository> repository_;
+};
+
+}  // namespace
+
+Task<Result<void>> run_job(JobRun& run, BackupRequest /*request*/) {
+  CO_TRY(const auto slot, co_await run.begin());
+  // The scheduler may have replaced the request while the job was queued.
+  BackupJob job(run, *run.job.as<BackupRequest>());
+  co_return co_await job.run();
+}
+
+Task<Result<void>> discard_backup_job(JobRun& run) {
+  ManagerState& state = run.state;
+  Work work = run.work();
+  work.cancel = state.store.token();
+  Result<void> first;
+  for (const auto& [kind, driver] : state.drivers) {
+    if (kind == SourceKind::configuration) continue;
+    if (auto discarded = co_await driver->discard({}, work); first) first = std::move(discarded);
+  }
+  const auto remote = co_await find_backup_remote(state.context, run.job.request.remote, work.cancel);
+  if (!remote) co_return first;
+  SnapshotSet selected(state, work.cancel);
+  co_await selected.select(run.job.as<BackupRequest>()->selection);
+  // A source that is busy or unavailable gets the same cleanup with its next backup.
+  for (const SnapshotSet::Member& member : selected.members()) {
+    const std::string key = CopyRecord{.remote_id = remote->id, .source = member.source}.key();
+    if (!member.status || state.chain_locks.in_use(key)) continue;
+    CO_TRY(const auto lock, co_await state.chain_locks.take(key, work.cancel));
+    const std::string base = state.copies.contains(key) ? state.copies.at(key).base_snapshot : "";
+    (void)co_await release_backup_snapshots(state, member.source, run.job.request.remote, base, run.job.id);
+  }
+  co_return first;
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,61 @@
+// JobRun: an unfinished job in this term, and the steps of each type of job. A step can be repeated after any failure.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "backup/jobs/manager_state.h"
+
+namespace cairn::backup {
+
+class JobRun {
+ public:
+  JobRun(ManagerState& manager, JobRecord& record, NamedLocks& slots);
+
+  // Ends with the term, or when a user cancels the job.
+  CancelToken token() { return cancel_; }
+  // Also ends when a standby is promoted.
+  CancelToken idle_token() { return wake_; }
+  void cancel();
+  void wake() { wake_.cancel(); }
+  Work work() { return {.job = job.id, .progress = &job.progress, .cancel = token()}; }
+
+  // Waits until few enough jobs run, and marks this one as running.
+  Task<Result<NamedLocks::Guard>> begin();
+  // Sets `remote` and `unreachable`.
+  Task<Result<std::unique_ptr<Repository>>> connect(CancelToken cancel);
+  // The job with a bounded report.
+  kv::Mutation mutation() const;
+  Task<Result<void>> save() { return state.store.write({mutation()}); }
+
+  ManagerState& state;
+  JobRecord& job;
+  remote::Remote remote;
+  bool unreachable = false;
+  Progress counted;  // the part of the progress that the metrics have
+
+ private:
+  NamedLocks& slots_;
+  CancelSource cancel_;
+  CancelSource wake_;
+  CancelCallback term_end_;
+};
+
+// Keeps the order, prefers failures, and says how many it has left out.
+std::vector<JobItem> bounded_job_items(const std::vector<JobItem>& items);
+
+Task<Result<void>> run_job(JobRun& run, BackupRequest request);
+Task<Result<void>> run_job(JobRun& run, RestoreRequest request);
+Task<Result<void>> run_job(JobRun& run, ClusterRestoreRequest request);
+Task<Result<void>> run_job(JobRun& run, VerifyRequest request);
+Task<Result<void>> run_job(JobRun& run, PruneRequest request);
+
+// These remove what an unsuccessful job has left. They need no remote, and only the end of the term interrupts them.
+Task<Result<void>> discard_backup_job(JobRun& run);
+Task<Result<void>> discard_restore_job(JobRun& run);
+
+// Adds the damage to the job's report, and records the result with the source's copy. Errors: corrupt, for damage.
+Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::string backup);
+
+}  // namespace cairn::backup

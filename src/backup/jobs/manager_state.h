@@ -1,0 +1,64 @@
+// ManagerState: the records of one term in memory, which the scheduler, the jobs and the monitor share.
+//
+// A schedule or a finished job may vanish across any co_await. A copy stays while an unfinished job uses its remote.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backup/backup_manager.h"
+#include "backup/jobs/fenced_store.h"
+#include "backup/jobs/named_locks.h"
+#include "backup/jobs/records.h"
+#include "remote/registry.h"
+
+namespace cairn::backup {
+
+struct ManagerState {
+  ManagerState(const BackupManager::Context& manager, Drivers all_drivers, ClusterRestorer* cluster_restorer);
+
+  Task<Result<void>> load();
+  // Ends the term if this node has lost the lead.
+  bool still_leads();
+  int64_t now_unix_ns() const { return context.environment.wall.unix_ns(); }
+  Result<Driver*> driver(SourceKind kind) const;
+  // Both return null if there is none.
+  ScheduleRecord* find_schedule(const std::string& name);
+  CopyRecord* find_copy(Id128 remote, const std::string& backup);
+  // By unfinished jobs.
+  std::set<std::string> snapshots_in_use(Id128 except_job = {}) const;
+  std::set<std::string> backups_in_use() const;
+
+  const BackupManager::Context& context;
+  Loop& loop;
+  const Tuning& tuning;
+  const Drivers drivers;
+  ClusterRestorer* const restorer;
+  FencedStore store;
+  NamedLocks chain_locks;  // by the key of the copy
+
+  std::map<std::string, ScheduleRecord> schedules;  // by name
+  std::map<Id128, JobRecord> jobs;
+  std::map<std::string, CopyRecord> copies;  // by key
+
+  std::map<std::string, uint64_t> pruned_bytes;  // by remote
+  bool protection_changed = true;
+};
+
+// Errors: not_found; invalid_argument, if it has no key.
+Task<Result<remote::Remote>> find_backup_remote(const BackupManager::Context& context, std::string name,
+                                                CancelToken cancel);
+Task<Result<std::unique_ptr<Repository>>> open_remote_repository(const BackupManager::Context& context,
+                                                                 remote::Remote remote, Repository::Options options);
+
+// As in JobItem::kind.
+std::string job_item_kind(SourceKind kind);
+// "volume db", for messages.
+std::string source_title(const Source& source);
+// Never empty, and short enough for a record.
+std::string job_error_text(const Error& error);
+
+}  // namespace cairn::backup

@@ -1,0 +1,112 @@
+#include "backup/jobs/manager_term.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "backup/jobs/source_chain.h"
+
+namespace cairn::backup {
+
+Task<void> ManagerTerm::run() {
+  queue.resume();
+  while (state.still_leads()) {
+    scheduler.tick();
+    if (!refreshing_ && (state.protection_changed || state.loop.now() >= next_refresh_)) {
+      scope.spawn(&ManagerTerm::watch, this);
+    }
+    (void)co_await state.loop.sleep(state.tuning.tick, state.store.token());
+  }
+  // Calls first, because they can start jobs.
+  while (changes_.in_use("") || reads_.in_use("")) (void)co_await state.loop.sleep(milliseconds(1));
+  co_await scope.close();
+}
+
+Task<Result<NamedLocks::Guard>> ManagerTerm::enter(bool changes) {
+  auto guard = co_await (changes ? changes_ : reads_).take("", state.store.token());
+  if (!guard || state.store.ended()) co_return FencedStore::not_leading();
+  co_return guard;
+}
+
+Task<void> ManagerTerm::watch() {
+  refreshing_ = true;
+  state.protection_changed = false;
+  (void)co_await refresh();  // after an error the last survey stays
+  next_refresh_ = state.loop.now() + state.tuning.tick * 10;
+  refreshing_ = false;
+}
+
+Task<Result<void>> ManagerTerm::refresh() {
+  // An idle term would not otherwise notice that a deposed leader has opened a later one.
+  CO_TRY(co_await state.store.confirm());
+  CO_TRY(const auto remotes, co_await monitor.backup_remotes());
+  if (remotes.empty()) {
+    monitor.clear();
+    co_return Result<void>();
+  }
+  if (state.loop.now() >= next_prunes_) CO_TRY(co_await queue_prunes());
+  CO_TRY(co_await monitor.survey(remotes));
+  co_return Result<void>();
+}
+
+// For garbage in chains that get no further backup, which would prune them.
+Task<Result<void>> ManagerTerm::queue_prunes() {
+  next_prunes_ = state.loop.now() + std::max(state.tuning.prune_grace / 24, state.tuning.retry_timeout);
+  CO_TRY(const auto guard, co_await enter(true));
+  CO_TRY(const auto remotes, co_await monitor.backup_remotes());
+  const int64_t now = state.now_unix_ns();
+  for (const remote::Remote& remote : remotes) {
+    const bool due = std::ranges::any_of(state.copies, [&](const auto& entry) {
+      const CopyRecord& copy = entry.second;
+      return copy.remote_id == remote.id && copy.prune_pending &&
+             std::abs(now - copy.pruned_unix_ns) > state.tuning.prune_grace.ns;
+    });
+    const bool queued = std::ranges::any_of(state.jobs, [&](const auto& entry) {
+      const JobRecord& job = entry.second;
+      return !job.finished() && job.request.remote == remote.settings.name && job.as<PruneRequest>() != nullptr;
+    });
+    if (!due || queued) continue;
+    JobRecord job;
+    job.request = {.remote = remote.settings.name, .what = PruneRequest()};
+    job.automatic = true;
+    CO_TRY(co_await queue.add(std::move(job)));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> ManagerTerm::release_remote(std::string name) {
+  remote::Registry registry(state.context.client);
+  CO_TRY(const auto remote, co_await registry.get(name, {.cancel = state.store.token()}));
+  for (const auto& [schedule, record] : state.schedules) {
+    if (record.schedule.remote != name) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("schedule {} uses remote {}: change or remove the schedule first", schedule, name));
+  }
+  for (const auto& [id, job] : state.jobs) {
+    if (job.finished() || job.request.remote != name) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("a job uses remote {}: wait, or run cairn backup cancel {}", name, id.to_string()));
+  }
+  std::vector<CopyRecord> copies;
+  for (const auto& [key, copy] : state.copies) {
+    if (copy.remote_id == remote.id) copies.push_back(copy);
+  }
+  for (const CopyRecord& copy : copies) {
+    auto released = co_await release_backup_snapshots(state, copy.source, name, "", {});
+    if (!released) co_return std::move(released).error().with_context(source_title(copy.source));
+  }
+  // Only now, so that a source that is unavailable costs no other its chain.
+  for (const CopyRecord& copy : copies) {
+    state.copies.erase(copy.key());
+    CO_TRY(co_await state.store.write({FencedStore::erase(copy.key()), FencedStore::erase(copy.chain_key())}));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<std::vector<Protection>>> ManagerTerm::protection() {
+  CO_TRY(auto remotes, co_await monitor.backup_remotes());
+  co_return co_await monitor.survey(std::move(remotes));
+}
+
+}  // namespace cairn::backup

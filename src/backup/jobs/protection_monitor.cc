@@ -1,0 +1,189 @@
+#include "backup/jobs/protection_monitor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/schedules/calendar.h"
+
+namespace cairn::backup {
+namespace {
+
+// Makes one alarm of many cases, and names the first ones.
+class BackupAlarmCases {
+ public:
+  void add(const std::string& text) {
+    if (++count_ <= kNamed) text_ += (count_ == 1 ? "" : "; ") + text;
+  }
+  void raise(std::vector<Alarm>& alarms, Alarm alarm) const {
+    if (count_ == 0) return;
+    alarm.what += ": " + text_;
+    if (count_ > kNamed) alarm.what += fmt::format("; and {} more", count_ - kNamed);
+    alarm.unhealthy = false;
+    alarms.push_back(std::move(alarm));
+  }
+
+ private:
+  static constexpr size_t kNamed = 3;
+  size_t count_ = 0;
+  std::string text_;
+};
+
+void add_schedule_alarms(const ManagerState& state, std::vector<Alarm>& alarms) {
+  BackupAlarmCases snapshots;
+  BackupAlarmCases backups;
+  BackupAlarmCases overdue;
+  const int64_t now = state.now_unix_ns();
+  for (const auto& [name, record] : state.schedules) {
+    if (record.schedule.paused) continue;
+    if (!record.snapshot_error.empty()) snapshots.add(fmt::format("schedule {} ({})", name, record.snapshot_error));
+    if (!record.backup_error.empty()) backups.add(fmt::format("schedule {} ({})", name, record.backup_error));
+    if (!is_overdue(record, record.last_success_unix_ns, now)) continue;
+    const int64_t since = record.last_success_unix_ns != 0 ? record.last_success_unix_ns : record.active_since_unix_ns;
+    overdue.add(fmt::format("schedule {} has had no success for {}", name, format_duration(nanoseconds(now - since))));
+  }
+  snapshots.raise(alarms, {.code = "snapshot_failed",
+                           .what = "scheduled snapshots failed",
+                           .danger = "recent changes are in no snapshot or backup",
+                           .cure = "remove the cause, then run: cairn schedule run NAME"});
+  backups.raise(alarms, {.code = "backup_failed",
+                         .what = "scheduled backups failed",
+                         .danger = "recent changes may have no off-site copy",
+                         .cure = "remove the cause, then run: cairn schedule run NAME"});
+  overdue.raise(alarms, {.code = "backup_overdue",
+                         .what = "schedules are overdue",
+                         .danger = "a restore would lose more changes than planned",
+                         .cure = "look for failed or slow jobs: cairn backup jobs"});
+}
+
+}  // namespace
+
+Task<Result<std::vector<remote::Remote>>> ProtectionMonitor::backup_remotes() {
+  if (!state_.store.check_format()) co_return std::vector<remote::Remote>();
+  remote::Registry registry(state_.context.client);
+  CO_TRY(auto remotes, co_await registry.list({.cancel = state_.store.token()}));
+  std::erase_if(remotes, [](const remote::Remote& remote) { return remote.sealing_key.empty(); });
+  co_return remotes;
+}
+
+Task<Result<std::vector<Protection>>> ProtectionMonitor::survey(std::vector<remote::Remote> remotes) {
+  std::vector<Protection> all;
+  std::vector<Protection> exposed;
+  for (const auto& [kind, driver] : state_.drivers) {
+    CO_TRY(const auto sources, co_await driver->list(state_.store.token()));
+    for (const Source& source : sources) {
+      const Protection& found = all.emplace_back(assess(source, remotes));
+      if (!remotes.empty() && (found.backup.empty() || found.overdue || found.damaged)) exposed.push_back(found);
+      // A sleep, unlike a yield, lets the reactor poll for I/O.
+      if (all.size() % 128 == 0) CO_TRY(co_await state_.loop.sleep(microseconds(50), state_.store.token()));
+    }
+  }
+  exposed_ = std::move(exposed);
+  co_return all;
+}
+
+Protection ProtectionMonitor::assess(const Source& source, const std::vector<remote::Remote>& remotes) const {
+  Protection result{.source = source};
+  std::map<std::string, int64_t> copy_times;  // by remote
+  for (const remote::Remote& remote : remotes) {
+    const auto found = state_.copies.find(CopyRecord{.remote_id = remote.id, .source = source}.key());
+    if (found == state_.copies.end()) continue;
+    const CopyRecord& copy = found->second;
+    if (!copy.last_error.empty()) result.last_error = copy.last_error;
+    // With another URL, the remote may be another bucket.
+    if (copy.backup.empty() || copy.url != remote.settings.url) continue;
+    copy_times[remote.settings.name] = copy.snapshot_unix_ns;
+    result.damaged = result.damaged || copy.damaged;
+    if (copy.snapshot_unix_ns < result.snapshot_unix_ns) continue;
+    result.remote = remote.settings.name;
+    result.backup = copy.backup;
+    result.snapshot_unix_ns = copy.snapshot_unix_ns;
+    result.verified_unix_ns = copy.verified_unix_ns;
+  }
+  for (const auto& [name, record] : state_.schedules) {
+    const Schedule& schedule = record.schedule;
+    const bool uploads = !schedule.remote.empty();
+    if (!(source.kind == SourceKind::configuration ? uploads : selects_source(schedule.selection, source))) continue;
+    result.schedules.push_back(name);
+    if (!uploads) continue;
+    const int64_t copied = copy_times[schedule.remote];
+    // A new source is not late before its schedule is.
+    if (is_overdue(record, copied != 0 ? copied : record.last_success_unix_ns, state_.now_unix_ns()))
+      result.overdue = true;
+    if (result.last_error.empty() && copied < record.last_slot_unix_ns) result.last_error = record.last_error();
+  }
+  return result;
+}
+
+std::vector<Alarm> ProtectionMonitor::alarms() const {
+  std::vector<Alarm> alarms;
+  add_schedule_alarms(state_, alarms);
+  BackupAlarmCases damaged;
+  BackupAlarmCases unprotected;
+  BackupAlarmCases standbys;
+  for (const Protection& protection : exposed_) {
+    if (protection.damaged) damaged.add(source_title(protection.source));
+    if (protection.backup.empty()) unprotected.add(source_title(protection.source));
+  }
+  for (const auto& [id, job] : state_.jobs) {
+    const auto* request = job.as<RestoreRequest>();
+    if (request == nullptr || !request->standby || !job.staged || job.cancelling || job.error == Errc::ok) continue;
+    standbys.add(fmt::format("{} ({})", request->target.name, job.error_message));
+  }
+  damaged.raise(alarms, {.code = "backup_damaged",
+                         .what = "verification found damaged backups",
+                         .danger = "they cannot be restored completely",
+                         .cure = "check the remote's storage, then upload everything again: cairn backup create"});
+  standbys.raise(alarms, {.code = "standby_failed",
+                          .what = "standbys cannot apply new backups",
+                          .danger = "a promotion would give old data, or fail",
+                          .cure = "remove the cause, or cancel the standby; see cairn backup jobs"});
+  unprotected.raise(alarms, {.code = "no_offsite_copy",
+                             .what = "some data has no off-site copy",
+                             .danger = "it would be lost with the cluster",
+                             .cure = "see cairn backup status, and add a schedule: cairn schedule create"});
+  return alarms;
+}
+
+std::string ProtectionMonitor::metrics(const JobQueue::Counters& counters) const {
+  std::string text;
+  std::string_view name;
+  const auto family = [&](std::string_view next, std::string_view help) {
+    name = next;
+    text += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, name.ends_with("_total") ? "counter" : "gauge");
+  };
+  const auto plain = [&](auto value) { text += fmt::format("{} {}\n", name, value); };
+  const auto labelled = [&](std::string_view label, std::string_view label_value, auto value) {
+    text += fmt::format("{}{{{}=\"{}\"}} {}\n", name, label, label_value, value);
+  };
+
+  family("cairn_backup_jobs_total", "Finished jobs.");
+  for (const auto& [labels, count] : counters.finished) {
+    text += fmt::format("{}{{type=\"{}\",result=\"{}\"}} {}\n", name, labels.first, labels.second, count);
+  }
+  family("cairn_backup_jobs_running", "Running jobs.");
+  plain(std::ranges::count_if(state_.jobs, [](const auto& entry) { return entry.second.state == JobState::running; }));
+  family("cairn_backup_read_bytes_total", "Bytes read from volumes and file systems.");
+  plain(counters.read_bytes);
+  family("cairn_backup_transferred_bytes_total", "Bytes sent to or received from a remote.");
+  for (const auto& [remote, bytes] : counters.transferred_bytes) labelled("remote", remote, bytes);
+  family("cairn_backup_pruned_bytes_total", "Bytes deleted from a remote.");
+  for (const auto& [remote, bytes] : state_.pruned_bytes) labelled("remote", remote, bytes);
+  family("cairn_backup_unprotected_sources", "Sources without a backup.");
+  for (const auto& [kind, driver] : state_.drivers) {
+    const auto lacks_copy = [&](const Protection& found) { return found.source.kind == kind && found.backup.empty(); };
+    labelled("kind", job_item_kind(kind), std::ranges::count_if(exposed_, lacks_copy));
+  }
+  family("cairn_backup_overdue_sources", "Sources whose scheduled backup is late.");
+  plain(std::ranges::count_if(exposed_, &Protection::overdue));
+  family("cairn_backup_damaged_sources", "Sources with a damaged backup.");
+  plain(std::ranges::count_if(exposed_, &Protection::damaged));
+  family("cairn_schedule_last_success_timestamp_seconds", "Unix time of a schedule's last success, or 0.");
+  for (const auto& [schedule, record] : state_.schedules) {
+    labelled("schedule", schedule, record.last_success_unix_ns / seconds(1).ns);
+  }
+  return text;
+}
+
+}  // namespace cairn::backup

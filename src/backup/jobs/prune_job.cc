@@ -1,0 +1,85 @@
+// Removes a backup or a foreign chain, or deletes the packs that no backup needs.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/jobs/job_run.h"
+#include "backup/jobs/source_chain.h"
+
+namespace cairn::backup {
+namespace {
+
+Task<Result<void>> remove_own_backup(JobRun& run, Repository& repository, std::string id) {
+  if (!run.job.removing) {
+    const auto opened = co_await repository.open_backup(id);
+    if (!opened && opened.code() != Errc::corrupt) co_return opened.error();
+    run.job.removing = true;
+    CO_TRY(co_await run.save());
+  }
+  const CopyRecord* copy = run.state.find_copy(run.remote.id, id);
+  if (copy == nullptr || !id.starts_with(copy->chain)) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("backup {} belongs to another cluster or to an abandoned chain; to delete all backups "
+                                "of its chain, run cairn backup prune --remote {} --foreign-chain {}",
+                                id, run.job.request.remote, id.substr(0, id.find('-'))));
+  }
+  SourceChain chain(run, repository, copy->source);
+  co_return co_await chain.prune(id);
+}
+
+Task<Result<void>> remove_foreign_chain(JobRun& run, Repository& repository, std::string chain) {
+  if (!run.job.removing) {
+    CO_TRY(const auto chains, co_await repository.list_chains());
+    if (!std::ranges::binary_search(chains, chain)) {
+      co_return Error(Errc::not_found, fmt::format("remote {} has no chain {}", run.job.request.remote, chain));
+    }
+    run.job.removing = true;
+    CO_TRY(co_await run.save());
+  }
+  // Of all remotes, since two may name one bucket.
+  for (const auto& [key, copy] : run.state.copies) {
+    if (copy.chain != chain && !copy.backup.starts_with(chain)) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("chain {} holds this cluster's current backups of {}: use cairn backup remove", chain,
+                                source_title(copy.source)));
+  }
+  if (std::ranges::any_of(run.state.backups_in_use(), [&](const std::string& id) { return id.starts_with(chain); })) {
+    co_return Error(Errc::condition_failed, fmt::format("a job uses chain {}; see cairn backup jobs", chain));
+  }
+  run.job.progress.phase = "deleting chain " + chain;
+  co_return co_await repository.delete_chain(chain);
+}
+
+Task<Result<void>> prune_own_chains(JobRun& run, Repository& repository) {
+  std::vector<Source> sources;
+  for (const auto& [key, copy] : run.state.copies) {
+    if (copy.remote_id == run.remote.id && (copy.prune_pending || !run.job.automatic)) sources.push_back(copy.source);
+  }
+  Result<void> first;
+  for (const Source& source : sources) {
+    SourceChain chain(run, repository, source);
+    auto pruned = co_await chain.prune("");
+    if (pruned) continue;
+    if (run.token().cancelled() || pruned.code() == Errc::unavailable) co_return pruned;
+    run.job.items.push_back({.kind = job_item_kind(source.kind),
+                             .name = source.name,
+                             .state = "failed",
+                             .message = job_error_text(pruned.error())});
+    if (first) first = std::move(pruned).error().with_context(source_title(source));
+  }
+  co_return first;
+}
+
+}  // namespace
+
+Task<Result<void>> run_job(JobRun& run, PruneRequest request) {
+  CO_TRY(const auto slot, co_await run.begin());
+  CO_TRY(const auto repository, co_await run.connect(run.token()));
+  run.job.items.clear();
+  if (!request.backup.empty()) co_return co_await remove_own_backup(run, *repository, request.backup);
+  if (!request.foreign_chain.empty()) co_return co_await remove_foreign_chain(run, *repository, request.foreign_chain);
+  co_return co_await prune_own_chains(run, *repository);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,93 @@
+// The manager's records in the system group, from cluster format 4 on. A time of 0 means never.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "backup/jobs/job.h"
+
+namespace cairn::backup {
+
+struct ScheduleRecord {
+  static constexpr const char* kPrefix = "O/schedule/";
+  std::string key() const { return kPrefix + schedule.name; }
+  const std::string& last_error() const { return snapshot_error.empty() ? backup_error : snapshot_error; }
+
+  Schedule schedule{};
+  int64_t active_since_unix_ns = 0;  // when it was created or resumed
+  int64_t last_slot_unix_ns = 0;
+  int64_t last_run_unix_ns = 0;
+  int64_t last_success_unix_ns = 0;
+  uint32_t retries = 0;  // of the last slot
+  std::string snapshot_error{};
+  std::string backup_error{};
+};
+
+struct JobRecord : Job {
+  static constexpr const char* kPrefix = "O/job/";
+  std::string key() const { return kPrefix + id.to_string(); }
+  std::string checkpoint_key() const { return "O/checkpoint/" + id.to_string(); }
+  bool finished() const { return state >= JobState::done; }
+  template <typename Request>
+  const Request* as() const {
+    return std::get_if<Request>(&request.what);
+  }
+  bool restores() const { return as<RestoreRequest>() != nullptr || as<ClusterRestoreRequest>() != nullptr; }
+
+  uint64_t number = 0;  // orders the jobs, whatever the clock does
+  uint32_t attempts = 0;
+  bool automatic = false;  // no user has asked for it
+  bool cancelling = false;
+  bool discarding = false;  // the outcome is decided, and only the cleanup is left
+  bool staged = false;      // a driver may have something to discard
+
+  // Of a backup.
+  std::string snapshot{};
+  std::string snapshot_error{};  // of the slot that queued the job
+  std::string configuration_backup{};
+
+  // Of a restore.
+  Source source{};
+  Id128 cluster{};
+  std::string applied{};   // the last backup that was restored completely
+  std::string applying{};  // the backup that the checkpoint belongs to
+  int64_t applied_snapshot_unix_ns = 0;
+  int64_t applied_completed_unix_ns = 0;
+  bool replace_all = false;  // the difference from `applied` is not enough
+  bool promoting = false;
+  bool publishing = false;
+
+  // Of a removal: the backup existed, so its absence now means success.
+  bool removing = false;
+};
+
+// What this cluster knows about one source on one remote. It is stored before the first hold.
+struct CopyRecord {
+  static constexpr const char* kPrefix = "O/copy/";
+  std::string key() const { return kPrefix + suffix(); }
+  std::string chain_key() const { return "O/chain/" + suffix(); }
+  std::string suffix() const;
+
+  Id128 remote_id{};
+  Source source{};  // without labels
+  std::string chain{};
+  std::string base_snapshot{};  // of the chain's head
+  std::string backup{};         // of the newest snapshot
+  std::string url{};            // that the remote had when it received `backup`
+  int64_t snapshot_unix_ns = 0;
+  int64_t verified_unix_ns = 0;
+  int64_t pruned_unix_ns = 0;
+  bool prune_pending = false;
+  bool damaged = false;
+  bool distrust_pending = false;  // the chain has not been told of the damage
+  std::string last_error{};
+};
+
+// For the three records and JobRequest.
+template <typename Record>
+std::string encode_manager_record(Record record);
+template <typename Record>
+[[nodiscard]] bool decode_manager_record(std::string_view bytes, Record& record);
+
+}  // namespace cairn::backup

@@ -1,0 +1,227 @@
+// Restores and standbys.
+//
+//   queued ──▶ running ──────────────────────▶ publish ──▶ done
+//               │   ▲ a newer backup              ▲
+//               ▼   │                             │ promote
+//              standby ───────────────────────────┘
+#include <fmt/format.h>
+
+#include <optional>
+#include <utility>
+
+#include "backup/jobs/job_run.h"
+#include "reactor/deadline.h"
+
+namespace cairn::backup {
+namespace {
+
+// A promotion looks for a last backup, but must also work when the remote is gone.
+constexpr Duration kPromotionPollTimeout = seconds(10);
+
+class RestoreJob {
+ public:
+  RestoreJob(JobRun& run, RestoreRequest request)
+      : run_(run), state_(run.state), job_(run.job), request_(std::move(request)) {}
+
+  Task<Result<void>> run() {
+    if (job_.applied.empty()) CO_TRY(co_await apply(request_.backup));
+    if (request_.standby && !job_.publishing) CO_TRY(co_await follow());
+    if (run_.token().cancelled()) co_return Error(Errc::cancelled);
+    // From here on clients may have the copy, so no later attempt may update it.
+    job_.publishing = true;
+    run_.unreachable = false;  // publishing needs no remote
+    job_.state = JobState::running;
+    CO_TRY(co_await run_.save());
+    CO_TRY(Driver* const driver, state_.driver(job_.source.kind));
+    Work work = run_.work();
+    work.cancel = state_.store.token();
+    auto published = co_await driver->publish(request_.target, work);
+    if (published) job_.staged = false;
+    if (published.code() == Errc::condition_failed || published.code() == Errc::already_exists) job_.publishing = false;
+    co_return published;
+  }
+
+ private:
+  // Returns when the job is promoted.
+  Task<Result<void>> follow() {
+    for (;;) {
+      const bool last_round = job_.promoting;
+      if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
+      const Result<void> updated = co_await update(last_round);
+      if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
+      if (last_round) {
+        if (!updated) report("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
+        co_return Result<void>();
+      }
+      if (job_.promoting) continue;
+      job_.error = updated.code();
+      job_.error_message = updated ? "" : job_error_text(updated.error());
+      CO_TRY(co_await rest());
+      (void)co_await state_.loop.sleep(state_.tuning.standby_poll, run_.idle_token());
+      if (run_.token().cancelled()) co_return Error(Errc::cancelled);
+    }
+  }
+
+  Task<Result<void>> rest() {
+    job_.progress.phase = "waiting for the next backup";
+    if (std::exchange(job_.state, JobState::standby) != JobState::standby) CO_TRY(co_await run_.save());
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> update(bool last_round) {
+    Result<void> resumed;
+    if (!job_.applying.empty()) resumed = co_await apply(job_.applying);
+    // Only a backup that has become unreadable is abandoned for another one.
+    if (!resumed && resumed.code() != Errc::not_found && resumed.code() != Errc::corrupt) co_return resumed;
+    Deadline poll(state_.loop, last_round ? state_.loop.now() + kPromotionPollTimeout : Time::never(),
+                  last_round ? run_.token() : run_.idle_token());
+    CO_TRY(const std::string newest, co_await find_newest(poll.token()));
+    if (newest == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
+    co_return co_await apply(newest);
+  }
+
+  // Never older than the applied backup.
+  Task<Result<std::string>> find_newest(CancelToken cancel) {
+    CO_TRY(const auto repository, co_await run_.connect(cancel));
+    CO_TRY(const auto chains, co_await repository->list_chains());
+    std::string newest = job_.applied;
+    std::pair newest_time(job_.applied_snapshot_unix_ns, job_.applied_completed_unix_ns);
+    for (const std::string& chain : chains) {
+      if (other_chains_.contains(chain)) continue;
+      CO_TRY(const BackupListing listing, co_await repository->list(chain, 1));
+      if (!listing.unreadable.empty() && job_.applied.starts_with(chain)) {
+        co_return Error(Errc::corrupt, listing.unreadable.front());
+      }
+      for (const BackupInfo& info : listing.backups) {
+        const std::pair info_time(info.snapshot.created_unix_ns, info.completed_unix_ns);
+        if (info.cluster != job_.cluster || info.source.kind != job_.source.kind || info.source.id != job_.source.id) {
+          other_chains_.insert(chain);
+        } else if (info_time > newest_time) {
+          newest = info.id;
+          newest_time = info_time;
+        }
+      }
+    }
+    co_return newest;
+  }
+
+  Task<Result<void>> apply(std::string id) {
+    CO_TRY(const auto slot, co_await run_.begin());
+    CO_TRY(const auto repository, co_await run_.connect(run_.token()));
+    CO_TRY(OpenBackup backup, co_await repository->open_backup(id));
+    CO_TRY(check(backup.info));
+    CO_TRY(Driver* const driver, state_.driver(backup.info.source.kind));
+    if (job_.applying != id) {
+      job_.source = backup.info.source;
+      job_.cluster = backup.info.cluster;
+      job_.staged = true;
+      CO_TRY(co_await start_over(id, !job_.applying.empty()));
+    }
+    CO_TRY(auto previous, co_await open_previous(*repository));
+
+    FencedCell checkpoint(state_.store, job_.checkpoint_key());
+    auto restored = co_await driver->restore({.backup = &backup,
+                                              .target = request_.target,
+                                              .checkpoint = &checkpoint,
+                                              .update = !job_.applied.empty(),
+                                              .previous = previous ? &*previous : nullptr},
+                                             run_.work());
+    // The damage may be in the previous backup.
+    if (restored.code() == Errc::corrupt && previous) CO_TRY(co_await start_over(id, true));
+    if (!restored) co_return restored;
+
+    job_.applied = std::exchange(job_.applying, "");
+    job_.applied_snapshot_unix_ns = backup.info.snapshot.created_unix_ns;
+    job_.applied_completed_unix_ns = backup.info.completed_unix_ns;
+    report("");
+    co_return co_await run_.save();
+  }
+
+  Task<Result<std::optional<OpenBackup>>> open_previous(Repository& repository) {
+    if (job_.applied.empty() || job_.replace_all) co_return std::optional<OpenBackup>();
+    auto opened = co_await repository.open_backup(job_.applied);
+    if (opened) co_return std::optional(*std::move(opened));
+    if (opened.code() != Errc::not_found && opened.code() != Errc::corrupt) co_return opened.error();
+    CO_TRY(co_await start_over(job_.applying, true));
+    co_return std::optional<OpenBackup>();
+  }
+
+  Task<Result<void>> start_over(std::string id, bool replace_all) {
+    job_.applying = std::move(id);
+    job_.replace_all = replace_all;
+    return state_.store.write({run_.mutation(), FencedStore::erase(job_.checkpoint_key())});
+  }
+
+  Result<void> check(const BackupInfo& info) const {
+    if (info.source.kind == SourceKind::configuration) {
+      return Error(Errc::invalid_argument,
+                   fmt::format("backup {} holds the configuration: use cairn backup restore --all --configuration-only",
+                               info.id));
+    }
+    if (info.source.kind == SourceKind::volume &&
+        !(request_.target.paths.empty() && request_.target.directory.empty())) {
+      return Error(Errc::invalid_argument, fmt::format("backup {} holds a volume, which has no paths", info.id));
+    }
+    return {};
+  }
+
+  void report(std::string message) {
+    job_.items = {{.kind = job_item_kind(job_.source.kind),
+                   .name = request_.target.name,
+                   .backup = job_.applied,
+                   .state = "done",
+                   .message = std::move(message)}};
+  }
+
+  JobRun& run_;
+  ManagerState& state_;
+  JobRecord& job_;
+  const RestoreRequest request_;
+  std::set<std::string> other_chains_;  // of other sources
+};
+
+ClusterRestorer::Run cluster_restore_run(JobRun& run, Repository* repository, StateCell* checkpoint) {
+  return {.request = *run.job.as<ClusterRestoreRequest>(),
+          .remote = run.job.request.remote,
+          .repository = repository,
+          .drivers = run.state.drivers,
+          .checkpoint = checkpoint,
+          .items = &run.job.items,
+          .work = run.work()};
+}
+
+}  // namespace
+
+Task<Result<void>> run_job(JobRun& run, RestoreRequest request) {
+  RestoreJob job(run, std::move(request));
+  co_return co_await job.run();
+}
+
+Task<Result<void>> run_job(JobRun& run, ClusterRestoreRequest request) {
+  if (run.state.restorer == nullptr) co_return Error(Errc::unsupported, "this node cannot restore a configuration");
+  CO_TRY(const auto slot, co_await run.begin());
+  CO_TRY(const auto repository, co_await run.connect(run.token()));
+  run.job.items.clear();
+  run.job.staged = !request.dry_run;
+  CO_TRY(co_await run.save());
+  FencedCell checkpoint(run.state.store, run.job.checkpoint_key());
+  CO_TRY(co_await run.state.restorer->restore(cluster_restore_run(run, repository.get(), &checkpoint)));
+  run.job.staged = false;
+  co_return Result<void>();
+}
+
+Task<Result<void>> discard_restore_job(JobRun& run) {
+  Work work = run.work();
+  work.cancel = run.state.store.token();
+  if (const auto* request = run.job.as<RestoreRequest>()) {
+    CO_TRY(Driver* const driver, run.state.driver(run.job.source.kind));
+    co_return co_await driver->discard(request->target, work);
+  }
+  ASSERT(run.state.restorer != nullptr);
+  FencedCell checkpoint(run.state.store, run.job.checkpoint_key());
+  ClusterRestorer::Run discard = cluster_restore_run(run, nullptr, &checkpoint);
+  discard.work = work;
+  co_return co_await run.state.restorer->discard(discard);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,228 @@
+#include "backup/jobs/source_chain.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "backup/schedules/calendar.h"
+#include "backup/schedules/snapshot_set.h"
+#include "base/bounded_clock.h"
+#include "control/cluster_map.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr Retention kManualConfigurations{.last = 30, .hourly = 0, .daily = 0, .weekly = 0};
+
+CopyRecord& find_or_add_copy(JobRun& run, const Source& source) {
+  const CopyRecord fresh{.remote_id = run.remote.id,
+                         .source = {.kind = source.kind, .id = source.id, .name = source.name},
+                         .pruned_unix_ns = run.state.now_unix_ns()};
+  CopyRecord& copy = run.state.copies.try_emplace(fresh.key(), fresh).first->second;
+  copy.source = fresh.source;
+  return copy;
+}
+
+}  // namespace
+
+SourceChain::SourceChain(JobRun& run, Repository& repository, const Source& source)
+    : run_(run),
+      state_(run.state),
+      repository_(repository),
+      copy_(find_or_add_copy(run, source)),
+      cell_(state_.store, copy_.chain_key()) {}
+
+Task<Result<void>> SourceChain::back_up(BackupInfo& info, bool full) {
+  auto result = co_await with_chain([&] { return upload_and_expire(info, full); });
+  if (result || !state_.still_leads()) co_return result;
+  if (!run_.token().cancelled()) copy_.last_error = job_error_text(result.error());
+  copy_.prune_pending = true;  // for the packs after the last checkpoint
+  CO_TRY(co_await state_.store.save(copy_));
+  co_return result;
+}
+
+Task<Result<void>> SourceChain::prune(std::string backup) {
+  co_return co_await with_chain([&] { return remove_and_prune(backup); });
+}
+
+Task<Result<void>> SourceChain::with_chain(std::function<Task<Result<void>>()> step) {
+  CO_TRY(const auto lock, co_await state_.chain_locks.take(copy_.key(), run_.token()));
+  auto result = co_await open_and_run(step);
+  if (chain_) co_await chain_->close();
+  chain_.reset();
+  co_return result;
+}
+
+Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<void>>()>& step) {
+  const ChainOwner owner{.cluster = state_.context.client.map().cluster, .last_loss = state_.store.last_loss()};
+  CO_TRY(chain_, co_await repository_.open_chain(&cell_, owner));
+  if (!copy_.backup.empty() && !copy_.backup.starts_with(chain_->id())) {
+    // One cause of a new chain is that the remote has lost the old one.
+    if ((co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found) set_newest({});
+  }
+  copy_.chain = chain_->id();
+  copy_.base_snapshot = chain_->head() ? chain_->head()->snapshot.name : "";
+  CO_TRY(co_await state_.store.save(copy_));
+  co_return co_await step();
+}
+
+bool SourceChain::is_committed(const BackupInfo& info) const {
+  const std::optional<BackupInfo>& head = chain_->head();
+  if (!head || copy_.damaged || head->snapshot.identity != info.snapshot.identity || head->schedule != info.schedule) {
+    return false;
+  }
+  // A user may back up an existing snapshot twice, and then expects two backups.
+  const JobRecord& job = run_.job;
+  return job.as<BackupRequest>()->snapshot.empty() ||
+         (job.attempts > 1 && head->completed_unix_ns >= job.created_unix_ns);
+}
+
+Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
+  if (is_committed(info)) {
+    info = *chain_->head();
+  } else {
+    CO_TRY(info, co_await upload(info, full));
+  }
+  const bool has_newer =
+      !copy_.damaged && copy_.backup.starts_with(info.chain) && copy_.url == run_.remote.settings.url &&
+      copy_.snapshot_unix_ns > info.snapshot.created_unix_ns && copy_.snapshot_unix_ns <= state_.now_unix_ns();
+  if (!has_newer) set_newest(info);
+  copy_.chain = info.chain;
+  copy_.base_snapshot = info.snapshot.name;
+  copy_.damaged = copy_.distrust_pending;  // damage that was found during the upload may be shared
+  copy_.last_error.clear();
+  CO_TRY(co_await state_.store.save(copy_));
+
+  auto expired = co_await expire();
+  if (expired) co_return expired;
+  co_return std::move(expired).error().with_context("the backup is complete, but the removal of older data failed");
+}
+
+Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
+  CO_TRY(Driver* const driver, state_.driver(info.source.kind));
+  if (copy_.distrust_pending) {
+    CO_TRY(co_await chain_->distrust());
+    copy_.distrust_pending = false;
+    CO_TRY(co_await state_.store.save(copy_));
+  }
+  std::set<std::string> held{info.snapshot.name};
+  if (!copy_.base_snapshot.empty()) held.insert(copy_.base_snapshot);
+  CO_TRY(co_await driver->hold(info.source, run_.job.request.remote, held, run_.token()));
+  CO_TRY(const Upload begun, co_await chain_->begin(info.snapshot, full));
+  CO_TRY(Captured captured, co_await driver->capture(info.source, info.snapshot, begun, run_.work()));
+  info.attributes = std::move(captured.attributes);
+  info.size_bytes = captured.size_bytes;
+  info.files = captured.files;
+  co_return co_await chain_->commit(std::move(info));
+}
+
+Task<Result<void>> SourceChain::expire() {
+  CO_TRY(co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
+                                           run_.job.id));
+  CO_TRY(const auto expired, co_await expired_backups());
+  if (!expired.empty()) {
+    copy_.prune_pending = true;
+    CO_TRY(co_await state_.store.save(copy_));
+    auto removed = co_await chain_->remove(expired);
+    // By the remote's clock one is still locked. The next run tries again.
+    if (removed.code() == Errc::condition_failed) co_return Result<void>();
+    if (!removed) co_return removed;
+  }
+  const bool due = std::abs(state_.now_unix_ns() - copy_.pruned_unix_ns) >= (state_.tuning.prune_grace / 24).ns;
+  if (copy_.prune_pending && due) CO_TRY(co_await prune_packs());
+  co_return Result<void>();
+}
+
+Task<Result<std::vector<std::string>>> SourceChain::expired_backups() {
+  std::vector<std::string> expired;
+  const std::string& schedule = run_.job.schedule;
+  if (schedule.empty() && copy_.source.kind != SourceKind::configuration) co_return expired;
+  CO_TRY(BackupListing listing, co_await repository_.list(copy_.chain, 0));
+  const ScheduleRecord* record = state_.find_schedule(schedule);
+  if (!schedule.empty() && record == nullptr) co_return expired;
+
+  std::vector<BackupInfo>& own = listing.backups;
+  std::erase_if(own, [&](const BackupInfo& info) { return info.schedule != schedule; });
+  std::ranges::reverse(own);
+  std::vector<int64_t> times(own.size());
+  std::ranges::transform(own, times.begin(), [](const BackupInfo& info) { return info.snapshot.created_unix_ns; });
+  const auto kept = apply_retention(record != nullptr ? record->schedule.keep : kManualConfigurations, times);
+  const std::set<std::string> in_use = state_.backups_in_use();
+  const int64_t now = earliest_unix_ns(state_.context.environment.wall);
+  for (size_t i = 0; i < own.size(); ++i) {
+    if (kept[i] || own[i].id == copy_.backup || own[i].locked_until_unix_ns > now || in_use.contains(own[i].id))
+      continue;
+    expired.push_back(own[i].id);
+  }
+  co_return expired;
+}
+
+Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
+  if (backup.empty()) co_return co_await prune_packs();
+  if (state_.backups_in_use().contains(backup)) {
+    co_return Error(Errc::condition_failed, fmt::format("a job uses backup {}; see cairn backup jobs", backup));
+  }
+  // The replacement is recorded first, so that no failure leaves a removed backup on record as the off-site copy.
+  const CopyRecord before = copy_;
+  if (copy_.backup == backup) {
+    CO_TRY(const BackupListing listing, co_await repository_.list(copy_.chain, 0));
+    set_newest({});
+    for (const BackupInfo& info : listing.backups) {
+      if (info.id != backup && info.snapshot.created_unix_ns >= copy_.snapshot_unix_ns) set_newest(info);
+    }
+  }
+  copy_.prune_pending = true;
+  CO_TRY(co_await state_.store.save(copy_));
+  auto removed = co_await chain_->remove({backup});
+  if (removed.code() == Errc::condition_failed || removed.code() == Errc::invalid_argument) {
+    copy_.backup = before.backup;
+    copy_.snapshot_unix_ns = before.snapshot_unix_ns;
+    CO_TRY(co_await state_.store.save(copy_));
+  }
+  if (!removed) co_return removed;
+
+  if (!chain_->head()) copy_.base_snapshot.clear();
+  CO_TRY(co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
+                                           run_.job.id));
+  co_return co_await prune_packs();
+}
+
+Task<Result<void>> SourceChain::prune_packs() {
+  run_.job.progress.phase = "pruning the backups of " + source_title(copy_.source);
+  CO_TRY(const PruneResult pruned, co_await chain_->prune());
+  state_.pruned_bytes[run_.job.request.remote] += pruned.deleted_bytes;
+  copy_.prune_pending = pruned.pending;
+  copy_.pruned_unix_ns = state_.now_unix_ns();
+  co_return co_await state_.store.save(copy_);
+}
+
+void SourceChain::set_newest(const BackupInfo& info) {
+  copy_.backup = info.id;
+  copy_.url = run_.remote.settings.url;
+  copy_.snapshot_unix_ns = info.snapshot.created_unix_ns;
+}
+
+Task<Result<void>> release_backup_snapshots(ManagerState& state, Source source, std::string remote, std::string base,
+                                            Id128 job) {
+  const CancelToken cancel = state.store.token();
+  CO_TRY(Driver* const driver, state.driver(source.kind));
+  const auto snapshots = co_await driver->snapshots(source, cancel);
+  if (snapshots.code() == Errc::not_found) co_return Result<void>();
+  if (!snapshots) co_return snapshots.error();
+  // This proves that no later leader has taken one of them.
+  CO_TRY(co_await state.store.confirm());
+  std::set<std::string> held;
+  if (!base.empty()) held.insert(base);
+  CO_TRY(co_await driver->hold(source, remote, held, cancel));
+  for (const Snapshot& snapshot : *snapshots) {
+    if (!snapshot_has_label(snapshot, SnapshotSet::kManualLabel, remote)) continue;
+    if (snapshot.name == base || state.snapshots_in_use(job).contains(snapshot.name)) continue;
+    auto removed = co_await driver->remove_snapshot(source, snapshot.name, cancel);
+    if (!removed && removed.code() != Errc::condition_failed) co_return removed;
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,49 @@
+// SourceChain: one job's changes to the chain of one source, and to the CopyRecord that mirrors it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "backup/jobs/job_run.h"
+
+namespace cairn::backup {
+
+class SourceChain {
+ public:
+  SourceChain(JobRun& run, Repository& repository, const Source& source);
+
+  // Each locks, opens and closes the chain. An instance serves one call.
+  //
+  // Sets `info.id` once the backup is committed, even if the removal of older ones then fails.
+  Task<Result<void>> back_up(BackupInfo& info, bool full);
+  // First removes `backup`, unless that is empty.
+  Task<Result<void>> prune(std::string backup);
+
+ private:
+  Task<Result<void>> with_chain(std::function<Task<Result<void>>()> step);
+  Task<Result<void>> open_and_run(const std::function<Task<Result<void>>()>& step);
+  Task<Result<void>> upload_and_expire(BackupInfo& info, bool full);
+  bool is_committed(const BackupInfo& info) const;
+  Task<Result<BackupInfo>> upload(BackupInfo info, bool full);
+  Task<Result<void>> expire();
+  Task<Result<std::vector<std::string>>> expired_backups();
+  Task<Result<void>> remove_and_prune(std::string backup);
+  Task<Result<void>> prune_packs();
+  void set_newest(const BackupInfo& info);
+
+  JobRun& run_;
+  ManagerState& state_;
+  Repository& repository_;
+  CopyRecord& copy_;
+  FencedCell cell_;
+  std::unique_ptr<Chain> chain_;
+};
+
+// Lets the remote hold only `base`, and removes the other snapshots that were taken for manual backups to it, unless a
+// job other than `job` needs them. The caller has the chain's lock. Succeeds if the source is gone.
+Task<Result<void>> release_backup_snapshots(ManagerState& state, Source source, std::string remote, std::string base,
+                                            Id128 job);
+
+}  // namespace cairn::backup

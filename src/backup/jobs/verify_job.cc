@@ -1,0 +1,71 @@
+// Reads a backup back, and records whether it is damaged.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "backup/files/file_backup.h"
+#include "backup/jobs/job_run.h"
+#include "backup/volumes/volume_backup.h"
+
+namespace cairn::backup {
+namespace {
+
+Task<std::string> describe_damaged_keys(OpenBackup& backup, KeyRange keys) {
+  if (!keys.end.empty() && keys.begin == keys.end) co_return "only the list of its packs, which pruning needs";
+  if (backup.info.source.kind == SourceKind::volume) co_return describe_volume_keys(backup.info, keys);
+  if (backup.info.source.kind == SourceKind::file_system) co_return co_await describe_file_keys(&backup, keys);
+  co_return "the configuration";
+}
+
+Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std::string id) {
+  CO_TRY(OpenBackup backup, co_await repository.open_backup(id));
+  const Source& source = backup.info.source;
+  run.job.progress.phase = "verifying " + source_title(source);
+  CO_TRY(const Verification found, co_await repository.verify(id));
+  if (found.damaged == 0) co_return Result<void>();
+  std::string first;
+  for (const Damage& damage : found.damage) {
+    const std::string affected = co_await describe_damaged_keys(backup, damage.keys);
+    const std::string message = fmt::format("{}; this affects {}", damage.cause, affected);
+    if (first.empty()) first = message;
+    run.job.items.push_back(
+        {.kind = job_item_kind(source.kind), .name = source.name, .backup = id, .state = "failed", .message = message});
+  }
+  co_return Error(Errc::corrupt, fmt::format("backup {} of {} is damaged: {}", id, source_title(source), first));
+}
+
+}  // namespace
+
+Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::string backup) {
+  const size_t reported = run.job.items.size();
+  auto result = co_await report_backup_damage(run, repository, backup);
+  if (result.code() == Errc::corrupt && run.job.items.size() == reported) {
+    run.job.items.push_back({.kind = "backup",
+                             .name = backup,
+                             .backup = backup,
+                             .state = "failed",
+                             .message = job_error_text(result.error())});
+  }
+  CopyRecord* copy = run.state.find_copy(run.remote.id, backup);
+  if (copy == nullptr || run.job.request.as_of_unix_ns != 0) co_return result;
+  const bool is_newest = copy->backup == backup;
+  if (result.code() == Errc::corrupt || (is_newest && result.code() == Errc::not_found)) {
+    // Later backups may share the damaged packs.
+    copy->damaged = copy->distrust_pending = true;
+    copy->last_error = job_error_text(result.error());
+  } else if (result && is_newest) {
+    if (std::exchange(copy->damaged, false)) copy->last_error.clear();
+    copy->verified_unix_ns = run.state.now_unix_ns();
+  }
+  CO_TRY(co_await run.state.store.save(*copy));
+  co_return result;
+}
+
+Task<Result<void>> run_job(JobRun& run, VerifyRequest request) {
+  CO_TRY(const auto slot, co_await run.begin());
+  CO_TRY(const auto repository, co_await run.connect(run.token()));
+  run.job.items.clear();
+  co_return co_await verify_for_job(run, *repository, request.backup);
+}
+
+}  // namespace cairn::backup

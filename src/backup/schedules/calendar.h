@@ -1,0 +1,32 @@
+// The rules of schedules, without I/O. Slots are multiples of the interval since 1970, in UTC.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "backup/jobs/records.h"
+#include "backup/schedules/schedule.h"
+#include "base/status.h"
+#include "base/time.h"
+
+namespace cairn::backup {
+
+// Errors: invalid_argument.
+Result<void> validate_schedule(const Schedule& schedule);
+bool selects_nothing(const Selection& selection);
+bool selects_source(const Selection& selection, const Source& source);
+
+int64_t schedule_slot(const Schedule& schedule, int64_t unix_ns);
+// The first slot that has not run. Of the missed ones, only the latest counts.
+int64_t next_schedule_slot(const ScheduleRecord& record, int64_t now_unix_ns);
+// "NAME-20270101t150000z"
+std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns);
+// Whether a success at that time is too long ago.
+bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns);
+
+// Takes the times newest first, and says for each whether it stays. Weeks begin on Monday.
+std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t> unix_ns);
+
+}  // namespace cairn::backup

@@ -1,0 +1,168 @@
+#include "backup/schedules/scheduler.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/schedules/calendar.h"
+#include "backup/schedules/snapshot_set.h"
+#include "base/printable.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr size_t kMaxSchedules = 1000;
+
+JobRecord job_of_schedule(const Schedule& schedule) {
+  JobRecord job;
+  job.request = {.remote = schedule.remote,
+                 .what = BackupRequest{.selection = schedule.selection, .group = schedule.group}};
+  job.schedule = schedule.name;
+  return job;
+}
+
+}  // namespace
+
+Result<ScheduleRecord*> Scheduler::find(const std::string& name) {
+  if (ScheduleRecord* record = state_.find_schedule(name)) return record;
+  return Error(Errc::not_found,
+               fmt::format("there is no schedule {}; cairn schedule list shows them", printable(name)));
+}
+
+Task<Result<void>> Scheduler::check(const Schedule& schedule, Selection new_names) {
+  CO_TRY(state_.store.check_format());
+  CO_TRY(validate_schedule(schedule));
+  CO_TRY(JobQueue::check_size(job_of_schedule(schedule).request));
+  // A restored schedule is paused, and may come back before what it names.
+  if (schedule.paused) co_return Result<void>();
+  if (!schedule.remote.empty()) {
+    CO_TRY(co_await find_backup_remote(state_.context, schedule.remote, state_.store.token()));
+  }
+  SnapshotSet named(state_, state_.store.token());
+  co_await named.select({.volumes = new_names.volumes, .file_systems = new_names.file_systems});
+  co_return named.status();
+}
+
+Task<Result<void>> Scheduler::create(Schedule schedule) {
+  if (state_.schedules.contains(schedule.name)) {
+    co_return Error(Errc::already_exists, fmt::format("schedule {} already exists", schedule.name));
+  }
+  if (state_.schedules.size() >= kMaxSchedules) {
+    co_return Error(Errc::too_large, fmt::format("the limit is {} schedules: select sources by label", kMaxSchedules));
+  }
+  CO_TRY(co_await check(schedule, schedule.selection));
+  const ScheduleRecord record{.schedule = schedule, .active_since_unix_ns = state_.now_unix_ns()};
+  CO_TRY(co_await state_.store.save(record));
+  state_.schedules.emplace(schedule.name, record);
+  tick();
+  co_return Result<void>();
+}
+
+Task<Result<void>> Scheduler::update(Schedule schedule) {
+  CO_TRY(ScheduleRecord* const record, find(schedule.name));
+  const Schedule old = record->schedule;
+  Selection added = schedule.selection;
+  for (const std::string& name : old.selection.volumes) std::erase(added.volumes, name);
+  for (const std::string& name : old.selection.file_systems) std::erase(added.file_systems, name);
+  CO_TRY(co_await check(schedule, added));
+
+  if (old.paused || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
+  if (old.remote != schedule.remote) {
+    record->backup_error.clear();
+    record->last_success_unix_ns = 0;
+  }
+  record->retries = 0;
+  record->schedule = std::move(schedule);
+  co_return co_await state_.store.save(*record);
+}
+
+Task<Result<void>> Scheduler::remove(std::string name) {
+  CO_TRY(const ScheduleRecord* const record, find(name));
+  const std::string key = record->key();
+  state_.schedules.erase(name);
+  co_return co_await state_.store.write({FencedStore::erase(key)});
+}
+
+Task<Result<Job>> Scheduler::run_now(std::string name) {
+  CO_TRY(const ScheduleRecord* const record, find(name));
+  JobRecord job = job_of_schedule(record->schedule);
+  // The suffix keeps it from reusing an earlier snapshot of the same second.
+  job.snapshot = fmt::format("{}-{:06x}", scheduled_snapshot_name(name, state_.now_unix_ns()),
+                             state_.context.environment.secrets.below(uint64_t{1} << 24));
+  co_return co_await queue_.add(std::move(job));
+}
+
+std::vector<ScheduleStatus> Scheduler::statuses() const {
+  std::vector<ScheduleStatus> all;
+  all.reserve(state_.schedules.size());
+  for (const auto& [name, record] : state_.schedules) {
+    all.push_back({.schedule = record.schedule,
+                   .last_run_unix_ns = record.last_run_unix_ns,
+                   .last_success_unix_ns = record.last_success_unix_ns,
+                   .next_run_unix_ns = record.schedule.paused ? 0 : next_schedule_slot(record, state_.now_unix_ns()),
+                   .last_error = record.last_error()});
+  }
+  return all;
+}
+
+// A short outage must not cost a daily schedule a whole day.
+bool Scheduler::is_retry_due(const ScheduleRecord& record) const {
+  const Duration first = record.snapshot_error.empty() ? state_.tuning.retry_timeout * 5 : state_.tuning.tick * 10;
+  const Duration pause = first * (int64_t{1} << std::min(record.retries, 10U));
+  if (record.last_error().empty() || state_.now_unix_ns() - record.last_run_unix_ns < pause.ns) return false;
+  return !record.snapshot_error.empty() || std::ranges::none_of(state_.jobs, [&](const auto& entry) {
+    return !entry.second.finished() && entry.second.schedule == record.schedule.name;
+  });
+}
+
+void Scheduler::tick() {
+  const int64_t now = state_.now_unix_ns();
+  for (const auto& [name, record] : state_.schedules) {
+    if (record.schedule.paused || running_.contains(name)) continue;
+    if (const int64_t slot = next_schedule_slot(record, now); slot <= now) {
+      scope_.spawn(&Scheduler::run, this, record.schedule, slot);
+    } else if (is_retry_due(record)) {
+      scope_.spawn(&Scheduler::run, this, record.schedule, record.last_slot_unix_ns);
+    }
+  }
+}
+
+Task<void> Scheduler::run(Schedule schedule, int64_t slot_unix_ns) {
+  running_.insert(schedule.name);
+  // After an error the slot is still due.
+  (void)co_await run_slot(schedule, slot_unix_ns);
+  running_.erase(schedule.name);
+}
+
+Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_unix_ns) {
+  CO_TRY(co_await state_.store.confirm());
+  const std::string name = scheduled_snapshot_name(schedule.name, slot_unix_ns);
+  SnapshotSet snapshots(state_, state_.store.token());
+  co_await snapshots.select(schedule.selection);
+  co_await snapshots.take(name, {{SnapshotSet::kScheduleLabel, schedule.name}}, schedule.group);
+  if (!state_.still_leads()) co_return FencedStore::not_leading();
+  Result<void> status = snapshots.status();
+
+  CO_TRY(ScheduleRecord * record, find(schedule.name));
+  if (record->schedule.remote != schedule.remote) co_return Error(Errc::cancelled);
+  if (!schedule.remote.empty()) {
+    JobRecord job = job_of_schedule(schedule);
+    job.automatic = true;
+    job.snapshot = name;
+    if (!status) job.snapshot_error = job_error_text(status.error());
+    CO_TRY(co_await queue_.add_scheduled(std::move(job)));
+  }
+  if (auto pruned = co_await snapshots.prune(schedule.name); status) status = std::move(pruned);
+  if (!state_.still_leads()) co_return FencedStore::not_leading();
+
+  CO_TRY(record, find(schedule.name));
+  record->retries = record->last_slot_unix_ns == slot_unix_ns ? record->retries + 1 : 0;
+  record->last_slot_unix_ns = slot_unix_ns;
+  record->last_run_unix_ns = state_.now_unix_ns();
+  record->snapshot_error = status ? "" : job_error_text(status.error());
+  if (status && record->schedule.remote.empty()) record->last_success_unix_ns = record->last_run_unix_ns;
+  co_return co_await state_.store.save(*record);
+}
+
+}  // namespace cairn::backup

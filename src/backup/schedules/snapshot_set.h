@@ -1,0 +1,48 @@
+// SnapshotSet: the snapshots of one name for a selection. A source that fails does not stop the others.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "backup/jobs/manager_state.h"
+
+namespace cairn::backup {
+
+class SnapshotSet {
+ public:
+  static constexpr const char* kScheduleLabel = "cairn/schedule";
+  static constexpr const char* kManualLabel = "cairn/backup";
+
+  struct Member {
+    Source source{};
+    Snapshot snapshot{};
+    Result<void> status{};  // later steps skip a member that has failed
+  };
+
+  SnapshotSet(ManagerState& state, CancelToken cancel) : state_(state), cancel_(cancel) {}
+
+  // An unknown name, or a kind that cannot be listed, becomes a failed member.
+  Task<void> select(Selection selection);
+  // Can be repeated.
+  Task<void> take(std::string name, ResourceLabels labels, bool group);
+  // Uses existing snapshots. With a schedule, it drops the sources for which that has not taken one.
+  Task<void> find(std::string name, std::string schedule);
+  // Applies the schedule's retention to the sources that have their new snapshot.
+  Task<Result<void>> prune(std::string schedule);
+
+  std::vector<Member>& members() { return members_; }
+  // The first failure, with the number of the others.
+  Result<void> status() const;
+
+ private:
+  Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
+  Task<Result<void>> prune_source(const Member& member, std::string schedule);
+
+  ManagerState& state_;
+  const CancelToken cancel_;
+  std::vector<Member> members_;
+};
+
+bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const std::string& value);
+
+}  // namespace cairn::backup

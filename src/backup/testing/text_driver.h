@@ -1,0 +1,95 @@
+// TextDriver: sources whose whole content is one short text, for tests of the manager.
+//
+// Fault model: snapshots of one source can fail; captures and restores can be slow; restores can fail halfway.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backup/driver.h"
+
+namespace cairn::backup {
+
+struct TextDriver final : Driver {
+  struct Item {
+    Id128 id{};
+    std::string text{};
+    std::vector<Snapshot> snapshots{};
+    std::set<std::string> held{};  // by the only remote
+    bool broken = false;
+  };
+
+  TextDriver(Loop& on, const WallClock& clock) : loop(on), wall(clock) {}
+  void add(const std::string& name, const std::string& text) { items[name] = {Id128::random(loop.rng()), text}; }
+
+  Task<Result<std::vector<Source>>> list(CancelToken /*cancel*/) override {
+    std::vector<Source> sources;
+    sources.reserve(items.size());
+    for (const auto& [name, item] : items) sources.push_back({.id = item.id, .name = name});
+    co_return sources;
+  }
+  Task<Result<std::vector<Snapshot>>> snapshots(Source source, CancelToken /*cancel*/) override {
+    co_return items.at(source.name).snapshots;
+  }
+  Task<Result<std::vector<Snapshot>>> snapshot(std::vector<Source> sources, std::string name, ResourceLabels labels,
+                                               CancelToken /*cancel*/) override {
+    std::vector<Snapshot> taken;
+    for (const Source& source : sources) {
+      Item& item = items.at(source.name);
+      if (item.broken) co_return Error(Errc::io_error, "its device has failed");
+      if (std::ranges::count(item.snapshots, name, &Snapshot::name) == 0) {
+        item.snapshots.push_back({name, std::to_string(frozen.size()), wall.unix_ns(), labels});
+        frozen[item.snapshots.back().identity] = item.text;
+      }
+      taken.push_back(*std::ranges::find(item.snapshots, name, &Snapshot::name));
+    }
+    co_return taken;
+  }
+  Task<Result<void>> remove_snapshot(Source source, std::string name, CancelToken /*cancel*/) override {
+    Item& item = items.at(source.name);
+    if (item.held.contains(name)) co_return Error(Errc::condition_failed);
+    std::erase_if(item.snapshots, [&](const Snapshot& one) { return one.name == name; });
+    co_return Result<void>();
+  }
+  Task<Result<void>> hold(Source source, std::string /*holder*/, std::set<std::string> names,
+                          CancelToken /*cancel*/) override {
+    items.at(source.name).held = names;
+    co_return Result<void>();
+  }
+
+  Task<Result<Captured>> capture(Source /*source*/, Snapshot snapshot, Upload upload, Work work) override {
+    CO_TRY(co_await loop.sleep(delay, work.cancel));
+    CO_TRY(co_await upload.tree->put("text", "", frozen.at(snapshot.identity)));
+    co_return Captured();
+  }
+  Task<Result<void>> restore(Restore restore, Work work) override {
+    staged.try_emplace(work.job);
+    CO_TRY(co_await loop.sleep(delay, work.cancel));
+    if (restore_error != Errc::ok) co_return Error(restore_error);
+    const auto cursor = restore.backup->tree->scan({.with_data = true});
+    CO_TRY(const auto entries, co_await cursor->next());
+    staged[work.job] = entries.at(0).data;
+    co_return Result<void>();
+  }
+  Task<Result<void>> publish(RestoreTarget target, Work work) override {
+    if (const auto copy = staged.extract(work.job)) add(target.name, copy.mapped());
+    co_return Result<void>();
+  }
+  Task<Result<void>> discard(RestoreTarget /*target*/, Work work) override {
+    staged.erase(work.job);
+    co_return Result<void>();
+  }
+
+  Loop& loop;
+  const WallClock& wall;
+  std::map<std::string, Item> items;
+  std::map<std::string, std::string> frozen;  // by snapshot identity
+  std::map<Id128, std::string> staged;        // by job
+  Duration delay;
+  Errc restore_error = Errc::ok;
+};
+
+}  // namespace cairn::backup
