@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "admin/configuration_backup.h"
 #include "node/network/listen_error.h"
 
 namespace cairn::node {
@@ -21,13 +22,14 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
     : node_(node),
       address_(context.address),
       view_(node, context.settings, context.started, context.devices, context.cluster, context.volumes.manager(),
-            context.smb.server(), stopping_.token()),
+            context.smb.server(), context.backups.manager(), stopping_.token()),
       relay_(part.storage(), part.registry(), part.keys(), node.id()),
-      api_({view_, part.storage().objects(), part.reactor(), node.wall_clock, part.rng(), part.storage().client(),
-            &context.volumes, &part.storage().files(), [&nfs = context.nfs] { return nfs.address(); },
-            [&nfs = context.nfs](Address address) { return nfs.check_floating_address(address); }, &relay_,
-            &context.monitor, stopping_.token()},
-           node.directory.admin_token()),
+      api_context_({view_, part.storage().objects(), part.reactor(), node.wall_clock, part.rng(),
+                    part.storage().client(), &context.volumes, &part.storage().files(),
+                    [&nfs = context.nfs] { return nfs.address(); },
+                    [&nfs = context.nfs](Address address) { return nfs.check_floating_address(address); }, &relay_,
+                    &context.monitor, stopping_.token(), &context.backups.manager(), &part.remotes()}),
+      api_(api_context_, node.directory.admin_token()),
       console_({.api = api_,
                 .rng = part.rng(),
                 .assets = admin::console_assets(),
@@ -37,7 +39,10 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
                 .s3_public_host = node.settings.s3_public_hosts.empty() ? "" : node.settings.s3_public_hosts.front()}),
       handler_(api_, console_),
       front_(part.reactor(), http::Server::Context{part.reactor(), part.pool(), part.registry(), node.wall_clock},
-             admin_http_options(), handler_) {
+             admin_http_options(), handler_),
+      configuration_(admin::make_configuration_driver(context.backups.manager().environment(), api_context_)),
+      restorer_(admin::make_cluster_restorer(context.backups.manager().environment(), api_context_)) {
+  context.backups.set_configuration(*configuration_, *restorer_);
   context.web.front_of(part).share_certificate_with(front_.server());
   context.volumes.handle_forwarded_with([this](std::string bytes) { return api_.answer_forwarded(std::move(bytes)); });
 }

@@ -7,6 +7,7 @@
 #include "admin/http_handler.h"
 #include "node/admin/admin_relay.h"
 #include "node/admin/admin_view.h"
+#include "node/backup/backup_service.h"
 #include "node/file/nfs_service.h"
 #include "node/file/smb_service.h"
 #include "node/network/front.h"
@@ -31,6 +32,7 @@ class AdminService final : public NodeService {
     WebService& web;
     NfsService& nfs;
     SmbService& smb;
+    BackupService& backups;
     admin::Monitor& monitor;
   };
   explicit AdminService(const Context& context) : AdminService(context, context.node, context.node.parts.first()) {}
@@ -48,10 +50,13 @@ class AdminService final : public NodeService {
   Scope stopping_{node_.home()};  // its token is that of the requests
   AdminView view_;
   AdminRelay relay_;
+  const admin::Api::Context api_context_;
   admin::Api api_;
   admin::Console console_;
   admin::HttpHandler handler_;
   Front<http::Server> front_;
+  std::unique_ptr<backup::Driver> configuration_;
+  std::unique_ptr<backup::ClusterRestorer> restorer_;
 };
 
 }  // namespace cairn::node

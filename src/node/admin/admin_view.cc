@@ -112,7 +112,8 @@ void add_scrub_status(StorageNode& storage, admin::ScrubReport& report, std::vec
 }  // namespace
 
 AdminView::AdminView(const NodeContext& node, const Settings& settings, Time started, DeviceKeeper& devices,
-                     ClusterAgent& cluster, block::VolumeManager& volumes, smb::Server& smb, CancelToken cancel)
+                     ClusterAgent& cluster, block::VolumeManager& volumes, smb::Server& smb,
+                     const backup::BackupManager& backups, CancelToken cancel)
     : node_(node),
       settings_(settings),
       started_(started),
@@ -120,6 +121,7 @@ AdminView::AdminView(const NodeContext& node, const Settings& settings, Time sta
       cluster_(cluster),
       volumes_(volumes),
       smb_(smb),
+      backups_(backups),
       cancel_(cancel),
       metrics_(fmt::format("version=\"{}\",cluster=\"{}\"", build_version(),
                            node.directory.identity().cluster_id.to_string())) {}
@@ -195,7 +197,8 @@ std::string AdminView::metrics() {
     sources.push_back({&part->registry(), "reactor=\"" + std::to_string(part->index()) + "\""});
   }
   devices_.add_metrics(sources);
-  return metrics_page(sources, node_.settings.metrics_labels, node_.directory.identity().sums_metrics);
+  return metrics_page(sources, node_.settings.metrics_labels, node_.directory.identity().sums_metrics) +
+         backups_.metrics();
 }
 
 uint64_t AdminView::uptime_seconds() const {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "admin/node_view.h"
+#include "backup/backup_manager.h"
 #include "node/cluster/agent.h"
 #include "node/devices/device_keeper.h"
 #include "node/monitoring/process_metrics.h"
@@ -18,7 +19,8 @@ class AdminView final : public admin::NodeView {
  public:
   // `started`: when the process began, by the SystemClock.
   AdminView(const NodeContext& node, const Settings& settings, Time started, DeviceKeeper& devices,
-            ClusterAgent& cluster, block::VolumeManager& volumes, smb::Server& smb, CancelToken cancel);
+            ClusterAgent& cluster, block::VolumeManager& volumes, smb::Server& smb,
+            const backup::BackupManager& backups, CancelToken cancel);
 
   Task<Result<admin::NodeStatus>> status() override;
   std::vector<admin::ConfigRow> config() const override;
@@ -62,6 +64,7 @@ class AdminView final : public admin::NodeView {
   ClusterAgent& cluster_;
   block::VolumeManager& volumes_;
   smb::Server& smb_;
+  const backup::BackupManager& backups_;
   const CancelToken cancel_;
   SystemClock clock_;
   ProcessMetrics metrics_;

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "node/admin/admin_service.h"
+#include "node/backup/backup_service.h"
 #include "node/cluster/agent.h"
 #include "node/devices/device_keeper.h"
 #include "node/devices/device_set.h"
@@ -34,10 +35,11 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());
   auto& smb = services.add<SmbService>(node, cluster, ports_.smb, ports_.srpc.address());
   auto& nfs = services.add<NfsService>(node, ports_.nfs, smb);
+  auto& backups = services.add<BackupService>(node, cluster, volumes);
 
   auto& monitor = services.add<LoadMonitor>(node, volumes, web);
   services.add<AdminService>(AdminService::Context{node, line_.settings, started_, ports_.admin.address(), keeper,
-                                                   cluster, volumes, web, nfs, smb, monitor});
+                                                   cluster, volumes, web, nfs, smb, backups, monitor});
 }
 
 }  // namespace cairn::node

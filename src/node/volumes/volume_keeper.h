@@ -47,6 +47,9 @@ class VolumeKeeper final : public NodeService,
   Task<void> close() override;
 
   block::VolumeManager& manager() { return manager_; }
+  block::VolumeHost& first_host() { return reactors_.first().host(); }
+  // Whether this node's manager accepts changes.
+  bool is_managing() const { return running_ && (in_cluster_ ? election_.managing() : manager_.known().has_value()); }
 
   bool forwards() const override { return in_cluster_; }
   Task<Result<std::string>> forward(std::string request, bool read_only) override {

@@ -1,0 +1,86 @@
+#include "node/backup/backup_service.h"
+
+#include <sched.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "backup/files/file_backup.h"
+#include "backup/volumes/volume_backup.h"
+#include "node/cluster/agent.h"
+#include "node/volumes/volume_keeper.h"
+#include "reactor/offload_start.h"
+
+namespace cairn::node {
+namespace {
+
+// Its threads start with the first backup, and give way to the reactors.
+class BackgroundExecutor final : public backup::Executor {
+ public:
+  explicit BackgroundExecutor(const NodeContext& node) : node_(node) {
+    (void)sched_getaffinity(0, sizeof cpus_, &cpus_);
+  }
+
+  Task<void> run(std::function<void()> work) override {
+    if (!start_offload_pool(pool_, "backup", std::clamp<size_t>(node_.machine.cores / 2, 2, 8))) {
+      // The process is at its task limit.
+      co_await offload(node_.helpers, node_.home(), std::move(work));
+      co_return;
+    }
+    co_await offload(*pool_, node_.home(), [&] {
+      prepare_thread();
+      work();
+    });
+  }
+
+ private:
+  static constexpr int kNice = 10;
+
+  void prepare_thread() const {
+    thread_local bool prepared = false;  // cairn-allow(global): it describes the thread itself
+    if (std::exchange(prepared, true)) return;
+    // On Linux both affect only this thread. It has inherited the CPUs of reactor 0, which may be pinned.
+    (void)sched_setaffinity(0, sizeof cpus_, &cpus_);
+    (void)setpriority(PRIO_PROCESS, 0, std::max(getpriority(PRIO_PROCESS, 0), kNice));
+  }
+
+  const NodeContext& node_;
+  cpu_set_t cpus_{};
+  std::optional<OffloadPool> pool_;
+};
+
+}  // namespace
+
+BackupService::BackupService(const NodeContext& node, ClusterAgent& cluster, VolumeKeeper& volumes)
+    : executor_(std::make_unique<BackgroundExecutor>(node)) {
+  Part& part = node.parts.first();
+  const backup::Environment environment{node.home(), node.wall_clock, part.rng(), *executor_};
+  manager_ = backup::BackupManager::create(
+      {.environment = environment, .client = part.storage().client(), .remotes = part.remotes(), .leads = [&volumes] {
+         return volumes.is_managing();
+       }});
+  volumes_ = backup::make_volume_driver(
+      environment, {volumes.manager(), volumes.first_host(), part.storage().client(), part.pool()});
+  files_ = backup::make_file_driver(environment, part.storage().files());
+  cluster.add_health_source([this](cluster::NodeReport& report) {
+    for (Alarm& alarm : manager_->alarms()) report.alarms.push_back(std::move(alarm));
+  });
+}
+
+void BackupService::set_configuration(backup::Driver& driver, backup::ClusterRestorer& restorer) {
+  configuration_ = &driver;
+  restorer_ = &restorer;
+}
+
+Task<Result<void>> BackupService::start() {
+  ASSERT(configuration_ != nullptr);
+  manager_->start({{backup::SourceKind::volume, volumes_.get()},
+                   {backup::SourceKind::file_system, files_.get()},
+                   {backup::SourceKind::configuration, configuration_}},
+                  restorer_);
+  co_return Result<void>();
+}
+
+}  // namespace cairn::node
