@@ -51,6 +51,9 @@ class GuestOrder {
   }
   // A guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
   void offer(GuestTicket from, GuestTicket to);
+  // The next sync_offer() stores it.
+  void set_offer_open(bool is_open) { is_offer_open_ = is_open; }
+  GuestTicket last() const { return record_.last; }
   bool is_offered() const { return is_offered_; }
   bool is_offered_to(GuestTicket ticket) const {
     if (unstored_offer_ && unstored_offer_->from == ticket) return true;
@@ -80,6 +83,7 @@ class GuestOrder {
   Record record_;
   GuestTicket issued_;
   bool is_offered_ = false;
+  bool is_offer_open_ = false;
   bool is_superseded_ = false;
   std::optional<HandoverOffer> unstored_offer_;
   Semaphore claiming_;

@@ -34,6 +34,9 @@ struct Guest {
   }
 };
 
+// Scans the catalog only if the volume no longer has that name. Errors: not_found, and those of the client.
+Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, std::string name, CancelToken cancel);
+
 class GuestSession {
  public:
   GuestSession(DirectSession::Context context, DirectClient own);
@@ -68,6 +71,10 @@ class GuestSession {
   bool can_offer(GuestTicket from) const { return session_ && can_migrate() && order().can_offer(from); }
   // The guest has stopped its queues, and no request is in flight.
   void offer(GuestTicket from, GuestTicket to);
+  // A guest that migrates while its disk is reset has no rings to match an offer. So for some minutes after the front
+  // end has left, the offer is open to a new guest of any daemon. No request is in flight at either call.
+  void on_connect();
+  void on_disconnect(bool has_started_disk);
 
  private:
   GuestOrder& order() const { return *session_->guests(); }
@@ -89,6 +96,7 @@ class GuestSession {
   Semaphore lock_;
   Event may_be_offered_;
   Time polls_fast_until_{};
+  std::optional<Time> disconnected_at_;
   Scope scope_;
 };
 

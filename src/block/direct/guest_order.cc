@@ -29,7 +29,10 @@ Task<Result<void>> GuestOrder::open(std::optional<DirectClient> predecessor, Can
   return update(
       [this, predecessor = std::move(predecessor)](Record& record) {
         // A successor that is still alive asks again.
-        if (record.offer) record.offer->successor = {};
+        if (record.offer) {
+          record.offer->successor = {};
+          record.offer->is_open = false;
+        }
         if (!predecessor || record.covers(*predecessor)) return;
         record.offer.reset();
         // The predecessor has left no record, as daemons of earlier releases do, and may have had a guest.
@@ -82,7 +85,8 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
   const Turn turn(claiming_);
   const std::optional<HandoverOffer> added = unstored_offer_;
-  const Edit add = [added](Record& record) {
+  const Edit add = [this, added](Record& record) {
+    if (record.offer) record.offer->is_open = is_offer_open_;
     if (!added) return;
     // A guest that has not used the volume claims it in the same commit.
     if (record.last < added->from) record = {.last = added->from, .offer_serial = record.offer_serial};

@@ -14,9 +14,10 @@ namespace cairn::block {
 // Invariant: while it exists, no request has started since the guest `from` stopped its queues.
 struct HandoverOffer {
   GuestTicket from{};
-  GuestTicket to{};   // the provisional ticket of a migrated copy of that guest
-  Id128 source{};     // the daemon that has made the offer
-  Id128 successor{};  // the daemon that asks for the volume; zero: none
+  GuestTicket to{};      // the provisional ticket of a migrated copy of that guest
+  Id128 source{};        // the daemon that has made the offer
+  Id128 successor{};     // the daemon that asks for the volume; zero: none
+  bool is_open = false;  // The source's front end has exited, so a new guest may ask for the volume too.
 };
 
 struct GuestRecord {

@@ -17,11 +17,26 @@ constexpr Duration kFastHandoverPollTime = seconds(3);
 constexpr Duration kSlowHandoverPoll = milliseconds(500);
 // The source stores its offer after its queues have stopped, and may have to rejoin first.
 constexpr Duration kHandoverTimeout = seconds(30);
+// A front end that is alive has reconnected by then.
+constexpr Duration kOpenOfferDelay = seconds(3);
+// Enough for a boot. It ends, since an outdated guest that wakes from a suspend looks new too.
+constexpr Duration kOpenOfferTime = seconds(300);
 constexpr Duration kLastOfferTimeout = seconds(2);
 constexpr Duration kStandbyRefreshTimeout = seconds(2);
 constexpr Duration kDeletedVolumePoll = seconds(60);
 
-// Scans the catalog only if the volume no longer has that name.
+Error no_matching_offer() { return {Errc::condition_failed, "the volume is not offered to this guest"}; }
+
+Error not_handed_over() {
+  return {
+      Errc::permission_denied,
+      "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
+      "rolled back or attached to a target, another guest or daemon has it, or the source's daemon was down: quit this "
+      "QEMU, then resume the source's guest if there is one, or else stop the other daemon and boot the guest again"};
+}
+
+}  // namespace
+
 Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, std::string name, CancelToken cancel) {
   const std::string key = VolumeRecord{.name = std::move(name)}.key();
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, {.cancel = cancel}));
@@ -40,18 +55,6 @@ Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, 
     range.begin = page.items.back().key + '\0';
   }
 }
-
-Error no_matching_offer() { return {Errc::condition_failed, "the volume is not offered to this guest"}; }
-
-Error not_handed_over() {
-  return {
-      Errc::permission_denied,
-      "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
-      "rolled back or attached to a target, another guest uses it, or the source's daemon was down: quit this QEMU, "
-      "then boot the guest again, or resume the source's guest if there is one"};
-}
-
-}  // namespace
 
 GuestSession::GuestSession(DirectSession::Context context, DirectClient own)
     : context_(std::move(context)),
@@ -143,7 +146,8 @@ Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
 Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
   GuestRecord record = loaded.record;
-  if (record.is_offered_to(ticket)) {
+  const bool is_open = record.offer && record.offer->is_open && ticket == GuestTicket::pending();
+  if (is_open || record.is_offered_to(ticket)) {
     record.offer->successor = own_.identity;
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
   } else if (ticket.is_migrated()) {
@@ -185,6 +189,20 @@ void GuestSession::offer(GuestTicket from, GuestTicket to) {
   order().offer(from, to);
   polls_fast_until_ = context_.loop.now() + kFastHandoverPollTime;
   may_be_offered_.set();
+}
+
+void GuestSession::on_connect() {
+  disconnected_at_.reset();
+  if (session_) order().set_offer_open(false);
+}
+
+void GuestSession::on_disconnect(bool has_started_disk) {
+  if (!session_) return;
+  disconnected_at_ = context_.loop.now();
+  // No stop has made an offer. This one replaces no guest, and its digest is that of no copy.
+  if (!has_started_disk && !session_->has_ended() && can_offer(order().last())) {
+    offer(order().last(), GuestTicket::migrated(static_cast<uint32_t>(context_.loop.rng().next())));
+  }
 }
 
 Task<bool> GuestSession::release_if_superseded() {
@@ -232,7 +250,11 @@ Task<void> GuestSession::watch_offers() {
     }
     if (co_await lock_.take(1, token)) {
       const Turn turn(lock_);
-      if (session_) (void)co_await order().sync_offer(token);
+      if (session_) {
+        const Duration alone = loop.now() - disconnected_at_.value_or(loop.now());
+        order().set_offer_open(alone > kOpenOfferDelay && alone < kOpenOfferTime);
+        (void)co_await order().sync_offer(token);
+      }
       (void)co_await release_if_superseded();
     }
     Deadline next(loop, loop.now() + (loop.now() < polls_fast_until_ ? kFastHandoverPoll : kSlowHandoverPoll), token);

@@ -169,18 +169,21 @@ Result<void> Control::start_queue(uint32_t index, Fd kick) {
   Disk& disk = device_.disk();
   // QEMU doesn't migrate the in-flight log, and `loadvm` discards it. Such a guest's memory may be older than the
   // volume, so it loses its ticket and must match an offer. That comes first, since the start updates the log.
-  if (disk.guests() != nullptr && device_.is_restored(index, has_new_log_.test(index))) {
+  if (disk.guests() != nullptr && device_.is_restored(index)) {
     TRY(disk.guest().replace_ticket(block::GuestTicket::migrated(0)));
   }
-  has_new_log_.reset(index);
   device_.start(index, std::move(kick));
   if (disk.guests() == nullptr) return {};
   const bool resumes = started_queues_.test(index);
   started_queues_.set(index);
-  const bool is_undecided = disk.ticket().is_migrated() || disk.ticket() == block::GuestTicket::pending();
-  if (is_undecided && device_.has_been_used(index)) TRY(disk.guest().replace_ticket(device_.migration_ticket()));
-  // Otherwise the front end has reconnected, and its guest may be paused.
-  if (resumes || known_sectors_ != 0) device_.claim_volume(index);
+  const bool is_fresh = device_.stamp_if_unused(index);
+  // Without an in-flight log, is_restored() can't tell.
+  const bool may_be_copy = disk.ticket() == block::GuestTicket::pending() && !inflight_file_ && !resumes;
+  if ((disk.ticket().is_migrated() || may_be_copy) && !is_fresh && device_.is_running())
+    TRY(disk.guest().replace_ticket(device_.migration_ticket()));
+  // A fresh ring proves that the guest has run since its last offer. Otherwise, if the front end has only
+  // reconnected, its guest may be paused.
+  if (is_fresh || resumes || known_sectors_ != 0) device_.claim_volume(index);
   return {};
 }
 
@@ -243,7 +246,6 @@ Result<void> Control::create_inflight_log(const Message& request, Message& reply
   // A reset gives no new ticket: a guest that resumes from suspend resets its disk, and keeps its page cache.
   if (device_.disk().guests() != nullptr)
     TRY(InflightLog::store_ticket(reply.fds.back().get(), area, device_.disk().ticket()));
-  has_new_log_.set();
   reply.append(area);
   return {};
 }

@@ -43,7 +43,6 @@ class Control {
   Fd memory_file_;
   Fd inflight_file_;
   InflightArea inflight_area_;
-  std::bitset<kMaxQueues> has_new_log_;     // not started since this connection created the in-flight log
   std::bitset<kMaxQueues> started_queues_;  // on this connection
   bool has_ticket_from_memory_ = false;     // It overrides the ticket in the in-flight log.
   // 0 at first: QEMU doesn't read the configuration when it reconnects, and the size may have changed meanwhile.

@@ -99,7 +99,9 @@ Task<uint16_t> Device::stop(uint32_t index) {
     if (queue.ring->take_interrupt()) signal_event(queue.call);
     queue.ring->enable_kicks();
     const bool can_offer = disk_.can_offer() && !broken_;
-    if (can_offer) queue.ring->stamp(static_cast<uint32_t>(reactor_.rng().next()));
+    // Any other ring keeps its digest, which may match an earlier offer.
+    const bool has_wrapped = disk_.guests() != nullptr && !queue.ring->has_been_used();
+    if (can_offer || has_wrapped) queue.ring->stamp(static_cast<uint32_t>(reactor_.rng().next()));
     queue.digest = queue.ring->digest();
     mark_used_ring(queue);
     must_offer_ = can_offer && running_.empty();
@@ -129,17 +131,19 @@ Task<void> Device::fetch_remaining(Queue* queue) {
   }
 }
 
-bool Device::has_been_used(uint32_t index) {
-  const Queue& queue = queue_at(index);
-  return queue.ring && queue.ring->has_been_used();
+bool Device::stamp_if_unused(uint32_t index) {
+  Queue& queue = queue_at(index);
+  if (!queue.ring || queue.ring->has_been_used()) return false;
+  queue.ring->stamp(static_cast<uint32_t>(reactor_.rng().next()));
+  mark_used_ring(queue);
+  return true;
 }
 
-bool Device::is_restored(uint32_t index, bool log_is_new) {
+bool Device::is_restored(uint32_t index) {
   if (!inflight_ || queue_at(index).ring) return false;
   const Result<InflightQueue*> log = inflight_->queue(index, disk_.id());
   const Result<Virtqueue> ring = Virtqueue::open(layout(index), memory_, nullptr, false);
-  // The daemon that created the log may have died before it saw the ring.
-  return log && ring && ring->has_been_used() && (log_is_new || !(*log)->matches(ring->next_used()));
+  return log && ring && ring->has_been_used() && !(*log)->matches(ring->next_used());
 }
 
 block::GuestTicket Device::migration_ticket() const {
@@ -150,7 +154,7 @@ block::GuestTicket Device::migration_ticket() const {
 
 void Device::claim_volume(uint32_t index) {
   Queue& queue = queue_at(index);
-  if (!queue.ring || !disk_.is_in_handover() || disk_.ticket() == block::GuestTicket::pending()) return;
+  if (!queue.ring || !disk_.is_in_handover()) return;
   if (queue.requests.running() == 0) queue.requests.spawn(&Device::await_claim, this);
 }
 

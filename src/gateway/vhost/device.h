@@ -58,10 +58,11 @@ class Device final : private Poller {
   // Returns the index of the next available request.
   Task<uint16_t> stop(uint32_t index);
 
-  // Whether a running queue has served requests before, here or in another process.
-  bool has_been_used(uint32_t index);
+  // Marks a running ring that looks as if the driver had just set it up, and returns whether it did. No copy of the
+  // guest can then pass for a new guest, even if no daemon sees the queue stop.
+  bool stamp_if_unused(uint32_t index);
   // Before start(): whether the ring has been used without this in-flight log, so its memory was migrated or restored.
-  bool is_restored(uint32_t index, bool log_is_new);
+  bool is_restored(uint32_t index);
   // Of the queues, each as it was when it last started or stopped.
   block::GuestTicket migration_ticket() const;
   // Ends a handover without waiting for the guest's next request. This queue's stop waits for that.

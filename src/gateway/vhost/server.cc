@@ -36,6 +36,11 @@ void store_owner(int file, pid_t owner) {
 
 }  // namespace
 
+bool has_owner_exited(int owner_file) {
+  const pid_t owner = load_owner(owner_file);
+  return owner != 0 && ::kill(owner, 0) != 0 && errno == ESRCH;
+}
+
 Server::Server(const Device::Context& context, int listener, int owner_file)
     : context_(context),
       listener_(listener),
@@ -117,7 +122,12 @@ void Server::log_refusal(std::string_view reason) {
 Task<void> Server::serve(Fd socket) {
   ASSERT(!connection_);
   const auto on_start = [file = owner_file_, peer = peer_process(socket)] { store_owner(file, peer); };
+  block::GuestSession* const guests = context_.guests;
+  if (guests != nullptr) guests->on_connect();
   co_await connection_.emplace(context_, std::move(socket), on_start).run();
+  if (guests != nullptr && !accepting_.token().cancelled() && !connection_->is_guest_replaced()) {
+    guests->on_disconnect(connection_->has_started());
+  }
   connection_.reset();
 }
 

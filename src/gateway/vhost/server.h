@@ -16,6 +16,9 @@
 
 namespace cairn::vhost {
 
+// Whether the process in a server's `owner_file` is known to have exited.
+bool has_owner_exited(int owner_file);
+
 class Server {
  public:
   // `listener` is a non-blocking Unix socket. `owner_file` keeps the id of the process that last started the disk,

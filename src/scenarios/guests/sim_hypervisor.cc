@@ -63,11 +63,13 @@ Task<void> SimHypervisor::serve(SimDaemon* daemon) {
   if (!co_await daemon->open(incoming_)) co_return daemon->requests().cancel();
   SimGuest* guest = nullptr;
   while (co_await loop_.sleep(milliseconds(static_cast<int64_t>(world_.rng.below(400))), token)) {
+    if (guest != nullptr && guest->hangs_until == Time::never() && !daemon->guests().is_replaced(*guest->ticket))
+      daemon->guests().on_disconnect(guest->state != SimGuest::State::booting);
     if (guest == nullptr || guest->hangs_until == Time::never() || daemon->guests().is_replaced(*guest->ticket))
       guest = accept(daemon->guests());
     if (guest == nullptr || loop_.now() < guest->hangs_until) continue;
     if (guest->state == SimGuest::State::stopping) stop_queues(daemon->guests(), *guest);
-    if (guest->state == SimGuest::State::stopped) continue;
+    if (guest->state != SimGuest::State::running) continue;
     if (co_await write_and_read(daemon, guest) || token.cancelled()) continue;
     ++guest->errors;
     if (guest->replaced && daemon->guests().is_replaced(*guest->ticket)) world_.coverage.hit("writers.guest_refused");
@@ -88,6 +90,7 @@ SimGuest* SimHypervisor::accept(block::GuestSession& order) {
     if (guest.hypervisor == number_ && guest.hangs_until <= loop_.now()) connecting.push_back(&guest);
   }
   if (connecting.empty()) return nullptr;
+  order.on_connect();
   SimGuest* guest = connecting[world_.rng.below(connecting.size())];
   if (!guest->ticket || world_.input.sabotage == Sabotage::guests_keep_no_ticket) guest->ticket = order.issue();
   return guest;

@@ -19,9 +19,9 @@ namespace cairn::scenarios {
 
 struct SimGuest {
   uint32_t hypervisor = 0;
-  Time hangs_until{};                          // never: its QEMU has gone
-  std::optional<block::GuestTicket> ticket{};  // none: it has not connected yet
-  enum class State : uint8_t { running, stopping, stopped };
+  Time hangs_until{};                                                  // never: its QEMU has gone
+  std::optional<block::GuestTicket> ticket{};                          // none: it has not connected yet
+  enum class State : uint8_t { running, stopping, stopped, booting };  // booting: no driver has started the disk
   State state = State::running;
   uint32_t digest = 0;  // of its queues at their last stop
   // For the checks.

@@ -44,6 +44,8 @@ class WriterScenario {
   SimGuest& migrate(SimGuest& source);
   // Returns the guest that goes on.
   SimGuest& disturb_handover(SimGuest& source, SimGuest& copy);
+  // The copy has no rings, and so looks like a new guest.
+  SimGuest& migrate_without_driver(SimGuest& owner);
   void run_migrations();
 
   const WriterPlan plan_;
@@ -213,6 +215,26 @@ SimGuest& WriterScenario::disturb_handover(SimGuest& source, SimGuest& copy) {
   return source;
 }
 
+SimGuest& WriterScenario::migrate_without_driver(SimGuest& owner) {
+  const bool boots = rng_.chance(1, 2);
+  SimGuest& source = boots ? guests_.emplace_back(SimGuest{.hypervisor = owner.hypervisor}) : owner;
+  for (SimGuest& guest : guests_) {
+    if (&guest != &source) guest.hangs_until = Time::never();
+  }
+  source.state = boots ? SimGuest::State::booting : SimGuest::State::stopping;
+  const auto is_ready = [&] { return source.ticket && source.state != SimGuest::State::stopping; };
+  world_.check.that(world_.wait_until(is_ready, seconds(90)), "the guest's disk isn't reset");
+  const uint32_t to = (source.hypervisor + 1) % kHypervisors;
+  if (!hypervisors_[to].set_incoming(true)) hypervisors_[to].end_daemon(true, sim_.now());
+  SimGuest& copy = guests_.emplace_back(SimGuest{.hypervisor = to});
+  sim_.run_for(up_to(6000));
+  world_.check.that(copy.successes == 0, "a new guest takes the volume of a connected one");
+  source.hangs_until = Time::never();
+  expect_progress(copy);
+  world_.coverage.hit("writers.migrated_without_driver");
+  return copy;
+}
+
 void WriterScenario::run_migrations() {
   Check& check = world_.check;
   SimGuest* owner = &migrate(start_only_guest());
@@ -228,11 +250,21 @@ void WriterScenario::run_migrations() {
     expect_progress(*owner);
     world_.coverage.hit("writers.migration_disturbed");
   }
+  if (check.ok()) owner = &migrate_without_driver(*owner);
+  // Earlier guests come back, and those that were stopped stay so.
+  for (SimGuest& guest : guests_) {
+    if (guest.ticket && rng_.chance(1, 2)) guest.hangs_until = {};
+  }
   for (int i = 0; i < 6 && check.ok(); ++i) {
     SimGuest& guest = rng_.chance(1, 2) ? *owner : guests_[guests_.size() - 1 - rng_.below(3)];
     guest.state = guest.state == SimGuest::State::running ? SimGuest::State::stopping : SimGuest::State::running;
     sim_.run_for(up_to(1500));
     copy_guest(guest, any_hypervisor());
+    if (rng_.chance(1, 4)) {
+      // Its QEMU exits, and a new guest competes with the saved copy.
+      guest.hangs_until = Time::never();
+      guests_.push_back({.hypervisor = any_hypervisor()});
+    }
     sim_.run_for(up_to(800));
     if (rng_.chance(1, 2)) disturb_anything();
   }
@@ -241,7 +273,8 @@ void WriterScenario::run_migrations() {
 RunOutcome WriterScenario::run() {
   Check& check = world_.check;
   for (const auto* name : {"writers.guest_refused", "writers.owner_kept_by_node", "writers.owner_kept_by_cluster",
-                           "writers.migration_failed", "writers.migration_disturbed", "writers.idle_guest_migrated"})
+                           "writers.migration_failed", "writers.migration_disturbed", "writers.idle_guest_migrated",
+                           "writers.migrated_without_driver"})
     world_.coverage.expect(name);
   start_nodes();
   const Result<Id128> volume = create_volume();

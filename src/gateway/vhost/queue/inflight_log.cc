@@ -23,6 +23,7 @@ size_t inflight_bytes(uint32_t queues) { return sizeof(InflightHeader) + queues 
 std::vector<uint16_t> InflightQueue::recover(uint16_t used_index, uint16_t queue_size) {
   // The last daemon died between completing() and completed(), and the driver has seen the completion.
   if (load_shared(used_index_) != used_index) completed(load_shared(last_head_) % kMaxQueueSize, used_index);
+  if (load_shared(last_head_) == kNeverStarted) store_shared<uint16_t>(last_head_, 0);
   std::vector<uint16_t> heads;
   for (uint16_t head = 0; head < queue_size; ++head) {
     if (load_shared(marks_.at(head)) != 0) heads.push_back(head);
@@ -35,8 +36,10 @@ Result<Fd> InflightLog::create(InflightArea& area, Id128 volume) {
   area.bytes = inflight_bytes(area.queue_count);
   area.file_offset = 0;
   const InflightHeader header{.volume = volume};
+  const std::vector<InflightQueue> queues(area.queue_count);
+  const size_t queue_bytes = queues.size() * sizeof(InflightQueue);
   Fd file = mem::make_memfd("cairn-inflight");
-  if (!file || ::ftruncate(file.get(), static_cast<off_t>(area.bytes)) != 0 ||
+  if (!file || ::pwrite(file.get(), queues.data(), queue_bytes, sizeof header) != static_cast<ssize_t>(queue_bytes) ||
       ::pwrite(file.get(), &header, sizeof header, 0) != sizeof header) {
     return error_from_errno(errno, "creating the in-flight log");
   }

@@ -33,14 +33,20 @@ class InflightQueue {
     store_shared(used_index_, used_index);
   }
   // Whether this log has recorded the completions of a ring with that index. It can be one behind.
-  bool matches(uint16_t used_index) const { return static_cast<uint16_t>(used_index - load_shared(used_index_)) <= 1; }
+  bool matches(uint16_t used_index) const {
+    return load_shared(last_head_) != kNeverStarted &&
+           static_cast<uint16_t>(used_index - load_shared(used_index_)) <= 1;
+  }
   // The heads to execute again. A driver relies on no order among requests that are in flight together.
   std::vector<uint16_t> recover(uint16_t used_index, uint16_t queue_size);
 
  private:
-  uint16_t used_index_;
-  uint16_t last_head_;
-  std::array<uint8_t, kMaxQueueSize> marks_;
+  // Until the first recover(). Earlier releases read it as head 0.
+  static constexpr uint16_t kNeverStarted = kMaxQueueSize;
+
+  uint16_t used_index_ = 0;
+  uint16_t last_head_ = kNeverStarted;
+  std::array<uint8_t, kMaxQueueSize> marks_{};
 };
 static_assert(sizeof(InflightQueue) == 1028);
 
