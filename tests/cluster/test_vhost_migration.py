@@ -3,6 +3,7 @@
 
 import pathlib
 import signal
+import socket
 import struct
 import sys
 
@@ -166,6 +167,72 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
                 self.assertEqual(guest.status(WRITE, 0, A), IO_ERROR)
                 guest.disconnect()
                 self.assertEqual(self.attach(daemon).read(0, PAGE), B)
+
+    def test_an_outdated_copy_with_idle_rings_is_refused(self):
+        attempts = []  # They wait for their refusals together.
+        for how in ("replaced", "saved-without-daemon", "restart-in-reset", "interrupted-start"):
+            self.members[0].answer("volume", "create", how, "1MiB")
+            daemon, guest = self.serve(how)
+            guest.write(0, A)
+            if how == "replaced":
+                guest.disconnect()
+                other = self.attach(daemon)
+                other.write(0, B)
+                other.disconnect()
+                guest.connect()
+            if how == "restart-in-reset":
+                self.restart_during_reset(daemon, guest)
+            else:
+                guest.reset()
+            if how != "saved-without-daemon":
+                guest.stop()
+            guest.disconnect()
+            saved = guest.save()
+            if how == "replaced":
+                guest = self.copy_of(guest, daemon)
+            else:
+                guest.connect().write(0, B)
+                guest.stop()
+                guest.load(saved)
+            if how == "interrupted-start":
+                guest.get_inflight_log()
+            attempts.append((how, guest, guest.connect(plugs_in=how == "replaced").submit(WRITE, 0, A)))
+        for how, guest, head in attempts:
+            self.assertEqual(guest.wait(head)[0], IO_ERROR, how)
+
+    def restart_during_reset(self, daemon, guest):
+        guest.stop()
+        guest.clear()
+        daemon.stop()
+        daemon.start()
+        guest.connect()
+
+    def test_an_idle_guest_migrates_after_a_restart_during_its_reset(self):
+        self.restart_during_reset(self.first, self.source)
+        self.source.stop()
+        self.copy_of(self.source, self.second).connect(plugs_in=True).write(0, B)
+
+    def test_a_guest_migrates_while_no_driver_has_its_disk(self):
+        self.source.stop()  # The firmware resets the disk.
+        self.source.disconnect()
+        copy = self.attach(self.second)
+        copy.write(0, B)
+        self.assertEqual(self.source.connect().status(WRITE, 0, A), IO_ERROR)
+        self.source.disconnect()
+        copy.disconnect()
+        with socket.socket(socket.AF_UNIX) as before_firmware:
+            before_firmware.connect(self.second.path)
+        self.assertEqual(self.attach(self.first).read(0, PAGE), B)
+
+    def test_a_restarted_daemon_follows_a_rename(self):
+        for change in ("rename", "v", "old"), ("create", "v", "16MiB"):
+            self.members[0].answer("volume", *change)
+            self.first.stop()
+            self.assertEqual(self.first.start().ready["name"], "old")
+            self.assertEqual(self.source.connect().read(0, PAGE), A)
+        self.first.stop()
+        pathlib.Path(self.first.path + ".lock").unlink()
+        self.assertEqual(self.first.start().ready["name"], "v")
 
     def test_a_new_guest_gets_the_volume_only_when_the_other_daemon_ends(self):
         self.source.stop()

@@ -4,12 +4,14 @@
 
 #include <utility>
 
+#include "base/log.h"
 #include "node/faults/lost_data.h"
 #include "reactor/host_name.h"
 
 namespace cairn::node {
 namespace {
 
+constexpr const char* kCatalogUnreadable = "can't read the volume catalog (see 'cairn health')";
 constexpr uint16_t kDefaultSrpcPort = 7400;
 constexpr RemoteCluster::MapRequest kVolumeMapRequest{.call = &RemoteCluster::call_method<block::methods::VolumesMap>,
                                                       .poll_group = 0,
@@ -42,10 +44,25 @@ Task<Result<void>> RemoteVolume::connect(std::vector<std::string> nodes, CancelT
                   failures + "check --key-file, and that --node is the SRPC address that 'cairn status' shows");
 }
 
-Task<Result<Id128>> RemoteVolume::find(std::string name, CancelToken cancel) {
+Task<Result<Id128>> RemoteVolume::find(std::string name, std::optional<Id128> in_use, CancelToken cancel) {
+  const auto select = [this](const block::VolumeRecord& record) {
+    found_ = {.id = record.id, .name = record.name, .bytes = record.bytes, .block_bytes = record.block_bytes};
+    return record.id;
+  };
+  if (in_use) {
+    auto last = co_await block::load_volume_record(cluster_.client(), *in_use, name, cancel);
+    if (last && last->name != name) {
+      LOG(warn,
+          "serving '{}', which was renamed from '{}', since its guest may still run; to serve another volume of the "
+          "old name, shut the guest down, stop this daemon and remove the socket's lock file",
+          last->name, name);
+    }
+    if (last) co_return select(*last);
+    if (last.code() != Errc::not_found) co_return std::move(last).error().with_context(kCatalogUnreadable);
+  }
   const std::string key = block::VolumeRecord{.name = name}.key();
   auto stored = co_await cluster_.client().kv_get(cluster_.client().system_group(), key, {.cancel = cancel});
-  if (!stored) co_return std::move(stored).error().with_context("can't read the volume catalog (see 'cairn health')");
+  if (!stored) co_return std::move(stored).error().with_context(kCatalogUnreadable);
   if (!*stored) {
     const char* cure = name.contains('@')
                            ? "to serve a snapshot, clone it with 'cairn volume create NAME --from VOLUME@SNAPSHOT'"
@@ -53,8 +70,7 @@ Task<Result<Id128>> RemoteVolume::find(std::string name, CancelToken cancel) {
     co_return Error(Errc::not_found, fmt::format("there is no volume '{}'; {}", name, cure));
   }
   CO_TRY(const block::VolumeRecord record, block::VolumeRecord::decode(**stored));
-  found_ = {.id = record.id, .name = record.name, .bytes = record.bytes, .block_bytes = record.block_bytes};
-  co_return record.id;
+  co_return select(record);
 }
 
 Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, CancelToken cancel) {

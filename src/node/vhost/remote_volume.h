@@ -17,7 +17,8 @@ class RemoteVolume {
 
   // In this order. Of several nodes, the first that responds is asked for the map.
   Task<Result<void>> connect(std::vector<std::string> nodes, CancelToken cancel);
-  Task<Result<Id128>> find(std::string name, CancelToken cancel);
+  // Prefers `in_use` if that volume still exists, under any name.
+  Task<Result<Id128>> find(std::string name, std::optional<Id128> in_use, CancelToken cancel);
   Task<Result<void>> open(block::DirectClient own, bool incoming, CancelToken cancel);
   block::GuestSession& session() { return *session_; }
   // Also after a failure. No request is left.

@@ -76,13 +76,18 @@ class VolumeDaemon {
     utsname machine{};
     ::uname(&machine);
     block::DirectClient own{.read_only = options_.read_only, .host = machine.nodename, .socket = socket_.path()};
-    CO_TRY(own.volume, co_await remote_.find(options_.volume, stop));
+    const auto in_use =
+        vhost::has_owner_exited(socket_.lock_file()) ? std::nullopt : socket_.last_volume(options_.volume);
+    CO_TRY(own.volume, co_await remote_.find(options_.volume, in_use, stop));
     CO_TRY(own.identity, socket_.identity(own.volume));
     co_return co_await remote_.open(std::move(own), options_.incoming, stop);
   }
 
   Task<Result<void>> serve() {
     block::GuestSession& session = remote_.session();
+    if (const Result<void> stored = socket_.store_volume(options_.volume, session.info().id); !stored) {
+      LOG(warn, "a restarted daemon will not follow a rename of the volume: {}", stored.error().message());
+    }
     CO_TRY(const int listener, socket_.listen());
     const ServedVolume served{session.info(), socket_.path(), options_.read_only, qemu_};
     std::fputs((options_.json ? instructions_as_json(served) : instructions_as_text(served)).c_str(), stdout);

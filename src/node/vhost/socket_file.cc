@@ -22,6 +22,15 @@ namespace {
 
 constexpr size_t kMaxSocketPathBytes = sizeof(sockaddr_un::sun_path) - 1;
 
+struct LockedVolume {
+  static constexpr off_t kOffset = 8;
+
+  Id128 volume{};
+  Id128 identity{};
+  Sha256 name{};
+};
+static_assert(sizeof(LockedVolume) == 64);
+
 // `call` is bind or connect. An empty result leaves the cause in errno.
 Fd open_unix_socket(const std::string& path, int (*call)(int, const sockaddr*, socklen_t)) {
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
@@ -85,6 +94,20 @@ Result<Id128> SocketFile::identity(Id128 volume) const {
   Id128 id;
   std::memcpy(id.bytes.data(), digest.data(), id.bytes.size());
   return id;
+}
+
+std::optional<Id128> SocketFile::last_volume(const std::string& name) const {
+  LockedVolume last;
+  if (::pread(lock_.get(), &last, sizeof last, LockedVolume::kOffset) != sizeof last) return std::nullopt;
+  const Result<Id128> own = identity(last.volume);
+  return own && *own == last.identity && last.name == sha256(name) ? std::optional(last.volume) : std::nullopt;
+}
+
+Result<void> SocketFile::store_volume(const std::string& name, Id128 volume) const {
+  TRY(const Id128 own, identity(volume));
+  const LockedVolume next{volume, own, sha256(name)};
+  if (::pwrite(lock_.get(), &next, sizeof next, LockedVolume::kOffset) == sizeof next) return {};
+  return error_from_errno(errno, "writing " + path_ + ".lock");
 }
 
 Result<int> SocketFile::listen() {

@@ -24,10 +24,13 @@ class SocketFile {
   Result<void> claim(const std::string& path, const std::string& group);
   // Absolute.
   const std::string& path() const { return path_; }
-  // Its content is the caller's.
+  // Its first 8 bytes are the caller's.
   int lock_file() const { return lock_.get(); }
   // The same for all holders of this lock who serve this volume, and for no other process on any machine.
   Result<Id128> identity(Id128 volume) const;
+  // The volume that the last daemon served, if it was given the same name and the machine has not rebooted since.
+  std::optional<Id128> last_volume(const std::string& name) const;
+  Result<void> store_volume(const std::string& name, Id128 volume) const;
   // The socket appears only now.
   Result<int> listen();
   // Nobody can connect any more. The descriptor stays open.
