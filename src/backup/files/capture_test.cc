@@ -18,8 +18,8 @@
 #include "backup/testing/memory_cell.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
+#include "reactor/testing/test_loop.h"
 #include "remote/testing/fake_server.h"
-#include "sim/simulator.h"
 
 namespace cairn::backup::files {
 namespace {
@@ -152,7 +152,7 @@ struct FileCaptureTest : ::testing::Test {
   }
   Result<Captured> capture() {
     tree = {};
-    return simulator.run(loop, &FileCaptureTest::capture_into, this, Upload{.tree = &tree});
+    return loop.run(&FileCaptureTest::capture_into, this, Upload{.tree = &tree});
   }
   Task<Result<void>> back_up() {
     server.create_bucket("offsite");
@@ -171,7 +171,7 @@ struct FileCaptureTest : ::testing::Test {
   }
   Result<TarMembers> extract(std::vector<std::string> paths) {
     ArchiveOutput output;
-    TRY(simulator.run(loop, &extract_tar, &backup, std::move(paths), &output, &progress));
+    TRY(loop.run(&extract_tar, &backup, std::move(paths), &output, &progress));
     return unpack(output.bytes);
   }
 
@@ -185,18 +185,17 @@ struct FileCaptureTest : ::testing::Test {
       .validate = &succeed};
   DiscardingTree tree;
   Progress progress;
-  sim::Simulator simulator{1};
-  sim::SimLoop loop{simulator};
+  TestLoop loop;
   SystemWallClock wall;
   InlineExecutor executor{loop};
-  remote::FakeServer server{simulator};
+  remote::FakeServer server{loop};
   remote::FakeFactory factory{server, loop};
   std::unique_ptr<Repository> repository;
   OpenBackup backup;
 };
 
 TEST_F(FileCaptureTest, LibarchiveReadsTheExtraction) {
-  ASSERT_TRUE(simulator.run(loop, &FileCaptureTest::back_up, this));
+  ASSERT_TRUE(loop.run(&FileCaptureTest::back_up, this));
   const std::string linked = "100750 3000000 2 user.large[5000] h@0 i@1";
   const std::string symlink = "120750 0 0 -> " + long_name;
   const TarMembers all{
@@ -210,18 +209,17 @@ TEST_F(FileCaptureTest, LibarchiveReadsTheExtraction) {
 }
 
 TEST_F(FileCaptureTest, ListsDirectoriesAndNamesDamagedFiles) {
-  ASSERT_TRUE(simulator.run(loop, &FileCaptureTest::back_up, this));
+  ASSERT_TRUE(loop.run(&FileCaptureTest::back_up, this));
   const auto list = [&](std::string path, std::string after) {
     std::string text;
-    const auto listed = simulator.run(loop, &list_directory, &backup, std::move(path), std::move(after), size_t{2});
+    const auto listed = loop.run(&list_directory, &backup, std::move(path), std::move(after), size_t{2});
     for (const ListedFile& one : listed.value()) text += fmt::format("{}:{} ", one.name, one.type);
     return text;
   };
   EXPECT_EQ(list("/", ""), "dir:directory link:file ");
   EXPECT_EQ(list("", "link"), "sparse:file ");
   EXPECT_EQ(list("dir/symlink", ""), "symlink:symlink ");
-  EXPECT_EQ(simulator.run(loop, &describe_file_keys, &backup, keys_of(kData, kLinked)),
-            "the data of /dir/" + long_name);
+  EXPECT_EQ(loop.run(&describe_file_keys, &backup, keys_of(kData, kLinked)), "the data of /dir/" + long_name);
 }
 
 TEST_F(FileCaptureTest, AnyLostRecordOrChunkFailsIt) {
