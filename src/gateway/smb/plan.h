@@ -20,7 +20,7 @@ inline constexpr const char* kReportFile = "/report";
 
 // What can change only with a restart of Samba.
 struct Site {
-  Id128 cluster{};
+  Id128 cluster{};        // determines the machine SID
   std::string address{};  // with the port
   std::string srpc_address{};
   bool requires_signing = false;

@@ -68,6 +68,9 @@ struct Shares {
   uint16_t ctdb_port = 0;  // CTDB wants the same on all nodes
   std::vector<Account> accounts{};
   std::vector<Share> shares{};  // by name
+  // The cluster whose machine SID the ACLs of restored files contain. Zero: this one. It needs cluster format 4, and is
+  // stored after the other fields.
+  Id128 sid_cluster{};
 
   auto fields(this auto& self) {
     return std::tie(self.revision, self.next_uid, self.ctdb_port, self.accounts, self.shares);

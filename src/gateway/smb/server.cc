@@ -34,7 +34,7 @@ constexpr Duration kSandboxStopTime = seconds(10);
 
 // The map is known also while the catalog can't be read.
 Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options& options) {
-  plan.site = {.cluster = map.cluster,
+  plan.site = {.cluster = plan.shares.sid_cluster.is_zero() ? map.cluster : plan.shares.sid_cluster,
                .address = options.address.to_string(),
                .srpc_address = reachable(options.srpc_address).to_string(),
                .requires_signing = options.requires_signing};

@@ -18,17 +18,10 @@ namespace {
 constexpr const char* kSharesKey = "H/smb";
 constexpr uint8_t kSharesType = 96;
 constexpr uint8_t kSharesVersion = 1;
+constexpr uint8_t kSharesWithSidVersion = 2;
 // A batch holds the old record and the new one.
 constexpr size_t kMaxSharesBytes = size_t{448} << 10;
 constexpr int kMaxSwaps = 64;
-
-Result<Shares> decode_shares(const std::optional<std::string>& stored) {
-  Shares shares;
-  if (!stored) return shares;
-  TRY(const std::string_view bytes, control::unseal(kSharesType, kSharesVersion, "SMB shares", *stored));
-  if (!file::decode(bytes, shares)) return Error(Errc::corrupt, "SMB shares: can't be parsed");
-  return shares;
-}
 
 Result<void> outcome_of(const file::Reply& reply) {
   if (reply.ok()) return {};
@@ -37,6 +30,20 @@ Result<void> outcome_of(const file::Reply& reply) {
 }
 
 }  // namespace
+
+std::string encode_shares(const Shares& shares) {
+  if (shares.sid_cluster.is_zero()) return control::seal(kSharesType, kSharesVersion, file::encode(shares));
+  return control::seal(kSharesType, kSharesWithSidVersion, file::encode(shares, shares.sid_cluster));
+}
+
+Result<Shares> decode_shares(const std::optional<std::string>& stored) {
+  Shares shares;
+  if (!stored) return shares;
+  TRY(const std::string_view bytes, control::unseal(kSharesType, kSharesWithSidVersion, "SMB shares", *stored));
+  if (!file::decode(bytes, shares) && !file::decode(bytes, shares, shares.sid_cluster))
+    return Error(Errc::corrupt, "SMB shares: can't be parsed");
+  return shares;
+}
 
 Task<Result<Shares>> ShareCatalog::read() {
   CO_TRY(const auto stored, co_await files_.client().kv_get(files_.client().system_group(), kSharesKey, context_));
@@ -51,7 +58,7 @@ Task<Result<Shares>> ShareCatalog::change(std::function<Result<void>(Shares&)> e
     CO_TRY(Shares shares, decode_shares(old));
     CO_TRY(edit(shares));
     ++shares.revision;
-    std::string bytes = control::seal(kSharesType, kSharesVersion, file::encode(shares));
+    std::string bytes = encode_shares(shares);
     if (bytes.size() > kMaxSharesBytes)
       co_return Error(Errc::too_large, "the shares have too many users in all; remove some");
     // Access can be taken away in a full pool.

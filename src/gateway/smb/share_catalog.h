@@ -2,11 +2,17 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 
 #include "file/file_client.h"
 #include "gateway/smb/records.h"
 
 namespace cairn::smb {
+
+// The stored record. None decodes as no shares. Errors: corrupt, unsupported.
+std::string encode_shares(const Shares& shares);
+Result<Shares> decode_shares(const std::optional<std::string>& stored);
 
 class ShareCatalog {
  public:
