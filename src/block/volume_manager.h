@@ -157,6 +157,8 @@ class VolumeManager final : public CatalogKeeper {
 
   using TargetSettings = block::TargetSettings;
   Task<Result<void>> create_target(std::string name, TargetSettings settings, CallContext context);
+  // Creates a target from a backup, with its NQN, IQN and access list. Its members' numbers are only reserved.
+  Task<Result<void>> restore_target(TargetRecord saved, CallContext context);
   Task<Result<void>> update_target(std::string name, Revise<TargetSettings> revise, CallContext context);
   Task<Result<void>> remove_target(std::string name, CallContext context);
   using Attachment = block::Attachment;

@@ -48,6 +48,10 @@ struct Secret {
 };
 enum class SecretKind : uint8_t { encryption_key, webhook };
 
+// From their stored records. An empty one is the administrator's, as long as nothing has been set on it.
+Result<User> decode_user(std::string_view bytes);
+Result<Secret> decode_secret(std::string_view bytes);
+
 // Of users, keys and webhooks: 1 to 64 letters, digits and "-_.@+=". Errors: invalid_argument.
 Result<void> check_directory_name(std::string_view what, std::string_view name);
 

@@ -121,6 +121,10 @@ struct SessionRecord {
   static Result<SessionRecord> decode(std::string_view bytes);
 };
 
+// A ConfigRecord without a revision, for backups. Errors of encoding: too_large.
+Result<std::string> encode_bucket_config(BucketConfig config);
+Result<BucketConfig> decode_bucket_config(std::string_view bytes);
+
 std::string encode_access_key(const ObjectStore::AccessKey& key);
 Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes);
 

@@ -16,7 +16,6 @@
 namespace cairn::admin {
 namespace {
 
-constexpr std::string_view kTokenKeyPrefix = "T/token/";
 constexpr std::string_view kTokenTextPrefix = "cairn_";
 constexpr uint8_t kTokenType = 97;
 constexpr uint8_t kTokenVersion = 1;

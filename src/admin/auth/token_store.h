@@ -16,6 +16,8 @@
 
 namespace cairn::admin {
 
+inline constexpr std::string_view kTokenKeyPrefix = "T/token/";
+
 struct TokenRecord {
   Principal principal{};
   std::string hash{};

@@ -63,6 +63,20 @@ Task<Result<void>> TargetEdits::create_target(std::string name, TargetSettings s
       context);
 }
 
+Task<Result<void>> TargetEdits::restore_target(TargetRecord saved, CallContext context) {
+  CO_TRY(require_format_3(client_, "a restored target"));
+  for (const auto& [number, volume] : saved.members) saved.retired.push_back({.number = number});
+  saved.members.clear();
+  saved.exclusive.clear();
+  co_return co_await changes_.change(
+      [&](CatalogEdit& edit) -> Result<void> {
+        TRY(add_target(edit, saved.id, saved.name));
+        edit.put(saved);
+        return {};
+      },
+      context);
+}
+
 Task<Result<void>> TargetEdits::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
   return changes_.change(
       [this, name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {

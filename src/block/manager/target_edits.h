@@ -22,6 +22,7 @@ class TargetEdits {
       : loop_(loop), client_(client), changes_(changes), numbers_(numbers) {}
 
   Task<Result<void>> create_target(std::string name, TargetSettings settings, CallContext context);
+  Task<Result<void>> restore_target(TargetRecord saved, CallContext context);
   Task<Result<void>> update_target(std::string name, Revise<TargetSettings> revise, CallContext context);
   Task<Result<void>> remove_target(std::string name, CallContext context);
   Task<Result<void>> attach(std::string target, std::string volume, Attachment how, CallContext context);

@@ -239,6 +239,10 @@ Task<Result<void>> VolumeManager::create_target(std::string name, TargetSettings
   return targets_.create_target(std::move(name), std::move(settings), context);
 }
 
+Task<Result<void>> VolumeManager::restore_target(TargetRecord saved, CallContext context) {
+  return targets_.restore_target(std::move(saved), context);
+}
+
 Task<Result<void>> VolumeManager::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
   return targets_.update_target(std::move(name), std::move(revise), context);
 }

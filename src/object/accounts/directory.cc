@@ -61,7 +61,8 @@ Result<std::string> encode_user(User& user) {
   return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
 }
 
-// Empty: the administrator, as long as nothing has been set on it.
+}  // namespace
+
 Result<User> decode_user(std::string_view bytes) {
   if (bytes.empty()) return User{.name = std::string(access::kAdministrator)};
   TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes, kLimitedVersion));
@@ -85,8 +86,6 @@ Result<Secret> decode_secret(std::string_view bytes) {
   TRY(const auto in, unseal<proto::Secret>(RecordType::secret, "key or webhook record", bytes));
   return Secret{in.name(), in.created_unix_ns(), in.secret(), in.url()};
 }
-
-}  // namespace
 
 Result<void> check_directory_name(std::string_view what, std::string_view name) {
   const auto is_plain = [](char c) {

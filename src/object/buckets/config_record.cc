@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "object/records.h"
 #include "object/records/record_fields.h"
 
 namespace cairn::object {
@@ -210,6 +211,15 @@ Result<ConfigRecord> ConfigRecord::decode(std::string_view bytes) {
   config.tags = get_pairs(message.tags());
   config.container_headers = get_pairs(message.container_headers());
   return record;
+}
+
+Result<std::string> encode_bucket_config(BucketConfig config) {
+  return ConfigRecord{.config = std::move(config)}.encode();
+}
+
+Result<BucketConfig> decode_bucket_config(std::string_view bytes) {
+  TRY(ConfigRecord record, ConfigRecord::decode(bytes));
+  return std::move(record.config);
 }
 
 Result<void> check_config_change(const BucketConfig& before, const BucketConfig& after) {

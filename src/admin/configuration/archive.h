@@ -1,0 +1,41 @@
+// Archive: the records of one backup of the configuration, in memory. docs/internals/backup-configuration.md specifies
+// their bytes, which later releases must read.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "backup/tree/tree.h"
+
+namespace cairn::admin::configuration {
+
+// The values are stored.
+enum class Section : char {
+  address = 'a',
+  bucket = 'b',
+  cluster = 'c',
+  encryption_key = 'e',
+  file_system = 'f',
+  schedule = 'h',
+  access_key = 'k',
+  smb = 'm',
+  node = 'n',
+  token = 'o',
+  pool = 'p',
+  remote = 'r',
+  target = 't',
+  user = 'u',
+  volume = 'v',
+  webhook = 'w',
+};
+
+// By name.
+using Records = std::map<std::string, std::string>;
+using Archive = std::map<Section, Records>;
+
+// Makes the tree equal the archive, and returns the size of the records.
+Task<Result<uint64_t>> write_archive(const Archive& archive, backup::TreeWriter& tree);
+Task<Result<Archive>> read_archive(backup::TreeReader& tree);
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,166 @@
+#include "admin/configuration/backup_choice.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <functional>
+#include <set>
+#include <tuple>
+
+namespace cairn::admin::configuration {
+namespace {
+
+using backup::BackupInfo;
+using Listings = std::map<std::string, backup::BackupListing>;  // by chain
+
+// Which groups have all their members in a set of backups.
+class GroupCensus {
+ public:
+  void add(const BackupInfo& info) {
+    if (!info.group.empty()) members_[key_of(info)].insert(info.source.id);
+  }
+  bool lacks_members(const BackupInfo& info) const {
+    return !info.group.empty() && members_.at(key_of(info)).size() < info.group_size;
+  }
+
+ private:
+  // A snapshot's name can be reused.
+  using Key = std::pair<std::string, int64_t>;
+  static Key key_of(const BackupInfo& info) { return {info.group, info.snapshot.created_unix_ns}; }
+
+  std::map<Key, std::set<Id128>> members_;
+};
+
+bool is_within(const BackupInfo& info, const BackupLimits& limits) {
+  return info.cluster == limits.cluster &&
+         (limits.snapshot_unix_ns == 0 || info.snapshot.created_unix_ns <= limits.snapshot_unix_ns) &&
+         (limits.completed_unix_ns == 0 || info.completed_unix_ns <= limits.completed_unix_ns);
+}
+
+Task<Result<Listings>> list_newest(backup::Repository& repository) {
+  CO_TRY(const auto chains, co_await repository.list_chains());
+  Listings listings;
+  for (const std::string& chain : chains) {
+    CO_TRY(listings[chain], co_await repository.list(chain, 1));
+    if (listings[chain].unreadable.empty()) continue;
+    CO_TRY(listings[chain], co_await repository.list(chain, 0));
+  }
+  co_return listings;
+}
+
+Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) {
+  std::map<Id128, int64_t> newest;
+  for (const auto& [chain, listing] : listings) {
+    for (const BackupInfo& info : listing.backups)
+      newest[info.cluster] = std::max(newest[info.cluster], info.completed_unix_ns);
+  }
+  if (newest.empty())
+    return Error(Errc::not_found, "the remote has no readable backups; check its URL, and see 'cairn backup list'");
+  if (newest.contains(wanted)) return wanted;
+  std::string clusters;
+  for (const auto& [id, time] : newest)
+    clusters += fmt::format("{}{} (last backup {})", clusters.empty() ? "" : ", ", id.to_string(), date_text(time));
+  if (!wanted.is_zero())
+    return Error(Errc::not_found,
+                 fmt::format("the remote has no backups of cluster {}, only of {}", wanted.to_string(), clusters));
+  if (newest.size() > 1) newest.erase(own);
+  if (newest.size() == 1) return newest.begin()->first;
+  return Error(Errc::invalid_argument,
+               "the remote has backups of several clusters; choose one with --cluster: " + clusters);
+}
+
+// Each manifest costs a request, so older ones are read only if they can be chosen.
+Task<Result<void>> list_older(backup::Repository& repository, BackupLimits limits, Listings& listings) {
+  GroupCensus census;
+  for (const auto& [chain, listing] : listings) {
+    if (!listing.backups.empty()) census.add(listing.backups.back());
+  }
+  const bool needs_older = std::ranges::any_of(listings, [&](const auto& entry) {
+    const std::vector<BackupInfo>& backups = entry.second.backups;
+    return !backups.empty() && (!is_within(backups.back(), limits) || census.lacks_members(backups.back()));
+  });
+  for (auto& [chain, listing] : listings) {
+    // A backup that was made by hand may have an older snapshot than its predecessor.
+    if (listing.backups.empty() || (!needs_older && !listing.backups.back().schedule.empty())) continue;
+    CO_TRY(listing, co_await repository.list(chain, 0));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace
+
+std::string date_text(int64_t unix_ns) {
+  const std::time_t unix_s = unix_ns / seconds(1).ns;
+  std::tm date{};
+  ::gmtime_r(&unix_s, &date);
+  std::array<char, 32> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &date)};
+}
+
+ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
+  std::ranges::sort(backups, std::greater(), [](const BackupInfo& info) {
+    return std::tie(info.snapshot.created_unix_ns, info.completed_unix_ns, info.sequence, info.chain);
+  });
+  GroupCensus available;
+  for (const BackupInfo& info : backups) available.add(info);
+  struct Candidates {
+    const BackupInfo* newest;
+    const BackupInfo* best;
+  };
+  std::map<SourceKey, Candidates> sources;
+  for (const BackupInfo& info : backups) {
+    Candidates& source = sources.try_emplace({info.source.kind, info.source.id}, &info, &info).first->second;
+    if (available.lacks_members(*source.best) && !info.group.empty() && !available.lacks_members(info))
+      source.best = &info;
+  }
+  GroupCensus used;
+  for (const auto& [key, source] : sources) used.add(*source.best);
+  ChosenBackups chosen;
+  for (const auto& [key, source] : sources) {
+    const BackupInfo& best = *source.best;
+    chosen[key] = {best.id, best.source.name, best.snapshot.created_unix_ns};
+    if (used.lacks_members(best)) {
+      chosen[key].warning = fmt::format("not all volumes of group '{}' are restored to this instant", best.group);
+    } else if (source.best != source.newest) {
+      chosen[key].warning = fmt::format("backup {} is newer, but its group is incomplete", source.newest->id);
+    }
+  }
+  return chosen;
+}
+
+Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, BackupLimits limits, Id128 own_cluster) {
+  CO_TRY(Listings listings, co_await list_newest(repository));
+  CO_TRY(limits.cluster, choose_cluster(listings, limits.cluster, own_cluster));
+  std::erase_if(listings, [&](const auto& entry) {
+    return !entry.second.backups.empty() && entry.second.backups.back().cluster != limits.cluster;
+  });
+  CO_TRY(co_await list_older(repository, limits, listings));
+
+  BackupChoice choice{.limits = limits};
+  std::vector<BackupInfo> eligible;
+  for (auto& [chain, listing] : listings) {
+    choice.unreadable.insert(choice.unreadable.end(), listing.unreadable.begin(), listing.unreadable.end());
+    for (BackupInfo& info : listing.backups) {
+      if (!is_within(info, limits)) continue;
+      // By the clock of the cluster that made them, which may differ from ours.
+      choice.limits.completed_unix_ns = std::max(choice.limits.completed_unix_ns, info.completed_unix_ns);
+      eligible.push_back(std::move(info));
+    }
+  }
+  choice.sources = choose_newest(std::move(eligible));
+  auto configuration = choice.sources.extract({backup::SourceKind::configuration, Id128()});
+  if (configuration.empty()) {
+    co_return Error(
+        Errc::not_found,
+        fmt::format("the remote has no readable backup of the configuration of cluster {}{}; 'cairn backup list' "
+                    "shows what can be restored by its id",
+                    limits.cluster.to_string(),
+                    limits.snapshot_unix_ns == 0 ? "" : " before " + date_text(limits.snapshot_unix_ns)));
+  }
+  choice.configuration = std::move(configuration.mapped());
+  co_return choice;
+}
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,46 @@
+// Chooses the backups from which a whole cluster is restored.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backup/repository/repository.h"
+
+namespace cairn::admin::configuration {
+
+using SourceKey = std::pair<backup::SourceKind, Id128>;
+
+struct ChosenBackup {
+  std::string id{};
+  std::string source_name{};
+  int64_t snapshot_unix_ns = 0;
+  std::string warning{};
+};
+using ChosenBackups = std::map<SourceKey, ChosenBackup>;
+
+// The newest snapshot of each source. If that belongs to an incomplete group, the newest complete group is preferred.
+ChosenBackups choose_newest(std::vector<backup::BackupInfo> backups);
+
+// Zero means no limit.
+struct BackupLimits {
+  Id128 cluster{};
+  int64_t snapshot_unix_ns = 0;
+  int64_t completed_unix_ns = 0;
+};
+
+struct BackupChoice {
+  BackupLimits limits{};  // with which a later call makes the same choice, although backups were added
+  ChosenBackup configuration{};
+  ChosenBackups sources{};
+  std::vector<std::string> unreadable{};  // manifests that might have been chosen
+};
+
+// Errors: not_found; invalid_argument, if the cluster is ambiguous; the repository's.
+Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, BackupLimits limits, Id128 own_cluster);
+
+// ISO 8601, in UTC.
+std::string date_text(int64_t unix_ns);
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,38 @@
+#include "admin/configuration/backup_choice.h"
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+namespace cairn::admin::configuration {
+namespace {
+
+backup::BackupInfo volume_backup(char volume, int64_t time, uint32_t group_size = 0) {
+  return {.id = fmt::format("{}{}", volume, time),
+          .source = {.id = Id128{{static_cast<uint8_t>(volume)}}},
+          .snapshot = {.created_unix_ns = time},
+          .group = group_size == 0 ? "" : "nightly",
+          .group_size = group_size};
+}
+
+// "!" marks a warning.
+std::string chosen_of(std::vector<backup::BackupInfo> backups) {
+  std::string text;
+  for (const auto& [key, one] : choose_newest(std::move(backups))) text += one.id + (one.warning.empty() ? " " : "! ");
+  return text;
+}
+
+TEST(BackupChoiceTest, TheNewestSnapshotWins) {
+  EXPECT_EQ(chosen_of({volume_backup('a', 2), volume_backup('a', 1), volume_backup('b', 1)}), "a2 b1 ");
+}
+
+TEST(BackupChoiceTest, ACompleteGroupWinsOverANewerIncompleteOne) {
+  EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2, 2)}), "a1! b1 ");
+}
+
+TEST(BackupChoiceTest, AGroupThatIsNotRestoredWholeIsReported) {
+  EXPECT_EQ(chosen_of({volume_backup('a', 1), volume_backup('a', 2, 2)}), "a2! ");
+  EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2)}), "a2 b1! ");
+}
+
+}  // namespace
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,179 @@
+#include "admin/configuration/capture.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "admin/configuration/backup_settings.h"
+#include "admin/configuration/records.h"
+#include "backup/backup_manager.h"
+#include "base/log.h"
+#include "block/edit_steps.h"
+#include "client/outages.h"
+#include "file/catalog.h"
+#include "file/floating/address_store.h"
+#include "gateway/smb/share_catalog.h"
+#include "kv/prefix_store.h"
+#include "object/records.h"
+#include "remote/registry.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+class Capture {
+ public:
+  Capture(const Services& services, backup::TreeReader& previous)
+      : services_(services), client_(services.client), previous_tree_(previous) {}
+
+  // What refers to others is read before them, so that a concurrent creation leaves no dangling reference.
+  Task<Result<Archive>> run() {
+    save_layout();
+    CO_TRY(save_volumes());
+    CO_TRY(co_await save_buckets());
+    if (services_.files != nullptr) {
+      CO_TRY(co_await save_shares());
+      CO_TRY(co_await save_file_systems());
+    }
+    if (services_.backups != nullptr) CO_TRY(co_await save_schedules());
+    CO_TRY(const auto remotes, co_await remote::Registry(client_).list(services_.call()));
+    for (const remote::Remote& one : remotes)
+      archive_[Section::remote][one.settings.name] =
+          encode_saved(SavedRemote{one.settings, one.sealing_key, one.created_unix_s});
+    for (auto accounts = kAccountSections.rbegin(); accounts != kAccountSections.rend(); ++accounts) {
+      CO_TRY(archive_[accounts->section], co_await scan(accounts->prefix));
+    }
+    co_return std::move(archive_);
+  }
+
+ private:
+  Task<Result<Records>> scan(std::string_view prefix) {
+    Records records;
+    for (kv::ScanOptions next{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};;) {
+      CO_TRY(auto page, co_await client_.kv_scan(client_.system_group(), next, services_.call()));
+      for (kv::KeyValue& item : page.items) records[item.key.substr(prefix.size())] = std::move(item.value);
+      if (!page.more) co_return records;
+      next.begin = page.items.back().key + '\0';
+    }
+  }
+
+  void save_layout() {
+    const control::ClusterMap& map = client_.map();
+    archive_[Section::cluster]["format"] = encode_saved(map.format);
+    for (const control::NodeEntry& node : map.nodes) {
+      archive_[Section::node][node.name.empty() ? node.id.to_string() : node.name] =
+          fmt::format("address '{}', devices: {}", node.address,
+                      std::ranges::count(map.devices, node.id, &control::DeviceEntry::node));
+    }
+    for (const control::PoolEntry& pool : map.pools) {
+      if (pool.removed) continue;
+      std::string& text = archive_[Section::pool][pool.name];
+      text = pool.code == control::ErasureCode()
+                 ? fmt::format("replicas: {}", pool.replicas != 0 ? pool.replicas : std::max(map.replicas, 1U))
+                 : fmt::format("erasure code {}+{}", pool.code.data, pool.code.parity);
+      if (!pool.device_class.empty()) text += ", device class " + pool.device_class;
+      for (const std::string& name : pool.storage_classes) text += ", storage class " + name;
+    }
+  }
+
+  Result<void> save_volumes() {
+    const block::VolumeManager& manager = services_.node.volumes();
+    TRY(manager.known());
+    for (const auto& [name, volume] : manager.catalog().volumes) {
+      if (block::is_staged(volume)) continue;
+      archive_[Section::volume][name] = encode_saved(SavedSource{volume.id, std::string(manager.pool_of(volume))});
+    }
+    for (const auto& [name, target] : manager.catalog().targets) archive_[Section::target][name] = target.encode();
+    return {};
+  }
+
+  Task<Result<void>> save_buckets() {
+    CO_TRY(const Records entries, co_await scan(object::keys::kBuckets));
+    std::set<engine::GroupId> unreachable;  // Each costs only one timeout.
+    for (const auto& [name, bytes] : entries) {
+      CO_TRY(const auto entry, object::BucketRecord::decode(bytes));
+      const engine::GroupId group = client_.group_of_key(entry.id);
+      Result<object::BucketPtr> found = Errc::unavailable;
+      if (!unreachable.contains(group)) found = co_await services_.objects.find_bucket(name, services_.object_call());
+      if (client::is_unreachable(found.code())) unreachable.insert(group);
+      if (found) {
+        const object::Bucket& bucket = **found;
+        CO_TRY(std::string config, object::encode_bucket_config(bucket.config));
+        archive_[Section::bucket][name] = encode_saved(SavedBucket{
+            bucket.id, bucket.info.pool, Freshness::current, bucket.info.user, bucket.info.owner, std::move(config)});
+      } else if (found.code() != Errc::not_found) {
+        CO_TRY(co_await keep_previous(Section::bucket, name, SavedBucket{.id = entry.id}));
+      }
+      co_await services_.clock.yield();
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> save_shares() {
+    CO_TRY(smb::Shares all, co_await smb::ShareCatalog(*services_.files, services_.call()).read());
+    if (all.sid_cluster.is_zero()) all.sid_cluster = client_.map().cluster;
+    if (all.revision > 0) archive_[Section::smb]["shares"] = smb::encode_shares(all);
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> save_file_systems() {
+    // With one deadline for all, the last ones of a long list would count as unavailable.
+    CO_TRY(const auto all, co_await file::Catalog(*services_.files).list({.cancel = services_.cancel}));
+    for (const file::FileSystem& one : all) {
+      SavedSource saved{one.id, one.pool};
+      for (const file::Export& rule : one.config.exports)
+        saved.exports.push_back(
+            {rule.network, rule.read_only, rule.root_squash, rule.privileged_ports, rule.server_groups});
+      archive_[Section::file_system][one.config.name] = encode_saved(saved);
+      if (!one.available) CO_TRY(co_await keep_previous(Section::file_system, one.config.name, saved));
+    }
+    CO_TRY(const auto addresses, co_await file::AddressStore(client_).list(services_.call()));
+    for (const file::FloatingAddress& address : addresses) archive_[Section::address][address.name] = "floating";
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> save_schedules() {
+    CO_TRY(const auto all, co_await services_.backups->schedules(services_.call()));
+    for (const backup::ScheduleStatus& status : all) {
+      SavedSchedule saved{status.schedule};
+      for (const auto& [name, value] : status.schedule.selection.labels) saved.labels.push_back({name, value});
+      archive_[Section::schedule][status.schedule.name] = encode_saved(saved);
+    }
+    co_return Result<void>();
+  }
+
+  // An outage of one pool must neither stop these backups nor drop its settings from them.
+  template <typename Saved>
+  Task<Result<void>> keep_previous(Section section, std::string name, Saved saved) {
+    if (services_.cancel.cancelled()) co_return Error(Errc::cancelled);
+    if (!previous_) {
+      LOG(warn,
+          "backup: can't read the settings of '{}'; unavailable buckets and file systems keep their last saved ones",
+          name);
+      CO_TRY(previous_, co_await read_archive(previous_tree_));
+    }
+    const auto earlier = decode_saved<Saved>((*previous_)[section][name]);
+    const bool known = earlier && earlier->id == saved.id && earlier->freshness != Freshness::unknown;
+    if (known) saved = *earlier;
+    saved.freshness = known ? Freshness::earlier : Freshness::unknown;
+    archive_[section][name] = encode_saved(saved);
+    co_return Result<void>();
+  }
+
+  const Services& services_;
+  client::Client& client_;
+  backup::TreeReader& previous_tree_;
+  std::optional<Archive> previous_;
+  Archive archive_;
+};
+
+}  // namespace
+
+Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous) {
+  Capture capture(services, previous);
+  co_return co_await capture.run();
+}
+
+}  // namespace cairn::admin::configuration

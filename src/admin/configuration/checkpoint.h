@@ -1,0 +1,35 @@
+// What a restore remembers across attempts. It derives all other progress from the state of the cluster.
+#pragma once
+
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "backup/types.h"
+
+namespace cairn::admin::configuration {
+
+// Invariant: it is stored before the driver creates the copy, and until that is published or discarded.
+struct StagedCopy {
+  backup::SourceKind kind = backup::SourceKind::volume;
+  Id128 job{};
+  std::string name{};
+  std::string backup{};
+  std::string driver_state{};
+
+  auto fields(this auto& self) { return std::tie(self.kind, self.job, self.name, self.backup, self.driver_state); }
+};
+
+struct Checkpoint {
+  Id128 cluster{};
+  int64_t completed_unix_ns = 0;  // see BackupLimits
+  // From then on, a missing key or token has been revoked, and must not come back.
+  bool accounts_restored = false;
+  std::vector<StagedCopy> staged{};
+
+  auto fields(this auto& self) {
+    return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged);
+  }
+};
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,61 @@
+#include <utility>
+
+#include "admin/configuration/capture.h"
+#include "admin/configuration_backup.h"
+
+namespace cairn::admin {
+namespace {
+
+class ConfigurationDriver final : public backup::Driver {
+ public:
+  using Snapshots = std::vector<backup::Snapshot>;
+
+  ConfigurationDriver(const backup::Environment& environment, const Api::Context& context)
+      : environment_(environment), context_(context) {}
+
+  Task<Result<std::vector<backup::Source>>> list(CancelToken) override {
+    co_return std::vector<backup::Source>{{.kind = backup::SourceKind::configuration, .name = "configuration"}};
+  }
+  Task<Result<Snapshots>> snapshots(backup::Source, CancelToken) override { co_return Snapshots(); }
+  Task<Result<Snapshots>> snapshot(std::vector<backup::Source> sources, std::string name, ResourceLabels labels,
+                                   CancelToken) override {
+    co_return Snapshots(sources.size(), {.name = std::move(name),
+                                         .identity = Id128::random(environment_.secrets).to_string(),
+                                         .created_unix_ns = environment_.wall.unix_ns(),
+                                         .labels = std::move(labels)});
+  }
+  Task<Result<void>> remove_snapshot(backup::Source, std::string, CancelToken) override { co_return Result<void>(); }
+  Task<Result<void>> hold(backup::Source, std::string, std::set<std::string>, CancelToken) override {
+    co_return Result<void>();
+  }
+
+  Task<Result<backup::Captured>> capture(backup::Source, backup::Snapshot, backup::Upload upload,
+                                         backup::Work work) override {
+    const configuration::Services services(context_, work.cancel);
+    CO_TRY(const auto archive, co_await configuration::capture_archive(services, upload.tree->base()));
+    CO_TRY(const uint64_t bytes, co_await configuration::write_archive(archive, *upload.tree));
+    co_return backup::Captured{.size_bytes = bytes};
+  }
+
+  Task<Result<void>> restore(backup::Restore, backup::Work) override { co_return refusal(); }
+  Task<Result<void>> publish(backup::RestoreTarget, backup::Work) override { co_return refusal(); }
+  Task<Result<void>> discard(backup::RestoreTarget, backup::Work) override { co_return Result<void>(); }
+
+ private:
+  static Error refusal() {
+    return {Errc::invalid_argument,
+            "to restore the configuration, run 'cairn backup restore --all --configuration-only'"};
+  }
+
+  const backup::Environment environment_;
+  const Api::Context context_;
+};
+
+}  // namespace
+
+std::unique_ptr<backup::Driver> make_configuration_driver(const backup::Environment& environment,
+                                                          const Api::Context& context) {
+  return std::make_unique<ConfigurationDriver>(environment, context);
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,86 @@
+// The records of an Archive. A change to any fields() needs a new version.
+#pragma once
+
+#include <array>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "admin/auth/token_store.h"
+#include "admin/configuration/archive.h"
+#include "file/codec.h"
+#include "object/keys.h"
+
+namespace cairn::admin::configuration {
+
+inline constexpr uint8_t kSavedVersion = 1;
+
+template <typename Saved>
+std::string encode_saved(const Saved& saved) {
+  return file::encode(kSavedVersion, saved);
+}
+
+template <typename Saved>
+Result<Saved> decode_saved(std::string_view bytes) {
+  uint8_t version = 0;
+  Saved saved{};
+  if (file::decode(bytes, version, saved) && version == kSavedVersion) return saved;
+  if (version > kSavedVersion) return Error(Errc::unsupported, "a later release has saved this record; upgrade Cairn");
+  return Error(Errc::corrupt, "a record of the saved configuration is malformed");
+}
+
+// Records of the system group that are saved and restored byte for byte.
+struct AccountSection {
+  Section section;
+  const char* kind;
+  std::string_view prefix;
+};
+// Users come before their keys.
+inline constexpr std::array<AccountSection, 5> kAccountSections{{
+    {Section::user, "user", object::keys::kUsers},
+    {Section::access_key, "access_key", object::keys::kAccessKeys},
+    {Section::encryption_key, "encryption_key", object::keys::kEncryptionKeys},
+    {Section::webhook, "webhook", object::keys::kWebhooks},
+    {Section::token, "token", kTokenKeyPrefix},
+}};
+
+// The settings of an unavailable bucket or file system are those of an earlier backup, or unknown.
+enum class Freshness : uint8_t { current, earlier, unknown };
+constexpr Freshness last_value(Freshness /*freshness*/) { return Freshness::unknown; }
+
+struct SavedBucket {
+  Id128 id{};
+  std::string pool{};
+  Freshness freshness = Freshness::unknown;
+  std::string user{};
+  std::string creator{};  // an access key
+  std::string config{};   // see object::encode_bucket_config()
+
+  auto fields(this auto& self) {
+    return std::tie(self.id, self.pool, self.freshness, self.user, self.creator, self.config);
+  }
+};
+
+struct SavedExport {
+  std::string network{};
+  bool read_only = false;
+  bool root_squash = false;
+  bool privileged_ports = false;
+  bool server_groups = false;
+
+  auto fields(this auto& self) {
+    return std::tie(self.network, self.read_only, self.root_squash, self.privileged_ports, self.server_groups);
+  }
+};
+
+// A volume or file system.
+struct SavedSource {
+  Id128 id{};
+  std::string pool{};
+  Freshness freshness = Freshness::current;
+  std::vector<SavedExport> exports{};
+
+  auto fields(this auto& self) { return std::tie(self.id, self.pool, self.freshness, self.exports); }
+};
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,53 @@
+// Remotes and schedules.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "admin/configuration/backup_settings.h"
+#include "admin/configuration/records.h"
+#include "admin/configuration/restore_run.h"
+#include "backup/backup_manager.h"
+#include "remote/registry.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+Task<Result<Outcome>> restore_remote(RestoreRun& run, const std::string& name, const std::string& record) {
+  CO_TRY(SavedRemote saved, decode_saved<SavedRemote>(record));
+  saved.settings.name = name;
+  remote::Registry registry(run.services.client);
+  const auto current = co_await registry.get(name, run.services.call());
+  if (current && current->settings.url == saved.settings.url) co_return Outcome();
+  if (current) co_return Outcome::skip(fmt::format("it already exists, and is used instead of {}", saved.settings.url));
+  if (current.code() != Errc::not_found) co_return current.error();
+  const remote::Remote remote{Id128::random(run.services.rng), saved.settings, saved.sealing_key, saved.created_unix_s};
+  if (!run.is_dry()) CO_TRY(co_await registry.create(remote, run.services.call()));
+  co_return Outcome();
+}
+
+Task<Result<Outcome>> restore_schedule(RestoreRun& run, const std::string& name, const std::string& record) {
+  backup::BackupManager* const manager = run.services.backups;
+  if (manager == nullptr) co_return Error(Errc::unsupported, "this node runs no schedules");
+  CO_TRY(SavedSchedule saved, decode_saved<SavedSchedule>(record));
+  CO_TRY(const auto all, co_await manager->schedules(run.services.call()));
+  if (std::ranges::any_of(all, [&](const auto& status) { return status.schedule.name == name; }))
+    co_return Outcome::exists();
+  saved.schedule.name = name;
+  for (const SavedSchedule::Label& label : saved.labels) saved.schedule.selection.labels[label.name] = label.value;
+  const bool was_paused = std::exchange(saved.schedule.paused, true);
+  if (!run.is_dry()) CO_TRY(co_await manager->create_schedule(saved.schedule, run.services.call()));
+  co_return Outcome{was_paused ? "paused, as it was" : fmt::format("paused until 'cairn schedule resume {}'", name)};
+}
+
+}  // namespace
+
+Task<Result<void>> restore_remotes(RestoreRun& run) {
+  return run.restore_each(Section::remote, "remote", &restore_remote);
+}
+
+Task<Result<void>> restore_schedules(RestoreRun& run) {
+  return run.restore_each(Section::schedule, "schedule", &restore_schedule);
+}
+
+}  // namespace cairn::admin::configuration

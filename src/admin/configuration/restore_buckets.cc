@@ -1,0 +1,164 @@
+// Buckets, and the objects of those that were replicated.
+//
+// Replication rules come back disabled, because the original may still write to their remote. Lifecycle rules wait for
+// the pull: they would misjudge a key of which only some versions have arrived. So does the quota, because the
+// remote also has the versions that were deleted.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/restore_run.h"
+#include "object/records.h"
+#include "object/replication.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+std::string bucket_warnings(const RestoreRun& run, const SavedBucket& saved, const object::BucketConfig& config) {
+  std::string text;
+  const auto warn = [&](std::string_view warning) { text.append(text.empty() ? "" : "; ").append(warning); };
+  if (saved.freshness == Freshness::earlier) warn("from an earlier backup, since it was unavailable");
+  warn(config.replication.rules.empty() ? "without objects, since it was not replicated"
+                                        : "its replication rules are disabled; see 'cairn replication enable'");
+  std::set<std::string> missing;
+  for (const object::LifecycleRule& rule : config.lifecycle) {
+    for (const object::Transition& transition : rule.transitions) missing.insert(transition.storage_class);
+  }
+  for (const std::string& name : run.services.objects.storage_classes()) missing.erase(name);
+  for (const std::string& name : missing) warn("its lifecycle rules need a pool with storage class " + name);
+  return text;
+}
+
+Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, const std::string& record) {
+  object::ObjectStore& objects = run.services.objects;
+  CO_TRY(const auto saved, decode_saved<SavedBucket>(record));
+  auto current = co_await objects.find_bucket(name, run.services.object_call());
+  if (!current && current.code() != Errc::not_found) co_return current.error();
+  if (saved.freshness == Freshness::unknown || run.missing_users.contains(saved.user)) {
+    if (current) co_return Outcome::exists();
+    if (saved.freshness == Freshness::unknown)
+      co_return Error(Errc::not_found, "it was unavailable during the backup; choose an earlier one with --before");
+    co_return Error(Errc::condition_failed,
+                    fmt::format("its owner '{}' is not restored; remove any other user of that name", saved.user));
+  }
+  CO_TRY(object::BucketConfig config, object::decode_bucket_config(saved.config));
+  const Outcome done{bucket_warnings(run, saved, config)};
+  object::ReplicationConfig& replication = config.replication;
+  const bool replicated = !replication.rules.empty();
+  for (object::ReplicationRule& rule : replication.rules) rule.enabled = false;
+  replication.scan = 0;
+  replication.scans_all = false;
+  replication.allowed_remote = replication.remote;
+  BucketPull pull{.bucket = name, .remote = replication.remote};
+  if (replicated) {
+    pull.lifecycle = std::exchange(config.lifecycle, {});
+    pull.quota = std::exchange(config.quota, {});
+  }
+
+  if (current) {
+    // The disabled rules identify an earlier attempt's bucket: its owner alone can't connect one to the remote.
+    const object::Bucket& found = **current;
+    if (!replicated || found.id == saved.id || found.info.user != saved.user ||
+        found.config.replication.remote != pull.remote || found.config.replication.rules != replication.rules)
+      co_return Outcome::exists();
+  } else if (!run.is_dry()) {
+    object::BucketInfo info{
+        .name = name, .owner = saved.creator, .user = saved.user, .pool = run.mapped_pool(saved.pool)};
+    if (info.pool.empty() && std::ranges::count(objects.pools(), saved.pool) > 0) info.pool = saved.pool;
+    CO_TRY(co_await objects.add_bucket(std::move(info), std::move(config), run.services.object_call()));
+    CO_TRY(current, co_await objects.find_bucket(name, run.services.object_call()));
+  }
+  if (current) pull.id = (*current)->id;
+  if (replicated) run.pulls.push_back(std::move(pull));
+  co_return done;
+}
+
+class PullWatch {
+ public:
+  PullWatch(const RestoreRun& run, const BucketPull& pull)
+      : run_(run), pull_(pull), last_progress_(run.services.clock.now()) {}
+
+  // Starts the pull if necessary. None: it is still running.
+  Task<Result<std::optional<Outcome>>> poll(Duration timeout) {
+    const bool wanted = !run_.job.request.configuration_only;
+    const Outcome unwanted = Outcome::skip("only the configuration is restored");
+    if (run_.is_dry()) co_return wanted ? Outcome{"from remote " + pull_.remote} : unwanted;
+    object::Replication* const replication = run_.services.objects.replication();
+    if (replication == nullptr) co_return Error(Errc::unsupported, "this node can't replicate buckets");
+    CO_TRY(const auto progress, co_await replication->pull_of(pull_.bucket, call()));
+    const bool first = !std::exchange(polled_, true);
+    if (first && wanted && (!progress || progress->failed > 0 || progress->remote != pull_.remote)) {
+      CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, call()));
+      co_return std::optional<Outcome>();
+    }
+    if (progress) {
+      CO_TRY(follow(*progress, timeout));
+      if (!progress->finished) co_return std::optional<Outcome>();
+    }
+    if (wanted && !progress) co_return Error(Errc::condition_failed, "the pull was cancelled");
+    if (wanted && progress->failed > 0)
+      co_return Error(Errc::io_error, fmt::format("{} versions can't be pulled, such as {}", progress->failed,
+                                                  progress->first_failure));
+    CO_TRY(co_await restore_deferred_settings());
+    co_return wanted ? Outcome{fmt::format("{} versions from remote {}", progress->versions, pull_.remote)} : unwanted;
+  }
+
+ private:
+  object::CallContext call() const { return run_.services.object_call(pull_.id); }
+
+  Result<void> follow(const object::PullProgress& progress, Duration timeout) {
+    const Time now = run_.services.clock.now();
+    if (progress.finished || progress.obstacle.empty() || progress.versions != seen_.versions) last_progress_ = now;
+    run_.job.work.progress->done_bytes += progress.bytes - std::min(progress.bytes, seen_.bytes);
+    seen_ = progress;
+    if (now <= last_progress_ + timeout) return {};
+    return Error(Errc::io_error, "the pull is waiting, and continues in the background: " + progress.obstacle);
+  }
+
+  Task<Result<void>> restore_deferred_settings() {
+    const auto edit = [this](object::BucketInfo& /*info*/, object::BucketConfig& config) {
+      if (config.lifecycle.empty()) config.lifecycle = pull_.lifecycle;
+      if (!config.quota.is_set()) config.quota = pull_.quota;
+      return Result<void>();
+    };
+    if (!pull_.lifecycle.empty() || pull_.quota.is_set())
+      CO_TRY(co_await run_.services.objects.update_bucket(pull_.bucket, edit, call()));
+    co_return Result<void>();
+  }
+
+  const RestoreRun& run_;
+  const BucketPull& pull_;
+  bool polled_ = false;
+  object::PullProgress seen_;
+  Time last_progress_;
+};
+
+}  // namespace
+
+Task<Result<void>> restore_buckets(RestoreRun& run) {
+  return run.restore_each(Section::bucket, "bucket", &restore_bucket);
+}
+
+Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
+  std::map<std::string, PullWatch> running;
+  for (const BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
+  while (!running.empty()) {
+    for (auto watch = running.begin(); watch != running.end();) {
+      const auto polled = co_await watch->second.poll(tuning.retry_timeout);
+      if (polled && !polled->has_value()) {
+        ++watch;
+        continue;
+      }
+      const Result<Outcome> outcome = polled ? Result<Outcome>(**polled) : Result<Outcome>(polled.error());
+      CO_TRY(co_await run.finish({"objects", watch->first}, outcome));
+      watch = running.erase(watch);
+    }
+    if (!running.empty()) CO_TRY(co_await run.services.clock.sleep(tuning.tick, run.services.cancel));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,54 @@
+// The NFS exports of restored file systems.
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/restore_run.h"
+#include "base/decimal.h"
+#include "file/catalog.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+// A client must not get the rights of a wider network while its own export is still missing.
+std::vector<SavedExport> narrowest_first(std::vector<SavedExport> exports) {
+  std::ranges::sort(exports, std::greater(), [](const SavedExport& rule) {
+    return parse_decimal(rule.network.substr(rule.network.find('/') + 1)).value_or(0);
+  });
+  return exports;
+}
+
+Task<Result<Outcome>> add_exports(RestoreRun& run, const std::string& name, const SavedSource& saved, Id128 id) {
+  if (saved.freshness == Freshness::unknown)
+    co_return Outcome::skip("the file system was unavailable during the backup; export it with 'cairn fs allow'");
+  const Outcome done{saved.freshness == Freshness::earlier ? "from an earlier backup, since it was unavailable" : ""};
+  if (run.is_dry()) co_return done;
+  file::Catalog catalog(*run.services.files);
+  CO_TRY(const file::FileSystem current, co_await catalog.find(name, run.services.call()));
+  if (current.id != id) co_return Outcome::skip("another file system has this name now");
+  for (const SavedExport& rule : narrowest_first(saved.exports)) {
+    if (std::ranges::count(current.config.exports, rule.network, &file::Export::network) > 0) continue;
+    const file::op::SetExport change{.network = rule.network,
+                                     .read_only = rule.read_only,
+                                     .root_squash = rule.root_squash,
+                                     .privileged_ports = rule.privileged_ports};
+    CO_TRY(co_await catalog.set_export(name, change, run.services.call(), rule.server_groups));
+  }
+  co_return done;
+}
+
+}  // namespace
+
+Task<Result<void>> restore_exports(RestoreRun& run) {
+  for (const auto& [name, record] : run.archive[Section::file_system]) {
+    CO_TRY(const auto saved, decode_saved<SavedSource>(record));
+    const auto local = run.local_ids.find({backup::SourceKind::file_system, saved.id});
+    if (local == run.local_ids.end() || local->second == saved.id) continue;
+    Result<Outcome> outcome = co_await add_exports(run, name, saved, local->second);
+    CO_TRY(co_await run.finish({"exports", name}, std::move(outcome)));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::admin::configuration

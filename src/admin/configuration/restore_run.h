@@ -1,0 +1,76 @@
+// RestoreRun: the state that the steps of one attempt share.
+//
+// Invariants:
+// - A step only adds what is missing, so it can be repeated, also by a deposed leader.
+// - No saved permission is applied to a volume, file system or bucket that merely has the same name.
+// - A dry run changes nothing, not even the checkpoint.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "admin/configuration/archive.h"
+#include "admin/configuration/backup_choice.h"
+#include "admin/configuration/checkpoint.h"
+#include "admin/configuration/report.h"
+#include "admin/configuration/services.h"
+
+namespace cairn::admin::configuration {
+
+// A restored bucket that is yet to get its objects, and then its lifecycle rules and quota.
+struct BucketPull {
+  std::string bucket{};
+  Id128 id{};
+  std::string remote{};
+  std::vector<object::LifecycleRule> lifecycle{};
+  object::Quota quota{};
+};
+
+class RestoreRun {
+ public:
+  RestoreRun(const Api::Context& context, const backup::ClusterRestorer::Run& its_job)
+      : services(context, its_job.work.cancel), job(its_job), report(*job.items, job.request.dry_run) {}
+
+  bool is_dry() const { return job.request.dry_run; }
+  // Empty: the request does not map it.
+  std::string mapped_pool(const std::string& pool) const;
+
+  Task<Result<void>> load_checkpoint();
+  Task<Result<void>> store_checkpoint();
+  // An error: the job was cancelled or has lost its leadership, and the attempt must end.
+  Result<void> may_continue() const;
+  // Reports the item, yields, and returns may_continue().
+  Task<Result<void>> finish(backup::JobItem item, Result<Outcome> outcome);
+  // Calls `restore` and finish() for each record.
+  using RestoreRecord = Task<Result<Outcome>> (*)(RestoreRun&, const std::string& name, const std::string& record);
+  Task<Result<void>> restore_each(Section section, const char* kind, RestoreRecord restore);
+
+  const Services services;
+  const backup::ClusterRestorer::Run& job;
+  Report report;
+  Checkpoint checkpoint;
+  Archive archive;
+  std::set<std::string> missing_users;   // saved users that are absent here, or whose name another user has
+  std::map<SourceKey, Id128> local_ids;  // of the saved sources that are here; zero if only planned
+  std::vector<BucketPull> pulls;
+
+ private:
+  Result<void> last_store_;
+};
+
+// The steps, in their order. They report the failures of items, and return an error only if the attempt must end.
+Task<Result<void>> restore_accounts(RestoreRun& run);
+Task<Result<void>> restore_smb_accounts(RestoreRun& run);
+Task<Result<void>> restore_remotes(RestoreRun& run);
+Task<Result<void>> restore_buckets(RestoreRun& run);
+Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups);
+Task<Result<void>> restore_targets(RestoreRun& run);
+Task<Result<void>> restore_shares(RestoreRun& run);
+Task<Result<void>> restore_exports(RestoreRun& run);
+Task<Result<void>> restore_schedules(RestoreRun& run);
+Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning);
+
+Task<Result<void>> discard_staged_copies(RestoreRun& run);
+
+}  // namespace cairn::admin::configuration

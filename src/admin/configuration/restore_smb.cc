@@ -1,0 +1,118 @@
+// SMB accounts and shares. Restored files name their users by uid, and their ACLs by the machine SID and the uid.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "admin/configuration/restore_run.h"
+#include "gateway/smb/server.h"
+#include "gateway/smb/share_catalog.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+// Its timeout starts with this call.
+smb::ShareCatalog share_catalog(const RestoreRun& run) { return {*run.services.files, run.services.call()}; }
+
+Result<smb::Shares> saved_shares(RestoreRun& run) {
+  if (run.services.files == nullptr || run.services.node.smb() == nullptr)
+    return Error(Errc::unsupported, "this node can't restore SMB shares");
+  return smb::decode_shares(run.archive[Section::smb]["shares"]);
+}
+
+Task<Result<void>> change_shares(const RestoreRun& run, std::function<Result<void>(smb::Shares&)> edit) {
+  if (run.is_dry()) {
+    CO_TRY(smb::Shares trial, co_await share_catalog(run).read());
+    co_return edit(trial);
+  }
+  CO_TRY(co_await share_catalog(run).change(std::move(edit)));
+  co_return Result<void>();
+}
+
+Result<Outcome> add_smb_account(const RestoreRun& run, smb::Shares& all, const smb::Account& saved) {
+  if (run.missing_users.contains(saved.user)) return Outcome::skip("its user is not restored");
+  if (const smb::Account* current = all.find_account(saved.user))
+    return current->fields() == saved.fields() ? Outcome() : Outcome::exists();
+  smb::Account checked = saved;
+  TRY(all.set_uid(checked, saved.uid));
+  const uint32_t next_uid = all.next_uid;
+  TRY(smb::Account* const account, all.ensure_account(saved.user, saved.user_id));
+  *account = std::move(checked);
+  all.next_uid = next_uid;
+  return Outcome();
+}
+
+Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, smb::Share share) {
+  const auto local = run.local_ids.find({backup::SourceKind::file_system, share.file_system_id});
+  if (local == run.local_ids.end())
+    co_return Outcome::skip(fmt::format("its file system '{}' is not restored", share.file_system));
+  share.file_system_id = local->second;
+  CO_TRY(smb::Shares before, co_await share_catalog(run).read());
+  const auto current = before.find_share(share.name);
+  if (current && (*current)->file_system_id != share.file_system_id) co_return Outcome::exists();
+  smb::Server& server = *run.services.node.smb();
+  // With shares, the port may belong to this node's own Samba.
+  if (before.shares.empty()) CO_TRY(co_await server.check());
+  if (run.is_dry()) co_return Outcome();
+  size_t dropped = 0;
+  const auto add = [&](smb::Shares& all) -> Result<void> {
+    if (all.shares.empty()) {
+      TRY(all.ctdb_port, server.choose_ctdb_port());
+    }
+    smb::Share added = share;
+    dropped = std::erase_if(added.grants, [&](const smb::Grant& grant) {
+      const smb::Account* then = saved.find_account(grant.user);
+      const smb::Account* now = all.find_account(grant.user);
+      return then == nullptr || now == nullptr || then->user_id != now->user_id;
+    });
+    return all.add_share(std::move(added));
+  };
+  if (!current) {
+    // The backup of the files may be older than the share.
+    CO_TRY(co_await share_catalog(run).prepare_top_directory(share.file_system_id));
+    CO_TRY(co_await change_shares(run, add));
+  }
+  CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
+  co_return Outcome{dropped == 0 ? "" : fmt::format("without {} of its users; see 'cairn share allow'", dropped)};
+}
+
+}  // namespace
+
+Task<Result<void>> restore_smb_accounts(RestoreRun& run) {
+  if (run.archive[Section::smb].empty()) co_return Result<void>();
+  CO_TRY(const smb::Shares saved, saved_shares(run));
+  std::vector<Result<Outcome>> outcomes;
+  Id128 sid_cluster;
+  const auto merge = [&](smb::Shares& all) {
+    if (all.accounts.empty()) all.sid_cluster = saved.sid_cluster;
+    sid_cluster = all.sid_cluster.is_zero() ? run.services.client.map().cluster : all.sid_cluster;
+    // A new user must not inherit the files of one that was removed.
+    all.next_uid = std::max(all.next_uid, saved.next_uid);
+    outcomes.clear();
+    for (const smb::Account& account : saved.accounts) outcomes.push_back(add_smb_account(run, all, account));
+    return Result<void>();
+  };
+  CO_TRY(co_await change_shares(run, merge));
+  for (size_t i = 0; i < outcomes.size(); ++i) run.report.add({"smb_account", saved.accounts[i].user}, outcomes[i]);
+  if (sid_cluster != saved.sid_cluster) {
+    run.report.add({"smb", "machine SID"},
+                   Outcome::skip("this cluster has SMB accounts and keeps its own SID, so the entries for "
+                                 "users in restored ACLs don't apply; set them again"));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> restore_shares(RestoreRun& run) {
+  if (run.archive[Section::smb].empty()) co_return Result<void>();
+  CO_TRY(const smb::Shares saved, saved_shares(run));
+  for (const smb::Share& share : saved.shares) {
+    Result<Outcome> outcome = co_await restore_share(run, saved, share);
+    if (!co_await run.finish({"share", share.name}, std::move(outcome))) break;
+  }
+  // A single node notices its first share only through this call.
+  if (!run.is_dry()) co_await run.services.node.smb()->refresh();
+  co_return run.may_continue();
+}
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,177 @@
+// Volumes and file systems, one at a time, through their drivers.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/restore_run.h"
+#include "base/hex.h"
+#include "base/sha256.h"
+#include "block/edit_steps.h"
+#include "file/catalog.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+using backup::SourceKind;
+
+constexpr const char* kRestoredByLabel = "cairn/restored-by";
+// Bounds the checkpoint.
+constexpr size_t kMaxStagedCopies = 8;
+// After that many in a row, the remote or the cluster is down, and each further source would wait for its own timeout.
+constexpr size_t kMaxTransientFailures = 3;
+
+std::string half_id_of(std::string_view bytes) { return to_hex(sha256(bytes)).substr(0, 16); }
+std::string source_tag(const SourceKey& key) { return half_id_of(file::encode(key.first, key.second)); }
+
+// Drivers label their copy with this id. Its second half lets any later job recognize a copy of the source.
+Id128 job_for_source(Id128 job, const SourceKey& key) {
+  return *Id128::parse(half_id_of(file::encode(job, key.first, key.second)) + source_tag(key));
+}
+
+const char* item_kind(SourceKind kind) { return kind == SourceKind::volume ? "volume" : "file_system"; }
+
+Result<backup::Driver*> driver_for(const RestoreRun& run, SourceKind kind) {
+  if (run.job.drivers.contains(kind)) return run.job.drivers.at(kind);
+  return Error(Errc::unsupported, "this node can't restore this kind of source");
+}
+
+backup::Work work_for(const RestoreRun& run, Id128 job) { return {job, run.job.work.progress, run.job.work.cancel}; }
+
+Task<Result<void>> forget_copy(RestoreRun& run, Id128 job) {
+  std::erase_if(run.checkpoint.staged, [&](const StagedCopy& copy) { return copy.job == job; });
+  return run.store_checkpoint();
+}
+
+Task<Result<void>> discard_copy(RestoreRun& run, StagedCopy copy) {
+  CO_TRY(auto* const driver, driver_for(run, copy.kind));
+  CO_TRY(co_await run.store_checkpoint());  // A deposed leader must not discard its successor's work.
+  CO_TRY(co_await driver->discard({.name = copy.name, .attach = false}, work_for(run, copy.job)));
+  co_return co_await forget_copy(run, copy.job);
+}
+
+// A driver's part of the checkpoint.
+class DriverCell final : public backup::StateCell {
+ public:
+  DriverCell(RestoreRun& run, StagedCopy& copy) : run_(run), copy_(copy) {}
+
+  Task<Result<std::string>> load() override { co_return copy_.driver_state; }
+  Task<Result<void>> store(std::string value) override {
+    copy_.driver_state = std::move(value);
+    return run_.store_checkpoint();
+  }
+
+ private:
+  RestoreRun& run_;
+  StagedCopy& copy_;
+};
+
+class SourceRestore {
+ public:
+  SourceRestore(RestoreRun& run, SourceKind kind, std::string name, const SavedSource& saved)
+      : run_(run),
+        key_(kind, saved.id),
+        job_(job_for_source(run.job.work.job, key_)),
+        target_{.name = std::move(name), .pool = run.mapped_pool(saved.pool), .attach = false} {}
+
+  // `chosen` has no id if there is no backup.
+  Task<Result<Outcome>> run(const ChosenBackup& chosen, bool postpones) {
+    const Outcome done{.message = fmt::format("as of {}{}{}", date_text(chosen.snapshot_unix_ns),
+                                              chosen.warning.empty() ? "" : "; ", chosen.warning),
+                       .routine = chosen.warning.empty() && !chosen.id.empty()};
+    CO_TRY(const auto restored_by, co_await find_local());
+    if (restored_by) co_return *restored_by == job_.to_string() ? done : Outcome::exists();
+    if (run_.job.request.configuration_only) co_return Outcome::skip("only the configuration is restored");
+    if (chosen.id.empty()) co_return Outcome::skip("it has no backup on this remote");
+    if (postpones) co_return Error(Errc::unavailable, "not tried, because the previous ones have failed");
+    if (run_.is_dry()) {
+      run_.local_ids[key_] = {};
+      co_return done;
+    }
+    const StagedCopy wanted{key_.first, job_, target_.name, chosen.id};
+    if (const Result<void> copied = co_await copy(wanted); !copied) {
+      const bool resumes = is_transient(copied.code()) && run_.checkpoint.staged.size() <= kMaxStagedCopies;
+      // The other sources may need the space. If this fails, the copy stays in the checkpoint.
+      if (!resumes) (void)co_await discard_copy(run_, wanted);
+      co_return copied.error();
+    }
+    CO_TRY(co_await forget_copy(run_, job_));
+    CO_TRY(co_await find_local());
+    co_return done;
+  }
+
+ private:
+  // Adds to `local_ids`. Returns the job that has restored what has the name, or "". None: the name is free.
+  Task<Result<std::optional<std::string>>> find_local() {
+    const Services& services = run_.services;
+    if (key_.first == SourceKind::volume) {
+      CO_TRY(services.node.volumes().known());
+      co_return recognize(block::find_volume(services.node.volumes().catalog(), target_.name));
+    }
+    if (services.files == nullptr) co_return Error(Errc::unsupported, "this node serves no file systems");
+    co_return recognize(co_await file::Catalog(*services.files).find(target_.name, services.call()));
+  }
+
+  template <typename Local>
+  Result<std::optional<std::string>> recognize(Result<Local> found) {
+    if (found.code() == Errc::not_found) return std::optional<std::string>();
+    if (!found) return found.error();
+    const std::string& job = found->labels[kRestoredByLabel];
+    // Restoring the data by hand and then only the configuration says that they belong together.
+    const bool by_hand = !job.empty() && run_.job.request.configuration_only;
+    if (found->id == key_.second || job.ends_with(source_tag(key_)) || by_hand) run_.local_ids[key_] = found->id;
+    return std::optional(job);
+  }
+
+  Task<Result<void>> copy(const StagedCopy& wanted) {
+    CO_TRY(auto* const driver, driver_for(run_, wanted.kind));
+    CO_TRY(backup::OpenBackup backup, co_await run_.job.repository->open_backup(wanted.backup));
+    std::vector<StagedCopy>& all = run_.checkpoint.staged;
+    const auto known = std::ranges::find(all, job_, &StagedCopy::job);
+    StagedCopy& staged = known == all.end() ? all.emplace_back() : *known;
+    if (staged.backup != wanted.backup) staged = wanted;
+    CO_TRY(co_await run_.store_checkpoint());
+    DriverCell cell(run_, staged);
+    CO_TRY(co_await driver->restore({.backup = &backup, .target = target_, .checkpoint = &cell}, work_for(run_, job_)));
+    co_return co_await driver->publish(target_, work_for(run_, job_));
+  }
+
+  RestoreRun& run_;
+  const SourceKey key_;
+  const Id128 job_;
+  const backup::RestoreTarget target_;
+};
+
+}  // namespace
+
+Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
+  if (run.job.request.configuration_only) backups.clear();
+  for (const SourceKind kind : {SourceKind::volume, SourceKind::file_system}) {
+    size_t failures = 0;
+    for (const auto& [name, record] :
+         run.archive[kind == SourceKind::volume ? Section::volume : Section::file_system]) {
+      CO_TRY(const auto saved, decode_saved<SavedSource>(record));
+      const auto entry = backups.extract({kind, saved.id});
+      const ChosenBackup chosen = entry.empty() ? ChosenBackup() : entry.mapped();
+      SourceRestore source(run, kind, name, saved);
+      const Result<Outcome> outcome = co_await source.run(chosen, failures >= kMaxTransientFailures);
+      failures = is_transient(outcome.code()) ? failures + 1 : 0;
+      CO_TRY(co_await run.finish({item_kind(kind), name, chosen.id}, outcome));
+    }
+  }
+  for (const auto& [key, unused] : backups) {
+    run.report.add(
+        {item_kind(key.first), unused.source_name, unused.id},
+        Outcome::skip("it did not exist when the configuration was saved; restore it by its id if you need it"));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> discard_staged_copies(RestoreRun& run) {
+  while (!run.checkpoint.staged.empty()) CO_TRY(co_await discard_copy(run, run.checkpoint.staged.back()));
+  co_return Result<void>();
+}
+
+}  // namespace cairn::admin::configuration

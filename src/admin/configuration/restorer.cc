@@ -1,0 +1,129 @@
+// The order of a restore of everything.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/restore_run.h"
+#include "admin/configuration_backup.h"
+#include "control/pool_names.h"
+
+namespace cairn::admin {
+namespace configuration {
+namespace {
+
+Task<Result<Archive>> open_archive(backup::Repository& repository, std::string id) {
+  CO_TRY(const backup::OpenBackup backup, co_await repository.open_backup(std::move(id)));
+  co_return co_await read_archive(*backup.tree);
+}
+
+Result<void> check_request(RestoreRun& run) {
+  const control::ClusterMap& map = run.services.client.map();
+  TRY(const auto format, decode_saved<uint32_t>(run.archive[Section::cluster]["format"]));
+  if (format > map.format) {
+    return Error(Errc::unsupported,
+                 fmt::format("the configuration needs cluster format {}, and this cluster has {}; upgrade it first",
+                             format, map.format));
+  }
+  for (const auto& [from, to] : run.job.request.pools) {
+    TRY(control::pool_named(map, to));
+    if (run.archive[Section::pool].contains(from)) continue;
+    return Error(Errc::invalid_argument,
+                 fmt::format("the saved cluster had no pool '{}'; --dry-run lists those that are missing here",
+                             printable(from)));
+  }
+  return {};
+}
+
+// Reads the configuration, and fixes the choice of backups for all attempts.
+Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
+  CO_TRY(co_await run.load_checkpoint());
+  Checkpoint& checkpoint = run.checkpoint;
+  const BackupLimits limits{.cluster = checkpoint.cluster.is_zero() ? run.job.request.cluster : checkpoint.cluster,
+                            .snapshot_unix_ns = run.job.request.before_unix_ns,
+                            .completed_unix_ns = checkpoint.completed_unix_ns};
+  CO_TRY(BackupChoice choice, co_await choose_backups(*run.job.repository, limits, run.services.client.map().cluster));
+  const std::string date = date_text(choice.configuration.snapshot_unix_ns);
+  Result<Archive> archive = co_await open_archive(*run.job.repository, choice.configuration.id);
+  if (archive.code() == Errc::corrupt) {
+    co_return Error(Errc::corrupt,
+                    fmt::format("backup {} of the configuration is damaged: {}; use an earlier one with --before {}",
+                                choice.configuration.id, archive.error().message(), date));
+  }
+  CO_TRY(run.archive, std::move(archive));
+  CO_TRY(check_request(run));
+  checkpoint.cluster = choice.limits.cluster;
+  checkpoint.completed_unix_ns = choice.limits.completed_unix_ns;
+  CO_TRY(co_await run.store_checkpoint());
+  run.report.add({"configuration", "configuration", choice.configuration.id},
+                 Outcome{fmt::format("of cluster {}, as of {}", checkpoint.cluster.to_string(), date)});
+  for (const std::string& cause : choice.unreadable)
+    run.report.add({"backup", "unreadable"},
+                   Error(Errc::corrupt, cause + "; its source may be missing or out of date"));
+  co_return std::move(choice.sources);
+}
+
+// These depend on the hardware and the network.
+void report_layout(RestoreRun& run) {
+  for (const auto& [name, text] : run.archive[Section::pool]) {
+    if (control::find_pool(run.services.client.map(), name) || !run.mapped_pool(name).empty()) continue;
+    run.report.add({"pool", name}, Outcome::skip(fmt::format("not created ({}); the default pool is used", text)));
+  }
+  for (const auto& [name, text] : run.archive[Section::address])
+    run.report.add({"address", name}, Outcome::skip("floating addresses are not restored; see 'cairn address add'"));
+  for (const auto& [name, text] : run.archive[Section::node])
+    run.report.add({"node", name}, Outcome::skip(fmt::format("nodes are not restored ({})", text)));
+}
+
+class Restorer final : public backup::ClusterRestorer {
+ public:
+  Restorer(backup::Tuning tuning, const Api::Context& context) : tuning_(tuning), context_(context) {}
+
+  Task<Result<void>> restore(Run job) override {
+    RestoreRun run(context_, job);
+    const auto begin = [progress = job.work.progress](const char* phase) {
+      progress->phase = phase;
+      progress->done_bytes = progress->total_bytes = 0;
+    };
+    begin("choosing backups");
+    CO_TRY(ChosenBackups backups, co_await prepare(run));
+    begin("restoring users and buckets");
+    CO_TRY(co_await restore_accounts(run));
+    CO_TRY(co_await restore_smb_accounts(run));
+    CO_TRY(co_await restore_remotes(run));
+    CO_TRY(co_await restore_buckets(run));
+    CO_TRY(co_await restore_sources(run, std::move(backups)));
+    begin("restoring targets, shares and exports");
+    CO_TRY(co_await restore_targets(run));
+    // An SMB-only file system refuses other writers before NFS clients can reach it.
+    CO_TRY(co_await restore_shares(run));
+    CO_TRY(co_await restore_exports(run));
+    CO_TRY(co_await restore_schedules(run));
+    begin("pulling objects");
+    CO_TRY(co_await restore_objects(run, tuning_));
+    report_layout(run);
+    CO_TRY(run.report.status());
+    // A source's name may have been taken since an earlier attempt.
+    co_return co_await discard_staged_copies(run);
+  }
+
+  Task<Result<void>> discard(Run job) override {
+    RestoreRun run(context_, job);
+    CO_TRY(co_await run.load_checkpoint());
+    co_return co_await discard_staged_copies(run);
+  }
+
+ private:
+  const backup::Tuning tuning_;
+  const Api::Context context_;
+};
+
+}  // namespace
+}  // namespace configuration
+
+std::unique_ptr<backup::ClusterRestorer> make_cluster_restorer(const backup::Environment& environment,
+                                                               const Api::Context& context) {
+  return std::make_unique<configuration::Restorer>(environment.tuning, context);
+}
+
+}  // namespace cairn::admin

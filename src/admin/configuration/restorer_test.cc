@@ -1,0 +1,321 @@
+// File systems, shares, schedules and pulls need real nodes: tests/e2e/test_backup_configuration.py.
+#include <gtest/gtest.h>
+
+#include "admin/configuration/backup_settings.h"
+#include "admin/configuration/records.h"
+#include "admin/configuration/report.h"
+#include "admin/configuration_backup.h"
+#include "admin/testing/api_test_base.h"
+#include "backup/testing/memory_cell.h"
+#include "backup/volumes/volume_backup.h"
+#include "base/hex.h"
+#include "object/store.h"
+#include "remote/testing/fake_server.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+using backup::SourceKind;
+
+// Loses its leadership after some stores.
+struct ExpiringCell final : backup::StateCell {
+  Task<Result<std::string>> load() override { return cell.load(); }
+  Task<Result<void>> store(std::string value) override {
+    cell.deposed = stores_left-- <= 0;
+    return cell.store(std::move(value));
+  }
+
+  backup::MemoryCell cell;
+  int stores_left = 1000;
+};
+
+struct TestSite {
+  TestSite(uint8_t number, remote::FakeServer& server) : world(number), factory(server, world.loop) {
+    control::ClusterMap map = world.client.map();
+    control::upgrade_format(map);
+    map.cluster = Id128{{number}};
+    ++map.epoch;
+    world.client.set_map(map);
+    const std::shared_ptr<remote::S3Client> s3 = factory.open(remote::FakeServer::settings("offsite")).value();
+    const backup::Repository::Options options{.key = std::string(64, 'a'), .create = true};
+    repository = world.loop.run(&backup::Repository::open, environment, s3, options).value();
+  }
+  ~TestSite() { world.loop.run(&object::Store::close, &store); }
+
+  void post(const std::string& path, const nlohmann::json& body) {
+    const Response response =
+        world.loop.run(&Api::handle, &api, Request{"POST", path, "", "Bearer token", body.dump(), false});
+    EXPECT_LT(response.status, 300) << path << ": " << response.body;
+  }
+  template <typename Method, typename... Arguments>
+  auto objects(Method method, Arguments... arguments) {
+    return world.loop.run(method, &store, std::move(arguments)..., object::CallContext());
+  }
+  const block::Catalog& catalog() const { return world.manager->catalog(); }
+  const auto& records() const { return world.client.contents(world.client.system_group()); }
+
+  Task<Result<backup::BackupInfo>> upload(backup::Driver* driver, backup::Chain* chain, backup::Source source) {
+    const Id128 id = Id128::random(world.loop.rng());
+    CO_TRY(const auto taken, co_await driver->snapshot({source}, "s" + id.to_string(), {}, {}));
+    CO_TRY(const backup::Upload begun, co_await chain->begin(taken.at(0), false));
+    CO_TRY(const auto captured, co_await driver->capture(source, taken.at(0), begun, {id, &progress}));
+    co_return co_await chain->commit({.source = source,
+                                      .snapshot = taken.at(0),
+                                      .attributes = captured.attributes,
+                                      .size_bytes = captured.size_bytes});
+  }
+  void back_up(backup::Driver& driver) {
+    const auto sources = world.loop.run(&backup::Driver::list, &driver, CancelToken()).value();
+    for (const backup::Source& source : sources) {
+      world.loop.run_for(seconds(1));
+      const auto chain = world.loop
+                             .run(&backup::Repository::open_chain, repository.get(), &chain_cells[source.id],
+                                  backup::ChainOwner{world.client.map().cluster})
+                             .value();
+      const auto info = world.loop.run(&TestSite::upload, this, &driver, chain.get(), source);
+      world.loop.run(&backup::Chain::close, chain.get());
+      ASSERT_TRUE(info) << info.error().to_string();
+      chains[source.name] = info->chain;
+    }
+  }
+  void back_up() {
+    back_up(*volumes);
+    back_up(*settings);
+  }
+
+  Result<void> resume(backup::ClusterRestoreRequest request = {},
+                      decltype(&backup::ClusterRestorer::restore) method = &backup::ClusterRestorer::restore) {
+    items.clear();
+    const backup::ClusterRestorer::Run run{
+        std::move(request), "offsite", repository.get(), {{SourceKind::volume, volumes.get()}},
+        &checkpoint,        &items,    {job, &progress}};
+    return world.loop.run(method, make_cluster_restorer(environment, context).get(), run);
+  }
+  Result<void> restore(backup::ClusterRestoreRequest request = {}) {
+    ++job.bytes[0];
+    checkpoint.cell.stored.clear();
+    return resume(std::move(request));
+  }
+  std::string state(std::string_view kind, std::string_view name) const {
+    const auto found =
+        std::ranges::find_if(items, [&](const auto& item) { return item.kind == kind && item.name == name; });
+    return found == items.end() ? "absent" : found->state;
+  }
+  void fill(const std::string& volume, char byte) { EXPECT_TRUE(world.write(volume, 0, std::string(512, byte))); }
+  char content(const std::string& volume) {
+    return world.volume(volume) ? world.read(volume, 0, 512).value().at(0) : '?';
+  }
+
+  block::BlockWorld world;
+  remote::FakeFactory factory;
+  object::Store store{{world.loop, world.client, world.pool, world.registry, world.wall},
+                      {.owner = Id128{{1}}, .life = Id128{{2}}}};
+  FakeNode node{world};
+  Api::Context context{node, store, world.loop, world.wall, world.loop.rng(), world.client};
+  Api api{context, "token"};
+  backup::InlineExecutor executor{world.loop};
+  backup::Environment environment{world.loop, world.wall, world.loop.rng(), executor};
+  std::unique_ptr<backup::Driver> volumes =
+      backup::make_volume_driver(environment, {*world.manager, *world.hosts[0], world.client, world.pool});
+  std::unique_ptr<backup::Driver> settings = make_configuration_driver(environment, context);
+  std::unique_ptr<backup::Repository> repository;
+  std::map<Id128, backup::MemoryCell> chain_cells;
+  std::map<std::string, std::string> chains;  // by the source's name
+  backup::Progress progress;
+  Id128 job;
+  ExpiringCell checkpoint;
+  std::vector<backup::JobItem> items;
+};
+
+class ClusterRestoreTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    old_.post("/v1/users", {{"name", "alice"}, {"access_key", "ALICEKEY"}, {"secret_key", std::string(40, 's')}});
+    old_.post("/v1/tokens", {{"name", "ci"}, {"role", "viewer"}});
+    old_.post("/v1/kms/keys", {{"name", "vault"}});
+    ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = "photos", .user = "alice"},
+                             object::BucketConfig{.tags = tags_}));
+    for (const char* name : {"b", "a"}) {
+      ASSERT_TRUE(old_.world.create(name, 1 << 20));
+      old_.fill(name, *name);
+    }
+    old_.post("/v1/targets/default/admit", {{"host", "iqn.2026-01.test:h"}, {"secret", "twelve-bytes"}});
+    old_.back_up();
+  }
+
+  void expect_restored(TestSite& site) {
+    for (const char* key : {"U/alice", "K/ALICEKEY", "T/token/ci", "M/vault"})
+      EXPECT_EQ(site.records().at(key), old_.records().at(key));
+    const object::BucketPtr bucket = site.objects(&object::Store::find_bucket, "photos").value();
+    EXPECT_EQ(bucket->info.user, "alice");
+    EXPECT_EQ(bucket->config.tags, tags_);
+    EXPECT_EQ(site.content("a"), 'a');
+    EXPECT_EQ(site.content("b"), 'b');
+    ASSERT_EQ(site.catalog().volumes.size(), 2U);
+    block::TargetRecord target = old_.catalog().targets.at("default");
+    target.members = {{1, site.catalog().volumes.at("b").id}, {2, site.catalog().volumes.at("a").id}};
+    EXPECT_TRUE(site.catalog().targets.at("default") == target);
+  }
+
+  const object::Tags tags_{{"in three pieces", std::string(10'000, 't')}};
+  replica::TestLoop server_clock_{1};
+  remote::FakeServer server_{server_clock_};
+  remote::FakeBucket& bucket_ = server_.create_bucket("offsite");
+  TestSite old_{1, server_};
+  TestSite new_{2, server_};
+};
+
+TEST_F(ClusterRestoreTest, ADryRunChangesNothingAndTheDataCanFollowTheConfiguration) {
+  new_.world.loop.run_for(seconds(60));
+  const auto before = new_.records();
+  EXPECT_EQ(new_.restore({.pools = {{"default", "none"}}}).code(), Errc::not_found);
+  EXPECT_EQ(new_.restore({.pools = {{"none", "default"}}}).code(), Errc::invalid_argument);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("volume", "a"), "planned");
+  EXPECT_EQ(new_.records(), before);
+  EXPECT_EQ(new_.checkpoint.cell.stored, "");
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  EXPECT_TRUE(new_.catalog().volumes.empty());
+  ASSERT_TRUE(new_.restore());
+  expect_restored(new_);
+}
+
+TEST_F(ClusterRestoreTest, ResumesAfterEachLostCheckpoint) {
+  for (int stores = 0; stores < 6; ++stores) {
+    TestSite site(3, server_);
+    site.checkpoint.stores_left = stores;
+    EXPECT_EQ(site.restore().code(), Errc::unavailable) << stores;
+    site.checkpoint.stores_left = 1000;
+    ASSERT_TRUE(site.resume());
+    EXPECT_EQ(site.state("volume", "a"), "done");
+    expect_restored(site);
+  }
+}
+
+TEST_F(ClusterRestoreTest, AResumedJobKeepsItsBackupsAndRevivesNoRevokedKey) {
+  new_.checkpoint.stores_left = 2;
+  EXPECT_FALSE(new_.restore());
+  ASSERT_TRUE(new_.objects(&object::Store::remove_access_key, "ALICEKEY"));
+  old_.fill("a", 'x');
+  old_.back_up();
+  new_.checkpoint.stores_left = 1000;
+  ASSERT_TRUE(new_.resume());
+  EXPECT_EQ(new_.content("a"), 'a');
+  EXPECT_FALSE(new_.records().contains("K/ALICEKEY"));
+}
+
+TEST_F(ClusterRestoreTest, UsesTheStateAtTheChosenTime) {
+  const int64_t before = old_.world.wall.unix_ns();
+  old_.fill("a", 'x');
+  ASSERT_TRUE(old_.objects(&object::Store::remove_bucket, "photos"));
+  ASSERT_TRUE(old_.world.run(&block::VolumeManager::remove, "b", true));
+  old_.back_up(*old_.volumes);
+  ASSERT_TRUE(old_.world.create("unsaved", 1 << 20));
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("bucket", "photos"), "absent");
+  EXPECT_EQ(new_.state("volume", "b"), "skipped");
+  EXPECT_EQ(new_.state("volume", "unsaved"), "skipped");
+  EXPECT_EQ(new_.restore({.before_unix_ns = 1}).code(), Errc::not_found);
+  ASSERT_TRUE(new_.restore({.before_unix_ns = before}));
+  EXPECT_EQ(new_.state("bucket", "photos"), "done");
+  EXPECT_EQ(new_.content("a"), 'a');
+  EXPECT_EQ(new_.content("b"), 'b');
+}
+
+TEST_F(ClusterRestoreTest, ANamesakeIsKeptAndInheritsNothing) {
+  new_.post("/v1/users", {{"name", "alice"}, {"access_key", "OTHERKEY"}, {"secret_key", std::string(40, 'o')}});
+  ASSERT_TRUE(new_.world.run(&block::VolumeManager::create,
+                             block::NewVolume{.name = "a", .bytes = 1 << 20, .target = std::nullopt}));
+  new_.fill("a", 'n');
+  EXPECT_EQ(new_.restore().code(), Errc::condition_failed);
+  EXPECT_FALSE(new_.records().contains("K/ALICEKEY"));
+  EXPECT_EQ(new_.state("bucket", "photos"), "failed");
+  EXPECT_EQ(new_.content("a"), 'n');
+  EXPECT_TRUE(new_.catalog().places_of(new_.catalog().volumes.at("a").id).empty());
+  EXPECT_EQ(new_.content("b"), 'b');
+}
+
+TEST_F(ClusterRestoreTest, ADamagedBackupStopsNoOtherAndLeavesNoCopy) {
+  for (const std::string& key : bucket_.keys("cairn-backup/chains/" + old_.chains.at("a") + "/packs/"))
+    bucket_.lose(key);
+  EXPECT_EQ(new_.restore().code(), Errc::corrupt);
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+  EXPECT_EQ(new_.content("b"), 'b');
+  EXPECT_EQ(new_.catalog().volumes.size(), 1U);
+}
+
+TEST_F(ClusterRestoreTest, AnInterruptedCopyStaysUntilItIsDiscarded) {
+  using Server = remote::FakeServer;
+  server_.set_fault_hook([packs = old_.chains.at("a") + "/packs/"](Server::Operation, const std::string& key) {
+    return key.contains(packs) ? Server::Fault::refuse : Server::Fault::none;
+  });
+  EXPECT_EQ(new_.restore().code(), Errc::unavailable);
+  EXPECT_EQ(new_.catalog().volumes.size(), 2U);
+  ASSERT_TRUE(new_.resume({}, &backup::ClusterRestorer::discard));
+  EXPECT_EQ(new_.catalog().volumes.size(), 1U);
+  EXPECT_EQ(new_.content("b"), 'b');
+}
+
+TEST_F(ClusterRestoreTest, OneOfSeveralClustersMustBeNamed) {
+  new_.back_up();
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("user", "alice"), "planned");
+  TestSite third(3, server_);
+  EXPECT_EQ(third.restore().code(), Errc::invalid_argument);
+  EXPECT_EQ(third.restore({.cluster = Id128{{9}}}).code(), Errc::not_found);
+  ASSERT_TRUE(third.restore({.cluster = Id128{{1}}}));
+  expect_restored(third);
+}
+
+TEST_F(ClusterRestoreTest, AnUnavailableBucketKeepsItsSavedSettings) {
+  client::MemoryClient& client = old_.world.client;
+  std::string name = "photos";
+  const auto group = [&] { return client.group_of_key(old_.objects(&object::Store::find_bucket, name).value()->id); };
+  while (group() == client.system_group()) {
+    name += 's';
+    ASSERT_LT(name.size(), 40U);
+    ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = name},
+                             object::BucketConfig{.tags = tags_}));
+  }
+  old_.back_up(*old_.settings);
+  client.set_missing({group()});
+  old_.back_up(*old_.settings);
+  client.set_missing({});
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  EXPECT_EQ(new_.objects(&object::Store::find_bucket, name).value()->config.tags, tags_);
+  EXPECT_TRUE(std::ranges::find(new_.items, name, &backup::JobItem::name)->message.contains("earlier backup"));
+}
+
+TEST(ClusterRestoreReportTest, CountsRoutineItemsAndListsAllOthers) {
+  std::vector<backup::JobItem> items;
+  Report report(items, false);
+  for (int i = 0; i < 100; ++i) report.add({"user", std::to_string(i)}, Outcome());
+  report.add({"user", "bob"}, Outcome::exists());
+  ASSERT_EQ(items.size(), 22U);
+  EXPECT_EQ(items[20].message, "and 80 more");
+  EXPECT_EQ(items[21].state, "skipped");
+}
+
+TEST(SavedConfigurationTest, RecordsKeepTheirBytes) {
+  const auto hex = [](const auto& saved) {
+    const std::string bytes = encode_saved(saved);
+    return to_hex(std::as_bytes(std::span(bytes)));
+  };
+  const std::string head = "0107" + std::string(30, '0') + "010000007001";
+  EXPECT_EQ(hex(SavedSource{Id128{{7}}, "p", Freshness::earlier, {{"n", true, false, true, false}}}),
+            head + "01000000010000006e01000100");
+  EXPECT_EQ(hex(SavedBucket{Id128{{7}}, "p", Freshness::earlier, "a", "b", "c"}),
+            head + "010000006101000000620100000063");
+  EXPECT_EQ(hex(SavedRemote{{"name", "a", "b", "c", "d", "e", "f", 2}, "g", 3}),
+            "01010000006101000000620100000063010000006401000000650100000066"
+            "020000000000000001000000670300000000000000");
+  EXPECT_EQ(hex(SavedSchedule{{"name", {.volumes = {"a"}, .all = true}, 2, {3, 4, 5, 6}, false, "b", 7, true}}),
+            "010100000001000000610000000000000000010200000000000000"
+            "03000000040000000500000006000000000100000062070000000000000001");
+  EXPECT_EQ(decode_saved<SavedSource>("\2").code(), Errc::unsupported);
+  EXPECT_EQ(decode_saved<SavedSource>("\1").code(), Errc::corrupt);
+}
+
+}  // namespace
+}  // namespace cairn::admin::configuration

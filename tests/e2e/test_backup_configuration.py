@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""A new node gets the users, buckets, targets, exports, shares and schedules of a lost one."""
+
+import base64
+import hashlib
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import s3, smb, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
+from cairntest.node import Node  # noqa: E402
+
+LIFECYCLE = (b"<LifecycleConfiguration><Rule><ID>yearly</ID><Filter></Filter><Status>Enabled</Status>"
+             b"<Expiration><Days>365</Days></Expiration></Rule></LifecycleConfiguration>")
+
+
+class RestoreOfEverything(unittest.TestCase):
+    def setUp(self):
+        self.far = self.start()
+        for name in ("backups", "replicas"):
+            self.far.ok("POST", "/v1/buckets", {"name": name})
+        self.far.ok("POST", "/v1/buckets/replicas/versioning", {"versioning": "enabled"})
+        self.old = self.start()
+        self.add_remote(self.old, "backups", key="a" * 64)
+
+    def start(self):
+        return AdminApi(self.enterContext(Node(settings={"reactors": 1, "mode": "economy"})))
+
+    def add_remote(self, api, name, **more):
+        far = self.far.node
+        api.ok("POST", "/v1/remotes", {"name": name, "url": f"{far.url}/{name}", "access_key": far.access_key,
+                                       "secret_key": far.secret_key, **more})
+
+    def run_job(self, api, path, body):
+        url = "/v1/backup-jobs/" + api.ok("POST", path, body)["id"]
+        eventually(lambda: api.ok("GET", url)["state"] in ("done", "failed"), "the job ends")
+        job = api.ok("GET", url)
+        self.assertEqual(job["state"], "done", job)
+        return {(item["kind"], item["name"]): item["state"] for item in job["items"]}
+
+    def replace(self, api):
+        self.run_job(api, "/v1/backups", {"remote": "backups", "all": True})
+        self.assertEqual(api.node.stop(), 0)
+        new = self.start()
+        self.add_remote(new, "backups", key="a" * 64)
+        return new
+
+    def restore(self, api, **options):
+        return self.run_job(api, "/v1/remotes/backups/restore", options)
+
+    def test_settings_and_objects(self):
+        old = self.old
+        alice = old.ok("POST", "/v1/users", {"name": "alice"})
+        token = old.new_token("monitor", "viewer")
+        old.ok("POST", "/v1/webhooks", {"name": "hook", "url": self.far.node.url})
+        old.ok("POST", "/v1/volumes", {"name": "db", "bytes": 1 << 20})
+        old.ok("POST", "/v1/file-systems", {"name": "home"})
+        old.ok("POST", "/v1/file-systems/home/allow", {"network": "127.9.0.0/16", "read_only": True})
+        old.ok("POST", "/v1/schedules", {"name": "daily", "interval_seconds": 86400, "labels": {"app": "none"}})
+        client = s3.Client(old.node.endpoint(), alice["access_key"], alice["secret_key"])
+        client.create_bucket("photos")
+        client.ok("PUT", "photos", query=[("lifecycle", "")], body=LIFECYCLE,
+                  headers={"content-md5": base64.b64encode(hashlib.md5(LIFECYCLE).digest()).decode()})
+        client.put("photos", "cat", b"purr")
+        old.ok("POST", "/v1/buckets/photos/quota", {"bytes": 2})  # It must not stop the pull.
+        self.add_remote(old, "replicas")
+        old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
+        eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
+
+        def settings(api):
+            return ([api.ok("GET", f"/v1/{name}") for name in ("targets", "webhooks", "tokens")],
+                    api.ok("GET", "/v1/buckets/photos")["quota"],
+                    {rule["network"]: rule for rule in api.ok("GET", "/v1/file-systems/home")["exports"]})
+
+        before = settings(old)
+        new = self.replace(old)
+        self.assertEqual(self.restore(new, dry_run=True)["objects", "photos"], "planned")
+        self.assertEqual(new.call("GET", "/v1/file-systems/home").status, 404)
+        for state in ("done", "skipped"):
+            self.assertEqual(self.restore(new)["file_system", "home"], state)
+            self.assertEqual(settings(new), before)
+        client = s3.Client(new.node.endpoint(), alice["access_key"], alice["secret_key"])
+        self.assertEqual(client.get("photos", "cat").body, b"purr")
+        self.assertIn(b"yearly", client.ok("GET", "photos", query=[("lifecycle", "")]).body)
+        self.assertFalse(new.ok("GET", "/v1/buckets/photos/replication")["configured"])
+        schedule = AdminApi(new.node, token).ok("GET", "/v1/schedules/daily")
+        self.assertEqual((schedule["paused"], schedule["labels"]), (True, {"app": "none"}))
+
+    @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
+    def test_an_smb_acl_still_means_the_same_user(self):
+        old = self.old
+        uids = [smb.add_user(old.node, name)["uid"] for name in ("bob", "alice", "gone")]
+        old.ok("DELETE", "/v1/users/gone")
+        old.ok("POST", "/v1/file-systems", {"name": "home"})
+        old.ok("POST", "/v1/shares", {"name": "home", "file_system": "home", "users": ["alice", "bob"],
+                                      "profile": "smb-only"})
+        eventually(lambda: smb.state(old.node) == "serving", "Samba serves")
+        with smb.Client(old.node, "home") as alice:
+            handle = alice.open("diary", smb.FULL_CONTROL)
+            alice.write(handle, 0, b"private")
+            alice.keep_to_owner(handle)
+            alice.close(handle)
+
+        new = self.replace(old)
+        self.assertEqual(self.restore(new)["share", "home"], "done")
+        self.assertTrue(new.ok("GET", "/v1/file-systems/home")["smb_only"])
+        eventually(lambda: smb.state(new.node) == "serving", "Samba serves")
+        with smb.Client(new.node, "home") as alice:
+            self.assertEqual(alice.read(alice.open("diary"), 0, 7), b"private")
+        with smb.Client(new.node, "home", "bob") as bob, self.assertRaisesRegex(smb.SmbError, "ACCESS_DENIED"):
+            bob.open("diary", smb.READ)
+        self.assertNotIn(smb.add_user(new.node, "carol")["uid"], uids)
+
+
+if __name__ == "__main__":
+    suite.main()
