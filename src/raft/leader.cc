@@ -280,6 +280,7 @@ void Raft::send_heartbeats(Time now) {
   // On a grid, so that the heartbeats of all groups between two reactors share a message.
   heartbeat_at_ = Time{(now.ns / options_.heartbeat.ns + 1) * options_.heartbeat.ns};
   const auto whole = static_cast<uint8_t>(std::ranges::count_if(progress_, [this](const auto& item) {
+    if (!log_.members().votes(item.first)) return false;
     return item.first == self() || (item.second.state == Progress::State::stream && !item.second.silent);
   }));
   for (const auto& [member, progress] : progress_) {

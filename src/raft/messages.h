@@ -41,7 +41,7 @@ struct Heartbeat {
   // With Order::copy, the term of that entry: the leader may not know how far the receiver's log is its own.
   Term settled_term{};
   Order order = Order::none;
-  uint8_t whole = 0;     // members that have all of the state and answer: those whose groups have few are copied first
+  uint8_t whole = 0;     // voters that have all of the state and answer: those whose groups have few are copied first
   uint64_t session = 0;  // with Order::quiet; only drivers use it
 };
 struct HeartbeatReply {

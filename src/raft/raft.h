@@ -193,7 +193,7 @@ class Raft {
   // The leader says that the log can't bring this replica up to date.
   bool must_copy() const { return must_copy_ && leader_ != MemberId(); }
 
-  // Members that have all of the state, as the leader said last.
+  // Voters that have all of the state, as the leader said last.
   uint8_t whole_members() const { return whole_members_; }
 
   // A leader may serve reads when it has applied everything that was committed before it led, and nobody else leads.

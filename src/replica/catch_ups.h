@@ -54,6 +54,8 @@ class CatchUps {
     Group* copy = nullptr;
     const CatchUp* catch_up = nullptr;
     CancelSource stopping;
+    Time no_quorum_since = Time::never();
+    bool blocks_quorum = false;  // the group commits nothing until a copy ends
     enum class State : uint8_t { prepares, waits, copies, rests } state = State::prepares;
   };
   Attempt* attempt_of(const Group* group) const;
@@ -62,6 +64,8 @@ class CatchUps {
   Task<Result<void>> copy(Attempt* attempt);
   Task<Result<void>> wait_for_turn(Attempt* attempt);
   size_t count(Attempt::State state) const;
+  void find_blocked_quorums();
+  bool has_slot_for(const Attempt& attempt) const;
   bool knows_all() const;
   bool is_next(const Attempt& attempt) const;
   static void cancel(Attempt& attempt);

@@ -27,6 +27,8 @@ class CopyRate {
     rate_ = static_cast<double>(bytes_per_second);
   }
   bool is_limited() const { return rate_ > 0; }
+  // While it is suspended, copies neither keep to the limit nor yield to clients.
+  void set_suspended(bool suspended) { is_suspended_ = suspended; }
 
   // Waits until what was taken before is paid for. Errors: the token's reason.
   Task<Result<void>> take(uint64_t bytes, CancelToken cancel);
@@ -38,7 +40,7 @@ class CopyRate {
   // The state of the clients on this reactor, or on one that a copy reads from.
   void note(ClientState state);
   void note_read(uint32_t bytes, Duration latency);
-  bool yields() const { return !is_limited() && loop_.now() < yield_until_; }
+  bool yields() const { return !is_suspended_ && !is_limited() && loop_.now() < yield_until_; }
   // Whether the next piece should have kYieldingPieceBytes, so that a client's request queues behind little.
   bool next_piece_is_small();
   // Waits for the next piece's turn. Errors: the token's reason.
@@ -49,7 +51,7 @@ class CopyRate {
   double share() const;
   void leave_if_idle();
   void pay_off() {
-    owed_ = is_limited() ? std::max(0.0, owed_ - share() * (loop_.now() - paid_).seconds()) : 0;
+    owed_ = is_limited() && !is_suspended_ ? std::max(0.0, owed_ - share() * (loop_.now() - paid_).seconds()) : 0;
     paid_ = loop_.now();
   }
 
@@ -58,6 +60,7 @@ class CopyRate {
   // Invariant: it is armed exactly while this reactor counts in `reactors_`.
   Timer idle_check_{[](void* self) { static_cast<CopyRate*>(self)->leave_if_idle(); }, this};
   bool has_taken_ = false;  // since the last idle check
+  bool is_suspended_ = false;
   double rate_ = 0;
   double owed_ = 0;  // bytes, as of `paid_`
   Time paid_{};

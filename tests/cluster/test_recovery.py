@@ -39,7 +39,7 @@ class LostNodes(RecoveryTest):
             lost[0].s3().put(*name, body)
         for node in lost:
             node.stop()
-        for node in cluster.nodes:
+        for node in (*lost, last):  # The rate applies only while the quorum does not need the last one.
             node.start()
         used = last.metric("engine_space_bytes", state="used")
         eventually(lambda: last.metric("engine_space_bytes", state="used") > used + (20 << 20), "it has copied a part")

@@ -21,6 +21,15 @@ constexpr Duration kGather = milliseconds(500);
 // New replicas need no leader to know that they must copy, so they come together.
 constexpr Duration kGatherNew = milliseconds(20);
 constexpr Duration kGatherAtMost = seconds(3);
+// A new leader counts no follower in its first heartbeats.
+constexpr Duration kNoQuorumGrace = milliseconds(500);
+
+bool quorum_needs_copy(const raft::Raft& raft) {
+  const raft::Members& members = raft.log().members();
+  const size_t in_sync = raft.whole_members();
+  return in_sync > 0 && members.votes(raft.self()) &&
+         2 * in_sync <= std::max(members.voters.size(), members.leaving.size());
+}
 
 }  // namespace
 
@@ -95,11 +104,35 @@ CopyStatus CatchUps::status() const {
 Task<void> CatchUps::follow_pace() {
   for (bool yielded = rate_.yields(); !attempts_.empty();) {
     (void)co_await loop_.sleep(kPoll);
+    find_blocked_quorums();
     if (std::exchange(yielded, rate_.yields()) == rate_.yields()) continue;
     pace_since_ = loop_.now();
     pace_since_bytes_ = status().done_bytes;
   }
   follows_pace_ = false;
+}
+
+// Throttling protects clients, but those of a group without a quorum are waiting for the copy itself.
+void CatchUps::find_blocked_quorums() {
+  const Time now = loop_.now();
+  bool suspends_rate = false;
+  for (const auto& [group, attempt] : attempts_) {
+    const bool is_needed = !attempt->stopping.cancelled() && quorum_needs_copy(attempt->group->raft()->raft());
+    attempt->no_quorum_since = is_needed ? std::min(attempt->no_quorum_since, now) : Time::never();
+    attempt->blocks_quorum = is_needed && now >= attempt->no_quorum_since + kNoQuorumGrace;
+    suspends_rate |= attempt->blocks_quorum && attempt->state == Attempt::State::copies;
+  }
+  rate_.set_suspended(suspends_rate);
+}
+
+// A copy that blocks a quorum does not wait for the end of those that don't.
+bool CatchUps::has_slot_for(const Attempt& attempt) const {
+  const auto competes = [&](const auto& item) {
+    const Attempt& other = *item.second;
+    return other.state == Attempt::State::copies && !other.stopping.cancelled() &&
+           (other.blocks_quorum || !attempt.blocks_quorum);
+  };
+  return static_cast<size_t>(std::ranges::count_if(attempts_, competes)) < kAtOnce;
 }
 
 size_t CatchUps::count(Attempt::State state) const {
@@ -116,7 +149,7 @@ bool CatchUps::knows_all() const {
 
 bool CatchUps::is_next(const Attempt& attempt) const {
   const auto urgency = [](const Attempt& one) {
-    return std::pair(one.group->raft()->raft().whole_members(), one.group->id());
+    return std::tuple(!one.blocks_quorum, one.group->raft()->raft().whole_members(), one.group->id());
   };
   return std::ranges::none_of(attempts_, [&](const auto& item) {
     return item.second->state == Attempt::State::waits && urgency(*item.second) < urgency(attempt);
@@ -127,7 +160,7 @@ bool CatchUps::is_next(const Attempt& attempt) const {
 Task<Result<void>> CatchUps::wait_for_turn(Attempt* attempt) {
   attempt->state = Attempt::State::waits;
   Result<void> result;
-  while (result && (count(Attempt::State::copies) >= kAtOnce || !knows_all() || !is_next(*attempt))) {
+  while (result && (!has_slot_for(*attempt) || !knows_all() || !is_next(*attempt))) {
     Deadline next_look(loop_, loop_.now() + kPoll, attempt->stopping);
     (void)co_await changed_.wait(next_look.token());
     if (attempt->stopping.cancelled()) result = Error(attempt->stopping.reason());

@@ -237,6 +237,23 @@ TEST_F(CatchUpTest, KeepsToTheRebuildRateAndFollowsItsChanges) {
   expect_equal_replicas();
 }
 
+TEST_F(CatchUpTest, IgnoresTheRebuildRateOnceTheQuorumNeedsTheCopy) {
+  world.map.rebuild_rate = 64 * kKiB;
+  ++world.map.epoch;
+  world.publish_map();
+  machine(2).stop(End::kill);
+  fill_chunks(12);
+  world.sim.run_for(seconds(4));
+  forget_entries(machine(0));
+  forget_entries(machine(1));
+  machine(2).start();
+  world.sim.run_for(seconds(5));
+  ASSERT_TRUE(machine(2).log(kGroup)->must_copy());
+  machine(0).stop(End::kill);
+  ASSERT_TRUE(world.wait_until([&] { return !machine(2).log(kGroup)->must_copy(); }, seconds(30))) << world.describe();
+  EXPECT_TRUE(put("key", "1"));
+}
+
 TEST_F(CatchUpTest, RunsAtFullSpeedWithoutClients) {
   fill_chunks(24);
   world.sim.run_for(seconds(4));

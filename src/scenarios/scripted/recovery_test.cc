@@ -267,6 +267,9 @@ struct StaleReplicaTest : RecoveryTest {
   }
   // Until B has a part of chunk 2.
   void interrupt_copy() {
+    c.start();  // The rate applies only while the quorum does not need B.
+    wait();
+    make_leader(a);
     world.map.rebuild_rate = 256 * kKiB;
     ++world.map.epoch;
     world.publish_map();
@@ -277,6 +280,7 @@ struct StaleReplicaTest : RecoveryTest {
     };
     ASSERT_EQ(world.sim.run_until(is_half_copied, seconds(30)), Simulator::Stop::done);
     a.stop(End::power_loss);
+    c.stop(End::power_loss);
     ASSERT_LT(b.shard().stat(chunk(2))->size, 1536 * kKiB);
   }
   void expect_recovery_from_b() {
