@@ -66,6 +66,9 @@ struct FragmentMethod {
   using Reply = srpc::None;
 };
 
+// With this text in no_space, a move is expected to make room, and the write may be repeated.
+inline constexpr std::string_view kRoomExpectedText = "the shard is full, and data is being moved to others";
+
 struct FragmentWrite : FragmentMethod<0x0901> {
   static constexpr std::string_view kName = "fragment_write";
 };

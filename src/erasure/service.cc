@@ -116,7 +116,12 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
     co_return Error(Errc::unavailable, "the device stalls");
   if (repair_.was_deleted(request.meta.chunk)) co_return Error(Errc::not_found, "the stripe has been deleted");
   if (!group->chunk_stat(request.meta.chunk) || is_known_corrupt(context_.host, request.meta, {0, kFragmentBytes})) {
-    CO_TRY(co_await store_fragment(group, request.meta.chunk, std::move(request.data), context.cancel));
+    Result<void> stored = co_await store_fragment(group, request.meta.chunk, std::move(request.data), context.cancel);
+    // Not busy: the writer would go on without this fragment.
+    if (stored.code() == Errc::no_space &&
+        context_.replicas.should_wait_for_room(request.meta.group, request.meta.chunk))
+      co_return Error(Errc::no_space, std::string(methods::kRoomExpectedText));
+    CO_TRY(std::move(stored));
   }
   // A rebuild lists this position as soon as it has the new epoch. What that list may lack is not acknowledged.
   CO_TRY(find(context, request.meta, Role::owner));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/geometry.h"
+#include "erasure/methods.h"
 #include "mem/copy.h"
 #include "reactor/deadline.h"
 
@@ -20,6 +21,12 @@ constexpr Duration kStragglerTimeout = seconds(2);
 constexpr Duration kHungTimeout = seconds(10);
 constexpr Duration kHungProbeInterval = seconds(1);
 constexpr Duration kNoteTimeout = seconds(5);
+constexpr Duration kRoomTimeout = seconds(25);
+constexpr Duration kRoomRetryInterval = milliseconds(250);
+
+bool is_room_expected(const Error& error) {
+  return error.code() == Errc::no_space && error.message().contains(methods::kRoomExpectedText);
+}
 
 uint32_t count_of(Positions positions) { return static_cast<uint32_t>(std::popcount(positions)); }
 
@@ -165,8 +172,16 @@ void StripeWriter::close_stripe() {
 
 Task<void> StripeWriter::store(std::shared_ptr<Flight> flight, uint32_t position, mem::BufChain bytes) {
   // Not the caller's token: it may be gone before this ends, and what was sent is better waited for.
-  const Result<void> written = co_await client_.write(control::fragment_of(flight->id, position), std::move(bytes),
-                                                      {.deadline = deadline_, .cancel = flight->give_up});
+  const CallContext context{.deadline = deadline_, .cancel = flight->give_up};
+  Loop& loop = client_.loop();
+  Result<void> written;
+  for (const Time until = std::min(deadline_, loop.now() + kRoomTimeout);;) {
+    written = co_await client_.write(control::fragment_of(flight->id, position), bytes, context);
+    if (written || !is_room_expected(written.error()) || error_ || loop.now() + kStragglerTimeout >= until) break;
+    flight->awaits_room_until = loop.now() + kRoomRetryInterval + kStragglerTimeout;
+    if (!co_await loop.sleep(kRoomRetryInterval, context.cancel)) break;
+  }
+  bytes.clear();
   flight->pending &= ~position_bit(position);
   if (written) flight->stored |= position_bit(position);
   if (!written && (!flight->error || written.code() == Errc::no_space)) flight->error = written.error();
@@ -190,7 +205,7 @@ Task<void> StripeWriter::await_fragments(Flight* flight) {
     flight->changed.reset();
     Deadline timeout(client_.loop(), flight->give_up.cancelled() ? Time::never() : until);
     if (co_await flight->changed.wait(timeout.token())) continue;
-    if (!has_enough && can_succeed(*flight)) {
+    if (client_.loop().now() < flight->awaits_room_until || (!has_enough && can_succeed(*flight))) {
       until = client_.loop().now() + kHungProbeInterval;
       continue;
     }
@@ -204,6 +219,8 @@ Task<void> StripeWriter::await_fragments(Flight* flight) {
 
 Task<Result<void>> StripeWriter::secure(Flight* flight) {
   // A full disk must refuse uploads, and not silently cost them their redundancy.
+  if (flight->error && is_room_expected(*flight->error))
+    co_return Error(Errc::busy, fmt::format("{}: try again", methods::kRoomExpectedText));
   if (flight->error && flight->error->code() == Errc::no_space) co_return *flight->error;
   const auto at = [flight](uint32_t position) { return control::fragment_of(flight->id, position); };
   // A replaced owner that is cut off still acknowledges writes, and its successor may have looked for the stripe too

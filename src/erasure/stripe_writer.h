@@ -27,8 +27,8 @@ class StripeWriter {
 
   // Waits for memory. Before the caller takes any for the first bytes, or all of it could be held by those who wait.
   Task<Result<void>> reserve(CancelToken cancel);
-  // Aligned as for object::Writer::write. Errors of earlier stripes surface here or in flush(): no_space, or else
-  // unavailable.
+  // Aligned as for object::Writer::write. Errors of earlier stripes surface here or in flush(): no_space, busy (a move
+  // has not made room in time), or else unavailable.
   Task<Result<void>> write(mem::BufChain data, CancelToken cancel);
   // Ends the reservation, and hands out what it has of the open stripe. To go on, call reserve(), and write these bytes
   // before any new ones.
@@ -53,6 +53,7 @@ class StripeWriter {
     Positions pending = 0;
     Positions stored = 0;
     std::optional<Error> error{};
+    Time awaits_room_until{};  // until then, a pending position is no straggler
     Event changed;
     CancelSource give_up{};
   };

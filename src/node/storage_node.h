@@ -151,6 +151,7 @@ class StorageNode {
   object::Janitor& janitor() { return janitor_; }
   srpc::Server& server() { return server_; }
   replica::GroupHost& groups() { return host_; }
+  erasure::Stripes& stripes() { return stripes_; }
   erasure::FragmentClient& fragment_client() { return stripes_.fragments(); }
   const erasure::Rebuilder& rebuilder() { return fragments_.rebuilder(); }
   erasure::ParityScrub& parity_scrub() { return fragments_.parity_scrub(); }

@@ -27,6 +27,7 @@ class Service {
   OldClients& old_clients() { return old_clients_; }
   // Asked when a change of a volume or file meets a full shard. If it returns true, the client is told to try again.
   void set_room_forecast(std::function<bool(engine::GroupId)> expects_room) { expects_room_ = std::move(expects_room); }
+  bool should_wait_for_room(Le32 group, const Id128& chunk) const;
 
   // Tells a client with an old map the new one.
   Result<Group*> find(srpc::CallContext& context, Le32 group);
@@ -83,7 +84,6 @@ class Service {
       return Error(Errc::busy, "the shard is full, and data is being moved to others: try again");
     return hinted(meta.group, std::move(result));
   }
-  bool should_wait_for_room(Le32 group, const Id128& chunk) const;
   // See LateWrites.
   Result<void> admit_write(srpc::CallContext& context, const Group& group, const Id128& chunk, uint32_t offset,
                            size_t length, uint64_t sender = 0);

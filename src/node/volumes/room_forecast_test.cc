@@ -56,6 +56,24 @@ TEST(RoomForecast, AMoveThatNeedsAnAbsentNodeIsAwaitedUntilThatIsOut) {
   }
 }
 
+TEST(RoomForecast, AFragmentWaitsOnlyIfANarrowVolumeCanLeaveItsShard) {
+  cluster::ModelCluster model = cluster::cluster_of(3, 8);
+  control::upgrade_format(model.map);
+  ASSERT_EQ(model.apply(cluster::create_pool(model.survey(), "ec", {.code = control::ErasureCode{2, 1}})), Errc::ok);
+  model.settle();
+  const engine::GroupId position = model.map.pools.back().groups.front();
+  ASSERT_TRUE(model.map.is_coded(position));
+  const control::ReplicaEntry place = model.map.groups[position.value].replicas.front();
+  cluster::Survey survey = model.survey();
+  for (cluster::ShardReport& shard : survey.nodes.at(model.map.locate(place)->node).report->shards) {
+    if (shard.place == place) shard.used_bytes = shard.total_bytes;
+  }
+  EXPECT_EQ(SpaceOutlook(survey).room_for(position), Room::none);
+  for (const engine::GroupId id : survey.map.pools.front().groups)
+    survey.map.groups[id.value].window_mode = control::WindowMode::gathered;
+  EXPECT_EQ(SpaceOutlook(survey).room_for(position), Room::possible);
+}
+
 TEST(RoomForecast, ObjectChunksWaitInAClusterThatCanHaveNarrowVolumes) {
   control::ClusterMap map = cluster::ModelCluster(4, 3).map;
   const engine::ChunkId object_chunk{{1, 2, 3}};

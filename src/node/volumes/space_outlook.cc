@@ -131,13 +131,30 @@ Room SpaceOutlook::room_for_replica(engine::GroupId group, const cluster::Replic
   return shard_of(full).has_moving_group ? Room::coming : Room::possible;
 }
 
+// The balancer relieves the shard by moving the narrow volumes on it.
+Room SpaceOutlook::room_for_position(engine::GroupId group, const cluster::ReplicaCondition& full) const {
+  if (shard_of(full).has_moving_group && destination_of(group, full) != Destination::none) return Room::coming;
+  Room best = Room::none;
+  for (engine::GroupId id; id.value < groups_.size(); ++id) {
+    if (!groups_[id.value].is_narrow) continue;
+    for (const cluster::ReplicaCondition& replica : groups_[id.value].replicas) {
+      if (replica.slot == full.slot) best = std::min(best, room_for_replica(id, replica));
+    }
+  }
+  return best;
+}
+
 Room SpaceOutlook::room_for(engine::GroupId group) const {
   Room worst = Room::available;
   if (group.value >= groups_.size()) return worst;
   for (const cluster::ReplicaCondition& replica : groups_[group.value].replicas) {
     const Shard& shard = shard_of(replica);
     if (shard.report == nullptr || !refuses_writes(*shard.report)) continue;
-    worst = std::max(worst, room_for_replica(group, replica));
+    if (!groups_[group.value].position) {
+      worst = std::max(worst, room_for_replica(group, replica));
+    } else if (!replica.leaving) {  // The source of a rebuild takes no writes.
+      worst = room_for_position(group, replica);
+    }
   }
   return worst;
 }

@@ -43,6 +43,7 @@ class SpaceOutlook {
   Destination destination_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
   bool fits_without_node_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
   Room room_for_replica(engine::GroupId group, const cluster::ReplicaCondition& full) const;
+  Room room_for_position(engine::GroupId group, const cluster::ReplicaCondition& full) const;
 
   const cluster::Survey survey_;
   const control::Topology topology_;

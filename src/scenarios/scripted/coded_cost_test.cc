@@ -11,6 +11,7 @@
 #include "cluster/sets/set_conditions.h"
 #include "erasure/coder.h"
 #include "erasure/scrub/mismatch_keys.h"
+#include "erasure/stripe_writer.h"
 #include "erasure/stripes.h"
 #include "scenarios/cluster/latent_corruption.h"
 #include "scenarios/cluster/sim_controller.h"
@@ -130,6 +131,51 @@ class CodedCostTest : public ::testing::Test {
   SimController controller{world, seconds(600)};
   control::PoolId pool;
 };
+
+class FullPositionTest : public CodedCostTest {
+ public:
+  static constexpr uint32_t kFull = 5;
+
+  erasure::Stripes& stripes() { return world.machines[0]->node().stripes(); }
+  Task<Result<void>> fill() {
+    erasure::FragmentClient& client = stripes().fragments();
+    CO_TRY(const auto data, co_await erasure::zeroed_fragments(&client.pool(), 1, kLength, mem::Purpose::client, {}));
+    for (mem::Buf slice : data[0].slices()) world.rng.fill(slice.writable_bytes());
+    for (uint32_t number = kStripes; number < 1000; ++number)
+      CO_TRY(co_await client.write(control::fragment_of(stripe(number), kFull), data[0], {}));
+    co_return Result<void>();
+  }
+  Task<Result<void>> upload(uint8_t object) {
+    constexpr uint32_t kSize = 8 * engine::kUnitBytes;
+    erasure::FragmentClient& client = stripes().fragments();
+    CO_TRY(const auto data, co_await erasure::zeroed_fragments(&client.pool(), 1, kSize, mem::Purpose::client, {}));
+    for (mem::Buf slice : data[0].slices()) world.rng.fill(slice.writable_bytes());
+    engine::ChunkId first = stripe(0);
+    first.bytes[3] = object;
+    erasure::StripeWriter writer(stripes(), first, kSize, erasure::Durability::one_spare,
+                                 client.loop().now() + seconds(60));
+    CO_TRY(co_await writer.reserve({}));
+    Result<void> written = co_await writer.write(data[0], {});
+    if (written) written = co_await writer.flush({});
+    co_await writer.close();
+    co_return written;
+  }
+};
+
+TEST_F(FullPositionTest, AnUploadWaitsWhileRoomIsExpectedAndNeverSkipsTheFragment) {
+  SimLoop& loop = world.machines[0]->loop();
+  world.map.replicas = 3;  // a cluster
+  ++world.map.epoch;
+  world.publish_map();
+  for (int round = 0; round < 2; ++round) {  // Checkpoints give some space back.
+    ASSERT_EQ(world.sim.run(loop, &FullPositionTest::fill, this).code(), Errc::no_space);
+    world.sim.run_for(seconds(5));
+  }
+  const Time until = loop.now() + seconds(30);
+  world.machines[kFull]->node().set_room_forecast([&loop, until](engine::GroupId) { return loop.now() < until; });
+  EXPECT_EQ(world.sim.run(loop, &FullPositionTest::upload, this, uint8_t{10}).code(), Errc::busy);
+  EXPECT_EQ(world.sim.run(loop, &FullPositionTest::upload, this, uint8_t{11}).code(), Errc::no_space);
+}
 
 TEST_F(CodedCostTest, AScrubReadsEachByteOnceAndNothingAfterItsEnd) {
   const uint64_t before = device_bytes();
