@@ -53,7 +53,7 @@ std::string render_status(const json& answer, const Style& style) {
     const bool behind = format < number_of(answer, "latest_format");
     out += fmt::format("format   {}{}\n", format, behind ? " (a newer one exists: cairn cluster upgrade)" : "");
   }
-  out += fmt::format("groups   {}\n", list_of(answer, "groups").size());
+  out += fmt::format("groups   {} replicas and positions on this node\n", list_of(answer, "groups").size());
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);
   for (const auto& problem : list_of(answer, "problems")) {

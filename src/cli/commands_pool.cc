@@ -20,6 +20,13 @@ struct PoolOptions {
 };
 using PoolOptionsPtr = std::shared_ptr<PoolOptions>;
 
+// What is unavailable although the pool's own groups serve, or "".
+std::string blocker_of(const json& pool) {
+  if (number_of(part_of(pool, "groups"), "unavailable") > 0) return "";
+  const std::string blocker = text_of(pool, "blocked_by");
+  return blocker == "system_group" ? "system group" : blocker;
+}
+
 Table::Cell pool_state(const json& pool) {
   const json& groups = part_of(pool, "groups");
   std::string text;
@@ -27,6 +34,8 @@ Table::Cell pool_state(const json& pool) {
     const uint64_t count = number_of(groups, state);
     if (count > 0) text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, state);
   }
+  if (const std::string blocker = blocker_of(pool); !blocker.empty())
+    return {blocker + " unavailable" + (text.empty() ? "" : ", " + text), Tone::bad};
   if (text.empty()) return {"ok", Tone::good};
   return {text, number_of(groups, "unavailable") > 0 ? Tone::bad : Tone::warning};
 }
@@ -197,11 +206,13 @@ std::string tolerance_lines(const json& answer, const Style& style) {
   for (const json& pool : list_of(answer, "pools")) {
     const json& tolerance = part_of(pool, "tolerance");
     if (tolerance.empty()) continue;
-    const std::string limit = text_of(tolerance, "limited_by");
+    const std::string blocker = blocker_of(pool);
+    const std::string limit = blocker.empty() ? text_of(tolerance, "limited_by") : "";
     const std::string verdict =
         number_of(part_of(pool, "groups"), "unavailable") > 0 ? style(Tone::bad, "is partly unavailable")
-        : number_of(tolerance, "failures") == 0               ? "survives no further failure"
-                                                              : "survives the failure of any " + failures_text(pool);
+        : !blocker.empty() ? style(Tone::bad, "is partly unavailable, because the " + blocker + " is")
+        : number_of(tolerance, "failures") == 0 ? "survives no further failure"
+                                                : "survives the failure of any " + failures_text(pool);
     out += fmt::format("pool {} ({}) {}{}\n", text_of(pool, "name"), protection_text(pool), verdict,
                        limit == "index"          ? ", limited by its index"
                        : limit == "system_group" ? ", limited by the names in pool default"

@@ -86,14 +86,15 @@ void count_groups(const control::ClusterMap& map, const std::vector<GroupConditi
   }
 }
 
-void estimate_rebuild(const Survey& survey, Health& health) {
+void estimate_rebuild(const Survey& survey, const std::vector<GroupCondition>& groups, Health& health) {
   double speed = 0;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report || node.report->copying_for <= Duration{}) continue;
     health.copied_bytes += node.report->copied_bytes;
     speed += static_cast<double>(node.report->copied_bytes) / node.report->copying_for.seconds();
   }
-  if (speed >= 1 && health.bytes_to_copy > 0) {
+  const auto is_stuck = [](const GroupCondition& group) { return group.position && !group.position->obstacle.empty(); };
+  if (speed >= 1 && health.bytes_to_copy > 0 && std::ranges::none_of(groups, is_stuck)) {
     health.eta = seconds(static_cast<int64_t>(std::min(static_cast<double>(health.bytes_to_copy) / speed, 1e9)) + 1);
   }
 }
@@ -158,7 +159,7 @@ Health health_of(const Survey& survey) {
   });
   count_groups(survey.map, groups, next.without_place, health);
   explain_sets(survey, groups, next.without_place, health);
-  estimate_rebuild(survey, health);
+  estimate_rebuild(survey, groups, health);
   const Outlook outlook = outlook_of(survey, groups);
   explain_groups(survey, groups, outlook, health);
   explain_nodes(survey, outlook, health);

@@ -146,7 +146,7 @@ TEST(Health, NamesTheNodesThatAQuorumNeeds) {
   EXPECT_EQ(health.pools[0].capacity.available_bytes, 0U);
 }
 
-TEST(Health, WaitsOnlyForElectionsWithoutAFault) {
+TEST(Health, WaitsOnlyForElectionsThatCanSucceed) {
   const Survey led = cluster_of(3, 1).survey();
   const Id128 leader = *assess(led).front().leader;
   Survey electing = led;
@@ -159,7 +159,13 @@ TEST(Health, WaitsOnlyForElectionsWithoutAFault) {
   EXPECT_FALSE(health_of(electing).healthy);
   EXPECT_TRUE(watch.should_wait(probing));
   EXPECT_FALSE(watch.should_wait(led));
-  EXPECT_FALSE(watch.should_wait(survey_of_election(seconds(1))));
+  Survey degraded = survey_of_election(seconds(1));
+  EXPECT_TRUE(watch.should_wait(degraded));
+  degraded.nodes[ModelCluster::node_id(1)] = {};
+  EXPECT_FALSE(watch.should_wait(degraded));
+  degraded = led;
+  degraded.nodes[ModelCluster::node_id(leader == ModelCluster::node_id(1) ? 2 : 1)] = {};
+  EXPECT_FALSE(watch.should_wait(degraded));
 }
 
 TEST(Health, AdvisesNoRecoveryDuringAnElection) {

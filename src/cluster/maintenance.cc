@@ -12,6 +12,7 @@
 #include "base/units.h"
 #include "cluster/links/link_problems.h"
 #include "cluster/sets/set_conditions.h"
+#include "cluster/tolerance.h"
 #include "control/pools.h"
 
 namespace cairn::cluster {
@@ -35,7 +36,7 @@ bool group_serves_without(const GroupCondition& group, const std::set<Id128>& st
   const auto has_voted = [&](const Replica& one) { return std::ranges::count(group.earlier_voters, one.member) > 0; };
   // The membership may change before the node stops: leaving members go, and a learner on that node gets a vote.
   return has_quorum([](const Replica& one) { return one.votes; }) &&
-         has_quorum([&](const Replica& one) { return one.votes || stopped.contains(one.node); }) &&
+         has_quorum([&](const Replica& one) { return one.votes || (!one.leaving && stopped.contains(one.node)); }) &&
          has_quorum([&](const Replica& one) { return !one.leaving && (one.votes || stopped.contains(one.node)); }) &&
          (group.earlier_voters.empty() || has_quorum(has_voted)) &&
          std::ranges::any_of(group.replicas,
@@ -54,7 +55,10 @@ std::set<control::PoolId> pools_needing(const control::ClusterMap& map, const st
   };
   std::set<control::PoolId> pools;
   for (engine::GroupId id; id.value < groups.size(); ++id) {
-    if (!map.is_coded(id) && is_on_node(id) && !group_serves_without(groups[id.value], stopped))
+    if (map.is_coded(id) || !is_on_node(id)) continue;
+    const auto serves = [&](const GroupCondition& group) { return group_serves_without(group, stopped); };
+    const auto sides = sides_of_voter_swap(map, id, groups[id.value]);
+    if (sides.empty() ? !serves(groups[id.value]) : !std::ranges::all_of(sides, serves))
       pools.insert(map.groups[id.value].pool);
   }
   for (const Set set : sets_of(map)) {

@@ -68,6 +68,32 @@ TEST_F(MaintenanceTest, ADrainIsOnlyDelayedByANodeThatIsDownWithoutMaintenance) 
   EXPECT_THAT(health_of(model_.survey()).problems, testing::Contains(testing::Field(&Problem::code, "drain_delayed")));
 }
 
+TEST_F(MaintenanceTest, AMoveWithinANodeCountsAsOneVote) {
+  form(3);
+  Survey survey = model_.survey();
+  control::GroupEntry& entry = survey.map.groups[1];
+  const std::vector<uint32_t> voters = entry.members;
+  entry.replaced = voters.front();
+  entry.replicas.push_back({.device = entry.replicas.front().device, .shard = 1 - entry.replicas.front().shard});
+  entry.members.push_back(++entry.last_member);
+  const control::NodeEntry& node = *survey.map.find_node(survey.map.locate(entry.replicas.front())->node);
+  const auto expect_failures = [&](uint32_t failures, const char* stage) {
+    EXPECT_EQ(tolerance_of(control::Topology(survey.map), assess(survey), control::kDefaultPool, {}).failures, failures)
+        << stage;
+    EXPECT_EQ(begin_maintenance(survey, node, seconds(60)).has_value(), failures > 0) << stage;
+  };
+  expect_failures(1, "copying");
+  auto& reports = survey.nodes.at(*assess(survey)[1].leader).report->replicas;
+  ReplicaReport& leader = *std::ranges::find(reports, 1U, &ReplicaReport::group);
+  leader.voters = leader.in_sync = entry.members;
+  leader.earlier_voters = voters;
+  expect_failures(1, "ready");
+  entry.leaving = {entry.replaced};
+  expect_failures(1, "swapping");
+  leader.earlier_voters.clear();
+  expect_failures(0, "four voters");
+}
+
 TEST_F(MaintenanceTest, OtherNodesAreStillRebuilt) {
   form(4);
   ASSERT_EQ(model_.apply(begin(0)), Errc::ok);

@@ -69,6 +69,26 @@ uint64_t available_with_moves(const control::Topology& topology, control::PoolId
   return by_range + static_cast<uint64_t>(more * control::narrowness(narrow_bytes, smallest));
 }
 
+// A position that is absent or being rebuilt stands for as much data as the others of its set.
+uint64_t unreported_bytes(const control::PoolEntry& pool, const std::vector<GroupCondition>& groups) {
+  uint64_t missing = 0;
+  const size_t width = pool.code.width();
+  for (size_t first = 0; first + width <= pool.groups.size(); first += width) {
+    uint64_t reported = 0;
+    uint64_t settled_bytes = 0;
+    uint64_t settled = 0;
+    for (size_t i = first; i < first + width; ++i) {
+      const GroupCondition& group = groups[pool.groups[i].value];
+      reported += group.bytes;
+      if (group.replicas.front().absent || (group.position && !group.position->complete)) continue;
+      settled_bytes += group.bytes;
+      ++settled;
+    }
+    if (settled > 0) missing += std::max(settled_bytes * width / settled, reported) - reported;
+  }
+  return missing;
+}
+
 PoolSummary summarise_pool(const control::Topology& topology, control::PoolId pool,
                            const std::vector<ReportedShard>& shards, const std::vector<GroupCondition>& groups,
                            const BucketIndexes& buckets) {
@@ -114,6 +134,7 @@ PoolSummary summarise_pool(const control::Topology& topology, control::PoolId po
   if (uint64_t& available = summary.capacity.available_bytes; narrow_bytes > 0)
     available = available_with_moves(topology, pool, shards, narrow_bytes, available, serving_share);
   if (entry.code) {
+    summary.stored_bytes += unreported_bytes(entry, groups);
     for (uint64_t* raw : {&summary.stored_bytes, &summary.capacity.available_bytes})
       *raw = *raw / entry.code.width() * entry.code.data;
   }

@@ -32,8 +32,8 @@ uint32_t survivable_failures(std::vector<uint32_t> domains, size_t needed) {
   return failures;
 }
 
-uint32_t failures_of_group(const control::Topology& topology, const GroupCondition& group,
-                           control::FailureDomain domain) {
+uint32_t failures_of_members(const control::Topology& topology, const GroupCondition& group,
+                             control::FailureDomain domain) {
   const auto domains_of = [&](auto counts) {
     std::vector<uint32_t> domains;
     for (const ReplicaCondition& replica : group.replicas) {
@@ -65,6 +65,14 @@ uint32_t failures_of_group(const control::Topology& topology, const GroupConditi
        survivable_failures(domains_of([](const ReplicaCondition& one) { return !one.corrupt && !one.lost_keys; }), 1)});
 }
 
+uint32_t failures_of_group(const control::Topology& topology, const std::vector<GroupCondition>& groups,
+                           engine::GroupId id, control::FailureDomain domain) {
+  const auto sides = sides_of_voter_swap(topology.map(), id, groups[id.value]);
+  if (sides.empty()) return failures_of_members(topology, groups[id.value], domain);
+  return std::min(failures_of_members(topology, sides.front(), domain),
+                  failures_of_members(topology, sides.back(), domain));
+}
+
 uint32_t failures_of_pool(const control::Topology& topology, const std::vector<GroupCondition>& groups,
                           const control::PoolEntry& pool, control::FailureDomain domain) {
   uint32_t fewest = UINT32_MAX;
@@ -72,7 +80,7 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
   for (const engine::GroupId id : pool.groups) {
     const GroupCondition& group = groups[id.value];
     if (!group.position) {
-      fewest = std::min(fewest, failures_of_group(topology, group, domain));
+      fewest = std::min(fewest, failures_of_group(topology, groups, id, domain));
       continue;
     }
     if (group.position->complete && !group.replicas.front().wiped)
@@ -96,11 +104,45 @@ Tolerance tolerance_of(const control::Topology& topology, const std::vector<Grou
     tolerance.failures = failures;
     tolerance.limit = limit;
   };
-  for (const control::PoolId index : index_pools_of(topology.map(), id, buckets))
+  const auto is_unavailable = [&](engine::GroupId group) { return !groups[group.value].leader; };
+  for (const control::PoolId index : index_pools_of(topology.map(), id, buckets)) {
+    if (index != id && std::ranges::any_of(topology.pool(index).groups, is_unavailable))
+      tolerance.blocked_by = Tolerance::Limit::index;
     limit_by(Tolerance::Limit::index, failures_of_pool(topology, groups, topology.pool(index), tolerance.domain));
+  }
+  if (is_unavailable(control::kSystemGroup)) tolerance.blocked_by = Tolerance::Limit::system_group;
   limit_by(Tolerance::Limit::system_group,
-           failures_of_group(topology, groups[control::kSystemGroup.value], tolerance.domain));
+           failures_of_group(topology, groups, control::kSystemGroup, tolerance.domain));
   return tolerance;
+}
+
+// This follows defer_second_vote() in replica/leadership/steering.cc.
+std::vector<GroupCondition> sides_of_voter_swap(const control::ClusterMap& map, engine::GroupId id,
+                                                const GroupCondition& group) {
+  const control::GroupEntry& entry = map.groups[id.value];
+  const std::vector<ReplicaCondition>& all = group.replicas;
+  if (map.format < control::kScaleFormat || entry.replaced == 0 || all.size() < 4) return {};
+  const auto old = std::ranges::find(all, entry.replaced, &ReplicaCondition::member);
+  const auto fresh = std::ranges::find(all, entry.last_member, &ReplicaCondition::member);
+  if (old == all.end() || fresh == all.end() || old == fresh || old->node != fresh->node) return {};
+  const auto changes_too = [&](const ReplicaCondition& one) {
+    return (!one.votes && one.member != fresh->member) || (one.leaving && one.member != old->member);
+  };
+  // The leader reports a learner that is ready as a voter, but not as an earlier one.
+  const bool has_own_vote =
+      group.earlier_voters.empty() ? fresh->votes : std::ranges::count(group.earlier_voters, fresh->member) > 0;
+  if (has_own_vote || std::ranges::any_of(all, changes_too)) return {};
+
+  GroupCondition before = group;
+  before.replicas[static_cast<size_t>(old - all.begin())].leaving = false;
+  std::erase_if(before.replicas, [&](const ReplicaCondition& one) { return one.member == fresh->member; });
+  GroupCondition after = group;
+  after.earlier_voters.clear();
+  ReplicaCondition& promoted = after.replicas[static_cast<size_t>(fresh - all.begin())];
+  promoted.in_sync |= !promoted.votes;  // A learner is promoted only when it has caught up.
+  promoted.votes = true;
+  std::erase_if(after.replicas, [&](const ReplicaCondition& one) { return one.member == old->member; });
+  return {std::move(before), std::move(after)};
 }
 
 bool relies_on_separate_disks(const control::ClusterMap& map) {

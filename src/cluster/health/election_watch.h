@@ -12,7 +12,7 @@ namespace cairn::cluster {
 class ElectionWatch {
  public:
   // True while groups elect leaders, or those have yet to hear from a voter. False as soon as a group without a leader
-  // has a fault.
+  // lacks the replicas for a quorum, or has one that has diverged.
   bool should_wait(const Survey& survey);
 
  private:

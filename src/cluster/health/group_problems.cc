@@ -103,6 +103,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
                     Health& health) {
   const control::Topology topology(survey.map);
   uint32_t wanted = 0;  // by the degraded groups, at most
+  uint32_t least_wanted = UINT32_MAX;
   uint32_t wanted_nodes = 0;
   // Without the positions of coded pools.
   uint32_t degraded = 0;
@@ -132,6 +133,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         wanted_nodes = std::max(wanted_nodes, group.wanted);
       fewest = std::min(fewest, group.whole_replicas());
       wanted = std::max(wanted, group.wanted);
+      least_wanted = std::min(least_wanted, group.wanted);
     }
     for (const ReplicaCondition& replica : group.replicas) {
       if (!replica.absent) continue;
@@ -174,14 +176,14 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         : degraded_diverged    ? kChooseHistory
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
-    health.problems.emplace_back(
-        "groups_degraded",
-        fmt::format("{} of {} groups have fewer than {} replicas in sync", degraded, health.groups, wanted),
-        degraded_for,
-        fewest <= 1                 ? "some data has a single copy: one more failure loses it"
-        : 2 * (fewest - 1) > wanted ? "they survive fewer failures"
-                                    : "one more failure can stop their I/O",
-        cure);
+    health.problems.emplace_back("groups_degraded",
+                                 fmt::format("{} of {} groups have {} replicas in sync", degraded, health.groups,
+                                             least_wanted == wanted ? fmt::format("fewer than {}", wanted) : "too few"),
+                                 degraded_for,
+                                 fewest <= 1                 ? "some data has a single copy: one more failure loses it"
+                                 : 2 * (fewest - 1) > wanted ? "they survive fewer failures"
+                                                             : "one more failure can stop their I/O",
+                                 cure);
   }
   const bool rule_unmet = explain_pools(survey, topology, health);
   // The degraded groups ask for nodes too, but a drain gives up waiting only for this problem.

@@ -55,6 +55,17 @@ std::string with_salvage(std::string cure, const control::ClusterMap& map, const
 }
 
 // A device of another class does not help a pool that selects the full device's class.
+bool has_departing_replica(const control::ClusterMap& map, const control::ReplicaEntry& place) {
+  for (engine::GroupId id; id.value < map.group_count(); ++id) {
+    const control::GroupEntry& group = map.groups[id.value];
+    if (group.replaced == 0 || group.members.size() <= map.rule_of(id).replicas) continue;
+    for (size_t i = 0; i < group.members.size(); ++i) {
+      if (group.members[i] == group.replaced && group.replicas[i] == place) return true;
+    }
+  }
+  return false;
+}
+
 std::string cure_of_full(const control::ClusterMap& map, const ShardReport& shard, const control::NodeEntry& node) {
   const control::DeviceEntry* device = map.find_device(shard.place.device);
   const auto pool = std::ranges::find_if(map.pools, [device](const control::PoolEntry& one) {
@@ -125,7 +136,8 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
         fmt::format("device {} of node {} is {}", fullest->place.device.to_string().substr(0, 8), node.name,
                     refuses ? "full" : "nearly full"),
         Duration{}, refuses ? "writes are refused" : "writes will be refused",
-        cure_of_full(survey.map, *fullest, node));
+        (has_departing_replica(survey.map, fullest->place) ? "wait while data moves off it; if it stays full, " : "") +
+            cure_of_full(survey.map, *fullest, node));
   }
   if (const std::string& directory = survey.nodes.at(node.id).report->full_directory; !directory.empty()) {
     health.problems.emplace_back(

@@ -76,6 +76,31 @@ TEST(CodedPools, TheIndexAndTheSystemGroupSurviveAsMuchAsTheData) {
               testing::Contains(testing::Field(&Problem::code, "sets_unavailable")));
 }
 
+TEST(CodedPools, AnUnavailableIndexOrSystemGroupBlocksThePool) {
+  Survey survey = coded_cluster(6).survey();
+  const auto blocker_without = [&](engine::GroupId group) {
+    for (auto& [id, node] : survey.nodes) {
+      for (ReplicaReport& replica : node.report->replicas) replica.leads &= replica.group != group.value;
+    }
+    return health_of(survey).pools.back().tolerance.blocked_by;
+  };
+  EXPECT_FALSE(health_of(survey).pools.back().tolerance.blocked_by);
+  EXPECT_EQ(blocker_without(survey.map.pools[survey.map.pools.back().index_pool.value].groups.back()),
+            Tolerance::Limit::index);
+  EXPECT_EQ(blocker_without(control::kSystemGroup), Tolerance::Limit::system_group);
+}
+
+TEST(CodedPools, StoredBytesDoNotFallWithANode) {
+  Survey survey = coded_cluster(6).survey();
+  for (auto& [id, node] : survey.nodes) {
+    for (ReplicaReport& replica : node.report->replicas) replica.bytes = 4096;
+  }
+  const uint64_t stored = health_of(survey).pools.back().stored_bytes;
+  ASSERT_GT(stored, 0U);
+  survey.nodes.begin()->second = {};
+  EXPECT_EQ(health_of(survey).pools.back().stored_bytes, stored);
+}
+
 TEST(CodedPools, AWeakerIndexLimitsTheTolerance) {
   ModelCluster model = coded_cluster(6);
   ASSERT_EQ(model.apply(change_pool(model.survey(), "ec.index", {.replicas = 3})), Errc::ok);
