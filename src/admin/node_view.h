@@ -179,6 +179,7 @@ struct ScrubReport {
   uint64_t parity_mismatches = 0;             // found since the last requested pass began, or still on record
   std::string parity_incomplete{};            // why that pass left parity unchecked, if it did
   uint64_t parity_groups_left = 0;            // that the requested pass has yet to check
+  uint64_t missing_shards = 0;                // which no pass can read
 };
 
 class NodeView {

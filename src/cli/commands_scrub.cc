@@ -58,6 +58,8 @@ std::string state_of_scrub(const json& answer) {
     return "not finished: the parity check is incomplete: " + text_of(answer, "parity_incomplete") + "\n";
   if (answer.contains("finished")) return "not finished: some devices were not read completely; see cairn status\n";
   if (is_under_way(answer)) return fmt::format("this pass  {}\n", progress(answer));
+  if (number_of(answer, "missing_shards") > 0)
+    return "not finished: a missing device can't be read; see cairn status\n";
   std::string out = number_of(answer, "passes") > 0 ? "last pass  finished\n" : "last pass  none yet\n";
   if (const uint64_t left = number_of(answer, "seconds_left"); left > 0) {
     out += fmt::format("next pass  runs slowly in the background, and ends in {}\n",

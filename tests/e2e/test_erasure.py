@@ -39,6 +39,20 @@ class SixDisks(unittest.TestCase):
         self.assertNotEqual(done.returncode, 0, done.stdout)
         self.assertIn(text, done.stderr)
 
+    def test_a_background_scrub_includes_a_disk_that_returns(self):
+        node = self.node
+        objects = coded.new_bucket(node).add(self.s3, "k", 4)
+        node.answer("checkpoint")
+        node.stop()
+        disk = node.corrupt(objects.body("k0")[8192:8256]).pop()
+        os.rename(disk, disk + ".out")
+        node.start()
+        node.answer("check", "scrub", "--background")
+        eventually(lambda: not node.answer("check", "scrub", "--status")["asked"], "the other disks are scrubbed")
+        self.assertIn("not finished", node.cli("check", "scrub", "--status").stdout)
+        os.rename(disk + ".out", disk)
+        eventually(lambda: node.metric("engine_repaired_pages_total") > 0, "the page is repaired without a request")
+
     def stored(self, pool):
         self.node.answer("checkpoint")
         return self.node.answer("pool", "show", pool)["stored_bytes"]

@@ -51,6 +51,7 @@ Task<Result<void>> AdminService::start() {
   node_.endpoints["admin"] = address_.to_string();
   relay_.open([this](std::string bytes) { return api_.answer_forwarded(std::move(bytes)); });
   if (auto opened = front_.open(address_); !opened) co_return listen_error(opened.error(), Service::admin, address_);
+  stopping_.spawn(&AdminView::follow_requested_scrubs, &view_);
   co_return Result<void>();
 }
 

@@ -94,6 +94,7 @@ void add_scrub_status(StorageNode& storage, admin::ScrubReport& report, std::vec
     const auto status = own.shard->scrub_status();
     report.asked |= status.asked;
     report.passes = std::min(report.passes, status.passes);
+    report.missing_shards += status.passes == UINT64_MAX ? 1 : 0;
     shards.push_back(status);
     report.damaged_pages += status.damaged_pages;
     report.repaired_pages += status.repaired_pages;
@@ -214,7 +215,15 @@ Task<Result<void>> AdminView::checkpoint() {
   return node_.parts.in_turn([](Part& part) { return part.devices().checkpoint(); });
 }
 
-Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) {
+Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) { co_return co_await advance_scrub(start, true); }
+
+Task<void> AdminView::follow_requested_scrubs() {
+  while (co_await node_.home().sleep(seconds(2), cancel_)) {
+    if (scrub_.is_pending && node_.serving.load()) (void)co_await advance_scrub(false, false);
+  }
+}
+
+Task<admin::ScrubReport> AdminView::advance_scrub(bool start, bool is_shown) {
   admin::ScrubReport report;
   report.passes = UINT64_MAX;
   if (start) scrub_ = {.number = scrub_.number + 1, .is_pending = true, .wanted_passes = {}};
@@ -227,9 +236,10 @@ Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) {
     started_any |= started;
     add_scrub_status(part.storage(), report, shards);
   });
-  devices_.corruption().scrub(started_any, report);
+  // At the end of a pass, this marks repairs of metadata as reported to the operator.
+  if (is_shown || started_any) devices_.corruption().scrub(started_any, report);
   add_scrub_progress(shards, report);
-  request.is_pending &= report.asked;
+  request.is_pending &= report.asked || report.missing_shards > 0;
   if (request.number == scrub_.number) scrub_ = std::move(request);
   co_return report;
 }

@@ -32,6 +32,8 @@ class AdminView final : public admin::NodeView {
   Task<Result<object::LostReport>> find_lost(CancelToken cancel) override;
   Task<std::set<engine::ChunkId>> corrupt_chunks() override;
   Task<Result<admin::ScrubReport>> scrub(bool start) override;
+  // Until the node stops: extends a requested scrub to devices that return, also if nobody asks for its status.
+  Task<void> follow_requested_scrubs();
 
   Task<Result<admin::DeviceAdded>> add_device(std::string path, bool format) override {
     return devices_.adder().add(std::move(path), format);
@@ -56,6 +58,7 @@ class AdminView final : public admin::NodeView {
   };
 
   uint64_t uptime_seconds() const;
+  Task<admin::ScrubReport> advance_scrub(bool start, bool is_shown);
 
   const NodeContext& node_;
   const Settings& settings_;

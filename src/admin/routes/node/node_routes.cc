@@ -136,6 +136,7 @@ json to_json(const ScrubReport& report) {
           {"damaged_pages", report.damaged_pages},
           {"repaired_pages", report.repaired_pages},
           {"parity_mismatches", report.parity_mismatches},
+          {"missing_shards", report.missing_shards},
           {"parity_groups_left", report.parity_groups_left},
           {"parity_incomplete", report.parity_incomplete},
           {"metadata_bytes", report.metadata_bytes},
