@@ -64,6 +64,8 @@ Task<Result<cluster::BucketIndexes>> read_bucket_indexes(StorageNode* node) {
 // The removal goes on to drain what is left, and fails by itself if replicas stay on the device.
 Task<Result<void>> write_off_device(cluster::Member* member, Id128 device, bool lost) {
   const std::set<Id128> owners{device};
+  // Also beforehand, so that a refused removal costs the other groups no replica.
+  CO_TRY(cluster::check_quorums(co_await member->survey(), owners));
   CO_TRY(const cluster::Survey survey, co_await member->try_write_off(owners, lost));
   co_return cluster::check_quorums(survey, owners);
 }

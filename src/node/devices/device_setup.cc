@@ -46,7 +46,9 @@ Error instead_of(const DeviceSetup& setup, const std::string& path, const Error&
   if (error.code() != Errc::not_found) return error;
   return Error(Errc::corrupt,
                fmt::format("device {} is blank, partly formatted or a different device, but this node stores its data "
-                           "on device {} ({}): attach that device, or set device.path to its current path",
+                           "on device {} ({}): attach that device, or set device.path to its current path. If a "
+                           "cluster member has lost all its devices, run 'cairn node remove NODE --dead' on another "
+                           "node, and join again with an empty data directory",
                            path, missing.to_string(), known_path(setup.directory, missing)));
 }
 
