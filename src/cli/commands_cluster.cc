@@ -146,10 +146,26 @@ std::string render_restored(const json& answer, const Style& style) {
          render_health(answer, style);
 }
 
+// The system group stops following an index on devices once the default pool is spread over nodes.
+void announce_smaller_system_group(const Session& session, uint64_t replicas) {
+  const auto pools = session.client.get("/v1/pools");
+  if (!pools) return;
+  for (const json& pool : list_of(*pools, "pools")) {
+    const uint64_t failures = number_of(part_of(pool, "tolerance"), "failures");
+    if (part_of(pool, "erasure").empty() || 2 * failures + 1 <= replicas) continue;
+    fmt::print(stderr,
+               "Pool '{}' now stays available without any {} devices; once nodes have joined, only without {}. It "
+               "needs the system group, which will have {} replicas, one on each node. To restore that, with {} nodes: "
+               "cairn pool set default --replicas {}\n",
+               text_of(pool, "name"), failures, (replicas - 1) / 2, replicas, 2 * failures + 1, 2 * failures + 1);
+  }
+}
+
 void announce_fewer_replicas(const Session& session, uint64_t replicas) {
   if (session.json) return;
   const auto pool = session.client.get("/v1/pools/default");
-  if (!pool || number_of(*pool, "replicas") <= replicas) return;
+  if (!pool) return;
+  if (number_of(*pool, "replicas") <= replicas) return announce_smaller_system_group(session, replicas);
   fmt::print(stderr,
              "Pool 'default' goes from {0} to {1} replicas, with the bucket indexes in it. To have {0} again, with as "
              "many nodes: cairn pool set default --replicas {0}\n",

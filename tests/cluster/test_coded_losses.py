@@ -168,6 +168,11 @@ class OneNode(CodedTest):
         coded.new_bucket(node, "2+2")
         self.assertIn("from 5 to 3 replicas", node.cli("cluster", "init").stderr)
 
+    def test_forming_a_cluster_says_that_the_system_group_gets_fewer_replicas(self):
+        node = self.enterContext(coded.Disks(6, 256, {"device.protection": "auto"}))
+        coded.await_tolerance(node, "objects", 2)
+        self.assertIn("system group, which will have 3 replicas", node.cli("cluster", "init").stderr)
+
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
         objects = coded.new_bucket(node, "2+2").add(node.s3(), "o", 30, MIB // 4)
