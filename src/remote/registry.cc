@@ -50,6 +50,10 @@ Result<Remote> decode_remote(const std::string& key, std::string_view bytes) {
                 .revision = record.revision()};
 }
 
+Error remote_exists(std::string_view name) {
+  return {Errc::already_exists, fmt::format("remote '{}' already exists", name)};
+}
+
 Error no_such_remote(std::string_view name) {
   return {Errc::not_found, fmt::format("remote '{}' does not exist; see 'cairn remote list'", printable(name))};
 }
@@ -73,13 +77,12 @@ Task<Result<void>> write_record(client::Client& client, kv::Condition condition,
 
 }  // namespace
 
-Task<Result<Remote>> Registry::create(Remote remote, client::CallContext context) {
-  const std::string name = remote.settings.name;
-  if (!is_valid_name(name)) {
+Task<Result<void>> Registry::check_new(Settings settings, client::CallContext context) {
+  if (!is_valid_name(settings.name)) {
     co_return Error(Errc::invalid_argument,
                     "a remote's name has 1 to 63 letters, digits, '.', '-' or '_', and starts with a letter or digit");
   }
-  CO_TRY(validate(remote.settings));
+  CO_TRY(validate(settings));
   if (client_.map().format < control::kScaleFormat) {
     co_return Error(Errc::unsupported, "remotes need cluster format 4; run 'cairn cluster upgrade'");
   }
@@ -87,10 +90,18 @@ Task<Result<Remote>> Registry::create(Remote remote, client::CallContext context
   if (all.size() >= kMaxRemotes) {
     co_return Error(Errc::too_large, fmt::format("there are {} remotes, which is the limit; remove one", all.size()));
   }
+  for (const Remote& other : all) {
+    if (other.settings.name == settings.name) co_return remote_exists(settings.name);
+  }
+  co_return Result<void>();
+}
+
+Task<Result<Remote>> Registry::create(Remote remote, client::CallContext context) {
+  CO_TRY(co_await check_new(remote.settings, context));
+  const std::string name = remote.settings.name;
   remote.revision = 1;
   const kv::Condition absent{kRemoteKeyPrefix + name, kv::Condition::Kind::absent};
-  const Error conflict(Errc::already_exists, fmt::format("remote '{}' already exists", name));
-  CO_TRY(co_await write_record(client_, absent, encode_remote(remote), conflict, context));
+  CO_TRY(co_await write_record(client_, absent, encode_remote(remote), remote_exists(name), context));
   co_return remote;
 }
 

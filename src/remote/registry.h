@@ -33,6 +33,8 @@ class Registry {
 
   // Errors: invalid_argument, already_exists, too_large, unsupported (the cluster's format is too old).
   Task<Result<Remote>> create(Remote remote, client::CallContext context);
+  // Fails as create() would, but stores nothing.
+  Task<Result<void>> check_new(Settings settings, client::CallContext context);
   // Takes a changed result of get(). Errors: invalid_argument, not_found, condition_failed (it has changed since).
   Task<Result<Remote>> update(Remote remote, client::CallContext context);
   // Errors: not_found.

@@ -19,6 +19,7 @@ STORAGE = "(volumes|snapshots|targets|file-systems)"
 # and the description, so that a wider right takes a deliberate change here.
 RIGHTS = [
     (r"GET (config|tokens.*|webhooks|support-bundle)", ""),
+    (r"GET backups/x/files", "operator"),
     (r"GET file-systems/x/nlm-clients", "viewer operator"),
     (rf"GET (openapi.json|identity|pools.*|gateways|addresses|activity/volumes|{STORAGE}.*)",
      "viewer provisioner operator"),
@@ -29,6 +30,8 @@ RIGHTS = [
     (rf"(POST|DELETE) {STORAGE}.*", "provisioner operator"),
     (r"POST (checkpoint|check/(orphans|lost|repairs|scrub)|cluster/(scrub|rebuild-rate))", "operator"),
     (r"POST ((devices|nodes)/x/(drain|maintenance|check|update)|(buckets|users)/x/quota|buckets/x/convert)",
+     "operator"),
+    (r"POST (remotes/x/check|schedules(/x/run)?|backups(/x/(restore|verify))?|backup-jobs/x/(cancel|promote))",
      "operator"),
     (r".*", ""),
 ]
@@ -62,7 +65,9 @@ class Tokens(suite.NodeTest):
             api = AdminApi(self.node, self.admin.new_token(role, role))
             for method, path in routes:
                 with self.subTest(role=role, method=method, path=path):
-                    if method == "GET":
+                    if (method, path) == ("GET", "/v1/backups"):
+                        status, allowed = api.call(method, path + "?remote=x").status, (404,)
+                    elif method == "GET":
                         status, allowed = api.call(method, path).status, (200, 400, 404) if "/x" in path else (200,)
                     else:  # A change that is allowed ends at its bad input.
                         status, allowed = api.call(method, path + "?wrong", "wrong").status, (400,)

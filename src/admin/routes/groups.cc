@@ -5,6 +5,9 @@
 #include "admin/routes/access_keys/access_key_routes.h"
 #include "admin/routes/activity/activity_routes.h"
 #include "admin/routes/addresses/address_routes.h"
+#include "admin/routes/backups/job_routes.h"
+#include "admin/routes/backups/protection_routes.h"
+#include "admin/routes/backups/repository_routes.h"
 #include "admin/routes/bucket_migration/bucket_migration_routes.h"
 #include "admin/routes/bucket_settings/bucket_setting_routes.h"
 #include "admin/routes/buckets/bucket_routes.h"
@@ -21,8 +24,10 @@
 #include "admin/routes/overview/overview_routes.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/recovery/recovery_routes.h"
+#include "admin/routes/remotes/remote_routes.h"
 #include "admin/routes/replication/replication_routes.h"
 #include "admin/routes/samples/sample_routes.h"
+#include "admin/routes/schedules/schedule_routes.h"
 #include "admin/routes/shares/share_routes.h"
 #include "admin/routes/shares/share_store.h"
 #include "admin/routes/targets/target_routes.h"
@@ -67,6 +72,11 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<ActivityRoutes>(context.node, context.clock));
   table.add(std::make_unique<TargetRoutes>(context.node));
   table.add(std::make_unique<GatewayRoutes>(context.node, context.forwarder));
+  table.add(std::make_unique<RemoteRoutes>(context.client, context.objects, context.backups, context.remotes));
+  table.add(std::make_unique<ScheduleRoutes>(context.backups));
+  table.add(std::make_unique<RepositoryRoutes>(context.backups, context.clock));
+  table.add(std::make_unique<BackupJobRoutes>(context.backups));
+  table.add(std::make_unique<ProtectionRoutes>(context.backups, context.objects, context.wall_clock));
 }
 
 }  // namespace cairn::admin

@@ -1,0 +1,143 @@
+#include "admin/routes/backups/job_routes.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/routes/backups/members.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kMaxRestorePathBytes = 4096;
+
+Result<int64_t> unix_ns_member(const json& body, const char* name) {
+  TRY(const uint64_t unix_ns, number_member(body, name, 0));
+  if (!std::in_range<int64_t>(unix_ns)) return Error(Errc::invalid_argument, fmt::format("'{}' is too large", name));
+  return static_cast<int64_t>(unix_ns);
+}
+
+Result<std::map<std::string, std::string>> pool_map_member(const json& body) {
+  std::map<std::string, std::string> pools;
+  if (!has_member(body, "pools")) return pools;
+  constexpr const char* kForm = "'pools' must be an object that maps old pool names to new ones";
+  if (!body["pools"].is_object()) return Error(Errc::invalid_argument, kForm);
+  for (const auto& [from, to] : body["pools"].items()) {
+    if (from.empty() || !to.is_string() || to == "") return Error(Errc::invalid_argument, kForm);
+    pools[from] = to.get<std::string>();
+  }
+  return pools;
+}
+
+}  // namespace
+
+std::vector<Route> BackupJobRoutes::routes() {
+  const auto starts_job = [this](std::string_view path, Roles roles, JsonTask (BackupJobRoutes::*method)(const Call&)) {
+    return Route{"POST", path, roles, handler(method, 202), Input::body, Trait::volumes};
+  };
+  return {
+      starts_job("/v1/backups", kOperators, &BackupJobRoutes::create_backup),
+      starts_job("/v1/backups/{}/restore", kOperators, &BackupJobRoutes::restore_backup),
+      starts_job("/v1/backups/{}/verify", kOperators, &BackupJobRoutes::verify_backup),
+      starts_job("/v1/backups/{}/remove", kAdministrators, &BackupJobRoutes::remove_backup),
+      starts_job("/v1/remotes/{}/prune", kAdministrators, &BackupJobRoutes::prune_remote),
+      starts_job("/v1/remotes/{}/restore", kAdministrators, &BackupJobRoutes::restore_cluster),
+      {"GET", "/v1/backup-jobs", kViewers, handler(&BackupJobRoutes::list_jobs), Input::none, Trait::volumes},
+      {"GET", "/v1/backup-jobs/{}", kViewers, handler(&BackupJobRoutes::get_job), Input::none, Trait::volumes},
+      {"POST", "/v1/backup-jobs/{}/cancel", kOperators, handler(&BackupJobRoutes::cancel_job), Input::none,
+       Trait::volumes},
+      {"POST", "/v1/backup-jobs/{}/promote", kOperators, handler(&BackupJobRoutes::promote_job), Input::none,
+       Trait::volumes},
+  };
+}
+
+JsonTask BackupJobRoutes::create_backup(const Call& call) {
+  CO_TRY(const json body,
+         parse_body(call.request, {"remote", "volumes", "file_systems", "labels", "all", "snapshot", "group", "full"}));
+  backup::BackupRequest request;
+  CO_TRY(revise_selection(request.selection, body));
+  CO_TRY(request.snapshot, text_member(body, "snapshot", kMaxNameBytes));
+  CO_TRY(request.group, flag_member(body, "group"));
+  CO_TRY(request.full, flag_member(body, "full"));
+  co_return co_await submit(call, body, {.what = std::move(request)});
+}
+
+JsonTask BackupJobRoutes::restore_backup(const Call& call) {
+  CO_TRY(const json body,
+         parse_body(call.request, {"remote", "name", "pool", "paths", "directory", "standby", "as_of_unix_ns"}));
+  backup::RestoreRequest request{.backup = call.name};
+  CO_TRY(request.target.name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(request.target.pool, text_member(body, "pool", kMaxNameBytes));
+  CO_TRY(revise_list(request.target.paths, body, "paths", kMaxRestorePathBytes));
+  CO_TRY(request.target.directory, text_member(body, "directory", kMaxRestorePathBytes));
+  CO_TRY(request.standby, flag_member(body, "standby"));
+  if (request.target.name.empty())
+    co_return Error(Errc::invalid_argument, "'name' must name the volume or file system to restore to");
+  co_return co_await submit(call, body, {.what = std::move(request)});
+}
+
+JsonTask BackupJobRoutes::verify_backup(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"remote", "as_of_unix_ns"}));
+  co_return co_await submit(call, body, {.what = backup::VerifyRequest{.backup = call.name}});
+}
+
+JsonTask BackupJobRoutes::remove_backup(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"remote"}));
+  co_return co_await submit(call, body, {.what = backup::PruneRequest{.backup = call.name}});
+}
+
+JsonTask BackupJobRoutes::prune_remote(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"foreign_chain"}));
+  backup::PruneRequest request;
+  CO_TRY(request.foreign_chain, text_member(body, "foreign_chain", kMaxNameBytes));
+  co_return co_await submit(call, body, {.remote = call.name, .what = std::move(request)});
+}
+
+JsonTask BackupJobRoutes::restore_cluster(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"cluster", "before_unix_ns", "pools", "configuration_only",
+                                                    "dry_run", "as_of_unix_ns"}));
+  backup::ClusterRestoreRequest request;
+  CO_TRY(const std::string cluster, text_member(body, "cluster", kMaxNameBytes));
+  if (!cluster.empty()) {
+    const auto id = Id128::parse(cluster);
+    if (!id)
+      co_return Error(Errc::invalid_argument, "'cluster' must be 32 hexadecimal digits; see 'cairn backup show'");
+    request.cluster = *id;
+  }
+  CO_TRY(request.before_unix_ns, unix_ns_member(body, "before_unix_ns"));
+  CO_TRY(request.pools, pool_map_member(body));
+  CO_TRY(request.configuration_only, flag_member(body, "configuration_only"));
+  CO_TRY(request.dry_run, flag_member(body, "dry_run"));
+  co_return co_await submit(call, body, {.remote = call.name, .what = std::move(request)});
+}
+
+JsonTask BackupJobRoutes::submit(const Call& call, const json& body, backup::JobRequest request) {
+  CO_TRY(revise_text(request.remote, body, "remote", kMaxNameBytes));
+  if (request.remote.empty())
+    co_return Error(Errc::invalid_argument, "'remote' must name a remote; see 'cairn remote list'");
+  CO_TRY(request.as_of_unix_ns, unix_ns_member(body, "as_of_unix_ns"));
+  CO_TRY(require_backups(backups_));
+  CO_TRY(const backup::Job job, co_await backups_->submit(std::move(request), call.client_context()));
+  co_return backup_job_json(job);
+}
+
+JsonTask BackupJobRoutes::list_jobs(const Call& call) {
+  CO_TRY(require_backups(backups_));
+  CO_TRY(const auto jobs, co_await backups_->jobs(call.client_context()));
+  json list = json::array();
+  for (const backup::Job& job : jobs) list.push_back(backup_job_json(job));
+  co_return json{{"jobs", std::move(list)}};
+}
+
+JsonTask BackupJobRoutes::call_on_job(const Call& call, JobMethod method) {
+  const auto id = Id128::parse(call.name);
+  if (!id) co_return Error(Errc::not_found, fmt::format("job '{}' does not exist; see 'cairn backup jobs'", call.name));
+  CO_TRY(require_backups(backups_));
+  CO_TRY(const backup::Job job, co_await (backups_->*method)(*id, call.client_context()));
+  co_return backup_job_json(job);
+}
+
+}  // namespace cairn::admin

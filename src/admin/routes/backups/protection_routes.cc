@@ -1,0 +1,115 @@
+#include "admin/routes/backups/protection_routes.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "admin/backup_listing.h"
+#include "admin/requests/input.h"
+#include "admin/routes/backups/members.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr Duration kOverdueReplicaLag = seconds(900);
+
+std::string_view protection_state(const backup::Protection& source) {
+  if (source.damaged) return "damaged";
+  if (source.backup.empty()) return "none";
+  return source.overdue ? "overdue" : "ok";
+}
+
+std::string_view protection_state(const object::ReplicationStatus& bucket, int64_t now_unix_ns) {
+  if (!bucket.configured) return "none";
+  if (bucket.oldest_pending_unix_ns != 0 && now_unix_ns - bucket.oldest_pending_unix_ns > kOverdueReplicaLag.ns)
+    return "overdue";
+  return bucket.covers_all && !bucket.scanning && bucket.failed == 0 ? "ok" : "partial";
+}
+
+class ProtectionTally {
+ public:
+  explicit ProtectionTally(bool summary_only) : summary_only_(summary_only) {}
+
+  void add(std::string_view kind, std::string_view state, const backup::Protection& copy) {
+    if (state == "overdue") ++overdue_;
+    if (state == "damaged") ++damaged_;
+    // Every job also saves the configuration, whose fresh copy would hide the age of the data's.
+    if (kind != "configuration") count_data(state, copy.snapshot_unix_ns);
+    if (summary_only_) return;
+    sources_.push_back({{"kind", kind},
+                        {"name", copy.source.name},
+                        {"state", state},
+                        {"remote", nullable_text(copy.remote)},
+                        {"schedules", copy.schedules},
+                        {"backup", nullable_text(copy.backup)},
+                        {"copy_unix_ns", nullable_time(copy.snapshot_unix_ns)},
+                        {"verified_unix_ns", nullable_time(copy.verified_unix_ns)},
+                        {"last_error", nullable_text(copy.last_error)}});
+  }
+
+  json report() && {
+    json report;
+    report["summary"] = {{"total", total_},
+                         {"unprotected", unprotected_},
+                         {"overdue", overdue_},
+                         {"damaged", damaged_},
+                         {"newest_copy_unix_ns", nullable_time(newest_unix_ns_)},
+                         {"oldest_copy_unix_ns", nullable_time(oldest_unix_ns_)}};
+    if (!summary_only_) report["sources"] = std::move(sources_);
+    return report;
+  }
+
+ private:
+  void count_data(std::string_view state, int64_t copy_unix_ns) {
+    ++total_;
+    if (state == "none" || state == "partial") ++unprotected_;
+    if (copy_unix_ns == 0) return;
+    newest_unix_ns_ = std::max(newest_unix_ns_, copy_unix_ns);
+    if (oldest_unix_ns_ == 0 || copy_unix_ns < oldest_unix_ns_) oldest_unix_ns_ = copy_unix_ns;
+  }
+
+  bool summary_only_;
+  json sources_ = json::array();
+  uint64_t total_ = 0;
+  uint64_t unprotected_ = 0;
+  uint64_t overdue_ = 0;
+  uint64_t damaged_ = 0;
+  int64_t newest_unix_ns_ = 0;
+  int64_t oldest_unix_ns_ = 0;
+};
+
+}  // namespace
+
+json protection_report(std::span<const backup::Protection> sources, std::span<const object::ReplicationStatus> buckets,
+                       int64_t now_unix_ns, bool summary_only) {
+  ProtectionTally tally(summary_only);
+  for (const backup::Protection& source : sources)
+    tally.add(source_kind_name(source.source.kind), protection_state(source), source);
+  for (const object::ReplicationStatus& bucket : buckets) {
+    backup::Protection copy{
+        .source = {.name = bucket.bucket}, .remote = bucket.remote, .last_error = bucket.last_error};
+    if (bucket.configured)
+      copy.snapshot_unix_ns = bucket.oldest_pending_unix_ns != 0 ? bucket.oldest_pending_unix_ns : now_unix_ns;
+    tally.add("bucket", protection_state(bucket, now_unix_ns), copy);
+  }
+  return std::move(tally).report();
+}
+
+std::vector<Route> ProtectionRoutes::routes() {
+  return {{"GET", "/v1/protection", kViewers, handler(&ProtectionRoutes::get_protection), Input::none, Trait::volumes}};
+}
+
+JsonTask ProtectionRoutes::get_protection(const Call& call) {
+  CO_TRY(const bool summary_only, flag_parameter(call.request, "summary"));
+  CO_TRY(require_backups(backups_));
+  CO_TRY(const auto sources, co_await backups_->protection(call.client_context()));
+  std::vector<object::ReplicationStatus> buckets;
+  if (object::Replication* const replication = objects_.replication()) {
+    CO_TRY(buckets, co_await replication->statuses(call.within(kRemoteCallTimeout)));
+  }
+  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only);
+}
+
+}  // namespace cairn::admin

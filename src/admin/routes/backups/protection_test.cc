@@ -1,0 +1,48 @@
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "admin/routes/backups/protection_routes.h"
+
+namespace cairn::admin {
+namespace {
+
+constexpr int64_t kProtectionNowUnixNs = seconds(10'000).ns;
+
+std::string protection_states(const nlohmann::json& report) {
+  std::string states;
+  for (const nlohmann::json& source : report.at("sources")) states += source.at("state").get<std::string>() + " ";
+  return states;
+}
+
+TEST(ProtectionReport, DoesNotLetTheConfigurationHideTheAgeOfData) {
+  const std::vector<backup::Protection> sources = {
+      {.overdue = true},
+      {.backup = "a", .snapshot_unix_ns = 30},
+      {.backup = "b", .snapshot_unix_ns = 10, .overdue = true},
+      {.backup = "c", .snapshot_unix_ns = 20, .overdue = true, .damaged = true},
+      {.source = {.kind = backup::SourceKind::configuration}, .backup = "d", .snapshot_unix_ns = 99}};
+  EXPECT_EQ(protection_states(protection_report(sources, {}, kProtectionNowUnixNs, false)),
+            "none ok overdue damaged ok ");
+  EXPECT_EQ(protection_report(sources, {}, kProtectionNowUnixNs, true), nlohmann::json::parse(R"({"summary": {
+      "total": 4, "unprotected": 1, "overdue": 1, "damaged": 1,
+      "newest_copy_unix_ns": 30, "oldest_copy_unix_ns": 10}})"));
+}
+
+TEST(ProtectionReport, CallsOnlyACompleteAndCurrentReplicaOk) {
+  const std::vector<object::ReplicationStatus> buckets = {
+      {.last_error = "unreadable"},
+      {.configured = true},
+      {.configured = true, .covers_all = true, .failed = 1},
+      {.configured = true, .covers_all = true, .scanning = true},
+      {.configured = true, .covers_all = true, .oldest_pending_unix_ns = 5},
+      {.configured = true, .covers_all = true, .oldest_pending_unix_ns = kProtectionNowUnixNs - 1}};
+  const nlohmann::json report = protection_report({}, buckets, kProtectionNowUnixNs, false);
+  EXPECT_EQ(protection_states(report), "none partial partial partial overdue ok ");
+  EXPECT_EQ(report.at("summary").at("unprotected"), 4);
+  EXPECT_EQ(report.at("summary").at("oldest_copy_unix_ns"), 5);
+}
+
+}  // namespace
+}  // namespace cairn::admin

@@ -1,0 +1,184 @@
+#include "admin/routes/remotes/remote_routes.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/routes/backups/members.h"
+#include "base/typed_text.h"
+#include "object/replication.h"
+#include "reactor/deadline.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+json registered_remote_json(const remote::Remote& remote) {
+  const remote::Settings& settings = remote.settings;
+  return {{"name", settings.name},
+          {"url", settings.url},
+          {"region", nullable_text(settings.region)},
+          {"access_key", settings.access_key},
+          {"has_key", !remote.sealing_key.empty()},
+          {"has_ca_certificate", !settings.ca_certificate.empty()},
+          {"has_proxy", !settings.proxy.empty()},
+          {"rate_limit_bytes_per_second", settings.rate_limit_bytes_per_s},
+          {"created_unix_ns", nullable_time(seconds(remote.created_unix_s).ns)}};
+}
+
+Result<void> revise_backup_key(std::string& stored, const json& body) {
+  if (!has_member(body, "key")) return {};
+  TRY(const std::string text, text_member(body, "key", kMaxBodyBytes));
+  std::string key = lower_case(trim_blanks(text));
+  if (key.empty()) return Error(Errc::invalid_argument, "'key' is empty; give 64 hexadecimal digits, or leave it out");
+  if (!stored.empty() && stored != key) {
+    return Error(Errc::invalid_argument,
+                 "a remote's key cannot be changed, because its backups need it; create a remote with another prefix");
+  }
+  stored = std::move(key);
+  return {};
+}
+
+Result<void> revise_remote(remote::Remote& remote, const json& body) {
+  remote::Settings& settings = remote.settings;
+  TRY(revise_text(settings.url, body, "url", kMaxBodyBytes));
+  TRY(revise_text(settings.region, body, "region", kMaxBodyBytes));
+  TRY(revise_text(settings.access_key, body, "access_key", kMaxBodyBytes));
+  TRY(revise_text(settings.secret_key, body, "secret_key", kMaxBodyBytes));
+  TRY(revise_text(settings.ca_certificate, body, "ca_certificate", kMaxBodyBytes));
+  TRY(revise_text(settings.proxy, body, "proxy", kMaxBodyBytes));
+  TRY(settings.rate_limit_bytes_per_s,
+      rate_member(body, "rate_limit_bytes_per_second", settings.rate_limit_bytes_per_s));
+  TRY(revise_backup_key(remote.sealing_key, body));
+  return remote::validate(settings);
+}
+
+JsonTask probe_remote_bucket(const backup::Environment& environment, std::shared_ptr<remote::S3Client> bucket,
+                             backup::Repository::Options options) {
+  CO_TRY(co_await bucket->server_time_unix_s(options.cancel));
+  // Credentials that are limited to objects may not read these two.
+  const auto versioning = co_await bucket->versioning(options.cancel);
+  if (!versioning && versioning.code() != Errc::permission_denied) co_return versioning.error();
+  const auto lock = co_await bucket->lock_configuration(options.cancel);
+  if (!lock && lock.code() != Errc::permission_denied) co_return lock.error();
+  // Last, because it may bind the bucket to a key that the client discards after a refusal.
+  if (!options.key.empty()) CO_TRY(co_await backup::Repository::open(environment, bucket, options));
+  co_return json{{"versioning", versioning && *versioning == remote::Versioning::enabled},
+                 {"object_lock_days", lock && lock->enabled ? lock->default_days : 0}};
+}
+
+Result<void> check_bucket_spares_remote(const object::ReplicationStatus& bucket, const std::string& name) {
+  if (bucket.remote == name || (bucket.pull && !bucket.pull->finished && bucket.pull->remote == name)) {
+    return Error(
+        Errc::condition_failed,
+        fmt::format("bucket '{}' uses remote '{}'; end its replication or pull first, see 'cairn replication --help'",
+                    bucket.bucket, name));
+  }
+  // Revoking the owner's permission would also remove the rules for the other remote.
+  if (bucket.allowed_remote == name && !bucket.remote.empty()) {
+    return Error(Errc::condition_failed, fmt::format("the owner of bucket '{}' may use remote '{}'; allow remote '{}' "
+                                                     "in its place with 'cairn replication allow'",
+                                                     bucket.bucket, name, bucket.remote));
+  }
+  if (!bucket.remote.empty() || bucket.last_error.empty()) return {};
+  return Error(Errc::unavailable, fmt::format("cannot tell whether bucket '{}' uses remote '{}': {}", bucket.bucket,
+                                              name, bucket.last_error));
+}
+
+}  // namespace
+
+std::vector<Route> RemoteRoutes::routes() {
+  return {
+      {"GET", "/v1/remotes", kViewers, handler(&RemoteRoutes::list_remotes)},
+      {"POST", "/v1/remotes", kAdministrators, handler(&RemoteRoutes::create_remote, 201), Input::body},
+      {"GET", "/v1/remotes/{}", kViewers, handler(&RemoteRoutes::get_remote)},
+      {"DELETE", "/v1/remotes/{}", kAdministrators, handler(&RemoteRoutes::delete_remote), Input::none, Trait::volumes},
+      {"POST", "/v1/remotes/{}/update", kAdministrators, handler(&RemoteRoutes::update_remote), Input::body},
+      {"POST", "/v1/remotes/{}/check", kOperators, handler(&RemoteRoutes::check_remote)},
+  };
+}
+
+JsonTask RemoteRoutes::probe(const Call& call, const remote::Remote& remote, bool create_repository) {
+  CO_TRY(require_backups(backups_));
+  const backup::Environment& environment = backups_->environment();
+  Deadline deadline(environment.loop, environment.loop.now() + kRemoteCallTimeout, call.cancel);
+  CO_TRY(auto bucket, factory_->open(remote.settings));
+  auto features = co_await probe_remote_bucket(
+      environment, std::move(bucket),
+      {.key = remote.sealing_key, .create = create_repository, .cancel = deadline.token()});
+  if (!features) co_return error_of_remote(remote.settings.name, features.error());
+  co_return features;
+}
+
+JsonTask RemoteRoutes::list_remotes(const Call& call) {
+  CO_TRY(const auto remotes, co_await registry_.list(call.client_context()));
+  json list = json::array();
+  for (const remote::Remote& remote : remotes) list.push_back(registered_remote_json(remote));
+  co_return json{{"remotes", std::move(list)}};
+}
+
+JsonTask RemoteRoutes::get_remote(const Call& call) {
+  CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
+  co_return registered_remote_json(remote);
+}
+
+JsonTask RemoteRoutes::create_remote(const Call& call) {
+  CO_TRY(const json body,
+         parse_body(call.request, {"name", "url", "access_key", "secret_key", "key", "create", "region",
+                                   "ca_certificate", "proxy", "rate_limit_bytes_per_second"}));
+  remote::Remote remote{.id = Id128::random(call.secrets)};
+  CO_TRY(remote.settings.name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(revise_remote(remote, body));
+  CO_TRY(const auto create, optional_flag_member(body, "create"));
+  CO_TRY(co_await registry_.check_new(remote.settings, call.client_context()));
+  CO_TRY(co_await probe(call, remote, create.value_or(true)));
+  remote.created_unix_s = backups_->environment().wall.unix_ns() / seconds(1).ns;
+  const auto created = co_await registry_.create(std::move(remote), call.client_context());
+  // The bucket may now depend on the key, which the CLI would discard after already_exists.
+  if (created.code() == Errc::already_exists) co_return Error(Errc::condition_failed, created.error().message());
+  if (!created) co_return created.error();
+  co_return registered_remote_json(*created);
+}
+
+JsonTask RemoteRoutes::update_remote(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"url", "access_key", "secret_key", "key", "create", "region",
+                                                    "ca_certificate", "proxy", "rate_limit_bytes_per_second"}));
+  CO_TRY(const auto create, optional_flag_member(body, "create"));
+  CO_TRY(remote::Remote remote, co_await registry_.get(call.name, call.client_context()));
+  // A mistyped URL must not become an empty repository that hides the old backups.
+  const bool creates_repository = create.value_or(remote.sealing_key.empty());
+  CO_TRY(revise_remote(remote, body));
+  // A limit that is too low for the probe must be correctable.
+  const bool only_rate = body.size() == 1 && body.contains("rate_limit_bytes_per_second");
+  if (!only_rate) CO_TRY(co_await probe(call, remote, creates_repository));
+  CO_TRY(const auto updated, co_await registry_.update(std::move(remote), call.client_context()));
+  co_return registered_remote_json(updated);
+}
+
+JsonTask RemoteRoutes::check_remote(const Call& call) {
+  CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
+  co_return co_await probe(call, remote, /*create_repository=*/false);
+}
+
+JsonTask RemoteRoutes::delete_remote(const Call& call) {
+  CO_TRY(require_backups(backups_));
+  CO_TRY(co_await registry_.get(call.name, call.client_context()));
+  object::Replication* const replication = objects_.replication();
+  std::vector<object::ReplicationStatus> buckets;
+  if (replication != nullptr) {
+    CO_TRY(buckets, co_await replication->statuses(call.within()));
+  }
+  for (const object::ReplicationStatus& bucket : buckets) CO_TRY(check_bucket_spares_remote(bucket, call.name));
+  CO_TRY(co_await backups_->release_remote(call.name, call.client_context()));
+  // A later remote of this name must not inherit the permission.
+  for (const object::ReplicationStatus& bucket : buckets) {
+    if (bucket.allowed_remote == call.name) CO_TRY(co_await replication->allow(bucket.bucket, "", call.within()));
+  }
+  CO_TRY(co_await registry_.remove(call.name, call.client_context()));
+  co_return json{{"deleted", call.name}};
+}
+
+}  // namespace cairn::admin
