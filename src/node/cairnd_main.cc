@@ -7,6 +7,7 @@
 #include "base/printable.h"
 #include "base/recent_log.h"
 #include "gateway/smb/supervisor.h"
+#include "node/backup/offline_command.h"
 #include "node/config/command_line.h"
 #include "node/devices/open_probe.h"
 #include "node/file/mount_command.h"
@@ -66,6 +67,7 @@ int main(int argc, char** argv) {
   if (argc > 0 && std::string_view(argv[0]).ends_with("mount.cairn")) return run_mount_helper(argc, argv);
   if (argc > 1 && std::string_view(argv[1]) == "mount") return run_mount_command(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "serve") return run_serve_command(argc - 1, argv + 1);
+  if (argc > 1 && std::string_view(argv[1]) == "backup") return run_backup_command(argc - 1, argv + 1);
   if (argc == 3 && std::string_view(argv[1]) == kOpenProbeCommand) run_open_probe(argv[2]);
   // A node runs these two for SMB.
   if (argc == 3 && std::string_view(argv[1]) == "smb") return smb::run_supervisor(argv[2]);
