@@ -22,6 +22,8 @@ class AdminClient {
   // "": there is no node.
   std::string endpoint() const { return locate_().value_or(Target{}).endpoint; }
 
+  AdminClient with_timeout(Duration timeout) const { return {locate_, timeout}; }
+
   using Answer = std::expected<nlohmann::json, Failure>;
   Answer get(std::string_view path) const { return call("GET", path, ""); }
   Answer post(std::string_view path, const nlohmann::json& body) const { return call("POST", path, body.dump()); }

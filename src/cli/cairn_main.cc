@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "base/usage_error.h"
+#include "cli/backup/commands.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/console.h"
@@ -35,6 +36,7 @@ Examples:
   cairn device list                   show the devices, their space usage and latency
   cairn volume create vm1 20GiB       create a volume and print how to connect
   cairn fs create projects            create a file system and print how to mount it
+  cairn backup status                 show what has an off-site copy
   cairn --json status | jq .pools     JSON output for scripts
   cairn --data /var/lib/cairn status  select a node by its data directory
   eval "$(cairn completion bash)"     enable completion in this shell
@@ -89,9 +91,10 @@ int run(int argc, char** argv) {
                  "data directory of the node, for its token and address (CAIRN_DATA, ./run, /var/lib/cairn)")
       ->type_name("DIR");
   app.add_flag("--json", json, "print the response as JSON");
-  app.add_flag("-y,--yes", yes,
-               "don't ask before destroying an encryption key, a file system, or data that a connected host may be "
-               "using, or before a migration that replaces or leaves out something");
+  app.add_flag(
+      "-y,--yes", yes,
+      "don't ask before destroying an encryption key, a backup, a file system, or data that a connected host may be "
+      "using, or before a migration that replaces or leaves out something");
   app.add_option("--timeout", timeout_text,
                  "how long to wait for a response (60s; 24h for check lost, check orphans, check repairs, checkpoint "
                  "and fs salvage)")
@@ -123,6 +126,9 @@ int run(int argc, char** argv) {
   add_share_commands(app, chosen);
   add_nlm_commands(*app.get_subcommand("fs"), chosen);
   add_address_commands(app, chosen);
+  add_remote_commands(app, chosen);
+  add_schedule_commands(app, chosen);
+  add_backup_commands(app, chosen);
   add_show_commands(app, chosen);
   add_verb_aliases(app);
   auto* completions = app.add_subcommand("completion", "print a completion script for a shell");

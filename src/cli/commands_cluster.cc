@@ -8,6 +8,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/backup/commands.h"
 #include "cli/commands.h"
 #include "cli/input.h"
 #include "cli/pools.h"
@@ -73,7 +74,7 @@ Outcome check_health(Session& session, const std::string& wait_text) {
     const bool again = answer ? !is_set(*answer, "settled") : answer.error().exit == Exit::unreachable;
     if (!again || clock.now() >= until) {
       if (answer && !is_set(*answer, "healthy")) session.exit = Exit::error;
-      return show(session, answer, &render_health);
+      return with_offsite_line(session, show(session, answer, &render_health));
     }
     if (answer) progress.show(waiting_text(*answer));
     std::this_thread::sleep_for(kHealthPause);

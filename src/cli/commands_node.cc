@@ -5,6 +5,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/backup/commands.h"
 #include "cli/commands.h"
 #include "cli/corrupt_ranges.h"
 #include "cli/pools.h"
@@ -221,8 +222,9 @@ std::string render_lost(const json& answer, const Style& style) {
 void add_node_commands(CLI::App& app, Action& chosen) {
   auto* status = app.add_subcommand("status", "show the node's health, space, devices, reactors and addresses");
   status->footer("Examples:\n  cairn status\n  cairn --json status | jq '.pools[0].available_bytes'");
-  status->callback(
-      [&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/status"), &render_status); }; });
+  status->callback([&chosen] {
+    chosen = [](Session& s) { return with_offsite_line(s, show(s, s.client.get("/v1/status"), &render_status)); };
+  });
 
   auto* config = app.add_subcommand("config", "show the node's settings and the source of each value");
   config->footer(
