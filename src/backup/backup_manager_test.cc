@@ -309,6 +309,22 @@ TEST_F(BackupManagerTest, RemovedBackupsProtectNothingAndTheirPacksGo) {
   EXPECT_TRUE(manager().metrics().contains("cairn_backup_jobs_total{type=\"backup\",result=\"done\"} 2\n"));
 }
 
+TEST_F(BackupManagerTest, AShorterRetentionAppliesToAFullRemote) {
+  Schedule paused = schedule("far");
+  paused.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id); };
+  run();
+  const std::string newest = run().items.at(0).backup;
+  ASSERT_EQ(count_backups(newest), 2u);
+  server_.bucket("far").capacity_bytes = 0;
+  paused.keep.last = 1;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
+  EXPECT_EQ(run().error, Errc::no_space);
+  EXPECT_EQ(count_backups(newest), 1u);
+  EXPECT_EQ(protection().backup, newest);
+}
+
 TEST_F(BackupManagerTest, HistoryAndReportsAreBounded) {
   ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("")));
   for (int i = 0; i < 105; ++i) wait(call(&BackupManager::run_schedule, "s")->id);

@@ -1,6 +1,7 @@
 // What the module needs from its process. A node, an offline command and the simulator each provide it.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -49,6 +50,17 @@ struct Tuning {
   Duration retry_timeout = seconds(60);  // without progress, after which a job fails
   PlantedBug planted_bug = PlantedBug::none;
   size_t prune_batch_packs = 16384;
+  size_t cache_nodes = 1024;       // of each open tree
+  size_t compression_batches = 8;  // in flight, of 1 MiB each
+
+  // The defaults suit 8 GiB. Below that they shrink, so that backups fit the sixteenth that a node leaves for its heap.
+  static Tuning for_memory(uint64_t memory_bytes) {
+    const size_t halves = std::clamp<uint64_t>(memory_bytes >> 29, 1, 16);  // of a GiB
+    return {.pack_bytes = halves * (size_t{2} << 20),
+            .concurrent_jobs = halves < 4 ? 1U : 2U,
+            .cache_nodes = std::max<size_t>(halves * 64, 256),
+            .compression_batches = std::max<size_t>(halves / 2, 2)};
+  }
 };
 
 // Copied freely. What it refers to outlives the module's objects, which all belong to the loop's thread.

@@ -40,6 +40,8 @@ Task<Result<void>> SourceChain::back_up(BackupInfo& info, bool full) {
   if (!run_.token().cancelled()) copy_.last_error = job_error_text(result.error());
   copy_.prune_pending = true;  // for the packs after the last checkpoint
   CO_TRY(co_await state_.store.save(copy_));
+  // Otherwise neither a shorter retention nor the end of a lock would ever free a full remote.
+  if (result.code() == Errc::no_space) (void)co_await with_chain([this] { return expire(); });
   co_return result;
 }
 
@@ -95,7 +97,9 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
   copy_.last_error.clear();
   CO_TRY(co_await state_.store.save(copy_));
 
-  auto expired = co_await expire();
+  auto expired = co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
+                                                   run_.job.id);
+  if (expired) expired = co_await expire();
   if (expired) co_return expired;
   co_return std::move(expired).error().with_context("the backup is complete, but the removal of older data failed");
 }
@@ -119,8 +123,6 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
 }
 
 Task<Result<void>> SourceChain::expire() {
-  CO_TRY(co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
-                                           run_.job.id));
   CO_TRY(const auto expired, co_await expired_backups());
   if (!expired.empty()) {
     copy_.prune_pending = true;

@@ -10,7 +10,6 @@ namespace {
 
 constexpr size_t kBatchBytes = size_t{1} << 20;
 constexpr size_t kBatchEdits = 256;
-constexpr size_t kBatchesInFlight = 8;
 constexpr size_t kMaxDeltaPacks = 65536;
 constexpr size_t kMaxPositionBytes = 4096;
 constexpr Duration kCheckpointInterval = seconds(300);  // for slow links
@@ -107,7 +106,7 @@ Task<Result<void>> BackupWriter::queue(Edit edit) {
   open_bytes_ += edit.entry.encoded_bytes() + edit.data.size();
   open_.push_back(std::move(edit));
   if (open_bytes_ < kBatchBytes && open_.size() < kBatchEdits) co_return Result<void>();
-  co_return co_await submit(kBatchesInFlight);
+  co_return co_await submit(bucket_.environment().tuning.compression_batches);
 }
 
 Task<Result<void>> BackupWriter::submit(size_t in_flight) {

@@ -22,14 +22,20 @@ Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client>
 
 Result<void> Bucket::check_writable() const {
   if (as_of_unix_ns_ != 0) return Error(Errc::invalid_argument, "a past state of a remote is read-only; omit --as-of");
+  if (versioning_denied_) {
+    return Error(Errc::permission_denied,
+                 "the remote's credentials may not read the bucket's versioning, which object lock and pruning depend "
+                 "on; allow s3:GetBucketVersioning");
+  }
   return {};
 }
 
 Task<Result<void>> Bucket::connect() {
   auto versioning = co_await client_->versioning(cancel_);
-  // Credentials that may only access objects are enough for a bucket without versions.
+  // Credentials that may only access objects are enough to restore.
   if (!versioning && (versioning.code() != Errc::permission_denied || as_of_unix_ns_ != 0))
     co_return std::move(versioning).error();
+  versioning_denied_ = !versioning;
   versioned_ = versioning && *versioning != remote::Versioning::off;
   if (as_of_unix_ns_ != 0 && !versioned_) {
     co_return Error(Errc::invalid_argument, "the bucket has no versioning, so it keeps no past state; omit --as-of");
@@ -67,6 +73,14 @@ Task<Result<void>> Bucket::put(std::string name, remote::Body body, remote::PutO
   CO_TRY(co_await client_->put(std::move(name), std::move(body), std::move(options), cancel));
   if (progress_ != nullptr) progress_->transferred_bytes += bytes;
   co_return Result<void>();
+}
+
+Task<Result<void>> Bucket::put_if_absent(std::string name, std::string body, remote::PutOptions options) {
+  remote::PutOptions conditional = options;
+  conditional.headers["if-none-match"] = "*";
+  Result<void> created = co_await put(name, remote::Body(body), std::move(conditional), cancel_);
+  if (created.code() != Errc::unsupported && created.code() != Errc::invalid_argument) co_return std::move(created);
+  co_return co_await put(name, remote::Body(body), std::move(options), cancel_);
 }
 
 Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions options) {

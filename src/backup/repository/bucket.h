@@ -46,6 +46,8 @@ class Bucket {
   std::optional<remote::Retention> pack_retention() const;
 
   Task<Result<void>> put(std::string name, remote::Body body, remote::PutOptions options, CancelToken cancel);
+  // Errors: condition_failed. A server without conditional writes replaces the object instead.
+  Task<Result<void>> put_if_absent(std::string name, std::string body, remote::PutOptions options);
   Task<Result<remote::ListPage>> list_page(remote::ListOptions options);
   // Without versions if there is no such object.
   Task<Result<StoredObject>> find(std::string name);
@@ -65,6 +67,7 @@ class Bucket {
   CancelToken cancel_;
   Progress* progress_;
   bool versioned_ = false;
+  bool versioning_denied_ = false;
   remote::LockConfiguration lock_;
   int64_t refreshed_unix_s_ = 0;
   Time refreshed_at_;

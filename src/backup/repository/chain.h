@@ -44,7 +44,7 @@ class Chain {
  public:
   virtual ~Chain() = default;
   virtual const std::string& id() const = 0;
-  // The last committed backup, unless it was removed.
+  // The last committed backup, unless it was removed or the remote has no room for its manifest.
   virtual const std::optional<BackupInfo>& head() const = 0;
 
   // Resumes a checkpoint of the same snapshot identity. The checkpoint of another snapshot becomes the base tree, so

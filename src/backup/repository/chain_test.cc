@@ -177,6 +177,65 @@ TEST_F(BackupChain, AFullRemoteDamagesNothing) {
   EXPECT_TRUE(restores(first));
 }
 
+TEST_F(BackupChain, ABucketThatRefusesManifestsAndTombstonesCanBeFreed) {
+  const BackupInfo first = back_up(random_content(40));
+  fail_puts("/backups/", Fault::refuse);
+  EXPECT_EQ(code_of([&] { return try_backup(chain_.get(), random_content(40)); }), Errc::unavailable);
+  server_.set_fault_hook({});
+  bucket_.capacity_bytes = bucket_.used_bytes() - 5000;
+  restart();
+  EXPECT_FALSE(chain_->head());
+  EXPECT_EQ(code_of([&] { return chain_->begin({}, false); }), Errc::no_space);
+  restart();
+  remove_backup(first);
+  EXPECT_TRUE(listed().empty());
+
+  restart();
+  EXPECT_EQ(prune_after(kDay * 2).deleted_bytes, first.uploaded_bytes);
+  EXPECT_NE(bucket_.find(BackupId{first.chain, first.sequence}.tombstone_name()), nullptr);
+  ASSERT_EQ(listed().size(), 1U);
+  EXPECT_TRUE(restores(listed().front()));
+}
+
+TEST_F(BackupChain, OfTwoCopiesThatCommitAtOnceTheFirstWins) {
+  MemoryCell copy = cell_;
+  const BackupInfo winner = back_up(random_content(5));
+  // The winner's manifest arrives after the loser's last listing.
+  const std::string name = BackupId{winner.chain, winner.sequence}.manifest_name();
+  const auto versions = bucket_.objects.at(name);
+  bucket_.lose(name);
+  server_.set_fault_hook([&](Operation operation, const std::string& key) {
+    if (operation == Operation::put && key == name) bucket_.objects[name] = versions;
+    return Fault::none;
+  });
+  const auto loser = must([&] { return repository_->open_chain(&copy, {}); });
+  EXPECT_EQ(code_of([&] { return try_backup(loser.get(), random_content(5)); }), Errc::unavailable);
+  loop_.run([&] { return loser->close(); });
+  EXPECT_TRUE(restores(winner));
+  EXPECT_NE(must([&] { return repository_->open_chain(&copy, {}); })->id(), winner.chain);
+
+  fail_puts("/backups/", Fault::repeat);  // a retry meets its own manifest
+  EXPECT_TRUE(restores(back_up(random_content(5))));
+}
+
+TEST_F(BackupChain, CredentialsThatCannotSeeVersioningOnlyRead) {
+  const BackupInfo info = back_up(random_content(5));
+  close_chain();
+  bucket_.denies_get_versioning = true;
+  repository_ = must([&] { return open({.create = true}); });
+  EXPECT_TRUE(restores(info));
+  EXPECT_EQ(code_of([&] { return repository_->open_chain(&cell_, {}); }), Errc::permission_denied);
+}
+
+TEST_F(BackupChain, ASmallNodeWritesSmallPacks) {
+  EXPECT_EQ(Tuning::for_memory(UINT64_MAX).pack_bytes, Tuning().pack_bytes);
+  tuning_ = Tuning::for_memory(256 * kMiB);
+  EXPECT_EQ(tuning_.concurrent_jobs, 1U);
+  restart();
+  EXPECT_TRUE(restores(back_up(random_content(64, kBlockBytes))));
+  for (const std::string& name : pack_names()) EXPECT_LT(bucket_.find(name)->body.size(), 3 * kMiB);
+}
+
 TEST_F(BackupChain, LocksOfSharedPacksAreExtendedInStrides) {
   bucket_.enable_lock(10);
   restart();

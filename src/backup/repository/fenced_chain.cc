@@ -39,6 +39,8 @@ class FencedChain final : public Chain {
   Task<Result<bool>> matches(const History& history);
   Task<Result<History>> list_own_history();
   Task<Result<bool>> has_packs(const Trees& trees);
+  Task<Result<void>> publish_head();
+  Task<Result<void>> publish_removal(BackupId backup);
   Task<Result<void>> complete_pending();
   Task<Result<Checkpoint>> choose_start(std::string identity, bool full);
   Task<Result<void>> check_and_lock(Trees& trees);
@@ -89,7 +91,11 @@ Task<Result<bool>> FencedChain::matches(const History& history) {
   if (listed == history.end()) co_return state_.head_pending;
   if (listed->second.tombstone.original() != nullptr) co_return false;
   auto manifest = co_await read_manifest(bucket_, state_.head_id());
-  if (manifest) co_return manifest->encode() == state_.head->encode();
+  if (manifest) {
+    if (manifest->encode() != state_.head->encode()) co_return false;
+    state_.head_pending = false;
+    co_return true;
+  }
   if (manifest.code() == Errc::not_found || manifest.code() == Errc::unsupported) co_return false;
   if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
   state_.head_pending = true;
@@ -105,7 +111,9 @@ Task<Result<History>> FencedChain::list_own_history() {
         fmt::format("someone else has changed backup chain {} on the remote; the next backup begins a new chain",
                     id()));
   }
+  const bool changes = state_.head_pending || !state_.pending_removals.empty();
   CO_TRY(co_await complete_pending());
+  if (changes) co_return co_await list_history(bucket_, id());
   co_return std::move(history);
 }
 
@@ -119,18 +127,38 @@ Task<Result<bool>> FencedChain::has_packs(const Trees& trees) {
   co_return false;
 }
 
-Task<Result<void>> FencedChain::complete_pending() {
-  std::vector<uint64_t>& removals = state_.pending_removals;
-  if (state_.head_pending || !removals.empty()) {
-    if (state_.head_pending) CO_TRY(co_await write_manifest(bucket_, state_.head_id(), *state_.head));
-    const auto write = [&](size_t i) { return write_tombstone(bucket_, {id(), removals[i]}, state_.removed_unix_ns); };
-    CO_TRY(co_await in_parallel(bucket_.environment().loop, removals.size(), write));
+Task<Result<void>> FencedChain::publish_head() {
+  head_.reset();
+  if (state_.head_pending) {
+    CO_TRY(co_await write_manifest(bucket_, state_.head_id(), *state_.head));
     state_.head_pending = false;
-    removals.clear();
     CO_TRY(co_await cell_.store());
   }
-  head_ = state_.head ? std::optional(state_.head->to_info(state_.head_id())) : std::nullopt;
+  if (state_.head) head_ = state_.head->to_info(state_.head_id());
   co_return Result<void>();
+}
+
+Task<Result<void>> FencedChain::publish_removal(BackupId backup) {
+  Result<void> written = co_await write_tombstone(bucket_, backup, state_.removed_unix_ns);
+  if (written) std::erase(state_.pending_removals, backup.sequence);
+  if (written.code() != Errc::no_space) co_return std::move(written);
+  // Without its manifest, the backup's packs can be pruned. The tombstone stays pending until that has made room.
+  CO_TRY(const StoredObject manifest, co_await bucket_.find(backup.manifest_name()));
+  if (manifest.versions.empty()) co_return Result<void>();
+  CO_TRY(co_await bucket_.refresh());
+  CO_TRY(co_await bucket_.remove(manifest));
+  co_return Result<void>();
+}
+
+// What a full bucket refuses stays pending, because removing and pruning must still work.
+Task<Result<void>> FencedChain::complete_pending() {
+  const std::vector<uint64_t> removals = state_.pending_removals;
+  const auto publish = [&](size_t i) { return publish_removal({id(), removals[i]}); };
+  CO_TRY(co_await in_parallel(bucket_.environment().loop, removals.size(), publish));
+  if (state_.pending_removals != removals) CO_TRY(co_await cell_.store());
+  Result<void> published = co_await publish_head();
+  if (published.code() == Errc::no_space && state_.head_pending) co_return Result<void>();
+  co_return std::move(published);
 }
 
 Task<Result<Checkpoint>> FencedChain::choose_start(std::string identity, bool full) {
@@ -149,6 +177,7 @@ Task<Result<Checkpoint>> FencedChain::choose_start(std::string identity, bool fu
 
 Task<Result<Upload>> FencedChain::begin(Snapshot snapshot, bool full) {
   co_await close();
+  CO_TRY(co_await publish_head());
   CO_TRY(co_await bucket_.refresh());
   CO_TRY(Checkpoint start, co_await choose_start(std::move(snapshot.identity), full));
   const int64_t new_packs_unix_s = bucket_.pack_retention().value_or(remote::Retention()).until_unix_s;
@@ -201,7 +230,7 @@ Task<Result<BackupInfo>> FencedChain::commit(BackupInfo info) {
   state_.head_distrusted = false;
   state_.checkpoint.reset();
   CO_TRY(co_await cell_.store());
-  CO_TRY(co_await complete_pending());
+  CO_TRY(co_await publish_head());
   co_return *head_;
 }
 
@@ -247,9 +276,14 @@ Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
     if (needed) sequences.insert(backup.sequence);
   }
   for (auto next = sequences.begin(); next != sequences.end();) {
+    if (state_.pending_removals.size() >= kRemovalsPerStore) {
+      co_return Error(Errc::no_space, "the remote is full; run `cairn backup prune` before you remove more backups");
+    }
     for (; next != sequences.end() && state_.pending_removals.size() < kRemovalsPerStore; ++next) {
       state_.pending_removals.push_back(*next);
-      if (*next == state_.sequence) state_.head.reset();
+      if (*next != state_.sequence) continue;
+      state_.head.reset();
+      state_.head_pending = false;
     }
     state_.removed_unix_ns = latest_unix_ns(wall());
     CO_TRY(co_await cell_.store());
@@ -261,7 +295,10 @@ Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
 Task<Result<PruneResult>> FencedChain::prune() {
   CO_TRY(check_idle());
   CO_TRY(const History history, co_await list_own_history());
-  co_return co_await prune_chain(bucket_, cell_, history);
+  CO_TRY(PruneResult result, co_await prune_chain(bucket_, cell_, history));
+  CO_TRY(co_await complete_pending());
+  result.pending = result.pending || state_.head_pending || !state_.pending_removals.empty();
+  co_return result;
 }
 
 Task<void> FencedChain::close() {

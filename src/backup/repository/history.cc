@@ -78,7 +78,17 @@ Task<Result<Manifest>> read_manifest(Bucket& bucket, BackupId id) {
 }
 
 Task<Result<void>> write_manifest(Bucket& bucket, BackupId id, const Manifest& manifest) {
-  return write_sealed(bucket, id.manifest_name(), manifest.encode());
+  const std::string name = id.manifest_name();
+  const std::string plain = manifest.encode();
+  auto created = co_await bucket.put_if_absent(name, bucket.key().seal(name, plain), {.authenticated = true});
+  if (created.code() != Errc::condition_failed) co_return std::move(created);
+  auto existing = co_await read_sealed(bucket, name);
+  if (existing && *existing == plain) co_return Result<void>();
+  if (existing.code() == Errc::corrupt) co_return co_await write_sealed(bucket, name, plain);
+  if (!existing && existing.code() != Errc::not_found) co_return std::move(existing).error();
+  co_return Error(Errc::unavailable,
+                  fmt::format("a copy of this cluster has written backup {} first; the next backup begins a new chain",
+                              id.to_string()));
 }
 
 Task<Result<std::optional<int64_t>>> read_tombstone(Bucket& bucket, BackupId id) {

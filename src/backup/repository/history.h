@@ -22,6 +22,7 @@ Task<Result<History>> list_history(Bucket& bucket, std::string chain);
 
 // Ignores tombstones. Errors: not_found, corrupt, unsupported.
 Task<Result<Manifest>> read_manifest(Bucket& bucket, BackupId id);
+// Replaces only a corrupt one. Errors: unavailable, if another writer has used the id.
 Task<Result<void>> write_manifest(Bucket& bucket, BackupId id, const Manifest& manifest);
 
 // The time of the removal. None without an authentic tombstone, so hiding a backup takes the key.

@@ -12,7 +12,6 @@ namespace {
 
 constexpr uint64_t kRangeBytes = kReadBatchBytes / kParallelRequests;
 constexpr uint64_t kGapBytes = 2 * kBlockBytes;  // downloaded and ignored, to save a request
-constexpr size_t kCacheNodes = 1024;
 
 uint64_t end_of(const BlockRef& ref) { return uint64_t{ref.offset} + ref.stored_bytes; }
 
@@ -115,7 +114,8 @@ void PackReader::cache(const BlockRef& ref, std::shared_ptr<const Node> node) {
   recent_.push_front({location, std::move(node), bytes});
   cached_[location] = recent_.begin();
   cached_bytes_ += bytes;
-  while (cached_bytes_ > kCacheNodes * bucket_.environment().tuning.node_bytes) {
+  const Tuning& tuning = bucket_.environment().tuning;
+  while (cached_bytes_ > tuning.cache_nodes * tuning.node_bytes) {
     cached_bytes_ -= recent_.back().bytes;
     cached_.erase(recent_.back().location);
     recent_.pop_back();

@@ -124,6 +124,7 @@ class Pruner {
     const ChainState& state = cell_.state();
     visited_.clear();
     if (state.checkpoint) CO_TRY(co_await spare(state.checkpoint->trees.table));
+    if (state.head_pending) CO_TRY(co_await spare(state.head->trees.table));
     // Removed backups come last: their damage is ignored, and must not hide a shared node from the others.
     for (const bool removed : {false, true}) {
       for (const Backup& backup : backups_) {

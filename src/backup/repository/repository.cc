@@ -133,13 +133,7 @@ class BucketRepository final : public Repository {
 
   // Of two creators with different keys, the condition or the second read stops one.
   Task<Result<void>> create_descriptor() {
-    const std::string text = descriptor();
-    remote::PutOptions if_absent;
-    if_absent.headers["if-none-match"] = "*";
-    Result<void> created = co_await bucket_.put(kDescriptorName, remote::Body(text), if_absent, bucket_.cancel());
-    if (created.code() == Errc::unsupported || created.code() == Errc::invalid_argument) {
-      created = co_await bucket_.put(kDescriptorName, remote::Body(text), {}, bucket_.cancel());
-    }
+    Result<void> created = co_await bucket_.put_if_absent(kDescriptorName, descriptor(), {});
     if (!created && created.code() != Errc::condition_failed) co_return std::move(created);
     co_return co_await check_descriptor();
   }

@@ -56,7 +56,8 @@ class BackgroundExecutor final : public backup::Executor {
 BackupService::BackupService(const NodeContext& node, ClusterAgent& cluster, VolumeKeeper& volumes)
     : executor_(std::make_unique<BackgroundExecutor>(node)) {
   Part& part = node.parts.first();
-  const backup::Environment environment{node.home(), node.wall_clock, part.rng(), *executor_};
+  const auto tuning = backup::Tuning::for_memory(std::min(node.machine.memory_bytes, node.machine.memory_high_bytes));
+  const backup::Environment environment{node.home(), node.wall_clock, part.rng(), *executor_, tuning};
   manager_ = backup::BackupManager::create(
       {.environment = environment, .client = part.storage().client(), .remotes = part.remotes(), .leads = [&volumes] {
          return volumes.is_managing();

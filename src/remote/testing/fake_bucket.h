@@ -37,6 +37,7 @@ struct FakeBucket {
   uint64_t capacity_bytes = UINT64_MAX;
   uint64_t min_part_bytes = S3Client::kMinPartBytes;
   bool honors_conditions = true;  // of writes; false: they are ignored
+  bool denies_get_versioning = false;
 
   std::map<std::string, std::vector<FakeVersion>> objects{};  // oldest version first; never empty
   std::map<std::string, FakeUpload> uploads{};                // by id

@@ -166,7 +166,10 @@ class FakeClient final : public S3Client {
   }
 
   Task<Result<Versioning>> versioning(CancelToken cancel) override {
-    return call<Versioning>(Operation::get_bucket, "", cancel, [](FakeTarget at) { return at.bucket.versioning; });
+    return call<Versioning>(Operation::get_bucket, "", cancel, [](FakeTarget at) -> Result<Versioning> {
+      if (at.bucket.denies_get_versioning) return Error(Errc::permission_denied, "access denied");
+      return at.bucket.versioning;
+    });
   }
   Task<Result<LockConfiguration>> lock_configuration(CancelToken cancel) override {
     return call<LockConfiguration>(Operation::get_bucket, "", cancel, [](FakeTarget at) { return at.bucket.lock; });
