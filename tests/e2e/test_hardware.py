@@ -121,7 +121,8 @@ class Hardware(unittest.TestCase):
         node.await_smart("ok", "ok")
         node.stop()
         own_calls = node.calls()
-        self.assertTrue(all("--nocheck=standby" in call for call in own_calls))
+        self.assertEqual({(call.split()[-1], call.split()[1]) for call in own_calls},
+                         {("/dev/fake0", "--nocheck=never"), ("/dev/fake1", "--nocheck=standby,3")})
         (node.folder / "calls").unlink()
         node.report("fake1", passed=False)
         reports = node.folder / "reports"

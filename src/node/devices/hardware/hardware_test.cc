@@ -39,6 +39,12 @@ TEST(SmartReport, IsJudgedByItsProtocol) {
       {"ATA", attribute(R"("name":"SSD_Life_Left","value":0,"raw":{"string":"0"})"), DiskState::warning, 100},
       {"ATA", attribute(R"("name":"SSD_Life_Left","value":0,"raw":{"string":"97"})"), DiskState::ok},
       {"ATA", attribute(R"("name":"Remaining_Lifetime_Perc","value":2)"), DiskState::warning, 98},
+      {"ATA", attribute(R"("name":"Lifetime_Remaining%","value":3)"), DiskState::warning, 97},
+      {"ATA", attribute(R"("name":"Lifetime_Left","value":50},{"name":"Remaining_Life","value":100)"), DiskState::ok,
+       50},
+      {"ATA", attribute(R"("name":"Perc_Rated_Life_Used","value":3,"raw":{"string":"97"})"), DiskState::warning, 97},
+      {"ATA", attribute(R"("name":"Percent_Life_Used","value":0,"raw":{"string":"120"})"), DiskState::warning, 100},
+      {"ATA", attribute(R"("name":"Percent_Life_Used","value":0,"raw":{"string":"0"})"), DiskState::ok},
       {"ATA", attribute(R"("name":"Percent_Life_Remaining","value":2)"), DiskState::warning, 98},
       {"ATA", attribute(R"("id":230,"name":"Media_Wearout_Indicator","value":2)"), DiskState::ok},
       {"ATA", attribute(R"("name":"Uncorrectable_Error_Cnt","raw":{"string":"3"})"), DiskState::warning},
@@ -90,6 +96,17 @@ TEST(SmartReport, OnlyNewDataWithdrawsAWarning) {
   apply_smart_report(kDenied, hardware);
   EXPECT_EQ(hardware.smart.state, DiskState::unknown);
   EXPECT_THAT(hardware.smart.findings, testing::ElementsAre("no SMART data: Permission denied"));
+}
+
+TEST(SmartReport, AFailedPowerModeCheckIsNotStandby) {
+  const std::string skipped = R"({"smartctl":{"exit_status":3,"messages":[{"string":"Device is in )";
+  admin::DeviceHardware hardware{.smart = {.state = DiskState::ok}};
+  apply_smart_report(skipped + R"x(STANDBY mode, exit(3)"}]}})x", hardware);
+  EXPECT_EQ(hardware.smart.state, DiskState::ok);
+  apply_smart_report(skipped + R"x(SLEEP mode, exit(3)"}]}})x", hardware);
+  EXPECT_EQ(hardware.smart.state, DiskState::unknown);
+  EXPECT_FALSE(hardware.smart.standby);
+  EXPECT_THAT(hardware.smart.findings, testing::ElementsAre(testing::HasSubstr("power mode")));
 }
 
 TEST(SmartReport, KeepsAWarningWhileTheCountersCannotBeRead) {

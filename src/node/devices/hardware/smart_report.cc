@@ -65,6 +65,24 @@ void check_error_count(admin::SmartStatus& smart, std::string_view what, std::op
   if (count && *count >= limit) add_finding(smart, SmartState::warning, fmt::format("{}: {}", what, *count));
 }
 
+// For attributes that some drives have beside another wear indicator, or leave at 100.
+std::optional<int64_t> wear_of_secondary_attribute(SmartField attribute) {
+  constexpr std::array kRemaining = {"Lifetime_Remaining%", "Drive_Life_Remaining%",  "DriveLife_Remaining%",
+                                     "Remaining_Life",      "Life_Remaining_Percent", "Perc_Rated_Life_Remain",
+                                     "PCT_Life_Remaining"};
+  constexpr std::array kUsed = {"Perc_Rated_Life_Used", "Percent_Lifetime_Used", "Percent_Life_Used",
+                                "Drive_Life_Used%", "DriveLife_Used%"};
+  const std::string name = attribute["name"].text();
+  const std::string raw = attribute["raw"]["string"].text();
+  const int64_t value = attribute["value"].number().value_or(-1);
+  if (value < 0 || value > 100) return std::nullopt;
+  if (std::count(kRemaining.begin(), kRemaining.end(), name) > 0 && (value > 0 || raw == "0")) return 100 - value;
+  if (std::count(kUsed.begin(), kUsed.end(), name) == 0) return std::nullopt;
+  // The normalized value must confirm that the raw one is a percentage. It stops at 0 or 1.
+  const int64_t used = std::strtoll(raw.c_str(), nullptr, 10);
+  return used == 100 - value || (used >= 100 && value <= 1) ? std::optional(100 - value) : std::nullopt;
+}
+
 // By name, because vendors reuse the numbers, and smartctl's drive database knows which is which.
 void read_ata_report(SmartField report, admin::SmartStatus& smart) {
   struct ErrorCounter {
@@ -119,6 +137,8 @@ void read_ata_report(SmartField report, admin::SmartStatus& smart) {
                   fmt::format("the attribute {} has reached its threshold", name));
     }
   }
+  for (const SmartField attribute : report["ata_smart_attributes"]["table"].items())
+    smart.wear_percent = std::max(smart.wear_percent, wear_of_secondary_attribute(attribute));
   // The standard Percentage Used Endurance Indicator overrides the vendor's attributes.
   for (const SmartField page : report["ata_device_statistics"]["pages"].items()) {
     for (const SmartField row : page["table"].items()) {
@@ -183,12 +203,15 @@ bool lacks_error_counters(SmartField report, std::string_view protocol) {
          report["scsi_error_counter_log"].items().empty();
 }
 
+bool has_message(SmartField report, std::string_view part) {
+  return std::ranges::any_of(report["smartctl"]["messages"].items(),
+                             [&](SmartField message) { return message["string"].text().contains(part); });
+}
+
 // If the SMART STATUS command fails, smartctl derives a verdict from the attributes.
 bool lacks_self_assessment(SmartField report) {
   if ((report["smartctl"]["exit_status"].number().value_or(0) & kSmartctlCommandFailedBit) == 0) return false;
-  return std::ranges::any_of(report["smartctl"]["messages"].items(), [](SmartField message) {
-    return message["string"].text().contains("based on an Attribute check");
-  });
+  return has_message(report, "based on an Attribute check");
 }
 
 void read_self_assessment(SmartField report, bool rotational, admin::SmartStatus& smart) {
@@ -203,11 +226,12 @@ void read_self_assessment(SmartField report, bool rotational, admin::SmartStatus
 }  // namespace
 
 std::vector<std::string> smartctl_arguments(const SysfsDisk& disk) {
+  // Some SSDs report standby while they serve requests.
+  const char* nocheck = disk.rotational ? "--nocheck=standby,3" : "--nocheck=never";
   // Detecting the type of a SATA disk could spin it up.
-  return {
-      "--json",           "--nocheck=standby,3", "--info",      "--health",
-      "--attributes",     "--log=ssd",           "--log=error", disk.vendor == "ATA" ? "--device=sat" : "--device=auto",
-      "/dev/" + disk.name};
+  return {"--json",           nocheck,     "--info",      "--health",
+          "--attributes",     "--log=ssd", "--log=error", disk.vendor == "ATA" ? "--device=sat" : "--device=auto",
+          "/dev/" + disk.name};
 }
 
 void apply_smart_failure(std::string_view why, admin::DeviceHardware& hardware) {
@@ -222,6 +246,9 @@ void apply_smart_report(std::string_view output, admin::DeviceHardware& hardware
   if (!parsed.is_object()) return apply_smart_failure("smartctl has printed no JSON", hardware);
   const SmartField report(&parsed);
   if (report["smartctl"]["exit_status"].number() == kSmartctlStandby) {
+    // smartctl takes any failure of CHECK POWER MODE for this mode.
+    if (has_message(report, "SLEEP mode"))
+      return apply_smart_failure("the disk does not report its power mode: it is asleep or does not respond", hardware);
     hardware.smart.standby = true;
     hardware.smart.temperature_celsius.reset();
     return;
