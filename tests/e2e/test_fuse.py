@@ -143,6 +143,14 @@ class Fuse(files.FileTest):
             file.write(line)
         self.assertEqual(self.nfs.read(self.nfs.lookup(self.root, "log")), b"abc")
 
+    def test_an_append_under_a_lock_leaves_the_offset_at_the_end(self):
+        logs = [self.open(self.mount() / "log", "ab") for _ in range(2)]
+        for count, log in enumerate(logs * 3, 1):
+            fcntl.flock(log, fcntl.LOCK_EX)
+            log.write(bytes(10))
+            self.assertEqual(os.lseek(log.fileno(), 0, os.SEEK_CUR), 10 * count)
+            fcntl.flock(log, fcntl.LOCK_UN)
+
     def test_a_program_that_waits_for_a_stopped_node_can_be_killed(self):
         top = self.mount()
         self.node.kill()

@@ -36,6 +36,13 @@ Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, c
   co_return (co_await files.call(std::move(wanted), call)).status;
 }
 
+Task<void> refresh_for_lock(PageCache& cache, const file::Reply& reply, PageCache::Tick asked, bool only_appends) {
+  if (!reply.ok() || !reply.file.after) co_return;
+  const PageCache::Observation seen{*reply.file.after, asked};
+  if (only_appends) co_return co_await cache.refresh_for_appender(reply.node, seen);
+  (void)co_await cache.refresh(reply.node.file_id(), seen, PageCache::Use::pages);
+}
+
 struct flock conflict_of(const file::Reply& reply) {
   struct flock found{};
   found.l_type = F_UNLCK;
@@ -258,7 +265,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
       if (!reply.file.after)
         reply = co_await client_.call(request_for(request, id, file::op::GetAttributes()), wait.context());
       client_.add_buffered(reply);
-      co_await refresh(reply, asked, PageCache::Use::pages);
+      co_await refresh_for_lock(cache_, reply, asked, !smb_ && (handle & kPagedHandle) == 0);
     }
     if (reply.status == Status::locked && mode.drops_old) co_await unlock_all({id, lock.owner});
     if (reply.status != Status::locked || !mode.waits) co_return fail(request, reply.status);

@@ -179,6 +179,15 @@ Task<file::Attributes> PageCache::refresh(uint64_t inode, Observation seen, Use 
   co_return now;
 }
 
+Task<void> PageCache::refresh_for_appender(file::Node node, Observation seen) {
+  const uint64_t inode = node.file_id();
+  // Counted only for now: otherwise one past reader of a log would make all later appends drop pages.
+  (void)open(node, seen.attributes, true, false);
+  find(inode)->pages_ctime = 0;  // The kernel's size is unknown.
+  (void)co_await refresh(inode, seen, Use::pages);
+  close(inode, false);
+}
+
 Task<void> PageCache::invalidate(uint64_t inode, File& file) {
   const file::Attributes now = file.newest.attributes;
   if (loop_.now() < file.quiet_until) (void)co_await loop_.sleep_until(file.quiet_until);

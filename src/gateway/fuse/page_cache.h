@@ -75,6 +75,8 @@ class PageCache {
 
   // Returns the attributes for the reply, which must follow at once.
   Task<file::Attributes> refresh(uint64_t inode, Observation seen, Use use);
+  // refresh() for a handle that open() has not counted. The kernel derives the offset after an append from its size.
+  Task<void> refresh_for_appender(file::Node node, Observation seen);
   // This mount's own changes, for which the kernel sets the size itself.
   void note_write(uint64_t inode, const Observation& seen, uint64_t end);
   void note_truncation(uint64_t inode, const Observation& seen);
