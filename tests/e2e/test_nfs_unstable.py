@@ -35,7 +35,7 @@ class Unstable(StabilityTest):
         level, verifier = write(handle, 0, FILE_SYNC)
         self.assertEqual(level, FILE_SYNC)
         results = {write(handle, number * len(BLOCK), UNSTABLE) for number in range(1, BLOCKS)}
-        self.assertEqual(results, {(FILE_SYNC, verifier), (UNSTABLE, verifier)})
+        self.assertEqual(results, {(UNSTABLE, verifier)}, "even the first needs a COMMIT, for its times")
         self.assertEqual(commit(handle), verifier)
         self.crash()
         self.assertNotEqual(self.commit3(handle), verifier)

@@ -240,7 +240,11 @@ Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, Canc
     return run(transaction, its_request, its_reply);
   };
   CO_TRY(reply.status, co_await transact(body, cancel, &reply.leases));
-  if (request.stability != Stability::unreported) reply.durability = durability_of(request);
+  if (request.stability != Stability::unreported) {
+    const bool needs_commit = reply.durability.unstable;
+    reply.durability = durability_of(request);
+    reply.durability.unstable |= needs_commit;
+  }
   if (!reply.ok()) {
     // What a failed operation had changed doesn't count.
     reply = {.status = reply.status, .conflict = reply.conflict, .leases = std::move(reply.leases)};

@@ -361,6 +361,8 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
     // Once the inode says that its times may be lost, they can be stored later.
     const bool marked = std::exchange(file.inode.writer, transaction.incarnation()) == transaction.incarnation();
     activity.note_overwrite(file.node.inode);
+    // COMMIT removes the mark, and a client sends none after FILE_SYNC.
+    call.reply.durability.unstable = changes_mapping;
     if (marked && (before.mode & (kSetUid | kSetGid)) == 0)
       changes_mapping ? transaction.defer_unstable(file.node.inode) : transaction.defer();
   }

@@ -32,9 +32,10 @@ FsResult<File> snapshots_directory(Transaction& transaction) {
   return File{{kSnapshotsInode}, {.attributes = attributes, .parent = kRootInode}};
 }
 
-void clear_set_id_bits(Attributes& attributes) {
+void clear_set_id_bits(Attributes& attributes, const Caller& caller) {
   attributes.mode &= ~kSetUid;
-  if ((attributes.mode & kGroupExecute) != 0) attributes.mode &= ~kSetGid;
+  const bool is_member = caller.is_privileged() || caller.is_in(attributes.gid);
+  if ((attributes.mode & kGroupExecute) != 0 || !is_member) attributes.mode &= ~kSetGid;
 }
 
 FsResult<void> cut_mappings(Transaction& transaction, File& file, uint64_t from) {
@@ -162,7 +163,7 @@ FsResult<void> touch_snapshots_directory(Transaction& transaction) {
 void note_modification(const Transaction& transaction, File& file, const Caller& caller) {
   if (is_staged_name(transaction.settings().config.name)) return;  // A restore has already set the times.
   touch_mtime(transaction, file);
-  if (!caller.is_privileged()) clear_set_id_bits(file.attributes());
+  if (!caller.is_privileged()) clear_set_id_bits(file.attributes(), caller);
 }
 
 FsResult<void> require_regular(const File& file) {
@@ -189,7 +190,8 @@ FsResult<void> change_attributes(Transaction& transaction, File& file, const Cal
     attributes.size = *changes.size;
     note_modification(transaction, file, caller);
   }
-  if ((changes.uid || changes.gid) && !attributes.is_directory() && !caller.trusted) clear_set_id_bits(attributes);
+  if ((changes.uid || changes.gid) && !attributes.is_directory() && !caller.trusted)
+    clear_set_id_bits(attributes, caller);
   attributes.uid = changes.uid.value_or(attributes.uid);
   attributes.gid = changes.gid.value_or(attributes.gid);
   if (changes.mode && attributes.type != FileType::symlink) {

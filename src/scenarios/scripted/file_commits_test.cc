@@ -24,7 +24,7 @@ struct FileCommitsTest : RecoveryTest {
     make_leader(a);
     EXPECT_TRUE(world.sim.run(b.loop(), &FileCommitsTest::create_file_system, this));
     create("first");
-    EXPECT_FALSE(fill(0, kBlock, 'a', Stability::unstable).unstable) << "the first write stores the writer's mark";
+    EXPECT_TRUE(fill(0, kBlock, 'a', Stability::unstable).unstable) << "a commit must remove the writer's mark";
     world.sim.run_for(milliseconds(200));  // The worker has made its pass, and sleeps for the rest of a second.
   }
 
@@ -136,6 +136,20 @@ TEST_F(FileCommitsTest, ACommitMakesTheTimesStable) {
   ASSERT_TRUE(written.ok() && found.ok());
   EXPECT_EQ(found.file.after->mtime, written.file.after->mtime);
   EXPECT_EQ(found.file.after->ctime, written.file.after->ctime);
+}
+
+TEST_F(FileCommitsTest, AWriteFromOutsideTheGroupClearsSetgidDurably) {
+  ASSERT_TRUE(ask(file::op::SetAttributes{{.mode = 02666, .gid = 5}}).ok());
+  const auto write_as = [&](uint32_t gid) {
+    file::Request write = request({}, Stability::unstable);
+    write.caller = {.uid = 1, .gid = gid};
+    return world.sim.run(b.loop(), &file::FileClient::write, &files(), write, kBlock, bytes(b.pool(), kBlock, 'b'),
+                         within(seconds(10)));
+  };
+  EXPECT_EQ(write_as(5).file.after.value().mode, 02666U);
+  EXPECT_TRUE(write_as(6).ok());
+  a.stop(End::power_loss);
+  EXPECT_EQ(ask(file::op::GetAttributes()).file.after.value().mode, 0666U);
 }
 
 TEST_F(FileCommitsTest, ALostWriteChangesTheVerifierAndLeavesNothingBehind) {
