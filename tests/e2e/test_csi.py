@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import http.server
 import json
 import pathlib
@@ -12,7 +13,7 @@ import tempfile
 import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import csi, nfs, nvme, suite  # noqa: E402
+from cairntest import csi, nfs, nvme, suite, tenants  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.csi import MIB, ROX, RWX, mounted, raw  # noqa: E402
@@ -198,6 +199,29 @@ class CsiTest(suite.unittest.TestCase):
         self.assertEqual(self.listed("ListSnapshots", snapshot_id=snapshot.snapshot_id), [])
         self.assertEqual(self.host(restored).read(0, 4096), OLD)
         self.assertEqual(self.host(clone).read(0, 4096), NEW)
+
+    def test_only_snapshots_made_by_hand_block_a_deletion(self):
+        block, shared = self.csi.create("saved", MIB), self.csi.create("saved-files", MIB, mounted(RWX))
+        snapshot = self.csi.snapshot("saved", block).snapshot_id
+        self.node.s3().create_bucket("backups")
+        self.api.ok("POST", "/v1/remotes", {"name": "far", "url": f"{self.node.url}/backups", "key": "a" * 64,
+                                            "access_key": self.node.access_key, "secret_key": self.node.secret_key})
+        cairn = functools.partial(tenants.answer, self.node)
+        selection = ("--volume", "k8s-saved", "--volume", "k8s-snap_saved", "--fs", "k8s-saved-files")
+        cairn("schedule", "create", "daily", "--every", "1d", *selection)
+        self.addCleanup(cairn, "schedule", "remove", "daily")
+        cairn("schedule", "run", "daily")
+        cairn("backup", "create", "--remote", "far", *selection)
+        for volume, name, command in ((block, "k8s-saved", ["snapshot"]),
+                                      (shared, "k8s-saved-files", ["fs", "snapshot"])):
+            cairn(*command, "create", f"{name}@mine")
+            with self.refused("FAILED_PRECONDITION.*'mine'"):
+                self.csi.delete(volume)
+            cairn(*command, "remove", f"{name}@mine")
+            self.csi.delete(volume)
+        self.csi.call("DeleteSnapshot", snapshot_id=snapshot)
+        for path in ("volumes/k8s-saved", "volumes/k8s-snap_saved", "file-systems/k8s-saved-files"):
+            self.assertEqual(self.api.call("GET", f"/v1/{path}").status, 404)
 
     def test_a_repetition_completes_a_clone_that_was_not_yet_grown(self):
         source = self.csi.create("small", MIB)

@@ -26,6 +26,12 @@ Result<std::invoke_result_t<Read, const json&>> read_response(const Result<json>
   }
 }
 
+// Kubernetes does not know the snapshots of schedules and backups, so it would never delete them.
+bool is_automatic_snapshot(const json& snapshot) {
+  const ResourceLabels labels = snapshot.value("labels", ResourceLabels());
+  return labels.contains("cairn/schedule") || labels.contains("cairn/backup");
+}
+
 Resource resource_of(const json& item) {
   Resource resource{.handle = {.name = item.at("name")},
                     .pool = item.at("pool"),
@@ -44,7 +50,7 @@ Resource resource_of(const json& item) {
     resource.nfs_port = Address::parse(nfs.get<std::string>()).value_or(Address()).port();
   for (const json& rule : item.at("exports")) resource.exports.push_back(rule.at("network"));
   for (const json& one : item.at("snapshots"))
-    resource.snapshots.push_back({one.at("name"), one.at("created_unix_ns")});
+    resource.snapshots.push_back({one.at("name"), one.at("created_unix_ns"), is_automatic_snapshot(one)});
   return resource;
 }
 
@@ -76,7 +82,7 @@ Result<void> removed(const Result<json>& response) {
 }
 
 template <typename Visit>
-Result<void> visit_pages(AdminConnection& admin, const char* path, const char* member, const std::string& prefix,
+Result<void> visit_pages(AdminConnection& admin, const char* path, const char* member, const std::string& filter,
                          Visit visit) {
   const auto read_page = [&](const json& page) {
     for (const json& item : page.at(member)) visit(item);
@@ -85,7 +91,7 @@ Result<void> visit_pages(AdminConnection& admin, const char* path, const char* m
   };
   std::string cursor;
   do {
-    TRY(cursor, read_response(admin.get(fmt::format("{}?limit=500&prefix={}{}", path, prefix, cursor)), read_page));
+    TRY(cursor, read_response(admin.get(fmt::format("{}?limit=500&{}{}", path, filter, cursor)), read_page));
   } while (!cursor.empty());
   return {};
 }
@@ -112,8 +118,8 @@ Result<Resource> ClusterApi::find_named(Protocol protocol, const std::string& na
 
 Result<std::vector<Resource>> ClusterApi::list(Protocol protocol, const std::string& prefix) {
   std::vector<Resource> all;
-  TRY(visit_pages(admin_, collection_of(protocol), protocol == Protocol::nfs ? "file_systems" : "volumes", prefix,
-                  [&all](const json& item) { all.push_back(resource_of(item)); }));
+  TRY(visit_pages(admin_, collection_of(protocol), protocol == Protocol::nfs ? "file_systems" : "volumes",
+                  "prefix=" + prefix, [&all](const json& item) { all.push_back(resource_of(item)); }));
   return all;
 }
 
@@ -144,7 +150,19 @@ Result<Resource> ClusterApi::grow(const VolumeHandle& handle, uint64_t bytes) {
 }
 
 Result<void> ClusterApi::remove(const VolumeHandle& handle) {
-  return removed(admin_.remove(path_of(handle) + (handle.protocol == Protocol::nfs ? "?force=true" : "")));
+  if (handle.protocol == Protocol::nfs) return removed(admin_.remove(path_of(handle) + "?force=true"));
+  Result<void> result = removed(admin_.remove(path_of(handle)));
+  if (result.code() != Errc::condition_failed) return result;
+  std::string manual;
+  result =
+      visit_pages(admin_, "/v1/snapshots", "snapshots", "volume=" + reference_to(handle), [&manual](const json& item) {
+        if (!is_automatic_snapshot(item)) manual = item.at("name").get<std::string>();
+      });
+  if (!result) return removed(result.error());
+  if (manual.empty()) return removed(admin_.remove(path_of(handle) + "?snapshots=true"));
+  return Error(Errc::condition_failed,
+               fmt::format("volume '{0}' has the snapshot '{1}', which can't outlive it: cairn snapshot remove {0}@{1}",
+                           handle.name, manual));
 }
 
 Result<bool> ClusterApi::is_unwritten(const VolumeHandle& volume) {

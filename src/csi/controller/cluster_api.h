@@ -36,7 +36,7 @@ class ClusterApi {
 
   Result<Resource> create(const NewResource& wanted);
   Result<Resource> grow(const VolumeHandle& handle, uint64_t bytes);
-  // A file system loses its files and snapshots.
+  // A file system loses its files and snapshots. A volume may have only the snapshots of schedules and backups.
   Result<void> remove(const VolumeHandle& handle);
   // Whether nothing has been written to a volume. False if that is unknown.
   Result<bool> is_unwritten(const VolumeHandle& volume);

@@ -24,6 +24,7 @@ inline constexpr const char* kFormatLabel = "csi/may-format";
 struct FileSnapshot {
   std::string name{};
   int64_t created_unix_ns = 0;
+  bool automatic = false;  // made by a schedule or a backup; unknown in a list of file systems
 };
 
 struct Resource {

@@ -33,10 +33,11 @@ Result<void> check_deletable(const Resource& volume) {
         Errc::condition_failed,
         fmt::format("file system '{0}' is exported to {1}; if no node uses it: cairn fs revoke {0} {1}", name, *rule));
   }
-  if (!volume.snapshots.empty()) {
+  const auto manual = std::ranges::find(volume.snapshots, false, &FileSnapshot::automatic);
+  if (manual != volume.snapshots.end()) {
     return Error(Errc::condition_failed,
                  fmt::format("file system '{}' has the snapshot '{}', which can't outlive it: delete its snapshots",
-                             name, volume.snapshots.front().name));
+                             name, manual->name));
   }
   return {};
 }

@@ -8,6 +8,7 @@
 #include "admin/requests/page.h"
 #include "file/catalog.h"
 #include "file/copy/snapshot_copy.h"
+#include "file/snapshots/stored_records.h"
 
 namespace cairn::admin {
 namespace {
@@ -144,7 +145,15 @@ JsonTask FileSystemRoutes::update_file_system(const Call& call) {
 }
 
 JsonTask FileSystemRoutes::show_file_system(const Call& call) {
-  co_return co_await with_nfs_address(co_await catalog().find(call.name, call.client_context()));
+  CO_TRY(const file::FileSystem found, co_await catalog().find(call.name, call.client_context()));
+  CO_TRY(json answer, co_await with_nfs_address(found));
+  const auto& snapshots = found.config.snapshots;
+  if (snapshots.empty()) co_return answer;
+  // The labels cost a scan, so the other routes leave them out.
+  CO_TRY(auto labels,
+         co_await file::read_snapshot_labels(file::stored_records(files_->client(), found.id, call.client_context())));
+  for (size_t i = 0; i < snapshots.size(); ++i) add_labels(answer["snapshots"][i], labels[snapshots[i].number]);
+  co_return answer;
 }
 
 JsonTask FileSystemRoutes::delete_file_system(const Call& call) {
