@@ -45,7 +45,7 @@ class Minio:
                     "MC_HOST_old": f"http://{ROOT_USER}:{ROOT_SECRET}@{self.endpoint}"}
 
     def __enter__(self):
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)
         with open(self.folder / "log", "wb") as log:
             self.process = subprocess.Popen([self.programs / "minio", "server", "--address", self.endpoint, "data"],
                                             cwd=self.folder, env=self.env, stdout=log, stderr=log)
