@@ -1,5 +1,5 @@
 cairn_module(scenarios DEPS cairn_sim cairn_node cairn_object cairn_block cairn_client cairn_replica cairn_control cairn_srpc cairn_engine
-  cairn_remote_fakes cairn_kv cairn_mem cairn_reactor cairn_base nlohmann_json::nlohmann_json)
+  cairn_remote_fakes cairn_backup cairn_kv cairn_mem cairn_reactor cairn_base nlohmann_json::nlohmann_json)
 # As in cairnd. A simulation allocates much, and runs a sixth faster with it.
 if(NOT CAIRN_SANITIZE)
   target_link_libraries(cairn_scenarios INTERFACE dep_jemalloc)
@@ -7,7 +7,7 @@ endif()
 cairn_program(cairn-sim sim_main.cc PROFILE command DEPS cairn_scenarios)
 # `make test-full` runs these seeds, `make test` the first twentieth, 300 at most; `make sim SEEDS=n FROM=k` runs others.
 foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srpc;2000" "replica;400" "gateway;1000"
-    "replication;5000"
+    "replication;5000" "backups;5000"
     "volumes;400" "versions;600" "files;600" "cluster;20000" "combined;10000" "coded;400" "operator;5000" "writers;600")
   list(GET scenario_and_seeds 0 scenario)
   list(GET scenario_and_seeds 1 seeds)
@@ -23,6 +23,9 @@ foreach(scenario_and_seeds "engine;3000" "node;1000" "kv;2000" "group;1000" "srp
   endif()
   if(scenario STREQUAL "replication")
     set(sample 20)
+  endif()
+  if(scenario STREQUAL "backups")
+    set(sample 10)
   endif()
   math(EXPR tenth "${sample} / 10")
   add_test(NAME simulation_${scenario}_sample COMMAND cairn-sim --scenario ${scenario} --seeds ${sample} --from 1 --quiet

@@ -34,6 +34,7 @@ enum class Sabotage : uint8_t {
   recheck_at_once,        // replication does not wait for late requests before it checks a replica
   stale_positions_count,  // a position that responds is taken to have all its fragments
   recovery_hides_coded_pools,
+  prune_ignores_older_backups,
 };
 
 // What a scenario may use of the arena.

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <array>
 
+#include "scenarios/backups/backup_scenario.h"
 #include "scenarios/cluster/cluster_scenario.h"
 #include "scenarios/coded/coded_scenario.h"
 #include "scenarios/combined/combined_scenario.h"
@@ -50,6 +51,8 @@ constexpr std::array kScenarios = {
              &run_coded_scenario},
     Scenario{"operator", "an operator who follows health and types commands during faults, with any code and domain",
              &run_operator_scenario},
+    Scenario{"backups", "backups, restores and pruning through failovers, rollbacks and a faulty remote",
+             &run_backup_scenario},
     Scenario{"kv", "the key-value machine over a store that forgets what was not flushed", &run_kv_scenario},
 };
 

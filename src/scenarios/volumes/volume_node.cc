@@ -60,6 +60,7 @@ Task<void> VolumeNode::start() {
 
 Task<void> VolumeNode::close(ClusterMachine::End how) {
   stopping_ = true;
+  commands_.cancel();
   gateway_.hurry();
   // An orderly stop lets the commands of hosts end before their connections do.
   if (how == ClusterMachine::End::stop) co_await commands_.join();

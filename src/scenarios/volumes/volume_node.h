@@ -34,6 +34,10 @@ class VolumeNode final : private block::LeasedReactors,
   const block::Paths& paths() const { return volumes_.paths(); }
   Result<void> health() const { return gateway_.health(); }
   const block::VolumeManager& manager() const { return manager_; }
+  block::VolumeManager& manager() { return manager_; }
+  block::VolumeHost& host() { return volumes_; }
+  // For work that uses these two. close() cancels and joins it.
+  Scope& users() { return commands_; }
   // Null: it knows none of that name.
   std::shared_ptr<block::Volume> volume(std::string_view name) const;
   // "create NAME [WIDTH]", "snapshot VOLUME NAME", "forget VOLUME NAME", "clone VOLUME SNAPSHOT", "attach VOLUME",
