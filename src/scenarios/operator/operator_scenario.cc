@@ -193,7 +193,7 @@ void OperatorScenario::test_tolerance() {
   const bool destroys = ledger_.is_idle() && rng_.chance(1, 4);
   const Time asked = world_.sim.now();
   const cluster::Health health = site_.health();
-  const auto [failures, domain, limit] =
+  const auto [failures, domain, limit, blocked_by] =
       std::ranges::find(health.pools, Site::kPool, &cluster::PoolSummary::name)->tolerance;
   if (failures == 0) return;
   site_.note(fmt::format("health says that {} {}s may fail{}", failures, name_of(domain),
