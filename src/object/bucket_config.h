@@ -129,6 +129,7 @@ struct ReplicationRule {
   std::string destination_arn{};            // only shown
   // The elements that the rule has with the status Disabled, the only one that they may have. Only shown.
   std::vector<std::string> disabled_features{};
+  bool has_and = false;  // as the filter was written; Terraform takes another form for a change
 
   bool operator==(const ReplicationRule&) const = default;
 };

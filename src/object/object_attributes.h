@@ -75,8 +75,9 @@ enum class ReplicationState : uint8_t { none, pending, completed, failed, replic
 // What bucket replication knows about a version. Only in cluster format 4.
 struct VersionReplication {
   ReplicationState state = ReplicationState::none;
-  uint32_t edits = 0;    // grows with each change of the attributes
-  std::string origin{};  // of a replica, as its source sent it (replication/version_origin.h)
+  uint32_t edits = 0;            // grows with each change of the attributes
+  std::string origin{};          // of a replica, as its source sent it (replication/version_origin.h)
+  int64_t received_unix_ns = 0;  // of a replica, by this cluster's clock
 };
 
 }  // namespace cairn::object

@@ -43,6 +43,7 @@ struct CallContext {
   // The bucket that the request was authorized for. If its name has gone to another one since: not_found "bucket".
   Id128 bucket{};
   const Origin* origin = nullptr;  // outlives the call, and a Writer that it returns
+  bool ignores_quotas = false;
 };
 
 // A key's current version, or the one that is named.

@@ -2,6 +2,7 @@
 """Bucket replication to a second Cairn and to MinIO, and the way back into a new cluster."""
 
 import datetime
+import json
 import os
 import pathlib
 import sys
@@ -132,7 +133,7 @@ class ToAnyServer:
         owner = tenants.User.create(self.node, "owner")
         client = boto(owner)
         owner.create_bucket(BUCKET)
-        with self.assertRaisesRegex(ClientError, "InvalidRequest.*versioning"):
+        with self.assertRaisesRegex(ClientError, "InvalidRequest.*Versioning must be 'Enabled' on the bucket"):
             client.put_bucket_replication(Bucket=BUCKET, ReplicationConfiguration=rules())
         owner.set_versioning(BUCKET)
         with self.assertRaisesRegex(ClientError, "AccessDenied.*cairn replication allow"):
@@ -219,6 +220,58 @@ class ToMinio(ToAnyServer, unittest.TestCase):
             self.node.cli("replication", "status", BUCKET, "--wait")
         self.assertEqual([failure["key"] for failure in self.command("status")["failures"]], ["a/b", "c"])
         self.assertEqual(list(self.far.list_keys("copy")), ["a", "c/d", "e/", "e/f"])
+
+
+class OverTls(suite.NodeTest):
+    def certificate(self, name, *more):
+        suite.run([suite.need("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                   "-nodes", "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *more],
+                  cwd=self.tmp)
+        return (self.tmp / f"{name}.pem").read_text()
+
+    def setUp(self):
+        super().setUp()
+        authority = self.certificate("ca")
+        self.certificate("far", "-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "subjectAltName=IP:127.0.0.1")
+        settings = {"tls.certificate": self.tmp / "far.pem", "tls.key": self.tmp / "far.key"}
+        far = self.enterContext(nodes.Node("1GiB", settings))
+        self.far = boto3.client("s3", endpoint_url=f"https://{far.endpoint()}", region_name="us-east-1",
+                                aws_access_key_id=far.access_key, aws_secret_access_key=far.secret_key,
+                                verify=str(self.tmp / "ca.pem"), config=Config(proxies={}))
+        self.addCleanup(self.far.close)
+        self.far.create_bucket(Bucket="copy", ObjectLockEnabledForBucket=True)
+        self.remote = {"name": self.bucket, "url": f"https://{far.endpoint()}/copy/{self.bucket}",
+                       "access_key": far.access_key, "secret_key": far.secret_key, "ca_certificate": authority}
+        AdminApi(self.node).ok("POST", "/v1/remotes", self.remote)
+
+    def test_only_the_remotes_own_ca_and_host_name_are_trusted(self):
+        """The connection that the registered remote has left open must not be reused either."""
+        url = self.remote["url"] + "-other"
+        broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+        for change, error in (({"ca_certificate": ""}, "not trusted"),
+                              ({"ca_certificate": self.certificate("other")}, "not trusted"),
+                              ({"url": url.replace("127.0.0.1", "localhost")}, "not trusted"),
+                              ({"ca_certificate": broken}, "load the CA certificates")):
+            other = {**self.remote, "name": "other", "url": url, **change}
+            reply = AdminApi(self.node).call("POST", "/v1/remotes", other)
+            self.assertIn(error, str(reply.body), change)
+
+    def test_rules_from_awscli_replicate_and_a_pull_returns(self):
+        near, data = root_of(self.node), os.urandom(MIB)
+        near.set_versioning(self.bucket)
+        wanted = {**rules(self.bucket, Filter={"And": {"Prefix": "raw/"}}), "Role": ""}
+        for program in suite.every("aws") or [suite.need("aws")]:
+            aws, env = [program, "--endpoint-url", self.node.url, "s3api"], self.client_env()
+            suite.run([*aws, "delete-bucket-replication", "--bucket", self.bucket], env=env)
+            suite.run([*aws, "put-bucket-replication", "--bucket", self.bucket, "--token", "unused",
+                       "--replication-configuration", json.dumps(wanted)], env=env)
+            shown = suite.run([*aws, "get-bucket-replication", "--bucket", self.bucket], env=env)
+            self.assertEqual(json.loads(shown.stdout)["ReplicationConfiguration"], wanted)
+        near.put(self.bucket, "raw/key", data)
+        tenants.answer(self.node, "replication", "status", self.bucket, "--wait")
+        self.assertEqual(self.far.get_object(Bucket="copy", Key=f"{self.bucket}/raw/key")["Body"].read(), data)
+        tenants.answer(self.node, "replication", "pull", "pulled", "--remote", self.bucket)
+        self.assertEqual(near.get("pulled", "raw/key").body, data)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
 // Buckets, and the objects of those that were replicated.
 //
 // Replication rules come back disabled, because the original may still write to their remote. Lifecycle rules wait for
-// the pull: they would misjudge a key of which only some versions have arrived. So does the quota, because the
-// remote also has the versions that were deleted.
+// the pull: they would misjudge a key of which only some versions have arrived.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -53,10 +52,7 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
   replication.scans_all = false;
   replication.allowed_remote = replication.remote;
   BucketPull pull{.bucket = name, .remote = replication.remote};
-  if (replicated) {
-    pull.lifecycle = std::exchange(config.lifecycle, {});
-    pull.quota = std::exchange(config.quota, {});
-  }
+  if (replicated) pull.lifecycle = std::exchange(config.lifecycle, {});
 
   if (current) {
     // The disabled rules identify an earlier attempt's bucket: its owner alone can't connect one to the remote.
@@ -121,11 +117,9 @@ class PullWatch {
   Task<Result<void>> restore_deferred_settings() {
     const auto edit = [this](object::BucketInfo& /*info*/, object::BucketConfig& config) {
       if (config.lifecycle.empty()) config.lifecycle = pull_.lifecycle;
-      if (!config.quota.is_set()) config.quota = pull_.quota;
       return Result<void>();
     };
-    if (!pull_.lifecycle.empty() || pull_.quota.is_set())
-      CO_TRY(co_await run_.services.objects.update_bucket(pull_.bucket, edit, call()));
+    if (!pull_.lifecycle.empty()) CO_TRY(co_await run_.services.objects.update_bucket(pull_.bucket, edit, call()));
     co_return Result<void>();
   }
 

@@ -18,13 +18,12 @@
 
 namespace cairn::admin::configuration {
 
-// A restored bucket that is yet to get its objects, and then its lifecycle rules and quota.
+// A restored bucket that is yet to get its objects, and then its lifecycle rules.
 struct BucketPull {
   std::string bucket{};
   Id128 id{};
   std::string remote{};
   std::vector<object::LifecycleRule> lifecycle{};
-  object::Quota quota{};
 };
 
 class RestoreRun {

@@ -17,8 +17,9 @@ Answer change_replication(Call& call) {
   if (call.request.method() == http::Method::put) {
     CO_TRY(const std::string body, co_await read_document(call, kMaxDocumentBytes, {.etag = false}));
     CO_TRY(rules, parse_replication(body));
+    // Terraform enables versioning in parallel, and retries only after this wording.
     if (call.config().versioning != object::Versioning::enabled)
-      co_return S3Error(Code::InvalidRequest, "Replication needs the bucket's versioning to be enabled.");
+      co_return S3Error(Code::InvalidRequest, "Versioning must be 'Enabled' on the bucket for replication.");
     // A key that a policy limits has been handed to somebody else.
     const access::Principal& who = call.requester.principal();
     rules.by_administrator =

@@ -102,6 +102,7 @@ Task<Result<void>> Quotas::admit_to_bucket(Buckets::Ref bucket, Growth growth, b
 }
 
 Task<Result<void>> Quotas::admit(Buckets::Ref bucket, Growth growth, bool commits, CallContext context) {
+  if (context.ignores_quotas) co_return Result<void>{};
   const Bucket& state = *bucket.state->bucket;
   const Usage& change = growth.change;
   if (std::max({change.versions, change.version_bytes, change.uploads, change.upload_bytes}) <= 0)

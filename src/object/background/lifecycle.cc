@@ -186,7 +186,8 @@ class LifecyclePass {
     // A current version that expires stays behind its delete marker.
     if (version.latest || survives) newer_.push_back(version.version);
     successor_key_ = version.key;
-    successor_unix_ns_ = version.modified_unix_ns;
+    // A replica's sender chooses its time, and must not be able to expire the older versions early.
+    successor_unix_ns_ = std::max(version.modified_unix_ns, version.replication.received_unix_ns);
     co_return Result<void>{};
   }
 

@@ -100,6 +100,7 @@ void set_replication(proto::ReplicationConfig& out, const ReplicationConfig& con
     stored.set_enabled(rule.enabled);
     stored.set_has_filter(rule.has_filter);
     stored.set_delete_markers(rule.delete_markers);
+    stored.set_has_and(rule.has_and);
     stored.set_replica_key(rule.replica_key);
     stored.set_storage_class(rule.storage_class);
     stored.set_destination_arn(rule.destination_arn);
@@ -120,6 +121,7 @@ ReplicationConfig get_replication(const proto::ReplicationConfig& in) {
     rule.enabled = stored.enabled();
     rule.has_filter = stored.has_filter();
     rule.delete_markers = stored.delete_markers();
+    rule.has_and = stored.has_and();
     rule.replica_key = stored.replica_key();
     rule.storage_class = stored.storage_class();
     rule.destination_arn = stored.destination_arn();

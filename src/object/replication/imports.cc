@@ -1,4 +1,5 @@
 // The part of Objects that takes in versions from other buckets, and changes the replication state of its own.
+#include <algorithm>
 #include <utility>
 
 #include "base/bounded_clock.h"
@@ -11,11 +12,22 @@
 namespace cairn::object {
 namespace {
 
+constexpr Duration kMaxReplicaClockLead = seconds(86'400);
+
+// A replica from the future would stay current above all later ones, which lifecycle rules would then expire.
+Result<void> check_replica_date(const ImportedVersion& version, int64_t now_unix_ns) {
+  const int64_t limit = now_unix_ns + kMaxReplicaClockLead.ns;
+  if (version.modified_unix_ns <= limit && std::cmp_less_equal(version.sequence, limit)) return {};
+  return Error(Errc::invalid_argument,
+               "The replica's time or version id is more than a day ahead. Check the clocks of both clusters.");
+}
+
 // A source that has been taken over must not weaken a lock, nor change the metadata that it protects.
 void adopt_edits(ObjectRecord& replica, const ObjectRecord& sent, int64_t now_unix_ns) {
-  replica.replication = sent.replication;
+  replica.replication.edits = sent.replication.edits;
+  replica.replication.origin = sent.replication.origin;
   if (!check_may_remove(replica.attributes, false, now_unix_ns)) return;
-  replica.modified_unix_ns = sent.modified_unix_ns;
+  replica.modified_unix_ns = std::max(replica.modified_unix_ns, sent.modified_unix_ns);
   replica.attributes.content_type = sent.attributes.content_type;
   replica.attributes.headers = sent.attributes.headers;
   replica.attributes.user_metadata = sent.attributes.user_metadata;
@@ -75,6 +87,8 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
   if (record.part_count > 0 && !imported.etag.empty()) record.etag = imported.etag;
   if (imported.pulled_from.empty()) {
     record.replication.state = ReplicationState::replica;
+    record.replication.received_unix_ns = latest_unix_ns(core_.wall);
+    TRY(check_replica_date(imported, record.replication.received_unix_ns));
     if (auto origin = record.attributes.user_metadata.extract(std::string(kOriginMetadata)))
       record.replication.origin = std::move(origin.mapped());
   } else {

@@ -130,6 +130,8 @@ Task<Result<void>> pull_step(ReplicationContext* context, Id128 bucket, Replicat
   CO_TRY(BucketPtr found, co_await context->store.find_bucket(job->bucket_name, context->call(bucket)));
   CO_TRY(ReplicationLink link,
          co_await context->connect(std::move(found), job->progress.remote, context->call(bucket)));
+  // The remote also has the versions that were deleted, so it may hold more than the quotas ever allowed.
+  link.call.ignores_quotas = true;
   PullStep step(*context, std::move(link), *job);
   CO_TRY(*job, co_await step.run());
   co_return Result<void>();

@@ -63,8 +63,11 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
     if (const auto known = known_identity(version)) {
       later.erase(later.find(known->sequence));
       PlannedImport& planned = history[known->sequence];
-      if (known->edits >= planned.version.edits) planned = {&entry, *known};
-      continue;
+      // No edit changes the data. Other data under the same identity must not displace the first, which may be locked.
+      if (planned.entry == nullptr || (planned.entry->size == entry.size && planned.version.etag == known->etag)) {
+        if (known->edits >= planned.version.edits) planned = {&entry, *known};
+        continue;
+      }
     }
     // A delete marker, or an object that a client wrote at the remote. It belongs above all that arrived before it.
     const int64_t modified_unix_ns = seconds(entry.modified_unix_s).ns;

@@ -285,6 +285,48 @@ TEST_F(ReplicationTest, ADestinationPutsEachReplicaInItsPlaceOnceAndSendsNoneOn)
   EXPECT_TRUE(far.objects.empty());
 }
 
+TEST_F(ReplicationTest, NoQuotaLimitsAPull) {
+  replicate();
+  write("k", "12");
+  ASSERT_TRUE(wait(&Store::complete_upload, "parts", upload_parts("parts"),
+                   ObjectStore::Completion{.parts = {{.number = 1, .etag = "e"}}, .etag = "e-1"}));
+  drain();
+  ASSERT_TRUE(
+      run(&Directory::add_user, &store->directory(), User{.name = "ann", .quota = {.bytes = 1}}, CallContext{}));
+  const BucketConfig config{.quota = {.bytes = 1}, .container_headers = {{"x-container-meta-quota-bytes", "1"}}};
+  ASSERT_TRUE(run(&Store::add_bucket, store.get(), BucketInfo{.name = "c", .user = "ann"}, config, CallContext{}));
+  EXPECT_EQ(pull("c").versions, 2U);
+  EXPECT_EQ(
+      run(&Store::check_quota, store.get(), std::string("c"), std::string("new"), uint64_t{1}, CallContext{}).code(),
+      Errc::no_space);
+}
+
+TEST_F(ReplicationTest, AReplicasDateNeitherPinsItNorExpiresOlderVersions) {
+  set_versioning(Versioning::enabled);
+  EXPECT_EQ(receive("x", {.sequence = INT64_MAX}).code(), Errc::invalid_argument);
+  EXPECT_EQ(receive("x", {.sequence = 10, .modified_unix_ns = INT64_MAX}).code(), Errc::invalid_argument);
+  world.wall.offset = kTestDay * 10;
+  ASSERT_TRUE(receive("precious", {.sequence = 10}));
+  ASSERT_TRUE(receive("backdated", {.sequence = 20}));
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.lifecycle = {{.enabled = true, .noncurrent_days = 1}}; }));
+  for (const size_t left : {2U, 1U}) {
+    ASSERT_TRUE(run(&apply_lifecycle, std::ref(*store), wait(&Store::find_bucket).value(), RangeKeys(),
+                    std::cref(world.wall), CancelToken{}));
+    EXPECT_EQ(versions().size(), left);
+    world.wall.offset = kTestDay * 13;
+  }
+}
+
+TEST(ReplicationPlan, OtherDataDoesNotDisplaceAVersion) {
+  std::vector<RemoteVersion> listed(2);
+  listed[0].origin = ImportedVersion{.sequence = 10, .edits = 1, .etag = "other"};
+  listed[1].origin = ImportedVersion{.sequence = 10, .etag = "first"};
+  const auto plan = plan_imports(listed);
+  ASSERT_EQ(plan.size(), 2U);
+  EXPECT_EQ(plan[1].version.sequence, 10U);
+  EXPECT_EQ(plan[1].entry, &listed[1].entry);
+}
+
 TEST(ReplicationPlan, MarkersGetTheirPlaceFromTheOrderOfArrival) {
   using Sequences = std::vector<uint64_t>;
   // 0 stands for a delete marker.

@@ -48,6 +48,7 @@ S3Result<void> read_replication_filter(const XmlElement& filter, ReplicationRule
     if (filter.children.size() > 1) return malformed_xml("several conditions in <Filter> need <And>");
     if (const XmlElement* const all = filter.find("And")) return read_replication_filter(*all, rule);
   }
+  rule.has_and = filter.name == "And";
   TRY(filter.allow({"Prefix"}, {"Tag"}));
   for (const XmlElement& child : filter.children) {
     TRY(child.name == "Tag" ? add_tag(rule.tags, child) : child.allow({}));
@@ -156,7 +157,7 @@ void write_replication_rule(XmlWriter& xml, const ReplicationRule& rule) {
   };
   xml.element("ID", rule.id);
   if (rule.priority) xml.element("Priority", uint64_t{*rule.priority});
-  const bool needs_and = rule.tags.size() + (rule.prefix ? 1 : 0) > 1;
+  const bool needs_and = rule.has_and || rule.tags.size() + (rule.prefix ? 1 : 0) > 1;
   if (rule.has_filter) xml.open("Filter");
   if (needs_and) xml.open("And");
   if (rule.prefix) xml.element("Prefix", *rule.prefix);

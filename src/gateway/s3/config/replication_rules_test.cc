@@ -35,6 +35,26 @@ TEST(ReplicationRules, ReadBackAsTheyWereWritten) {
   }
 }
 
+// Terraform sorts the elements by name, always sends a priority, and plans a change if a filter reads back differently.
+TEST(ReplicationRules, TerraformsFiltersKeepTheirForm) {
+  const std::string tag = "<Tag><Key>k</Key><Value>v</Value></Tag>";
+  const std::vector<std::string> filters = {"",
+                                            "<Prefix></Prefix>",
+                                            tag,
+                                            "<And><Prefix>p</Prefix></And>",
+                                            "<And>" + tag + "</And>",
+                                            "<And><Prefix></Prefix>" + tag + "</And>"};
+  for (const std::string& conditions : filters) {
+    const std::string filter = "<Filter>" + conditions + "</Filter>";
+    const auto parsed = parse_replication_of(
+        "<Rule><DeleteMarkerReplication><Status>Disabled</Status></DeleteMarkerReplication><Destination>"
+        "<Bucket>arn:aws:s3:::far</Bucket></Destination>" +
+        filter + "<Priority>0</Priority><Status>Enabled</Status></Rule>");
+    ASSERT_TRUE(parsed) << filter;
+    EXPECT_TRUE(render_replication({.rules = parsed->rules}).contains("<Priority>0</Priority>" + filter)) << filter;
+  }
+}
+
 TEST(ReplicationRules, WhatIsNotHonouredIsRefused) {
   const std::string markers = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>";
   const std::string first = replication_rule("<Priority>1</Priority><Filter/>" + markers);
