@@ -131,6 +131,7 @@ class LargeDeviceTest : public ::testing::Test {
 };
 
 TEST_F(LargeDeviceTest, AMillionChunksStartSoonAndTakeLittleMemory) {
+  if (::getenv("CAIRN_TEST_FULL") == nullptr) GTEST_SKIP() << "it writes 1 GiB of maps: set CAIRN_TEST_FULL";
   registries.push_back(std::make_unique<Registry>());
   ASSERT_TRUE(reactor->run_task(&Shard::format, context(), extent));
   close(open(0).shard);
