@@ -82,6 +82,20 @@ std::string render_file_snapshots(const json& file_system, const Style& style) {
   return table.render(style);
 }
 
+std::string render_file_holds(const json& file_system) {
+  constexpr std::string_view kPrefix = "cairn/hold.";
+  std::string lines;
+  for (const json& snapshot : list_of(file_system, "snapshots")) {
+    const json& labels = part_of(snapshot, "labels");
+    for (const auto& label : labels.items()) {
+      if (!label.key().starts_with(kPrefix)) continue;
+      lines += labelled(
+          "held", fmt::format("@{}, for backups to {}", text_of(snapshot, "name"), label.key().substr(kPrefix.size())));
+    }
+  }
+  return lines;
+}
+
 std::string render_file_system(const Session& session, const json& file_system, const Style& style) {
   const json& usage = part_of(file_system, "usage");
   return labelled("file system", style(Tone::strong, text_of(file_system, "name"))) +
@@ -91,8 +105,9 @@ std::string render_file_system(const Session& session, const json& file_system, 
          labelled("available", format_size(number_of(usage, "available_bytes"))) +
          labelled("quota", file_quota_text(file_system)) +
          labelled("writers", is_set(file_system, "smb_only") ? "SMB only" : "") +
-         labelled("snapshots", std::to_string(list_of(file_system, "snapshots").size())) + "\n" +
-         render_exports(file_system, style) + "\n" + render_mount_commands(session, file_system, style);
+         labelled("snapshots", std::to_string(list_of(file_system, "snapshots").size())) +
+         render_file_holds(file_system) + "\n" + render_exports(file_system, style) + "\n" +
+         render_mount_commands(session, file_system, style);
 }
 
 std::string render_file_systems(const json& answer, const Style& style) {

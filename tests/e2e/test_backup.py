@@ -109,6 +109,7 @@ class Backups(suite.NodeTest):
         for name in (b"a b&c", b"\xfe", b"\xff"):
             client.write(client.create(folder, name), 0, name * 100)
         backup = self.back_up("--fs", "home")
+        self.assertIn(f"for backups to {self.name}", self.cairn("fs", "show", "home"))
         cursors = [""]
         for _ in range(3):
             page = self.api.ok("GET",
