@@ -1,6 +1,7 @@
 #include "backup/files/import.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <span>
 #include <utility>
 #include <vector>
@@ -42,17 +43,46 @@ Task<Result<void>> import_record(const Entry& entry, FileAccess& access) {
 }
 
 // The entries of one section are independent of each other.
+Task<Result<void>> import_section(std::span<const Entry> part, FileAccess& access, bool overwrites) {
+  if (part.front().key[0] == kData) co_return co_await access.write_blocks(part, {.overwrites = overwrites});
+  const auto step = [&](size_t i) { return import_record(part[i], access); };
+  co_return co_await run_steps(access.loop(), part.size(), kParallelRequests, step);
+}
+
+// Imports what a capture without a base writes.
+class ImportingWriter final : public TreeWriter {
+ public:
+  explicit ImportingWriter(FileAccess& access) : access_(access) {}
+
+  TreeReader& base() override { std::abort(); }
+  Task<Result<void>> put(std::string key, std::string value, std::string data) override {
+    if (!batch_.empty() && (batch_.size() == kParallelRequests || batch_.front().key[0] != key[0]))
+      CO_TRY(co_await flush());
+    batch_.push_back({.key = std::move(key), .value = std::move(value), .data = std::move(data)});
+    if (!batch_.back().data.empty()) batch_.back().block = BlockRef();
+    co_return Result<void>();
+  }
+  Task<Result<void>> erase(KeyRange /*range*/) override { co_return Result<void>(); }
+  bool checkpoint_due() const override { return false; }
+  Task<Result<void>> checkpoint(std::string /*position*/) override { return flush(); }
+
+  Task<Result<void>> flush() {
+    if (!batch_.empty()) CO_TRY(co_await import_section(batch_, access_, false));
+    batch_.clear();
+    co_return Result<void>();
+  }
+
+ private:
+  FileAccess& access_;
+  std::vector<Entry> batch_;
+};
+
 Task<Result<void>> import_page(std::span<const Entry> page, FileAccess& access, RestoreCheckpoint& checkpoint) {
   while (!page.empty()) {
     const char section = page.front().key[0];
     const std::span part(page.begin(),
                          std::ranges::find_if(page, [&](const Entry& entry) { return entry.key[0] != section; }));
-    if (section == kData) {
-      CO_TRY(co_await access.write_blocks(part, {.overwrites = !checkpoint.position.since.empty()}));
-    } else {
-      const auto step = [&](size_t i) { return import_record(part[i], access); };
-      CO_TRY(co_await run_steps(access.loop(), part.size(), kParallelRequests, step));
-    }
+    CO_TRY(co_await import_section(part, access, !checkpoint.position.since.empty()));
     for (const Entry& entry : part) {
       checkpoint.count_entry(entry.data.size());
       if (section == kInodes) checkpoint.count_file();
@@ -83,6 +113,13 @@ Task<Result<void>> import_tree(TreeReader& tree, TreeReader* since, FileAccess& 
     page = std::move(next);
   }
   co_return Result<void>();
+}
+
+Task<Result<void>> import_snapshot(CaptureSource source, FileAccess& access, Progress* progress) {
+  ImportingWriter writer(access);
+  const Upload upload{.tree = &writer};
+  CO_TRY(co_await capture_snapshot(access.loop(), std::move(source), upload, progress));
+  co_return co_await writer.flush();
 }
 
 }  // namespace cairn::backup::files

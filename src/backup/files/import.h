@@ -2,6 +2,7 @@
 #pragma once
 
 #include "backup/files/access.h"
+#include "backup/files/capture.h"
 #include "backup/files/checkpoint.h"
 #include "backup/tree/tree.h"
 
@@ -9,5 +10,7 @@ namespace cairn::backup::files {
 
 // From the checkpoint on, the file system has the content of `since`, or none if that is null.
 Task<Result<void>> import_tree(TreeReader& tree, TreeReader* since, FileAccess& access, RestoreCheckpoint& checkpoint);
+// Fills an empty staged file system from a local snapshot.
+Task<Result<void>> import_snapshot(CaptureSource source, FileAccess& access, Progress* progress);
 
 }  // namespace cairn::backup::files

@@ -254,6 +254,7 @@ TEST_F(FileBackupTest, AStandbyAppliesOnlyTheChanges) {
   ASSERT_EQ(restore(two, true, &one), Errc::ok);
   EXPECT_EQ(progress.done_bytes, 64 * kKiB + 10 + 1);
   ASSERT_EQ(publish(), Errc::ok);
+  EXPECT_TRUE(find("restored").value().config.snapshots.empty());
   machine(0).stop(End::power_loss);  // The next leader must not advance the times of overwritten files.
   EXPECT_EQ(dump(true), expected);
 }
@@ -265,11 +266,30 @@ TEST_F(FileBackupTest, AnAbandonedUpdateIsNeverPublished) {
   auto two = back_up("two");
   ASSERT_EQ(restore(one), Errc::ok);
   ASSERT_EQ(restore(two, true, &one, 1), Errc::unavailable);
-  EXPECT_EQ(publish(), Errc::condition_failed);
   auto older = back_up("one");  // Its base is a newer snapshot.
   ASSERT_EQ(restore(older, true), Errc::ok);
   ASSERT_EQ(publish(), Errc::ok);
   EXPECT_EQ(dump(true), expected);
+}
+
+TEST_F(FileBackupTest, AStandbyKeepsItsLastCompleteContent) {
+  const Dump expected = dump(true);
+  auto one = back_up("one");
+  change_everything();
+  auto two = back_up("two");
+  for (const bool in_place : {true, false}) {
+    target.name = in_place ? "updated" : "replaced";
+    work.job = Id128::random(world.rng);
+    ASSERT_EQ(restore(one), Errc::ok);
+    if (in_place) {
+      ASSERT_EQ(restore(two, true, &one, 2), Errc::unavailable);
+    }
+    ASSERT_EQ(restore(two, true, nullptr, 2), Errc::unavailable);
+    ASSERT_EQ(publish(), Errc::ok);
+    EXPECT_EQ(dump(true), expected);
+    EXPECT_EQ(find(target.name).value().config.quota_files, 100U);
+    EXPECT_EQ(count_file_systems(file::Catalog::Staged::visible), count_file_systems(file::Catalog::Staged::hidden));
+  }
 }
 
 TEST_F(FileBackupTest, WithoutItsBaseABackupComparesEverything) {
