@@ -185,3 +185,59 @@ groups:
         annotations:
           summary: "I/O to volume {{ $labels.volume }} through {{ $labels.instance }} failed in the last 10 minutes."
           description: "Run 'cairn status' and 'cairn health', and check the file systems on the volume."
+
+  - name: cairn-backups
+    rules:
+      - alert: CairnBackupJobFailed
+        expr: >-
+          max by (cluster, type) (increase(cairn_backup_jobs_total{job="cairn", result="failed"}[1h])
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A {{ $labels.type }} job of cluster {{ $labels.cluster }} failed in the last hour."
+          description: "'cairn backup jobs' gives the cause."
+      - alert: CairnBackupOverdue
+        expr: >-
+          max by (cluster) (cairn_backup_overdue_sources{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} scheduled backups of cluster {{ $labels.cluster }} are overdue."
+          description: "'cairn backup status' names them, and 'cairn remote check' tests their remote."
+      - alert: CairnBackupDamaged
+        expr: >-
+          max by (cluster) (cairn_backup_damaged_sources{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} backups of cluster {{ $labels.cluster }} are damaged."
+          description: "'cairn backup status' names them. Back them up again, and check the remote's storage."
+      # The count is 0 until a remote with a backup key exists.
+      - alert: CairnBackupMissing
+        expr: >-
+          max by (cluster, kind) (cairn_backup_unprotected_sources{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} sources of kind {{ $labels.kind }} in cluster {{ $labels.cluster }} have no backup."
+          description: "'cairn backup status' names them. Add them to a schedule that has a remote."
+      - alert: CairnReplicationFailed
+        expr: >-
+          max by (cluster) (object_replication_failed{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} object versions of cluster {{ $labels.cluster }} can't be replicated."
+          description: "'cairn replication list' names the buckets. Remove the cause, then run 'cairn replication retry'."
+      - alert: CairnReplicationDelayed
+        expr: >-
+          max by (cluster) (object_replication_lag_seconds{job="cairn"}
+          * on (instance) group_left (cluster) node_info{job="cairn"}) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bucket replication of cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind."
+          description: "'cairn replication list' names the buckets. Check their remotes and rate limits."

@@ -184,3 +184,32 @@ tests:
           - {labels: '{alertname="CairnS3Errors", instance="a"}', value: 1}
           - {labels: '{alertname="CairnVolumeErrors", instance="b"}', value: 1}
           - {labels: '{alertname="CairnMemoryCorruption", instance="c"}', value: 1}
+
+  - name: backup and replication alerts survive a change of leader, and end with their cause
+    interval: 1m
+    input_series:
+      - {series: 'node_info{job="cairn", instance="a", cluster="c"}', values: 1x70}
+      - {series: 'node_info{job="cairn", instance="b", cluster="c"}', values: 1x30}
+      - {series: 'cairn_backup_jobs_total{job="cairn", instance="a", type="backup", result="failed"}', values: 0x4 1x65}
+      - {series: 'cairn_backup_overdue_sources{job="cairn", instance="a"}', values: 2x7 stale}
+      - {series: 'cairn_backup_overdue_sources{job="cairn", instance="b"}', values: _x8 2x10 0}
+      - {series: 'cairn_backup_damaged_sources{job="cairn", instance="a"}', values: 0x4 1x10 0}
+      - {series: 'cairn_backup_unprotected_sources{job="cairn", instance="a", kind="volume"}', values: 1x70}
+      - {series: 'object_replication_failed{job="cairn", instance="a"}', values: 3x15 0}
+      - {series: 'object_replication_lag_seconds{job="cairn", instance="a"}', values: 1000x15 60x55}
+    promql_expr_test:
+      - expr: &by_name count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: *by_name
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="CairnBackupJobFailed"}', value: 1}
+          - {labels: '{alertname="CairnBackupOverdue"}', value: 1}
+          - {labels: '{alertname="CairnBackupDamaged"}', value: 1}
+          - {labels: '{alertname="CairnReplicationFailed"}', value: 1}
+          - {labels: '{alertname="CairnReplicationDelayed"}', value: 1}
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="CairnBackupMissing", alertstate="pending"}', value: 1}

@@ -323,6 +323,8 @@ void JobQueue::count(JobRun& run) {
 
 const JobQueue::Counters& JobQueue::counters() {
   for (const auto& [id, running] : runs_) count(*running);
+  // Prometheus sees the first failure as an increase only if the series was 0 before.
+  for (const char* type : kJobTypes) counters_.finished.try_emplace({type, "failed"}, 0);
   return counters_;
 }
 
