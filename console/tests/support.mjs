@@ -153,6 +153,6 @@ export async function inspect(page, name, { accessibility = true } = {}) {
 }
 
 export const SECTIONS = [
-  ...["overview", "performance", "nodes", "pools", "support", "volumes", "snapshots", "hosts"],
+  ...["overview", "performance", "nodes", "pools", "backups", "support", "volumes", "snapshots", "hosts"],
   ...["file-systems", "shares", "buckets", "objects", "users", "keys", "tokens"],
 ];

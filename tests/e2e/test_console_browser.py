@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The console in Chromium, on clusters of three nodes. The steps are in console/tests."""
+"""The console in Chromium, on three nodes. The steps are in console/tests."""
 
 import concurrent.futures
 import pathlib
@@ -8,7 +8,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import browser, cluster, suite  # noqa: E402
+from cairntest import browser, cluster, nfs, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.shape import ONE_DEVICE  # noqa: E402
@@ -57,6 +57,28 @@ class Browser(unittest.TestCase):
             fill_with_objects(three.nodes[0])
             fill_with_volumes(three.nodes[0])
             browser.run("scale", three.nodes)
+
+
+class Backups(unittest.TestCase):
+    def test_on_a_phone(self):
+        source, remote, empty = (self.enterContext(nodes.Node("1GiB")) for _ in range(3))
+        for bucket in ("vault", "mirror"):
+            AdminApi(remote).ok("POST", "/v1/buckets", {"name": bucket})
+        AdminApi(remote).ok("POST", "/v1/buckets/mirror/versioning", {"versioning": "enabled"})
+        api = AdminApi(source)
+        api.ok("POST", "/v1/buckets", {"name": "photos"})
+        api.ok("POST", "/v1/volumes", {"name": "db", "bytes": "1GiB"})
+        api.ok("POST", "/v1/file-systems", {"name": "home"})
+        with nfs.Client(source.endpoint("nfs")) as client:
+            directory = client.mkdir(client.mount("/home"), "a & b")
+            for number in range(30):
+                client.write(client.create(directory, f"file-{number:02}"), 0, b"text")
+
+        browser.run("backups", [source, remote, empty])
+
+        with nfs.Client(source.endpoint("nfs")) as client:
+            restored = client.lookup(client.mount("/home"), "restored", "a & b")
+            self.assertEqual(client.names(restored), ["file-29"])
 
 
 if __name__ == "__main__":

@@ -3,8 +3,12 @@ import type { components, paths } from "../../generated/schema";
 
 type Schemas = components["schemas"];
 
+export type Backup = Schemas["Backup"];
+export type BackupFile = Schemas["BackupFile"];
+export type BackupJob = Schemas["BackupJob"];
 export type Bucket = Schemas["Bucket"];
 export type BucketDetails = Schemas["BucketDetails"];
+export type BucketReplication = Schemas["BucketReplication"];
 export type BusiestBuckets = Schemas["BusiestBuckets"];
 export type BusiestVolumes = Schemas["BusiestVolumes"];
 export type ClusterStatus = paths["/v1/cluster/status"]["get"]["responses"][200]["content"]["application/json"];
@@ -24,9 +28,13 @@ export type NewUser = Schemas["NewUser"];
 export type Node = Schemas["Node"];
 export type NodeStatus = Schemas["NodeStatus"];
 export type Pool = Schemas["Pool"];
+export type ProtectedSource = Schemas["ProtectedSource"];
+export type Protection = Schemas["Protection"];
 export type Quota = Schemas["Quota"];
 export type Rates = Schemas["Rates"];
+export type Remote = Schemas["Remote"];
 export type Role = Schemas["Role"];
+export type Schedule = Schemas["Schedule"];
 export type Share = Schemas["Share"];
 export type SilentNode = Schemas["SilentNode"];
 export type Snapshot = Schemas["Snapshot"];

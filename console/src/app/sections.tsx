@@ -2,6 +2,7 @@
 import {
   Archive,
   Camera,
+  DatabaseBackup,
   FolderOpen,
   FolderTree,
   Gauge,
@@ -23,6 +24,7 @@ import { Keys } from "../pages/access/Keys";
 import { Tokens } from "../pages/access/Tokens";
 import { UserPage } from "../pages/access/UserPage";
 import { Users } from "../pages/access/Users";
+import { Backups } from "../pages/backups/Backups";
 import { BucketPage } from "../pages/buckets/BucketPage";
 import { Buckets } from "../pages/buckets/Buckets";
 import { FileSystemPage } from "../pages/files/FileSystemPage";
@@ -61,6 +63,7 @@ export const MENU: [group: Text, sections: Section[]][] = [
     { path: "performance", label: "Performance", icon: Gauge, needs: "view", list: Performance, item: Performance },
     { path: "nodes", label: "Nodes", icon: Server, needs: "view", list: Nodes, item: NodePage },
     { path: "pools", label: "Pools", icon: Layers, needs: "view", list: Pools },
+    { path: "backups", label: "Backups", icon: DatabaseBackup, needs: "view", list: Backups },
     { path: "support", label: "Support", icon: LifeBuoy, needs: "administer", list: Support },
   ]],
   ["Block storage", [

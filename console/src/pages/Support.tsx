@@ -6,16 +6,9 @@ import { currentSession } from "../app/session";
 import { t } from "../i18n";
 import { Action } from "../ui/Action";
 import { Code } from "../ui/Code";
+import { saveFile } from "../ui/download";
 import { Card, Page } from "../ui/Page";
 import { SilentNodes } from "../ui/Status";
-
-function save(name: string, text: string): void {
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([text], { type: "application/json" }));
-  link.download = name;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-}
 
 export function Support(): ReactNode {
   const [busy, setBusy] = useState(false);
@@ -26,7 +19,7 @@ export function Support(): ReactNode {
       // Saved as text: JavaScript would round its 64-bit numbers.
       const text = await callForText("GET", "/v1/support-bundle");
       const time = new Date().toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
-      save(`cairn-support-${time}.json`, text);
+      saveFile(`cairn-support-${time}.json`, text, "application/json");
       setSilent((JSON.parse(text) as { silent: SilentNode[] }).silent);
     } finally {
       setBusy(false);

@@ -53,8 +53,12 @@ export function formatTime(unixMs: number): string {
   return new Date(unixMs).toLocaleString(locale(), { dateStyle: "medium", timeStyle: "short" });
 }
 
-export function formatUnixNs(unixNs: number): string {
-  return unixNs === 0 ? NONE : formatTime(unixNs / 1e6);
+export function formatUnixNs(unixNs: number | null): string {
+  return unixNs ? formatTime(unixNs / 1e6) : NONE;
+}
+
+export function formatAge(unixNs: number | null): string {
+  return unixNs ? t("{time} ago", { time: formatDuration(Math.max(Date.now() / 1e3 - unixNs / 1e9, 0)) }) : NONE;
 }
 
 /** "3 GiB of 10 GiB", or without a limit only the first. */

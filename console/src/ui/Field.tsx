@@ -14,7 +14,10 @@ export interface Suggestions {
 export interface FieldSpec {
   name: string;
   label: string;
-  kind?: "checkbox" | "password" | "document";
+  /** "consent" is a checkbox that must be checked. */
+  kind?: "checkbox" | "consent" | "password" | "document" | "datetime-local";
+  /** Shown above a checkbox. */
+  before?: ReactNode;
   initial?: string | boolean;
   optional?: boolean;
   placeholder?: string;
@@ -88,13 +91,21 @@ export function Field({ field }: { field: FieldSpec }): ReactNode {
       {field.hint}
     </small>
   );
-  if (field.kind === "checkbox") {
+  if (field.kind === "checkbox" || field.kind === "consent") {
     return (
-      <div className="field checkbox">
-        <input {...common} type="checkbox" defaultChecked={field.initial === true} />
-        <label htmlFor={id}>{field.label}</label>
-        {hint}
-      </div>
+      <>
+        {field.before}
+        <div className="field checkbox">
+          <input
+            {...common}
+            type="checkbox"
+            required={field.kind === "consent"}
+            defaultChecked={field.initial === true}
+          />
+          <label htmlFor={id}>{field.label}</label>
+          {hint}
+        </div>
+      </>
     );
   }
   return (

@@ -17,12 +17,14 @@ interface TableProps<T> {
   columns: Column<T>[];
   rowKey: (row: T) => string;
   empty: string;
+  /** On a phone, each row becomes a list of its cells, so nothing scrolls sideways. */
+  stacked?: boolean;
 }
 
-export function Table<T>({ columns, rows, rowKey, empty }: TableProps<T> & { rows: T[] }): ReactNode {
+export function Table<T>({ columns, rows, rowKey, empty, stacked }: TableProps<T> & { rows: T[] }): ReactNode {
   if (rows.length === 0) return <Empty>{empty}</Empty>;
   return (
-    <div className="table">
+    <div className={stacked ? "table stacked" : "table"}>
       <table>
         <thead>
           <tr>
@@ -37,7 +39,7 @@ export function Table<T>({ columns, rows, rowKey, empty }: TableProps<T> & { row
           {rows.map((row) => (
             <tr key={rowKey(row)}>
               {columns.map(({ title, kind, cell }) => (
-                <td key={title} className={kind}>
+                <td key={title} className={kind} data-title={title}>
                   {cell(row)}
                 </td>
               ))}

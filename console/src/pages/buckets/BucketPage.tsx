@@ -13,6 +13,7 @@ import { Card, Facts, Page } from "../../ui/Page";
 import { Loaded, Meter, Notice } from "../../ui/Status";
 import { Policy } from "../access/Policy";
 import { askForQuota } from "../access/quota";
+import { ReplicationCard } from "../backups/Replication";
 import { LoopbackNotice } from "../hosts/HowToConnect";
 import { s3Origin } from "../objects/links";
 import * as actions from "./actions";
@@ -84,6 +85,7 @@ function Details({ bucket }: { bucket: BucketDetails }): ReactNode {
         ]}
       />
       <Conversion bucket={bucket} />
+      <ReplicationCard bucket={name} />
       <Policy path={actions.pathOf(name)} exists={bucket.has_policy} example={example} />
       <HowToConnect name={name} />
     </>

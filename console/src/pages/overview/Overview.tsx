@@ -2,6 +2,7 @@ import type { ReactNode } from "react";
 import { useClusterStatus, useHealth } from "../../api/queries";
 import { t } from "../../i18n";
 import { Page } from "../../ui/Page";
+import { OffSiteCard } from "../backups/Coverage";
 import { Rebuild } from "../nodes/Rebuild";
 import { Capacity, Safety, Speed } from "./Answers";
 import { HistoryCharts } from "./HistoryCharts";
@@ -22,6 +23,7 @@ export function Overview(): ReactNode {
           </div>
           <Problems problems={problems} />
           <Rebuild health={health} />
+          <OffSiteCard />
           <HistoryCharts />
         </>
       )}
