@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <memory>
 #include <thread>
+#include <vector>
 
 #include "base/printable.h"
 #include "base/units.h"
@@ -148,29 +149,41 @@ std::string render_restored(const json& answer, const Style& style) {
 }
 
 // The system group stops following an index on devices once the default pool is spread over nodes.
-void announce_smaller_system_group(const Session& session, uint64_t replicas) {
+std::vector<std::string> system_group_warnings(const Session& session, uint64_t replicas) {
+  std::vector<std::string> warnings;
   const auto pools = session.client.get("/v1/pools");
-  if (!pools) return;
+  if (!pools) return warnings;
   for (const json& pool : list_of(*pools, "pools")) {
     const uint64_t failures = number_of(part_of(pool, "tolerance"), "failures");
     if (part_of(pool, "erasure").empty() || 2 * failures + 1 <= replicas) continue;
-    fmt::print(stderr,
-               "Pool '{}' now stays available without any {} devices; once nodes have joined, only without {}. It "
-               "needs the system group, which will have {} replicas, one on each node. To restore that, with {} nodes: "
-               "cairn pool set default --replicas {}\n",
-               text_of(pool, "name"), failures, (replicas - 1) / 2, replicas, 2 * failures + 1, 2 * failures + 1);
+    warnings.push_back(fmt::format(
+        "Pool '{}' now stays available without any {} devices; once nodes have joined, only without {}. It "
+        "needs the system group, which will have {} replicas, one on each node. To restore that, with {} nodes: "
+        "cairn pool set default --replicas {}",
+        text_of(pool, "name"), failures, (replicas - 1) / 2, replicas, 2 * failures + 1, 2 * failures + 1));
   }
+  return warnings;
 }
 
-void announce_fewer_replicas(const Session& session, uint64_t replicas) {
-  if (session.json) return;
+std::vector<std::string> init_warnings(const Session& session, uint64_t replicas) {
+  if (replicas <= 1) return {};
   const auto pool = session.client.get("/v1/pools/default");
-  if (!pool) return;
-  if (number_of(*pool, "replicas") <= replicas) return announce_smaller_system_group(session, replicas);
-  fmt::print(stderr,
-             "Pool 'default' goes from {0} to {1} replicas, with the bucket indexes in it. To have {0} again, with as "
-             "many nodes: cairn pool set default --replicas {0}\n",
-             number_of(*pool, "replicas"), replicas);
+  if (!pool) return {};
+  if (number_of(*pool, "replicas") <= replicas) return system_group_warnings(session, replicas);
+  return {fmt::format(
+      "Pool 'default' goes from {0} to {1} replicas, with the bucket indexes in it. To have {0} again, with as "
+      "many nodes: cairn pool set default --replicas {0}",
+      number_of(*pool, "replicas"), replicas)};
+}
+
+Outcome init_cluster(const Session& session, uint64_t replicas) {
+  const std::vector<std::string> warnings = init_warnings(session, replicas);
+  if (!session.json) {
+    for (const std::string& warning : warnings) fmt::print(stderr, "{}\n", warning);
+  }
+  auto answer = session.client.post("/v1/cluster/init", {{"replicas", replicas}});
+  if (answer && answer->is_object() && !warnings.empty()) (*answer)["warnings"] = warnings;
+  return show(session, answer, &render_token);
 }
 
 }  // namespace
@@ -231,8 +244,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
         if (const auto verified = scrub_before_last_copy(s, "default"); !verified)
           return std::unexpected(verified.error());
       }
-      if (given->replicas > 1) announce_fewer_replicas(s, given->replicas);
-      return show(s, s.client.post("/v1/cluster/init", {{"replicas", given->replicas}}), &render_token);
+      return init_cluster(s, given->replicas);
     };
   });
 

@@ -171,7 +171,7 @@ class OneNode(CodedTest):
     def test_forming_a_cluster_says_that_the_system_group_gets_fewer_replicas(self):
         node = self.enterContext(coded.Disks(6, 256, {"device.protection": "auto"}))
         coded.await_tolerance(node, "objects", 2)
-        self.assertIn("system group, which will have 3 replicas", node.cli("cluster", "init").stderr)
+        self.assertIn("system group, which will have 3 replicas", node.answer("cluster", "init")["warnings"][0])
 
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
