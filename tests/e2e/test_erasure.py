@@ -50,6 +50,8 @@ class SixDisks(unittest.TestCase):
         node.answer("check", "scrub", "--background")
         eventually(lambda: not node.answer("check", "scrub", "--status")["asked"], "the other disks are scrubbed")
         self.assertIn("not finished", node.cli("check", "scrub", "--status").stdout)
+        node.stop()
+        node.start()
         os.rename(disk + ".out", disk)
         eventually(lambda: node.metric("engine_repaired_pages_total") > 0, "the page is repaired without a request")
 

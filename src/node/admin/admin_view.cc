@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "base/alarms.h"
 #include "cluster/recovery/hidden_writes.h"
 #include "control/placement.h"
 #include "node/admin/scrub_progress.h"
+#include "node/directory/files.h"
 #include "node/faults/fault_detector.h"
 #include "node/monitoring/metrics_page.h"
 #include "node/reactors/part_status.h"
@@ -86,6 +88,23 @@ bool start_owed_scrubs(StorageNode& storage, std::map<std::pair<Id128, uint32_t>
     started |= own.shard->scrub_status().asked;
   }
   return started;
+}
+
+std::set<Id128> load_owed_scrubs(const std::string& path) {
+  const std::string text = read_small_file(path).value_or("");
+  std::set<Id128> devices;
+  for (const auto line : std::views::split(text, '\n')) {
+    if (const auto device = Id128::parse(std::string_view(line))) devices.insert(*device);
+  }
+  return devices;
+}
+
+Result<void> store_owed_scrubs(const std::string& path, const std::set<Id128>& devices) {
+  std::string text;
+  for (const Id128& device : devices) text += device.to_string() + "\n";
+  if (!text.empty()) return write_file_durably(path, text, 0600);
+  remove_file(path);
+  return {};
 }
 
 void add_scrub_status(StorageNode& storage, admin::ScrubReport& report, std::vector<engine::ScrubStatus>& shards) {
@@ -218,8 +237,32 @@ Task<Result<void>> AdminView::checkpoint() {
 Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) { co_return co_await advance_scrub(start, true); }
 
 Task<void> AdminView::follow_requested_scrubs() {
-  while (co_await node_.home().sleep(seconds(2), cancel_)) {
-    if (scrub_.is_pending && node_.serving.load()) (void)co_await advance_scrub(false, false);
+  const std::string path = node_.directory.path() + "/owed_scrubs";
+  std::set<Id128> stored = co_await offload(node_.helpers, node_.home(), [&] { return load_owed_scrubs(path); });
+  if (!stored.empty() && scrub_.number == 0)
+    scrub_ = {.number = 1, .is_pending = true, .wanted_passes = {}, .owed_devices = stored, .is_restored = true};
+  for (bool is_running = true; is_running;) {
+    is_running = (co_await node_.home().sleep(seconds(2), cancel_)).has_value();
+    if (is_running && scrub_.is_pending && node_.serving.load()) (void)co_await advance_scrub(false, false);
+    const std::set<Id128> owed = scrub_.owed_devices;
+    if (owed == stored || node_.parts.first().storage().groups().map().format < control::kScaleFormat) continue;
+    if (co_await offload(node_.helpers, node_.home(), [&] { return store_owed_scrubs(path, owed); })) stored = owed;
+  }
+}
+
+void AdminView::RequestedScrub::find_owed_devices(StorageNode& storage, std::set<Id128>& found) {
+  for (const auto& own : storage.shards()) {
+    const std::pair<Id128, uint32_t> key(own.device, own.number);
+    const uint64_t passes = own.shard->scrub_status().passes;
+    const bool is_missing = passes == UINT64_MAX;
+    const bool was_owed = owed_devices.contains(own.device);
+    const auto wanted = wanted_passes.find(key);
+    const bool is_done = wanted != wanted_passes.end() && (is_missing ? 0 : passes) >= wanted->second;
+    if (is_done || (is_restored && !was_owed)) {
+      wanted_passes[key] = 0;
+    } else if (is_missing || was_owed) {
+      found.insert(own.device);
+    }
   }
 }
 
@@ -230,7 +273,9 @@ Task<admin::ScrubReport> AdminView::advance_scrub(bool start, bool is_shown) {
   RequestedScrub request = scrub_;  // A copy, because other reactors change it.
   bool started_any = start;
   std::vector<engine::ScrubStatus> shards;
+  std::set<Id128> owed;
   co_await node_.parts.visit([&](Part& part) {
+    if (request.is_pending) request.find_owed_devices(part.storage(), owed);
     const bool started = request.is_pending && start_owed_scrubs(part.storage(), request.wanted_passes);
     if (start || started) part.storage().parity_scrub().request();
     started_any |= started;
@@ -239,7 +284,8 @@ Task<admin::ScrubReport> AdminView::advance_scrub(bool start, bool is_shown) {
   // At the end of a pass, this marks repairs of metadata as reported to the operator.
   if (is_shown || started_any) devices_.corruption().scrub(started_any, report);
   add_scrub_progress(shards, report);
-  request.is_pending &= report.asked || report.missing_shards > 0;
+  request.is_pending &= report.asked || !owed.empty();
+  request.owed_devices = std::move(owed);
   if (request.number == scrub_.number) scrub_ = std::move(request);
   co_return report;
 }

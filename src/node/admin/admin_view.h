@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,7 +33,7 @@ class AdminView final : public admin::NodeView {
   Task<Result<object::LostReport>> find_lost(CancelToken cancel) override;
   Task<std::set<engine::ChunkId>> corrupt_chunks() override;
   Task<Result<admin::ScrubReport>> scrub(bool start) override;
-  // Until the node stops: extends a requested scrub to devices that return, also if nobody asks for its status.
+  // Until the node stops: extends a requested scrub to devices that return, also after a restart.
   Task<void> follow_requested_scrubs();
 
   Task<Result<admin::DeviceAdded>> add_device(std::string path, bool format) override {
@@ -54,7 +55,11 @@ class AdminView final : public admin::NodeView {
   struct RequestedScrub {
     uint64_t number = 0;
     bool is_pending = false;
-    std::map<std::pair<Id128, uint32_t>, uint64_t> wanted_passes;  // by device and shard
+    std::map<std::pair<Id128, uint32_t>, uint64_t> wanted_passes;  // by device and shard; 0: done
+    std::set<Id128> owed_devices{};  // missing at some time since the request, and not scrubbed yet
+    bool is_restored = false;        // from before a restart: it covers only `owed_devices`
+
+    void find_owed_devices(StorageNode& storage, std::set<Id128>& found);
   };
 
   uint64_t uptime_seconds() const;
