@@ -18,6 +18,8 @@ constexpr uint32_t kTermJump = 4096;
 constexpr int kMaxVoteRepeats = 20;
 // Writes wait during a transfer, and the target's disk may hang.
 constexpr Duration kExtendTransferFor = milliseconds(1500);
+// Each replica opens the child of a split after its own checkpoint. Until then it looks absent to the child's leader.
+constexpr Duration kKeepEntriesAfterSplit = seconds(10);
 
 // Restarts the election timer, as any granted vote does. Returns false if that election is over.
 bool renew_own_vote(raft::Raft& raft, const raft::VoteRequest& vote, Time now) {
@@ -71,6 +73,7 @@ void RaftLog::start_raft(raft::Outline outline) {
   if (!state_->copying) (void)state_.note_term(*raft_, base, peers_.cluster_format());
   if (state_->ballot.term.value == SoloLog::kTerm.value && shard_.split_children().contains(group_)) {
     raft_->hasten_first_election(options_.preferred, now());
+    retention_.keep_entries(kKeepEntriesAfterSplit);
   }
   if (!state_->copying)
     raft_->know_committed(std::max(state_->committed, state_->of_group(shard_.effective_index(group_))));

@@ -254,6 +254,30 @@ TEST_F(CatchUpTest, IgnoresTheRebuildRateOnceTheQuorumNeedsTheCopy) {
   EXPECT_TRUE(put("key", "1"));
 }
 
+struct LateSplitTest : CatchUpTest {
+  LateSplitTest() : CatchUpTest(control::kScaleFormat) {}
+};
+
+TEST_F(LateSplitTest, TheChildKeepsBorrowedEntriesForAWhile) {
+  machine(2).stop(End::kill);
+  const engine::GroupId child(world.map.group_count());
+  ASSERT_TRUE(world.split(kGroup));
+  world.publish_map();
+  ASSERT_TRUE(world.wait_until([&] { return world.leader_of(child) != nullptr; }, seconds(10))) << world.describe();
+  ClusterMachine& first = *world.leader_of(child);
+  uint32_t number = 0;
+  while (!world.map.range_of(child).contains(engine::chunk_hash(chunk(number)))) ++number;
+  // The bytes are from another pool, like those of a connection on another reactor.
+  ASSERT_TRUE(world.sim.run(first.loop(), &client::Client::chunk_write, &first.node().client(), chunk(number), 0U,
+                            bytes(engine::kUnitBytes, 'a'), within(seconds(10))));
+  const auto& log = first.log(child)->raft().log();
+  const raft::Index written = log.last();
+  world.sim.run_for(seconds(2));
+  EXPECT_LT(log.base().value, written.value);
+  world.sim.run_for(seconds(15));
+  EXPECT_GE(log.base().value, written.value);
+}
+
 TEST_F(CatchUpTest, RunsAtFullSpeedWithoutClients) {
   fill_chunks(24);
   world.sim.run_for(seconds(4));
