@@ -54,7 +54,6 @@ std::string with_salvage(std::string cure, const control::ClusterMap& map, const
                      shard.place.device.to_string().substr(0, 8), node.name, cure);
 }
 
-// A device of another class does not help a pool that selects the full device's class.
 bool has_departing_replica(const control::ClusterMap& map, const control::ReplicaEntry& place) {
   for (engine::GroupId id; id.value < map.group_count(); ++id) {
     const control::GroupEntry& group = map.groups[id.value];
@@ -66,6 +65,7 @@ bool has_departing_replica(const control::ClusterMap& map, const control::Replic
   return false;
 }
 
+// A device of another class does not help a pool that selects the full device's class.
 std::string cure_of_full(const control::ClusterMap& map, const ShardReport& shard, const control::NodeEntry& node) {
   const control::DeviceEntry* device = map.find_device(shard.place.device);
   const auto pool = std::ranges::find_if(map.pools, [device](const control::PoolEntry& one) {
