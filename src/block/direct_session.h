@@ -43,6 +43,7 @@ class DirectSession final : private GatewayReactors, private LeasedReactors, pri
   // permission_denied, not_found, the token's reason.
   Task<Result<void>> open(CancelToken cancel);
   HeldVolume& volume() { return *volume_; }
+  uint32_t layer_number() const { return volumes_.layer_number(own_.direct->volume); }
   // Null: the client is read-only.
   GuestOrder* guests() { return guests_ ? &*guests_ : nullptr; }
   // All requests fail for good, as after a takeover.

@@ -50,7 +50,8 @@ class GuestOrder {
     return is_current(from) || (!from.is_provisional() && from > record_.last && !is_offered_to(from));
   }
   // A guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
-  void offer(GuestTicket from, GuestTicket to);
+  // `layer` is the number of the volume's layer now. It reveals a rollback that precedes the commit.
+  void offer(GuestTicket from, GuestTicket to, uint32_t layer);
   // The next sync_offer() stores it.
   void set_offer_open(bool is_open) { is_offer_open_ = is_open; }
   GuestTicket last() const { return record_.last; }
@@ -86,6 +87,7 @@ class GuestOrder {
   bool is_offer_open_ = false;
   bool is_superseded_ = false;
   std::optional<HandoverOffer> unstored_offer_;
+  uint32_t offered_layer_ = 0;
   Semaphore claiming_;
 };
 

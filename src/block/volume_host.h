@@ -36,6 +36,10 @@ class VolumeHost final : public Exports, public HostControl {
 
   // Null: none.
   std::shared_ptr<Volume> find(Id128 volume) const;
+  // Of the volume's own layer. 0: there is no such volume.
+  uint32_t layer_number(Id128 volume) const {
+    return volumes_.contains(volume) ? volumes_.at(volume)->layer_number() : 0;
+  }
 
   const Targets& targets() const override { return targets_; }
   const Paths& paths() const override { return paths_; }

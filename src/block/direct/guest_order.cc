@@ -74,10 +74,12 @@ Error GuestOrder::replaced_error() {
           "one down, and start it again only when no other runs"};
 }
 
-void GuestOrder::offer(GuestTicket from, GuestTicket to) {
+void GuestOrder::offer(GuestTicket from, GuestTicket to, uint32_t layer) {
   ASSERT(can_offer(from) && to.is_migrated());
   is_offered_ = true;
   unstored_offer_ = {.from = from, .to = to, .source = own_.identity};
+  // A volume that joins another family can get a lower number.
+  offered_layer_ = std::max(layer, record_.voided_in_layer());
 }
 
 Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
@@ -85,12 +87,12 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
   const Turn turn(claiming_);
   const std::optional<HandoverOffer> added = unstored_offer_;
-  const Edit add = [this, added](Record& record) {
+  const Edit add = [this, added, layer = offered_layer_](Record& record) {
     if (record.offer) record.offer->is_open = is_offer_open_;
     if (!added) return;
     // A guest that has not used the volume claims it in the same commit.
     if (record.last < added->from) record = {.last = added->from, .offer_serial = record.offer_serial};
-    if (record.offer || record.last != added->from) return;
+    if (record.offer || record.last != added->from || record.voided_in_layer() > layer) return;
     record.offer = added;
     ++record.offer_serial;
   };

@@ -110,10 +110,10 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
   co_return co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
 }
 
-kv::Mutation void_offer(Id128 volume, uint32_t nonce) {
+kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce) {
   StoredOffer withdrawn{};
   // No delayed batch expects this serial number.
-  withdrawn.serial = uint64_t{nonce} << 32;
+  withdrawn.serial = (uint64_t{layer} << 32) | (nonce >> 1);
   return {handover_key(volume), seal_guest_value(withdrawn)};
 }
 

@@ -28,6 +28,8 @@ struct GuestRecord {
   // Grows when an offer is made or withdrawn, so that a delayed batch fails. 0: there never was one.
   uint64_t offer_serial = 0;
 
+  // As given to the last void_offer().
+  uint32_t voided_in_layer() const { return static_cast<uint32_t>(offer_serial >> 32); }
   bool is_offered_to(GuestTicket ticket) const {
     return offer && (ticket == offer->from || ticket == offer->to || ticket == last);
   }
@@ -49,9 +51,9 @@ Task<Result<LoadedGuestRecord>> load_guest_record(client::Client& client, Id128 
 Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, LoadedGuestRecord before, GuestRecord after,
                                       client::CallContext context);
 
-// For the batch of a change after which a saved guest may not match the volume. `nonce` is not 0, and differs from
-// those of the volume's earlier changes.
-kv::Mutation void_offer(Id128 volume, uint32_t nonce);
+// For the batch of a change after which a saved guest may not match the volume. `layer` is the volume's from then
+// on. Unless that is new, `nonce` is random.
+kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce = 0);
 
 // For the manager: whether the last writer hands the volume over to `writer`, and so needs no time to return.
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

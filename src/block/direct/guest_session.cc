@@ -186,7 +186,7 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
 
 void GuestSession::offer(GuestTicket from, GuestTicket to) {
   ASSERT(can_offer(from));
-  order().offer(from, to);
+  order().offer(from, to, session_->layer_number());
   polls_fast_until_ = context_.loop.now() + kFastHandoverPollTime;
   may_be_offered_.set();
 }

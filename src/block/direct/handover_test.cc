@@ -9,6 +9,7 @@
 
 #include "block/direct/takeovers.h"
 #include "block/guest_order.h"
+#include "block/guest_session.h"
 #include "block/testing/block_world.h"
 
 namespace cairn::block {
@@ -25,7 +26,7 @@ class Handover : public ::testing::Test {
     open_next_daemon();
     source_ = order_->issue();
     ASSERT_EQ(claim(source_), Errc::ok);
-    order_->offer(source_, kCopy);
+    offer(source_);
     ASSERT_EQ(sync(), Errc::ok);
   }
 
@@ -47,6 +48,11 @@ class Handover : public ::testing::Test {
     ASSERT_TRUE(world_.loop.run(&GuestOrder::open, &*order_, predecessor, CancelToken()));
   }
   Errc claim(GuestTicket ticket) { return world_.loop.run(&GuestOrder::claim, &*order_, ticket, CancelToken()).code(); }
+  void offer(GuestTicket from) {
+    const auto record =
+        world_.loop.run(&load_volume_record, std::ref(world_.client), volume_, std::string("v"), CancelToken());
+    order_->offer(from, kCopy, record->layer.number);
+  }
   Errc sync() { return world_.loop.run(&GuestOrder::sync_offer, &*order_, CancelToken()).code(); }
   Result<GuestTicket> redeem(GuestTicket ticket) {
     return world_.loop.run(&GuestOrder::redeem, &*order_, ticket, CancelToken());
@@ -92,8 +98,20 @@ TEST_F(Handover, ARollbackVoidsTheOfferButASnapshotDoesNot) {
     EXPECT_FALSE(redeem(kCopy));
     const GuestTicket next = order_->issue();
     ASSERT_EQ(claim(next), Errc::ok);
-    order_->offer(next, kCopy);
+    offer(next);
     ASSERT_EQ(sync(), Errc::ok);
+  }
+}
+
+TEST_F(Handover, ARollbackVoidsAnUnstoredOfferButNotALaterOne) {
+  ASSERT_TRUE(world_.run(&VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string("s")));
+  for (const bool stops_first : {true, false}) {
+    ASSERT_EQ(claim(source_), Errc::ok);
+    if (stops_first) offer(source_);
+    ASSERT_TRUE(world_.run(&VolumeManager::roll_back, std::string("v"), std::string("s")));
+    if (!stops_first) offer(source_);
+    ASSERT_EQ(sync(), Errc::ok);
+    EXPECT_EQ(load().record.is_offered_to(kCopy), !stops_first);
   }
 }
 
@@ -103,7 +121,7 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
   ASSERT_TRUE(world_.run(&VolumeManager::detach, std::string("t"), std::string("v")));
   EXPECT_FALSE(redeem(kCopy));
   EXPECT_EQ(claim(source_), Errc::ok);
-  order_->offer(source_, kCopy);
+  offer(source_);
   ASSERT_EQ(sync(), Errc::ok);
   EXPECT_TRUE(redeem(kCopy));
 }
@@ -120,7 +138,7 @@ TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
 TEST_F(Handover, ADelayedOfferFailsOnceTheSourceHasResumed) {
   const GuestRecord offered = load().record;
   ASSERT_EQ(claim(source_), Errc::ok);
-  order_->offer(source_, kCopy);
+  offer(source_);
   const LoadedGuestRecord before = load();
   ASSERT_EQ(claim(source_), Errc::ok);
   EXPECT_EQ(store(before, offered), Errc::condition_failed);

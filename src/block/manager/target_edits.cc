@@ -115,7 +115,7 @@ Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, A
         TRY(check_exclusion(edit.next(), member, target, how.exclusive));
         // The target's hosts can write, and a saved guest would not know.
         if (client_.map().format >= control::kScaleFormat)
-          edit.receipt = void_offer(member.id, static_cast<uint32_t>(loop_.rng().next()) | 1U);
+          edit.receipt = void_offer(member.id, member.layer.number, static_cast<uint32_t>(loop_.rng().next()));
         if (!how.exclusive) return {};
         TRY(TargetRecord to, find_target(edit.next(), target));
         to.exclusive.insert(member.id);

@@ -77,6 +77,7 @@ class StoredVolume final : public Volume {
   const Activity* activity() const { return activity_.get(); }
   void forget_activity() { activity_.reset(); }
   void forget_places() { data_.forget_places(); }
+  uint32_t layer_number() const { return data_.layers().front().id.number; }
 
   const VolumeInfo& info() const override { return info_; }
   bool is_near(uint64_t offset) const override;
