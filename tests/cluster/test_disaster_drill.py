@@ -125,7 +125,10 @@ def describe_bucket(owner):
 def describe_settings(api):
     wanted = {"volumes/log": ("bytes", "block_bytes", "limits"), "targets/db": ("nqn", "iqn", "hosts"),
               "file-systems/projects": ("quota", "exports"), "shares/projects": ("file_system", "profile", "users")}
-    return {(path, name): api.ok("GET", f"/v1/{path}")[name] for path, names in wanted.items() for name in names}
+    found = {(path, name): api.ok("GET", f"/v1/{path}")[name] for path, names in wanted.items() for name in names}
+    # The narrowest network decides, whatever the order.
+    found["file-systems/projects", "exports"].sort(key=lambda export: export["network"])
+    return found
 
 
 class Load:
