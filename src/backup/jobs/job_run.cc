@@ -34,7 +34,8 @@ Task<Result<std::unique_ptr<Repository>>> JobRun::connect(CancelToken cancel) {
   CO_TRY(remote, co_await find_backup_remote(state.context, job.request.remote, cancel));
   auto repository = co_await open_remote_repository(
       state.context, remote, {.as_of_unix_ns = job.request.as_of_unix_ns, .cancel = cancel, .progress = &job.progress});
-  unreachable = !repository;
+  has_connected = has_connected || repository.has_value();
+  unreachable = !has_connected;
   co_return repository;
 }
 

@@ -32,7 +32,8 @@ class JobRun {
   ManagerState& state;
   JobRecord& job;
   remote::Remote remote;
-  bool unreachable = false;
+  bool has_connected = false;
+  bool unreachable = false;  // every connect() has failed
   Progress counted;  // the part of the progress that the metrics have
 
  private:
