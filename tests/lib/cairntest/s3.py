@@ -57,7 +57,8 @@ class Signer:
         headers = {k.lower(): v for k, v in headers.items()}
         headers.setdefault("x-amz-date", stamp)
         headers.setdefault("x-amz-content-sha256", payload_hash)
-        signed = sorted(n for n in headers if n in ("host", "content-md5", "content-type") or n.startswith("x-amz-"))
+        signed = sorted(n for n in headers if n in ("host", "content-md5", "content-type", "x-cairn-replica")
+                        or n.startswith("x-amz-"))
         signature = self.signature(stamp, method, path, query, headers, signed, headers["x-amz-content-sha256"])
         headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={self.access_key}/{self.scope(stamp)}, "
                                     f"SignedHeaders={';'.join(signed)}, Signature={signature}")

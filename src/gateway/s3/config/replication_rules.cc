@@ -43,6 +43,12 @@ S3Result<void> require_disabled(const XmlElement& parent, std::string_view name,
   return {};
 }
 
+S3Result<void> read_replication_prefix(const XmlElement& prefix, ReplicationRule& rule) {
+  if (!prefix.children.empty()) return malformed_xml("unexpected element in <Prefix>");
+  rule.prefix = prefix.text;
+  return {};
+}
+
 S3Result<void> read_replication_filter(const XmlElement& filter, ReplicationRule& rule) {
   if (filter.name == "Filter") {
     if (filter.children.size() > 1) return malformed_xml("several conditions in <Filter> need <And>");
@@ -51,8 +57,7 @@ S3Result<void> read_replication_filter(const XmlElement& filter, ReplicationRule
   rule.has_and = filter.name == "And";
   TRY(filter.allow({"Prefix"}, {"Tag"}));
   for (const XmlElement& child : filter.children) {
-    TRY(child.name == "Tag" ? add_tag(rule.tags, child) : child.allow({}));
-    if (child.name == "Prefix") rule.prefix = child.text;
+    TRY(child.name == "Tag" ? add_tag(rule.tags, child) : read_replication_prefix(child, rule));
   }
   return {};
 }
@@ -98,8 +103,7 @@ S3Result<void> read_replication_scope(const XmlElement& element, ReplicationRule
       return S3Error(Code::InvalidRequest,
                      "<Priority> and <DeleteMarkerReplication> need a <Filter>, which may be empty.");
     if (prefix == nullptr) return {};
-    rule.prefix = prefix->text;
-    return prefix->allow({});
+    return read_replication_prefix(*prefix, rule);
   }
   if (prefix != nullptr) return malformed_xml("a rule has <Filter> or <Prefix>, not both");
   TRY(read_replication_filter(*filter, rule));
