@@ -109,6 +109,9 @@ Result<void> validate(const Settings& settings) {
       !is_header_value(settings.secret_key)) {
     return invalid("the secret key must have 1 to 512 characters, without line breaks");
   }
+  if (settings.secret_key.starts_with("\xEF\xBB\xBF")) {
+    return invalid("the secret key starts with a byte order mark; save its file without one");
+  }
   if (!settings.ca_certificate.empty()) TRY(validate_certificate(settings.ca_certificate, location));
   if (!settings.proxy.empty() && !is_proxy_url(settings.proxy)) {
     return invalid("the proxy must be a URL that starts with http://, https://, socks5:// or socks5h://");

@@ -31,6 +31,8 @@ constexpr Cause kArchived{Errc::permission_denied, "the object is in an archive 
                           "restore it on the server first"};
 constexpr Cause kDenied{Errc::permission_denied, "access is denied",
                         "check the access key's permissions and the bucket's policy"};
+constexpr Cause kKmsRefusal{Errc::permission_denied, "the server can't use its encryption key",
+                            "check the key in its KMS"};
 constexpr Cause kConditionFailed{Errc::condition_failed, "the request's condition does not hold"};
 constexpr Cause kUnsupported{Errc::unsupported, "the server does not support this request"};
 constexpr Cause kDamaged{Errc::unavailable, "the upload arrived damaged or too slowly",
@@ -77,6 +79,8 @@ constexpr FailureRule kFailureRules[] = {
     {0, "RequestTimeout", "", &kDamaged},
     {0, "InternalError", "", &kServerFailure},
     {0, "ServiceUnavailable", "", &kServerFailure},
+    {0, "ThrottlingException", "", &kServerFailure},
+    {0, "KMS.ThrottlingException", "", &kServerFailure},
     {0, "SlowDown", "", &kServerFailure},
     {0, "OperationAborted", "", &kServerFailure},
     {0, "ConditionalRequestConflict", "", &kServerFailure},
@@ -106,6 +110,7 @@ const Cause& cause_of(const HttpResponse& response, const ErrorDocument& documen
     }
   }
   if (response.status >= 500) return kServerFailure;
+  if (lower_case(document.code).starts_with("kms")) return kKmsRefusal;
   if (response.status / 100 == 3) return kWrongRegion;
   return document.code.empty() ? kNotS3 : kRefused;
 }

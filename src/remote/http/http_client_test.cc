@@ -98,6 +98,7 @@ TEST_F(HttpClient, ErrorsNameTheirCauseAndOnlyTransientOnesAreRetried) {
       {s3_error(403, "AccessDenied", "<Message>Object quota is reached</Message>"), Errc::no_space, "full", 1},
       {s3_error(507, "XMinioStorageFull"), Errc::no_space, "full", 1},
       {s3_error(400, "InvalidRequest", "<Message>WORM protected</Message>"), Errc::permission_denied, "lock", 1},
+      {s3_error(400, "KMS.DisabledException"), Errc::permission_denied, "KMS.DisabledException", 1},
       {s3_error(301, "PermanentRedirect"), Errc::unavailable, "region", 1},
       {s3_error(503, "SlowDown"), Errc::unavailable, "busy", 5},
       {s3_error(200, "InternalError"), Errc::unavailable, "failing", 5},
@@ -129,6 +130,21 @@ TEST_F(HttpClient, MinioGetsNoKeyThatItWouldRename) {
   EXPECT_EQ(put("/k").code(), Errc::invalid_argument);
   respond({s3_error(404, "NoSuchKey"), stored_});
   EXPECT_TRUE(put("/k"));
+}
+
+TEST_F(HttpClient, TheEndOfMiniosCachedListingIsCheckedWithANewOne) {
+  respond({xml("<ListVersionsResult><IsTruncated>false</IsTruncated></ListVersionsResult>")});
+  const std::string cursor = std::string("null") + '\0' + "p/k[minio_cache:v2,id:1,p:0,s:0]";
+  ASSERT_TRUE(call(&S3Client::list_versions, ListOptions{.cursor = cursor}));
+  EXPECT_EQ(script_.requests.size(), 2U);
+  EXPECT_THAT(url(), HasSubstr("v2%2Creturn%3A%5D"));
+}
+
+TEST_F(HttpClient, VersioningWithExcludedPrefixesIsNotEnabled) {
+  respond(
+      {xml("<VersioningConfiguration><Status>Enabled</Status><ExcludedPrefixes><Prefix>tmp/</Prefix>"
+           "</ExcludedPrefixes></VersioningConfiguration>")});
+  EXPECT_EQ(call(&S3Client::versioning).value(), Versioning::suspended);
 }
 
 TEST_F(HttpClient, LearnsTheRegionUnlessOneIsSet) {

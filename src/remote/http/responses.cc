@@ -242,6 +242,8 @@ Result<std::optional<Retention>> parse_retention(std::string_view body) {
 Result<Versioning> parse_versioning(std::string_view body) {
   pugi::xml_document document;
   TRY(const auto root, load_root(document, body, "VersioningConfiguration"));
+  // MinIO suspends versioning for these keys.
+  if (!text_of(root.child("ExcludedPrefixes"), "Prefix").empty()) return Versioning::suspended;
   if (text_of(root, "Status") == "Enabled") return Versioning::enabled;
   return text_of(root, "Status") == "Suspended" ? Versioning::suspended : Versioning::off;
 }
