@@ -44,13 +44,18 @@ std::string replication_pull_text(const json& pull) {
                      number_of(pull, "versions"), format_size(number_of(pull, "bytes")), text_of(pull, "remote"));
 }
 
+bool pull_found_nothing(const json& pull) {
+  return is_set(pull, "finished") && number_of(pull, "versions") + number_of(pull, "failed") == 0;
+}
+
 std::string render_replication_status(const json& status, const Style& style) {
   std::string out = labelled("bucket", text_of(status, "bucket"));
   if (is_set(status, "configured")) {
     out += labelled("remote", text_of(status, "remote"));
-    out += labelled("covers", is_set(status, "covers_all")
-                                  ? "all objects"
-                                  : "some objects: its rules have filters, or leave out existing or SSE-KMS objects");
+    out +=
+        labelled("covers", is_set(status, "covers_all") ? "all objects"
+                                                        : "some objects: its rules have filters, or leave out existing "
+                                                          "objects, SSE-KMS objects or replicas from another cluster");
     out += labelled("versions", replication_backlog_text(status));
   } else {
     const std::string allowed = text_of(status, "allowed_remote");
@@ -64,6 +69,8 @@ std::string render_replication_status(const json& status, const Style& style) {
     out += labelled("failed", fmt::format("{}: {}", text_of(failure, "key"), text_of(failure, "error")));
   const json& pull = part_of(status, "pull");
   if (!pull.empty()) out += labelled("pull", replication_pull_text(pull));
+  if (pull_found_nothing(pull))
+    out += labelled("warning", style(Tone::warning, "the pull found no objects; check the remote's bucket and prefix"));
   if (const std::string obstacle = text_of(pull, "obstacle"); !obstacle.empty()) out += labelled("waiting", obstacle);
   if (number_of(pull, "failed") > 0)
     out += labelled("not pulled",
@@ -115,6 +122,7 @@ AdminClient::Answer follow_replication(Session& session, const std::string& path
     if (next) status = *std::move(next);
   }
   if (number_of(pulls ? part_of(status, "pull") : status, "failed") > 0) session.exit = Exit::error;
+  if (pulls && pull_found_nothing(part_of(status, "pull"))) session.exit = Exit::error;
   return status;
 }
 

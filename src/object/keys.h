@@ -30,6 +30,7 @@
 //     w/ webhook 00 time unique             EventRecord: not delivered yet
 //     m/b bucket                            ConversionRecord: the bucket's data is being moved to another pool
 //     m/o unique                            ConversionRecord: this version's data is to be moved
+//     m/i bucket                            empty: the range has taken in replicas, which no rule sends on
 //     m/p bucket                            ReplicationJob: the last pull, once it has finished
 //     yl bucket, ys bucket                  ReplicationJob: a pull; a scan that marks existing versions
 //     yp bucket escaped-key 00 01 sequence  ReplicationMark: the version is pending (replication/marks.h)
@@ -94,6 +95,7 @@ inline constexpr std::string_view kEvents = "w/";
 inline constexpr std::string_view kBucketConversions = "m/b";
 inline constexpr std::string_view kVersionConversions = "m/o";
 inline constexpr std::string_view kFinishedPulls = "m/p";
+inline constexpr std::string_view kHasReplicas = "m/i";
 // The prefix of the next five, so that one scan tells whether a group has work for replication.
 inline constexpr std::string_view kReplicationWork = "y";
 inline constexpr std::string_view kFailedMarks = "yf";

@@ -3,7 +3,7 @@
 //
 // The rules are part of BucketConfig, so restoring a bucket's configuration restores them. To restore its objects:
 //
-//   CO_TRY(co_await replication.start_pull(name, config.replication.remote, context));
+//   CO_TRY(co_await replication.start_pull(name, config.replication.remote, {}, context));
 //   ...
 //   CO_TRY(const auto progress, co_await replication.pull_of(name, context));   // until progress->finished
 #pragma once
@@ -25,6 +25,14 @@ Result<ImportedVersion> parse_replica_header(std::string_view value);
 // Responses about a replica have VersionReplication::origin in this one.
 inline constexpr std::string_view kReplicaOriginHeader = "x-cairn-origin";
 
+// What a pull leaves out. 0: no limit.
+struct PullLimits {
+  int64_t before_unix_ns = 0;  // versions that their source made later
+  int64_t as_of_unix_ns = 0;   // all that reached the remote later
+
+  bool operator==(const PullLimits&) const = default;
+};
+
 struct PullProgress {
   std::string remote{};
   uint64_t versions = 0;  // that the bucket now has, with delete markers
@@ -33,6 +41,7 @@ struct PullProgress {
   std::string first_failure{};
   bool finished = false;
   std::string obstacle{};  // why it waits; it continues by itself
+  PullLimits limits{};
 };
 
 struct ReplicationFailure {
@@ -45,7 +54,7 @@ struct ReplicationStatus {
   bool configured = false;  // it has an enabled rule
   std::string remote{};
   std::string allowed_remote{};
-  // The rules have no filter, and also cover the objects that are older than they are.
+  // The rules have no filter, and also cover the objects that are older than they are. No version is a replica.
   bool covers_all = false;
   // Versions and delete markers. Counting stops at a limit, and then sets `truncated`.
   uint64_t pending = 0;
@@ -86,8 +95,9 @@ class Replication {
 
   // Copies all versions and delete markers of the remote into the bucket, which must exist, and enables versioning if
   // that is off. It runs in the background and survives restarts. Versions that the bucket has are kept. While a pull
-  // from that remote is unfinished, this does nothing.
-  virtual Task<Result<void>> start_pull(std::string bucket, std::string remote, CallContext context) = 0;
+  // from that remote with those limits is unfinished, this does nothing.
+  virtual Task<Result<void>> start_pull(std::string bucket, std::string remote, PullLimits limits,
+                                        CallContext context) = 0;
   // Of the last pull, if there was one.
   virtual Task<Result<std::optional<PullProgress>>> pull_of(std::string bucket, CallContext context) = 0;
   virtual Task<Result<void>> cancel_pull(std::string bucket, CallContext context) = 0;

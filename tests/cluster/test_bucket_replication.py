@@ -172,6 +172,21 @@ class ToAnyServer:
         self.command("resync", "--wait")
         self.assertEqual(self.far.get("copy", "key").body, b"data")
 
+    def test_a_remote_in_use_keeps_its_place(self):
+        self.enable()
+        self.near.put(BUCKET, "key", b"data")
+        self.command("status", "--wait")
+        api, moved = AdminApi(self.node), {"url": f"http://{self.far.netloc}/copy/new"}
+        self.assertIn("cairn replication disable", str(api.call("POST", "/v1/remotes/far/update", moved).body))
+        nested = {**moved, "name": "nested", "key": "ab" * 32,
+                  "access_key": self.far.access_key, "secret_key": self.far.secret_key}
+        self.assertIn("among the replicas", str(api.call("POST", "/v1/remotes", nested).body))
+        self.command("disable")
+        api.ok("POST", "/v1/remotes/far/update", moved)
+        self.assertEqual(self.node.cli("replication", "pull", "empty", "--remote", "far").returncode, 1)
+        self.command("enable", "--remote", "far", "--wait")
+        self.assertEqual(self.far.get("copy", "new/key").body, b"data")
+
 
 class ToCairn(ToAnyServer, unittest.TestCase):
     def start_remote(self):
@@ -211,6 +226,12 @@ class ToCairn(ToAnyServer, unittest.TestCase):
 class ToMinio(ToAnyServer, unittest.TestCase):
     def start_remote(self):
         return self.enterContext(minio.Minio(self.node.folder / "minio")).root
+
+    def test_a_pull_passes_folders_with_similar_names(self):
+        for folder, count in (("img.old", 100), ("img", 1000)):
+            for number in range(count):
+                self.far.put("copy", f"{folder}/{number:04}", b"x")
+        self.assertEqual(self.command("pull", "--remote", "far")["pull"]["versions"], 1100)
 
     def test_keys_that_a_pull_would_miss_fail(self):
         self.enable()

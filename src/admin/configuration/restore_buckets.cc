@@ -59,7 +59,9 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
     const object::Bucket& found = **current;
     if (!replicated || found.id == saved.id || found.info.user != saved.user ||
         found.config.replication.remote != pull.remote || found.config.replication.rules != replication.rules)
-      co_return Outcome::exists();
+      co_return replicated
+          ? Outcome::skip("it already exists, and is left as it is; 'cairn replication pull' adds missing objects")
+          : Outcome::exists();
   } else if (!run.is_dry()) {
     object::BucketInfo info{
         .name = name, .owner = saved.creator, .user = saved.user, .pool = run.mapped_pool(saved.pool)};
@@ -70,6 +72,12 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
   if (current) pull.id = (*current)->id;
   if (replicated) run.pulls.push_back(std::move(pull));
   co_return done;
+}
+
+bool pulled_beyond(const object::PullProgress& progress, const object::PullLimits& limits) {
+  const auto exceeds = [](int64_t used, int64_t limit) { return limit != 0 && (used == 0 || used > limit); };
+  return progress.versions > 0 && (exceeds(progress.limits.before_unix_ns, limits.before_unix_ns) ||
+                                   exceeds(progress.limits.as_of_unix_ns, limits.as_of_unix_ns));
 }
 
 class PullWatch {
@@ -86,8 +94,14 @@ class PullWatch {
     if (replication == nullptr) co_return Error(Errc::unsupported, "this node can't replicate buckets");
     CO_TRY(const auto progress, co_await replication->pull_of(pull_.bucket, call()));
     const bool first = !std::exchange(polled_, true);
-    if (first && wanted && (!progress || progress->failed > 0 || progress->remote != pull_.remote)) {
-      CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, call()));
+    const object::PullLimits limits{run_.job.request.before_unix_ns, run_.job.as_of_unix_ns};
+    if (wanted && progress && pulled_beyond(*progress, limits))
+      co_return Error(Errc::condition_failed,
+                      "the bucket has been pulled up to a later date; remove it, and restore again");
+    if (first && wanted &&
+        (!progress || progress->failed > 0 || progress->versions == 0 || progress->remote != pull_.remote ||
+         progress->limits != limits)) {
+      CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, limits, call()));
       co_return std::optional<Outcome>();
     }
     if (progress) {

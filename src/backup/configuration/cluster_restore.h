@@ -39,6 +39,7 @@ class ClusterRestorer {
     StateCell* checkpoint = nullptr;
     std::vector<JobItem>* items = nullptr;  // appended to as the work proceeds
     Work work{};
+    int64_t as_of_unix_ns = 0;  // with which the repository was opened
   };
 
   virtual ~ClusterRestorer() = default;

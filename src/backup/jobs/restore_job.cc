@@ -187,7 +187,8 @@ ClusterRestorer::Run cluster_restore_run(JobRun& run, Repository* repository, St
           .drivers = run.state.drivers,
           .checkpoint = checkpoint,
           .items = &run.job.items,
-          .work = run.work()};
+          .work = run.work(),
+          .as_of_unix_ns = run.job.request.as_of_unix_ns};
 }
 
 }  // namespace

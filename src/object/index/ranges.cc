@@ -163,6 +163,7 @@ Task<Result<void>> remove_ranges_from(const Base& base, Id128 first) {
     commit.require_present(Guard::bucket, keys::bucket_state(id));
     commit.erase(keys::bucket_state(id));
     commit.erase(keys::frozen(id));
+    commit.erase(keys::space_prefix(keys::kHasReplicas, id));
     commit.put(keys::garbage(base.wall.unix_ns(), id), GarbageRecord{.bucket = id, .bucket_uploads = true}.encode());
     CO_TRY(co_await commit.run(base.client, base.client.group_of_key(id), mem::Purpose::internal,
                                base.background_call().deadline));

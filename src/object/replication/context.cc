@@ -49,17 +49,21 @@ bool is_lasting_failure(const Error& error) {
 
 std::string describe_failure(const Error& error) {
   constexpr size_t kLongest = 600;
+  constexpr size_t kHead = 150;
   if (error.message() == "encryption key") return "its encryption key is missing; see 'cairn kms list'";
   if (error.message() == "lost") return "its data is lost; see 'cairn check lost'";
   // The store's errors are often one word, which needs the code.
-  return error.message().contains(' ') ? error.message().substr(0, kLongest) : error.to_string();
+  const std::string text = error.message().contains(' ') ? error.message() : error.to_string();
+  // The cause follows the key, which may be long.
+  return text.size() <= kLongest ? text : text.substr(0, kHead) + "..." + text.substr(text.size() - kLongest + kHead);
 }
 
 Task<Result<void>> require_remote_versioning(const ReplicationLink* link) {
   CO_TRY(const remote::Versioning versioning, co_await link->client->versioning(link->call.cancel));
   if (versioning == remote::Versioning::enabled) co_return Result<void>();
   co_return Error(Errc::condition_failed,
-                  fmt::format("the bucket of remote '{}' needs versioning; enable it there", link->remote));
+                  fmt::format("the bucket of remote '{}' needs versioning; enable it there, without excluded prefixes",
+                              link->remote));
 }
 
 }  // namespace cairn::object

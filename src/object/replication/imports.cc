@@ -5,6 +5,7 @@
 #include "base/bounded_clock.h"
 #include "object/events.h"
 #include "object/index/objects.h"
+#include "object/keys.h"
 #include "object/replication/marks.h"
 #include "object/replication/version_origin.h"
 #include "object/versions/object_lock.h"
@@ -87,6 +88,7 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
   if (record.part_count > 0 && !imported.etag.empty()) record.etag = imported.etag;
   if (imported.pulled_from.empty()) {
     record.replication.state = ReplicationState::replica;
+    change.commit.put(keys::space_prefix(keys::kHasReplicas, ref.id), "");
     record.replication.received_unix_ns = latest_unix_ns(core_.wall);
     TRY(check_replica_date(imported, record.replication.received_unix_ns));
     if (auto origin = record.attributes.user_metadata.extract(std::string(kOriginMetadata)))

@@ -18,6 +18,9 @@ Result<void> check_replicable(const std::string& key, const ObjectRecord& record
   if (("/" + key + "/").contains("/../"))
     return Error(Errc::invalid_argument,
                  "the '..' in its key could lead out of the remote's prefix; store it under another key");
+  if ((key + "/").contains("__XLDIR__/"))
+    return Error(Errc::invalid_argument,
+                 "MinIO takes the '__XLDIR__' in its key for a '/'; store it under another key");
   return {};
 }
 
@@ -228,9 +231,11 @@ Task<Result<void>> KeySender::settle(uint64_t sequence, const ObjectRecord* seen
       commit.erase(key_in(keys::kFailedMarks));
       return;
     }
+    // A scan skips pending versions, and may have begun because the remote has a new URL or has lost this copy.
+    const ReplicationConfig& config = ref.config().replication;
     const bool is_outdated = state == ReplicationState::none
                                  ? replication_rule_for(ref.config(), key_, *record) != nullptr
-                                 : ref.config().replication.remote != link_.remote;
+                                 : config.remote != link_.remote || config.scan > link_.bucket->config.replication.scan;
     if (is_outdated || !has_open_mark(seen) || record->replication.edits != seen->replication.edits) return;
     if (const ReplicationState old = std::exchange(record->replication.state, state); old != state)
       commit.erase(key_in(old == ReplicationState::pending ? keys::kPendingMarks : keys::kFailedMarks));

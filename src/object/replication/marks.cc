@@ -34,17 +34,27 @@ std::string ReplicationJob::encode() const {
   message.set_first_failure(progress.first_failure);
   message.set_finished(progress.finished);
   message.set_obstacle(progress.obstacle);
+  message.set_before_unix_ns(progress.limits.before_unix_ns);
+  message.set_as_of_unix_ns(progress.limits.as_of_unix_ns);
+  message.set_cursor(cursor);
   return seal(RecordType::replication_job, message);
 }
 
 Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
   TRY(const auto in, unseal<proto::ReplicationJob>(RecordType::replication_job, "replication job", bytes));
-  return ReplicationJob{
-      in.bucket_name(),
-      in.started_unix_ns(),
-      in.key(),
-      in.version(),
-      {in.remote(), in.versions(), in.bytes(), in.failed(), in.first_failure(), in.finished(), in.obstacle()}};
+  return ReplicationJob{in.bucket_name(),
+                        in.started_unix_ns(),
+                        in.key(),
+                        in.version(),
+                        {in.remote(),
+                         in.versions(),
+                         in.bytes(),
+                         in.failed(),
+                         in.first_failure(),
+                         in.finished(),
+                         in.obstacle(),
+                         {in.before_unix_ns(), in.as_of_unix_ns()}},
+                        in.cursor()};
 }
 
 const ReplicationRule* replication_rule_for(const BucketConfig& config, std::string_view key,

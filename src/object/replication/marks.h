@@ -35,6 +35,7 @@ struct ReplicationJob {
   std::string key{};  // the last one that is done
   VersionId version = kNullVersion;
   PullProgress progress{};
+  std::string cursor{};  // of the remote's page on which a pull continues
 
   std::string encode() const;
   static Result<ReplicationJob> decode(std::string_view bytes);

@@ -34,26 +34,29 @@ class PullStep {
   }
 
  private:
-  // Whole keys only.
+  // Whole keys only. It follows the server's cursors, because MinIO may end a listing early that starts after a key.
   Task<Result<void>> list() {
     uint64_t versions = 0;
     uint64_t bytes = 0;
-    for (remote::ListOptions options{.start_after = job_.key, .max_keys = kPulledPerStep + 16};;) {
+    const int64_t as_of_unix_ns = job_.progress.limits.as_of_unix_ns;
+    for (;;) {
+      const remote::ListOptions options{.cursor = job_.cursor};
       CO_TRY(remote::ListPage page, co_await link_.client->list_versions(options, link_.call.cancel));
       for (remote::ListEntry& entry : page.entries) {
-        if (entry.key.empty() || entry.key == job_.key) continue;
+        if (entry.key.empty() || (keys_.empty() && entry.key <= job_.key)) continue;
         if (keys_.empty() || keys_.back().key != entry.key) {
           if (versions >= kPulledPerStep || bytes >= kPulledBytesPerStep) co_return Result<void>();
           keys_.push_back({.key = entry.key});
         }
         ++versions;
         if (is_reserved_remote_key(entry.key)) continue;
+        if (as_of_unix_ns != 0 && entry.modified_unix_s > as_of_unix_ns / seconds(1).ns) continue;
         bytes += entry.size;
         keys_.back().add(std::move(entry));
       }
       job_.progress.finished = page.cursor.empty();
       if (job_.progress.finished) co_return Result<void>();
-      options.cursor = std::move(page.cursor);
+      job_.cursor = std::move(page.cursor);
     }
   }
 
@@ -74,6 +77,8 @@ class PullStep {
     }
     std::erase_if(key->versions,
                   [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
+    if (const int64_t limit = job_.progress.limits.before_unix_ns; limit != 0)
+      drop_versions_after(limit, key->versions);
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan_imports(key->versions)) {
       planned.version.pulled_from = link_.remote;

@@ -1,6 +1,7 @@
 #include "object/replication/remote_versions.h"
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <map>
 #include <ranges>
@@ -52,26 +53,50 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
   co_return Result<void>();
 }
 
+void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions) {
+  std::deque<RemoteVersion> kept;
+  std::set<uint64_t> sequences;
+  for (RemoteVersion& version : std::views::reverse(versions)) {
+    if (version.origin && version.origin->modified_unix_ns > unix_ns) continue;
+    const bool is_first_copy = version.origin && sequences.insert(version.origin->sequence).second;
+    const bool arrived_later = version.entry.modified_unix_s > unix_ns / seconds(1).ns;
+    if (arrived_later && !is_first_copy) continue;
+    // An old version that arrived late must not supersede a marker, whose repetition is dropped.
+    const bool is_old = arrived_later && version.origin->sequence < *sequences.rbegin();
+    kept.insert(is_old ? kept.end() : kept.begin(), std::move(version));
+  }
+  versions.resize(kept.size());
+  std::ranges::move(kept, versions.begin());
+}
+
 std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versions) {
   std::multiset<uint64_t> later;  // the known sequences that arrived after the version at hand
   for (const RemoteVersion& version : versions) {
     if (const auto known = known_identity(version)) later.insert(known->sequence);
   }
   std::map<uint64_t, PlannedImport, std::greater<>> history;
+  uint64_t rollback = 0;  // the sequence that an earlier pull may have given to one
   for (const RemoteVersion& version : std::views::reverse(versions)) {
     const remote::ListEntry& entry = version.entry;
+    const int64_t modified_unix_ns = seconds(entry.modified_unix_s).ns;
     if (const auto known = known_identity(version)) {
       later.erase(later.find(known->sequence));
       PlannedImport& planned = history[known->sequence];
       // No edit changes the data. Other data under the same identity must not displace the first, which may be locked.
       if (planned.entry == nullptr || (planned.entry->size == entry.size && planned.version.etag == known->etag)) {
-        if (known->edits >= planned.version.edits) planned = {&entry, *known};
+        // A client's CopyObject of an old version copies its origin too. A source would have sent the newest again.
+        if (planned.entry != nullptr && known->edits <= planned.version.edits && later.empty() &&
+            known->sequence < history.begin()->first) {
+          rollback = std::max(history.begin()->first + 1, static_cast<uint64_t>(modified_unix_ns));
+          if (&version == &versions.front()) history[rollback] = {&entry, {rollback, false, modified_unix_ns}};
+        } else if (known->edits >= planned.version.edits) {
+          planned = {&entry, *known};
+        }
         continue;
       }
     }
     // A delete marker, or an object that a client wrote at the remote. It belongs above all that arrived before it.
-    const int64_t modified_unix_ns = seconds(entry.modified_unix_s).ns;
-    uint64_t sequence = history.empty() ? kLowestImportedSequence : history.begin()->first + 1;
+    uint64_t sequence = history.empty() ? kLowestImportedSequence : std::max(history.begin()->first, rollback) + 1;
     const auto next = later.lower_bound(sequence);
     if (!later.empty() && (next == later.end() || *next == sequence)) {
       // Only older versions follow, or there is no room. It was superseded, and must not become current.

@@ -33,6 +33,9 @@ struct RemoteKey {
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
 
+// Of identified versions. One without an origin has only the time of its arrival.
+void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions);
+
 struct PlannedImport {
   const remote::ListEntry* entry = nullptr;
   ImportedVersion version{};

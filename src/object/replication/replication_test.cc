@@ -63,9 +63,9 @@ class ReplicationTest : public SplitTest {
     for (const auto& version : far.objects.at(key)) lines.push_back(version.is_delete_marker ? "marker" : version.body);
     return lines;
   }
-  PullProgress pull(const std::string& bucket) {
+  PullProgress pull(const std::string& bucket, PullLimits limits = {}) {
     (void)run(&Store::create_bucket, store.get(), bucket, std::string(), CallContext{});
-    EXPECT_TRUE(ask(&Replication::start_pull, bucket, "far"));
+    EXPECT_TRUE(ask(&Replication::start_pull, bucket, "far", limits));
     loop.run_for(seconds(4));
     PullProgress progress = ask(&Replication::pull_of, bucket).value().value();
     EXPECT_TRUE(progress.finished) << progress.obstacle;
@@ -285,6 +285,46 @@ TEST_F(ReplicationTest, ADestinationPutsEachReplicaInItsPlaceOnceAndSendsNoneOn)
   EXPECT_TRUE(far.objects.empty());
 }
 
+TEST_F(ReplicationTest, ABucketWithReplicasIsNotCovered) {
+  replicate({{.enabled = true, .existing_objects = true, .named_key_objects = true}});
+  ASSERT_TRUE(receive("x", {.sequence = 10}));
+  EXPECT_FALSE(status().covers_all);
+  drain();
+  EXPECT_FALSE(status().covers_all);
+  ASSERT_TRUE(erase({"k", 10}));
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_TRUE(status().covers_all);
+}
+
+TEST_F(ReplicationTest, APullStopsAtItsDates) {
+  replicate();
+  write("k", "good");
+  drain();
+  server.options().reachable = false;
+  write("delayed", "x");
+  loop.run_for(seconds(2));
+  const Lines then = contents("b");
+  const int64_t date = world.wall.unix_ns();
+  loop.run_for(seconds(2));
+  server.options().reachable = true;
+  write("k", "encrypted");
+  hide("delayed");
+  drain();
+  pull("c", {.before_unix_ns = date});
+  EXPECT_EQ(contents("c"), then);
+  EXPECT_EQ(pull("d", {.as_of_unix_ns = date}).versions, 1U);
+}
+
+TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(far.put(std::to_string(i), "abc", {}, server.now_unix_s()));
+    far.find(std::to_string(i))->etag = "900150983cd24fb0d6963f7d28e17f72";
+  }
+  server.options().short_pages = true;
+  EXPECT_EQ(pull("b").versions, 300U);
+}
+
 TEST_F(ReplicationTest, NoQuotaLimitsAPull) {
   replicate();
   write("k", "12");
@@ -344,6 +384,9 @@ TEST(ReplicationPlan, MarkersGetTheirPlaceFromTheOrderOfArrival) {
   EXPECT_EQ(plan({20, 10, 0}), (Sequences{21, 20, 10}));
   EXPECT_EQ(plan({10, 0, 20, 0, 20}), (Sequences{20, 11, 10}));
   EXPECT_EQ(plan({10, 0, 10, 0}), (Sequences{11, 10}));
+  // A rollback by CopyObject, and a delete after it.
+  EXPECT_EQ(plan({10, 20, 10}), (Sequences{21, 20, 10}));
+  EXPECT_EQ(plan({10, 20, 10, 0}), (Sequences{22, 20, 10}));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "object/index/ranges.h"
+#include "object/keys.h"
 #include "object/replication/job_steps.h"
 
 namespace cairn::object {
@@ -21,6 +22,8 @@ struct ScanPage {
 Task<void> mark_scanned_key(ScanPage* page, size_t first) {
   const std::string& key = page->versions[first].key;
   const auto edit = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* record) {
+    if (record != nullptr && record->replication.state == ReplicationState::replica)
+      commit.put(keys::space_prefix(keys::kHasReplicas, ref.id), "");
     const ReplicationRule* const rule = record != nullptr ? replication_rule_for(ref.config(), key, *record) : nullptr;
     if (rule == nullptr || record->replication.state == ReplicationState::pending) return;
     const bool is_existing =
@@ -35,6 +38,15 @@ Task<void> mark_scanned_key(ScanPage* page, size_t first) {
   }
 }
 
+// The scan notes again those that are left.
+Task<Result<void>> forget_replicas(Core* core, Id128 range) {
+  Commit commit;
+  commit.erase(keys::space_prefix(keys::kHasReplicas, range));
+  CO_TRY(co_await commit.run(core->client, core->client.group_of_key(range), mem::Purpose::internal,
+                             core->background_call().deadline));
+  co_return Result<void>();
+}
+
 }  // namespace
 
 Task<Result<void>> scan_step(ReplicationContext* context, Id128 bucket, ReplicationJob* job) {
@@ -46,8 +58,10 @@ Task<Result<void>> scan_step(ReplicationContext* context, Id128 bucket, Replicat
   // In reverse, a key's oldest version comes first, as it should arrive.
   ListQuery query{.max_keys = kScannedPerStep, .end_before = job->key, .reverse = true};
   if (!job->key.empty()) query.after_version = job->version;
+  if (job->key.empty()) CO_TRY(co_await forget_replicas(&context->core, ref.id));
   // No write that follows the old rules may slip in behind the scan.
   for (Id128 id = ref.range().next; job->key.empty() && !id.is_zero();) {
+    CO_TRY(co_await forget_replicas(&context->core, id));
     CO_TRY(id, co_await raise_revision(context->core, ref.id, id, ref.state->record.revision, call));
   }
   CO_TRY(ListResult listed, co_await context->store.list_versions(job->bucket_name, std::move(query), call));

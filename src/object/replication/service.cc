@@ -7,6 +7,7 @@
 
 #include "kv/prefix_store.h"
 #include "object/keys.h"
+#include "remote/overlap.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
@@ -115,6 +116,10 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
   for (Id128 id = ref.id; !id.is_zero();) {
     for (const std::string_view tag : {keys::kPendingMarks, keys::kFailedMarks})
       CO_TRY(co_await count_marks(keys::space_prefix(tag, id), ref.state->config_revision, &out, context));
+    CO_TRY(const auto has_replicas,
+           co_await core_.client.kv_get(core_.client.group_of_key(id), keys::space_prefix(keys::kHasReplicas, id),
+                                        core_.call(context)));
+    if (has_replicas) out.covers_all = false;
     CO_TRY(const StoredRange range, co_await read_linked_range(core_, ref.id, id, core_.call(context)));
     id = range.record.range.next;
   }
@@ -150,6 +155,10 @@ Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std:
   remote::Registry registry(core_.client);
   CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
   const remote::Location wanted = location_of_remote(remotes, remote);
+  const auto replicas = std::ranges::find_if(remotes, [&](const auto& each) { return each.settings.name == remote; });
+  for (const remote::Remote& other : remotes) {
+    if (replicas != remotes.end()) CO_TRY(remote::require_backups_apart(other, *replicas));
+  }
   CO_TRY(const std::vector<BucketInfo> buckets, co_await context_.store.list_buckets(context));
   for (const BucketInfo& info : buckets) {
     const Result<BucketPtr> other = co_await context_.store.find_bucket(info.name, {context.deadline, context.cancel});
@@ -263,7 +272,8 @@ Task<Result<void>> ReplicationService::resync(std::string bucket, CallContext co
   return change(std::move(bucket), edit, context);
 }
 
-Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::string remote, CallContext context) {
+Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::string remote, PullLimits limits,
+                                                  CallContext context) {
   CO_TRY(require_format());
   CO_TRY(co_await context_.connect(nullptr, remote, context));
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
@@ -277,19 +287,20 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   Commit commit;
   commit.require_present(Guard::bucket, keys::bucket_state(ref.id));
   commit.require_absent(Guard::record, key);
-  commit.put(
-      key,
-      ReplicationJob{.bucket_name = bucket, .started_unix_ns = core_.wall.unix_ns(), .progress = {.remote = remote}}
-          .encode());
+  commit.put(key, ReplicationJob{.bucket_name = bucket,
+                                 .started_unix_ns = core_.wall.unix_ns(),
+                                 .progress = {.remote = remote, .limits = limits}}
+                      .encode());
   commit.erase(keys::space_prefix(keys::kFinishedPulls, ref.id));
   CO_TRY(const auto blocked, co_await commit.run_repeatable(core_, ref.group, mem::Purpose::client, context.deadline));
   if (!blocked) co_return Result<void>();
   CO_TRY(const auto running, co_await pull_of(bucket, context));
-  if (running && running->remote == remote) co_return Result<void>();
+  if (running && running->remote == remote && running->limits == limits) co_return Result<void>();
   co_return Error(
       Errc::condition_failed,
-      fmt::format("the bucket is being pulled from another remote; wait, or run 'cairn replication cancel-pull {}'",
-                  bucket));
+      fmt::format(
+          "the bucket is being pulled from another remote or date; wait, or run 'cairn replication cancel-pull {}'",
+          bucket));
 }
 
 Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::string bucket, CallContext context) {

@@ -25,7 +25,8 @@ class ReplicationService final : public Replication {
   Task<Result<void>> configure(std::string bucket, Rules rules, CallContext context) override;
   Task<Result<void>> retry(std::string bucket, CallContext context) override;
   Task<Result<void>> resync(std::string bucket, CallContext context) override;
-  Task<Result<void>> start_pull(std::string bucket, std::string remote, CallContext context) override;
+  Task<Result<void>> start_pull(std::string bucket, std::string remote, PullLimits limits,
+                                CallContext context) override;
   Task<Result<std::optional<PullProgress>>> pull_of(std::string bucket, CallContext context) override;
   Task<Result<void>> cancel_pull(std::string bucket, CallContext context) override;
 

@@ -46,7 +46,7 @@ class ReplicationScenario {
   Task<Result<void>> remote_has_converged(ClusterMachine* machine);
   Result<void> check_replicas(const object::ObjectInfo& version);
   Task<Result<void>> start_pull(ClusterMachine* machine) {
-    return machine->node().objects().replication()->start_pull(kPulled, kRemote, within());
+    return machine->node().objects().replication()->start_pull(kPulled, kRemote, {}, within());
   }
   Task<Result<void>> pull_is_complete(ClusterMachine* machine);
   Task<Result<void>> check_pulled(ClusterMachine* machine, const object::ObjectInfo* version);

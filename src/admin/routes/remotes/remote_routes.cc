@@ -10,6 +10,7 @@
 #include "base/typed_text.h"
 #include "object/replication.h"
 #include "reactor/deadline.h"
+#include "remote/overlap.h"
 
 namespace cairn::admin {
 namespace {
@@ -88,6 +89,33 @@ Result<void> check_bucket_spares_remote(const object::ReplicationStatus& bucket,
                                               name, bucket.last_error));
 }
 
+// A bucket's versions count as replicated, and its checks have passed, only for the place that its remote had then.
+Task<Result<void>> check_place_of_remote(const Call& call, remote::Registry& registry, object::Replication* replication,
+                                         const remote::Remote& remote) {
+  const std::string& name = remote.settings.name;
+  CO_TRY(const auto remotes, co_await registry.list(call.client_context()));
+  for (const remote::Remote& other : remotes) {
+    const bool is_itself = other.settings.name == name;
+    const Result<void> apart = remote::require_backups_apart(remote, other);
+    if (replication == nullptr ||
+        (is_itself ? remote::is_same_place(other.settings, remote.settings) : apart.has_value()))
+      continue;
+    CO_TRY(const auto buckets, co_await replication->statuses(call.within()));
+    for (const object::ReplicationStatus& bucket : buckets) {
+      if (bucket.allowed_remote != other.settings.name) {
+        CO_TRY(check_bucket_spares_remote(bucket, other.settings.name));
+        continue;
+      }
+      if (!is_itself) co_return apart;
+      co_return Error(Errc::condition_failed,
+                      fmt::format("remote '{0}' is assigned to bucket '{1}'; run 'cairn replication disable {1}', "
+                                  "change the URL, and enable it again, which sends what is missing there",
+                                  name, bucket.bucket));
+    }
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 std::vector<Route> RemoteRoutes::routes() {
@@ -134,6 +162,7 @@ JsonTask RemoteRoutes::create_remote(const Call& call) {
   CO_TRY(revise_remote(remote, body));
   CO_TRY(const auto create, optional_flag_member(body, "create"));
   CO_TRY(co_await registry_.check_new(remote.settings, call.client_context()));
+  CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
   CO_TRY(co_await probe(call, remote, create.value_or(true)));
   remote.created_unix_s = backups_->environment().wall.unix_ns() / seconds(1).ns;
   const auto created = co_await registry_.create(std::move(remote), call.client_context());
@@ -151,6 +180,8 @@ JsonTask RemoteRoutes::update_remote(const Call& call) {
   // A mistyped URL must not become an empty repository that hides the old backups.
   const bool creates_repository = create.value_or(remote.sealing_key.empty());
   CO_TRY(revise_remote(remote, body));
+  if (body.contains("url") || body.contains("key"))
+    CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
   // A limit that is too low for the probe must be correctable.
   const bool only_rate = body.size() == 1 && body.contains("rate_limit_bytes_per_second");
   if (!only_rate) CO_TRY(co_await probe(call, remote, creates_repository));

@@ -133,13 +133,13 @@ JsonTask ReplicationRoutes::pull(const Call& call) {
   CO_TRY(const std::string remote, replication_remote_of(body));
   CO_TRY(auto* const replication, service());
   // A wrong remote is reported before a missing bucket, so it leaves none behind.
-  Result<void> started = co_await replication->start_pull(call.name, remote, call.within());
+  Result<void> started = co_await replication->start_pull(call.name, remote, {}, call.within());
   if (started.code() == Errc::not_found) {
     if (const auto valid = s3::check_bucket_name(call.name); !valid)
       co_return Error(Errc::invalid_argument, std::string(valid.error().message()));
     const auto created = co_await objects_.create_bucket(call.name, "", call.within());
     if (!created) co_return naming("bucket", call.name, created.error());
-    started = co_await replication->start_pull(call.name, remote, call.within());
+    started = co_await replication->start_pull(call.name, remote, {}, call.within());
   }
   co_return co_await status_after(call, std::move(started));
 }
