@@ -170,6 +170,21 @@ TEST_F(BackupManagerTest, AFailedRunIsRepeatedWithinItsSlot) {
   EXPECT_EQ(volumes_.frozen.size(), 1u);
 }
 
+TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {
+  server_.options().reachable = false;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  rare.group = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(200));
+  volumes_.add("new", "late");
+  server_.options().reachable = true;
+  loop_.run_for(seconds(200));
+  EXPECT_NE(protection().backup, "");
+  EXPECT_EQ(alarms(), "no_offsite_copy");
+  EXPECT_EQ(volumes_.largest_group, 1u);
+}
+
 TEST_F(BackupManagerTest, ARunningJobSurvivesOnlyAShortOutage) {
   volumes_.delay = seconds(2);
   for (const int outage_s : {20, 100}) {
@@ -293,6 +308,94 @@ TEST_F(BackupManagerTest, TheBackupAfterDamageReusesNothing) {
   EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
   EXPECT_NE(protection().verified_unix_ns, 0);
   EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, DamageThatARestoreFindsIsRemembered) {
+  const std::string damaged = back_up();
+  for (const std::string& key : server_.bucket("far").keys()) {
+    if (key.contains("/packs/")) server_.bucket("far").lose(key);
+  }
+  const Job failed = wait(submit(RestoreRequest{damaged, {.name = "spare"}}));
+  EXPECT_EQ(failed.error, Errc::corrupt);
+  EXPECT_TRUE(protection().damaged);
+  const std::string intact = back_up();
+  EXPECT_EQ(wait(submit(VerifyRequest{damaged})).error, Errc::corrupt);
+  EXPECT_FALSE(protection().damaged);
+  EXPECT_EQ(wait(submit(VerifyRequest{intact})).state, JobState::done);
+  wait(submit(PruneRequest{intact}));
+  EXPECT_EQ(protection().backup, damaged);
+  EXPECT_TRUE(protection().damaged);
+}
+
+TEST_F(BackupManagerTest, AnEmptiedBucketIsNoticedByAJobOrAfterAChangeOfTheRemote) {
+  for (const bool by_job : {true, false}) {
+    const std::string lost = back_up();
+    EXPECT_EQ(alarms(), "");
+    for (const std::string& key : server_.bucket("far").keys()) server_.bucket("far").lose(key);
+    if (by_job) wait(submit(VerifyRequest{lost}));
+    ASSERT_TRUE(loop_.run([&] { return manager().open_repository("far", {.create = true}); }));
+    if (!by_job) {
+      remote::Registry remotes(client_);
+      remote::Remote far = loop_.run([&] { return remotes.get("far", {}); }).value();
+      far.settings.url += "/";
+      ASSERT_TRUE(loop_.run([&] { return remotes.update(far, {}); }));
+      loop_.run_for(seconds(15));
+    }
+    EXPECT_EQ(alarms(), "backup_damaged");
+  }
+}
+
+TEST_F(BackupManagerTest, ALostStagedCopyIsFilledAgain) {
+  const std::string first = back_up();
+  const Id128 standby = wait(submit(RestoreRequest{first, {.name = "spare"}, true})).id;
+  volumes_.staged.clear();
+  loop_.run_for(seconds(70));
+  EXPECT_EQ(volumes_.staged.size(), 1u);
+  volumes_.staged.clear();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  ASSERT_EQ(wait(standby).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("spare").text, "one");
+
+  for (const bool loses : {true, false}) {
+    volumes_.loses_copy_at_publish = loses;
+    EXPECT_EQ(wait(submit(RestoreRequest{first, {.name = "plain"}})).error, loses ? Errc::condition_failed : Errc::ok);
+  }
+}
+
+TEST_F(BackupManagerTest, APromotionFindsTheNewestSnapshotAndReportsANamesake) {
+  ASSERT_TRUE(loop_.run([&] { return volumes_.snapshot({Source{.name = "db"}}, "old", {}, {}); }));
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  back_up();
+  for (int i = 0; i < 2; ++i)
+    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .snapshot = "old"})).state, JobState::done);
+  volumes_.add("db", "namesake");
+  const std::string namesake = back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains(namesake));
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
+}
+
+TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
+  volumes_.add("wal", "log");
+  volumes_.add("web", "pages");
+  Schedule grouped = schedule("far");
+  grouped.selection = {.volumes = {"db", "wal"}};
+  grouped.group = grouped.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, grouped));
+  const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
+  EXPECT_EQ(volumes_.largest_group, 2u);
+  EXPECT_EQ(loop_.run([&] { return repository_->open_backup(job.items.at(0).backup); })->info.group_size, 2u);
+  db().broken = true;
+  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1).state, "done");
+}
+
+TEST_F(BackupManagerTest, AScheduleWhoseLabelsMatchNothingFails) {
+  Schedule mistyped = schedule("");
+  mistyped.selection = {.labels = {{"tier", "glod"}}};
+  ASSERT_TRUE(call(&BackupManager::create_schedule, mistyped));
+  loop_.run_for(seconds(5));
+  EXPECT_EQ(alarms(), "snapshot_failed no_offsite_copy");
 }
 
 TEST_F(BackupManagerTest, RemovedBackupsProtectNothingAndTheirPacksGo) {

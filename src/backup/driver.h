@@ -73,6 +73,8 @@ class Driver {
 
   // Fills the job's staged copy, which clients cannot use, and makes it durable. Errors: already_exists, for the name.
   virtual Task<Result<void>> restore(Restore restore, Work work) = 0;
+  // Whether the staged copy that restore() has completed must be filled again, as after a loss in its pool.
+  virtual Task<Result<bool>> has_lost_copy(RestoreTarget target, Work work) = 0;
   // Gives the staged copy its name, with the content of the last restore() that completed. No write of a deposed leader
   // changes it afterwards. Needs no remote. Errors: condition_failed, if there is no such content.
   virtual Task<Result<void>> publish(RestoreTarget target, Work work) = 0;

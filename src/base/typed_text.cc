@@ -8,7 +8,7 @@ namespace cairn {
 std::string_view trim_blanks(std::string_view text) {
   for (size_t before = 0; before != text.size();) {
     before = text.size();
-    for (const std::string_view blank : {" ", "\t", "\r", "\n", "\u00a0", "\u202f"}) {
+    for (const std::string_view blank : {" ", "\t", "\r", "\n", "\u00a0", "\u202f", "\ufeff"}) {
       if (text.starts_with(blank)) text.remove_prefix(blank.size());
       if (text.ends_with(blank)) text.remove_suffix(blank.size());
     }

@@ -24,6 +24,7 @@ class Destination {
 
   virtual ~Destination() = default;
   virtual Task<Result<void>> restore(const Restore& from, RestoreCheckpoint& checkpoint) = 0;
+  virtual Task<Result<bool>> has_lost_copy() = 0;
   virtual Task<Result<void>> publish() = 0;
   virtual Task<Result<void>> discard() = 0;
 };

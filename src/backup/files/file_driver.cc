@@ -63,6 +63,9 @@ class FileDriver final : public Driver {
   Task<Result<void>> hold(Source source, std::string holder, std::set<std::string> names, CancelToken cancel) override;
   Task<Result<Captured>> capture(Source source, Snapshot snapshot, Upload upload, Work work) override;
   Task<Result<void>> restore(Restore restore, Work work) override;
+  Task<Result<bool>> has_lost_copy(RestoreTarget target, Work work) override {
+    co_return co_await destination(std::move(target), work)->has_lost_copy();
+  }
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
     co_return co_await destination(std::move(target), work)->publish();
   }

@@ -19,11 +19,15 @@ namespace {
 constexpr const char* kPartialName = "partial";
 constexpr const char* kCompleteName = "complete";
 
+// An extended attribute of the staging directory: all its files were written after this loss of the pool.
+std::string loss_marker(uint64_t last_loss) { return fmt::format("user.cairn.{}.loss", last_loss); }
+
 class NewDirectory final : public Destination {
  public:
   explicit NewDirectory(Context context) : context_(std::move(context)) {}
 
   Task<Result<void>> restore(const Restore& from, RestoreCheckpoint& checkpoint) override;
+  Task<Result<bool>> has_lost_copy() override;
   Task<Result<void>> publish() override;
   Task<Result<void>> discard() override;
 
@@ -115,6 +119,7 @@ Task<Result<void>> NewDirectory::fill(TreeReader& tree, RestoreCheckpoint& check
   if (partial != file::Node{position.top}) {
     for (const char* name : {kPartialName, kCompleteName}) CO_TRY(co_await access_->remove_tree(*staging, name));
     CO_TRY(co_await access_->apply(*staging, file::op::SetXattr{std::string(file::kDefaultAcl)}));
+    CO_TRY(co_await access_->apply(*staging, file::op::SetXattr{loss_marker(position.last_loss), "1"}));
     CO_TRY(const file::Reply top,
            co_await access_->ask(*staging, file::op::Create{kPartialName, file::FileType::directory}));
     position = {.file_system = position.file_system, .last_loss = position.last_loss, .top = top.node.inode};
@@ -122,6 +127,14 @@ Task<Result<void>> NewDirectory::fill(TreeReader& tree, RestoreCheckpoint& check
   CO_TRY(
       co_await copy_paths(tree, {context_.target.paths, {position.top}, context_.links_name()}, *access_, checkpoint));
   co_return co_await access_->apply(*staging, file::op::Rename{kPartialName, *staging, kCompleteName});
+}
+
+Task<Result<bool>> NewDirectory::has_lost_copy() {
+  if (!access_) CO_TRY(co_await open());
+  CO_TRY(const auto staging, co_await find_staging());
+  if (!staging) co_return true;
+  CO_TRY(const file::Reply names, co_await access_->ask(*staging, file::op::ListXattrs()));
+  co_return !names.data.contains(loss_marker(access_->last_loss()));
 }
 
 Task<Result<void>> NewDirectory::publish() {
@@ -139,6 +152,9 @@ Task<Result<void>> NewDirectory::publish() {
   if (complete && place.existing != complete) {
     if (place.existing) co_return name_taken();
     CO_TRY(co_await access_->apply({}, file::op::Fence()));
+    CO_TRY(const bool lost, co_await has_lost_copy());
+    if (lost)
+      co_return refusal(Errc::condition_failed, "the pool has lost data since the files were staged; restore again");
     const file::op::Rename rename{
         .name = kCompleteName, .to_directory = place.parent, .to_name = place.name, .no_replace = true};
     CO_TRY(co_await access_->apply(*staging, rename));

@@ -38,6 +38,7 @@ class NewFileSystem final : public Destination {
         call_{.cancel = context_.work.cancel} {}
 
   Task<Result<void>> restore(const Restore& from, RestoreCheckpoint& checkpoint) override;
+  Task<Result<bool>> has_lost_copy() override;
   Task<Result<void>> publish() override;
   Task<Result<void>> discard() override;
 
@@ -291,6 +292,12 @@ Task<Result<void>> NewFileSystem::move_entry(size_t slot, file::FileSystem publi
   published.labels.erase(kCompleteLabel);
   published.labels[kJobLabel] = context_.work.job.to_string();
   return catalog_.move_entry(name_of(slot), std::move(published), call_);
+}
+
+Task<Result<bool>> NewFileSystem::has_lost_copy() {
+  CO_TRY(const Slots slots, co_await find_slots());
+  const Found& staged = slots[best_of(slots)];
+  co_return !staged || (file::is_staged_name(staged->config.name) && content_of(*staged).empty());
 }
 
 Task<Result<void>> NewFileSystem::publish() {

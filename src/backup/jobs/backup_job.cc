@@ -1,6 +1,6 @@
 // A backup job: snapshots, the upload of each source, the configuration, and the verifications that are due.
-#include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include "backup/jobs/job_run.h"
@@ -57,16 +57,20 @@ class BackupJob {
 
   Task<Result<void>> upload_sources() {
     const auto in_group = [this](const Member& member) {
-      return request_.group && member.status && member.source.kind == SourceKind::volume;
+      return (request_.group || member.group != 0) && member.status && member.source.kind == SourceKind::volume;
     };
-    const auto group_size = static_cast<uint32_t>(std::ranges::count_if(snapshots_.members(), in_group));
+    std::map<int64_t, uint32_t> group_sizes;  // by the snapshot's time
+    for (const Member& member : snapshots_.members()) {
+      if (in_group(member)) ++group_sizes[member.snapshot.created_unix_ns];
+    }
     for (Member& member : snapshots_.members()) {
       if (!member.status) {
         report(member, "");
         continue;
       }
       BackupInfo info;
-      if (in_group(member)) info = {.group = job_.snapshot, .group_size = group_size};
+      const uint32_t group_size = in_group(member) ? group_sizes.at(member.snapshot.created_unix_ns) : 0;
+      if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
       co_await upload(member, info);
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       if (member.status.code() != Errc::unavailable) continue;

@@ -7,7 +7,6 @@
 #include <functional>
 #include <ranges>
 
-#include "backup/schedules/calendar.h"
 #include "backup/schedules/snapshot_set.h"
 #include "base/log.h"
 
@@ -91,9 +90,6 @@ Task<Result<Job>> JobQueue::submit(JobRequest request) {
     SnapshotSet selected(state_, state_.store.token());
     co_await selected.select(backup->selection);
     if (auto status = selected.status(); status.code() == Errc::not_found) co_return std::move(status).error();
-    if (selected.members().empty() && !backup->selection.all && !selects_nothing(backup->selection)) {
-      co_return Error(Errc::not_found, "no volume or file system has these labels");
-    }
     job.snapshot = backup->snapshot;
   }
   if (job.restores()) {

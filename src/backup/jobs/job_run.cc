@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "backup/jobs/missing_backups.h"
+
 namespace cairn::backup {
 
 JobRun::JobRun(ManagerState& manager, JobRecord& record, NamedLocks& slots)
@@ -36,6 +38,8 @@ Task<Result<std::unique_ptr<Repository>>> JobRun::connect(CancelToken cancel) {
       state.context, remote, {.as_of_unix_ns = job.request.as_of_unix_ns, .cancel = cancel, .progress = &job.progress});
   has_connected = has_connected || repository.has_value();
   unreachable = !has_connected;
+  if (repository.code() == Errc::not_found && job.request.as_of_unix_ns == 0)
+    (void)co_await find_missing_backups(state, remote, cancel);
   co_return repository;
 }
 

@@ -34,7 +34,7 @@ class JobRun {
   remote::Remote remote;
   bool has_connected = false;
   bool unreachable = false;  // every connect() has failed
-  Progress counted;  // the part of the progress that the metrics have
+  Progress counted;          // the part of the progress that the metrics have
 
  private:
   NamedLocks& slots_;
@@ -58,5 +58,7 @@ Task<Result<void>> discard_restore_job(JobRun& run);
 
 // Adds the damage to the job's report, and records the result with the source's copy. Errors: corrupt, for damage.
 Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::string backup);
+// Records the result of reading a backup with the source's copy, and returns it.
+Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<void> result);
 
 }  // namespace cairn::backup

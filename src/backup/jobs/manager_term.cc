@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
 
 namespace cairn::backup {
@@ -45,9 +46,23 @@ Task<Result<void>> ManagerTerm::refresh() {
     monitor.clear();
     co_return Result<void>();
   }
+  if (!checking_ && !state.store.ended() && (remotes != checked_remotes_ || state.loop.now() >= next_check_))
+    scope.spawn(&ManagerTerm::check_remotes, this, remotes);
   if (state.loop.now() >= next_prunes_) CO_TRY(co_await queue_prunes());
   CO_TRY(co_await monitor.survey(remotes));
   co_return Result<void>();
+}
+
+// A task of its own, so that an unreachable remote delays no survey.
+Task<void> ManagerTerm::check_remotes(std::vector<remote::Remote> remotes) {
+  checking_ = true;
+  bool failed = false;
+  for (const remote::Remote& remote : remotes) {
+    if (!co_await find_missing_backups(state, remote, state.store.token())) failed = true;
+  }
+  checked_remotes_ = remotes;
+  next_check_ = state.loop.now() + seconds(failed ? 300 : 3600);
+  checking_ = false;
 }
 
 // For garbage in chains that get no further backup, which would prune them.

@@ -35,6 +35,7 @@ class ManagerTerm {
 
  private:
   Task<void> watch();
+  Task<void> check_remotes(std::vector<remote::Remote> remotes);
   Task<Result<void>> refresh();
   Task<Result<void>> queue_prunes();
 
@@ -43,6 +44,9 @@ class ManagerTerm {
   Time next_refresh_;
   Time next_prunes_;
   bool refreshing_ = false;
+  bool checking_ = false;
+  std::vector<remote::Remote> checked_remotes_;
+  Time next_check_;
 };
 
 }  // namespace cairn::backup

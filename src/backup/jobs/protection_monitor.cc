@@ -91,8 +91,7 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     if (found == state_.copies.end()) continue;
     const CopyRecord& copy = found->second;
     if (!copy.last_error.empty()) result.last_error = copy.last_error;
-    // With another URL, the remote may be another bucket.
-    if (copy.backup.empty() || copy.url != remote.settings.url) continue;
+    if (!copy.has_backup_at(remote.settings.url)) continue;
     copy_times[remote.settings.name] = copy.snapshot_unix_ns;
     result.damaged = result.damaged || copy.damaged;
     if (copy.snapshot_unix_ns < result.snapshot_unix_ns) continue;
@@ -132,7 +131,7 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
     standbys.add(fmt::format("{} ({})", request->target.name, job.error_message));
   }
   damaged.raise(alarms, {.code = "backup_damaged",
-                         .what = "verification found damaged backups",
+                         .what = "backups are damaged or missing",
                          .danger = "they cannot be restored completely",
                          .cure = "check the remote's storage, then upload everything again: cairn backup create"});
   standbys.raise(alarms, {.code = "standby_failed",

@@ -5,7 +5,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "backup/repository/layout.h"
 #include "file/codec.h"
+#include "remote/settings.h"
 
 namespace cairn::backup {
 namespace {
@@ -94,7 +96,7 @@ class ManagerRecordFields {
   }
   void one(CopyRecord& r) {
     all(r.remote_id, r.source, r.chain, r.base_snapshot, r.backup, r.url, r.snapshot_unix_ns, r.verified_unix_ns,
-        r.pruned_unix_ns, r.prune_pending, r.damaged, r.distrust_pending, r.last_error);
+        r.pruned_unix_ns, r.prune_pending, r.damaged, r.distrust_pending, r.last_error, r.suspect_sequence);
   }
 
   Codec& codec_;
@@ -102,6 +104,19 @@ class ManagerRecordFields {
 };
 
 }  // namespace
+
+bool CopyRecord::has_backup_at(const std::string& remote_url) const {
+  if (backup.empty()) return false;
+  if (url == remote_url) return true;
+  const auto before = remote::parse_url(url);
+  const auto now = remote::parse_url(remote_url);
+  return before && now && *before == *now;
+}
+
+uint64_t CopyRecord::sequence_of(const std::string& id) const {
+  const auto parsed = repo::BackupId::parse(id);
+  return parsed && parsed->chain == chain ? parsed->sequence : 0;
+}
 
 std::string CopyRecord::suffix() const {
   return fmt::format("{}/{}/{}", remote_id.to_string(), std::to_underlying(source.kind), source.id.to_string());

@@ -68,6 +68,10 @@ struct CopyRecord {
   std::string key() const { return kPrefix + suffix(); }
   std::string chain_key() const { return "O/chain/" + suffix(); }
   std::string suffix() const;
+  // With another URL, the remote may be another bucket.
+  bool has_backup_at(const std::string& remote_url) const;
+  // 0 for a backup of another chain.
+  uint64_t sequence_of(const std::string& id) const;
 
   Id128 remote_id{};
   Source source{};  // without labels
@@ -82,6 +86,7 @@ struct CopyRecord {
   bool damaged = false;
   bool distrust_pending = false;  // the chain has not been told of the damage
   std::string last_error{};
+  uint64_t suspect_sequence = 0;  // the chain's backups up to this one may be damaged; later ones reuse nothing
 };
 
 // For the three records and JobRequest.

@@ -6,10 +6,12 @@
 //              standby ───────────────────────────┘
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "backup/jobs/job_run.h"
+#include "base/log.h"
 #include "reactor/deadline.h"
 
 namespace cairn::backup {
@@ -17,6 +19,21 @@ namespace {
 
 // A promotion looks for a last backup, but must also work when the remote is gone.
 constexpr Duration kPromotionPollTimeout = seconds(10);
+
+std::pair<int64_t, int64_t> backup_times(const BackupInfo& info) {
+  return {info.snapshot.created_unix_ns, info.completed_unix_ns};
+}
+
+// A chain's last backup may be of an old snapshot. One that completed before a snapshot cannot have a newer one.
+Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo head) {
+  for (size_t count = 2;; count *= 4) {
+    CO_TRY(const BackupListing listing, co_await repository.list(head.chain, count));
+    if (listing.backups.empty()) co_return head;
+    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &backup_times);
+    if (listing.backups.size() < count || listing.backups.front().completed_unix_ns <= newest.snapshot.created_unix_ns)
+      co_return newest;
+  }
+}
 
 class RestoreJob {
  public:
@@ -38,6 +55,11 @@ class RestoreJob {
     auto published = co_await driver->publish(request_.target, work);
     if (published) job_.staged = false;
     if (published.code() == Errc::condition_failed || published.code() == Errc::already_exists) job_.publishing = false;
+    // The copy is unusable, so the next attempt must fill it again. A standby checks its copy by itself.
+    if (published.code() == Errc::condition_failed && !request_.standby) {
+      job_.applied.clear();
+      job_.items.clear();
+    }
     co_return published;
   }
 
@@ -47,7 +69,8 @@ class RestoreJob {
     for (;;) {
       const bool last_round = job_.promoting;
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
-      const Result<void> updated = co_await update(last_round);
+      Result<void> updated = co_await update(last_round);
+      if (updated) updated = check_not_replaced();
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       if (last_round) {
         if (!updated) report("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
@@ -68,7 +91,24 @@ class RestoreJob {
     co_return Result<void>();
   }
 
+  Result<void> check_not_replaced() const {
+    if (namesake_.snapshot.created_unix_ns <= job_.applied_snapshot_unix_ns) return {};
+    return Error(Errc::condition_failed, fmt::format("{} was replaced by another of that name, and this copy is of the "
+                                                     "old one; for the new one, restore backup {}",
+                                                     source_title(namesake_.source), namesake_.id));
+  }
+
+  Task<Result<void>> start_over_if_lost() {
+    CO_TRY(Driver* const driver, state_.driver(job_.source.kind));
+    // If the pool cannot tell now, the next poll or publish() does.
+    const Result<bool> lost = co_await driver->has_lost_copy(request_.target, run_.work());
+    if (!lost || !*lost) co_return Result<void>();
+    LOG(warn, "standby {} may have lost data, and is restored again", request_.target.name);
+    co_return co_await start_over(job_.applied, true);
+  }
+
   Task<Result<void>> update(bool last_round) {
+    if (job_.applying.empty()) CO_TRY(co_await start_over_if_lost());
     Result<void> resumed;
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying);
     // Only a backup that has become unreadable is abandoned for another one.
@@ -92,15 +132,20 @@ class RestoreJob {
       if (!listing.unreadable.empty() && job_.applied.starts_with(chain)) {
         co_return Error(Errc::corrupt, listing.unreadable.front());
       }
-      for (const BackupInfo& info : listing.backups) {
-        const std::pair info_time(info.snapshot.created_unix_ns, info.completed_unix_ns);
-        if (info.cluster != job_.cluster || info.source.kind != job_.source.kind || info.source.id != job_.source.id) {
-          other_chains_.insert(chain);
-        } else if (info_time > newest_time) {
-          newest = info.id;
-          newest_time = info_time;
-        }
+      if (listing.backups.empty()) continue;
+      const BackupInfo& head = listing.backups.back();
+      const bool same_kind = head.cluster == job_.cluster && head.source.kind == job_.source.kind;
+      if (!same_kind || head.source.id != job_.source.id) {
+        other_chains_.insert(chain);
+        if (same_kind && head.source.name == job_.source.name &&
+            head.snapshot.created_unix_ns > namesake_.snapshot.created_unix_ns)
+          namesake_ = head;
+        continue;
       }
+      CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head));
+      if (backup_times(info) <= newest_time) continue;
+      newest = info.id;
+      newest_time = backup_times(info);
     }
     co_return newest;
   }
@@ -108,7 +153,9 @@ class RestoreJob {
   Task<Result<void>> apply(std::string id) {
     CO_TRY(const auto slot, co_await run_.begin());
     CO_TRY(const auto repository, co_await run_.connect(run_.token()));
-    CO_TRY(OpenBackup backup, co_await repository->open_backup(id));
+    auto opened = co_await repository->open_backup(id);
+    if (!opened) co_return co_await record_backup_check(run_, id, opened.error());
+    OpenBackup& backup = *opened;
     CO_TRY(check(backup.info));
     CO_TRY(Driver* const driver, state_.driver(backup.info.source.kind));
     if (job_.applying != id) {
@@ -128,6 +175,7 @@ class RestoreJob {
                                              run_.work());
     // The damage may be in the previous backup.
     if (restored.code() == Errc::corrupt && previous) CO_TRY(co_await start_over(id, true));
+    if (restored.code() == Errc::corrupt && !previous) co_return co_await record_backup_check(run_, id, restored);
     if (!restored) co_return restored;
 
     job_.applied = std::exchange(job_.applying, "");
@@ -178,6 +226,7 @@ class RestoreJob {
   JobRecord& job_;
   const RestoreRequest request_;
   std::set<std::string> other_chains_;  // of other sources
+  BackupInfo namesake_;                 // the newest backup seen of another source with this one's name
 };
 
 ClusterRestorer::Run cluster_restore_run(JobRun& run, Repository* repository, StateCell* checkpoint) {
@@ -206,9 +255,16 @@ Task<Result<void>> run_job(JobRun& run, ClusterRestoreRequest request) {
   run.job.staged = !request.dry_run;
   CO_TRY(co_await run.save());
   FencedCell checkpoint(run.state.store, run.job.checkpoint_key());
-  CO_TRY(co_await run.state.restorer->restore(cluster_restore_run(run, repository.get(), &checkpoint)));
-  run.job.staged = false;
-  co_return Result<void>();
+  auto restored = co_await run.state.restorer->restore(cluster_restore_run(run, repository.get(), &checkpoint));
+  if (restored) run.job.staged = false;
+  if (restored.code() != Errc::corrupt) co_return restored;
+  // The report does not say which of the failures are damage. A verification adds to it.
+  const std::vector<JobItem> items = run.job.items;
+  for (const JobItem& item : items) {
+    if (item.state == "failed" && run.state.find_copy(run.remote.id, item.backup) != nullptr)
+      (void)co_await verify_for_job(run, *repository, item.backup);
+  }
+  co_return restored;
 }
 
 Task<Result<void>> discard_restore_job(JobRun& run) {

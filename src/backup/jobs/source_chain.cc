@@ -64,6 +64,7 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
     // One cause of a new chain is that the remote has lost the old one.
     if ((co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found) set_newest({});
   }
+  if (copy_.chain != chain_->id()) copy_.suspect_sequence = 0;
   copy_.chain = chain_->id();
   copy_.base_snapshot = chain_->head() ? chain_->head()->snapshot.name : "";
   CO_TRY(co_await state_.store.save(copy_));
@@ -88,7 +89,7 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
     CO_TRY(info, co_await upload(info, full));
   }
   const bool has_newer =
-      !copy_.damaged && copy_.backup.starts_with(info.chain) && copy_.url == run_.remote.settings.url &&
+      !copy_.damaged && copy_.backup.starts_with(info.chain) && copy_.has_backup_at(run_.remote.settings.url) &&
       copy_.snapshot_unix_ns > info.snapshot.created_unix_ns && copy_.snapshot_unix_ns <= state_.now_unix_ns();
   if (!has_newer) set_newest(info);
   copy_.chain = info.chain;
@@ -107,7 +108,9 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
 Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
   CO_TRY(Driver* const driver, state_.driver(info.source.kind));
   if (copy_.distrust_pending) {
+    const uint64_t last = std::max(chain_->head() ? chain_->head()->sequence : 0, copy_.sequence_of(copy_.backup));
     CO_TRY(co_await chain_->distrust());
+    copy_.suspect_sequence = std::max(copy_.suspect_sequence, last);
     copy_.distrust_pending = false;
     CO_TRY(co_await state_.store.save(copy_));
   }
@@ -168,18 +171,25 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
   }
   // The replacement is recorded first, so that no failure leaves a removed backup on record as the off-site copy.
   const CopyRecord before = copy_;
+  bool marked_damaged = false;
   if (copy_.backup == backup) {
     CO_TRY(const BackupListing listing, co_await repository_.list(copy_.chain, 0));
     set_newest({});
+    bool suspect = false;
     for (const BackupInfo& info : listing.backups) {
-      if (info.id != backup && info.snapshot.created_unix_ns >= copy_.snapshot_unix_ns) set_newest(info);
+      if (info.id == backup || info.snapshot.created_unix_ns < copy_.snapshot_unix_ns) continue;
+      set_newest(info);
+      suspect = info.sequence <= copy_.suspect_sequence;
     }
+    marked_damaged = suspect && !copy_.damaged;
+    if (suspect) copy_.damaged = copy_.distrust_pending = true;
   }
   copy_.prune_pending = true;
   CO_TRY(co_await state_.store.save(copy_));
   auto removed = co_await chain_->remove({backup});
   if (removed.code() == Errc::condition_failed || removed.code() == Errc::invalid_argument) {
     copy_.backup = before.backup;
+    if (marked_damaged) copy_.damaged = false;
     copy_.snapshot_unix_ns = before.snapshot_unix_ns;
     CO_TRY(co_await state_.store.save(copy_));
   }

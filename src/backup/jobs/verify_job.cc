@@ -46,8 +46,15 @@ Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::stri
                              .state = "failed",
                              .message = job_error_text(result.error())});
   }
+  co_return co_await record_backup_check(run, std::move(backup), std::move(result));
+}
+
+Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<void> result) {
   CopyRecord* copy = run.state.find_copy(run.remote.id, backup);
   if (copy == nullptr || run.job.request.as_of_unix_ns != 0) co_return result;
+  // The newest backup shares nothing with those from before the last known damage.
+  if (copy->sequence_of(backup) <= copy->suspect_sequence && copy->suspect_sequence < copy->sequence_of(copy->backup))
+    co_return result;
   const bool is_newest = copy->backup == backup;
   if (result.code() == Errc::corrupt || (is_newest && result.code() == Errc::not_found)) {
     // Later backups may share the damaged packs.
@@ -57,6 +64,7 @@ Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::stri
     if (std::exchange(copy->damaged, false)) copy->last_error.clear();
     copy->verified_unix_ns = run.state.now_unix_ns();
   }
+  run.state.protection_changed = true;
   CO_TRY(co_await run.state.store.save(*copy));
   co_return result;
 }

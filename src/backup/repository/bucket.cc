@@ -1,9 +1,20 @@
 #include "backup/repository/bucket.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 namespace cairn::backup::repo {
+namespace {
+
+// The range is past the end, or the version needs an SSE-C key. Other refusals say nothing about the content.
+bool refusal_proves_wrong_content(const Error& error) {
+  const auto signs = {"HTTP 416", "range starts beyond", "stored using a form of Server Side Encryption", "customer"};
+  return std::ranges::any_of(signs, [&](const char* sign) { return error.message().contains(sign); });
+}
+
+}  // namespace
 
 const remote::ListEntry* StoredObject::original() const {
   const auto found =
@@ -99,6 +110,19 @@ Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
   co_return std::move(page);
 }
 
+Task<Result<void>> Bucket::check_not_hidden(std::string prefix) {
+  for (size_t end = prefix.find('/'); end != std::string::npos; end = prefix.find('/', end + 1)) {
+    const std::string name = prefix.substr(0, end);
+    const auto got = co_await get(name, {.max_bytes = kKiB});
+    if (!got && got.code() != Errc::too_large) continue;
+    co_return Error(Errc::corrupt,
+                    fmt::format("the object {} is not part of a backup, and may hide the backups below it from "
+                                "listings; delete all its versions, or restore backups by their ids",
+                                name));
+  }
+  co_return Result<void>();
+}
+
 Task<Result<StoredObject>> Bucket::find(std::string name) {
   ObjectLister lister(*this, name);
   CO_TRY(auto first, co_await lister.next());
@@ -175,6 +199,7 @@ Task<Result<std::optional<std::string>>> VersionReader::next() {
         if (!version.is_delete_marker) version_ids_.push_back(version.version_id);
       }
     }
+    if (version_ids_.empty() && !refusal_) co_return refusal_.error();
     if (version_ids_.empty()) co_return std::optional<std::string>();
     options_.version_id = std::move(version_ids_.front());
     version_ids_.pop_front();
@@ -182,9 +207,10 @@ Task<Result<std::optional<std::string>>> VersionReader::next() {
     if (got.code() == Errc::not_found) continue;
     found_ = true;
     if (got) co_return std::optional(std::move(got->body));
-    // The range is past the end, or the version needs an SSE-C key.
-    if (got.code() == Errc::invalid_argument || got.code() == Errc::too_large) co_return std::optional(std::string());
-    co_return std::move(got).error();
+    if (got.code() != Errc::invalid_argument && got.code() != Errc::too_large) co_return std::move(got).error();
+    if (got.code() == Errc::too_large || refusal_proves_wrong_content(got.error()))
+      co_return std::optional(std::string());
+    refusal_ = std::move(got).error();
   }
 }
 

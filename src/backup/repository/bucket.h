@@ -49,6 +49,8 @@ class Bucket {
   // Errors: condition_failed. A server without conditional writes replaces the object instead.
   Task<Result<void>> put_if_absent(std::string name, std::string body, remote::PutOptions options);
   Task<Result<remote::ListPage>> list_page(remote::ListOptions options);
+  // For a prefix that looks empty: MinIO lists nothing below the key of an object. Errors: corrupt.
+  Task<Result<void>> check_not_hidden(std::string prefix);
   // Without versions if there is no such object.
   Task<Result<StoredObject>> find(std::string name);
   // Deletes all versions. False: one is still locked.
@@ -104,6 +106,7 @@ class VersionReader {
   std::deque<std::string> version_ids_;
   bool listed_ = false;
   bool found_ = false;
+  Result<void> refusal_;  // returned if no other version satisfies the caller
 };
 
 }  // namespace cairn::backup::repo

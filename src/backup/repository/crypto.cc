@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/hex.h"
+#include "base/typed_text.h"
 
 namespace cairn::backup::repo {
 namespace {
@@ -58,11 +59,8 @@ std::optional<std::string> decrypt(const Sha256& key, uint64_t offset, std::stri
 }  // namespace
 
 Result<MasterKey> MasterKey::parse(std::string_view text) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  while (!text.empty() && kSpace.contains(text.front())) text.remove_prefix(1);
-  while (!text.empty() && kSpace.contains(text.back())) text.remove_suffix(1);
   MasterKey key;
-  if (!from_hex(text, key.bytes_)) {
+  if (!from_hex(trim_blanks(text), key.bytes_)) {
     return Error(Errc::invalid_argument,
                  "a backup key has 64 hexadecimal digits; use the key file that `cairn remote create` wrote");
   }

@@ -118,6 +118,10 @@ Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size
   CO_TRY(const History history, co_await list_history(bucket, chain));
   const size_t limit = newest == 0 ? history.size() : newest;
   BackupListing listing;
+  if (history.empty()) {
+    const Result<void> visible = co_await bucket.check_not_hidden(backups_prefix(chain));
+    if (!visible) listing.unreadable.push_back(visible.error().message());
+  }
   for (auto next = history.rbegin(); next != history.rend() && listing.backups.size() < limit;) {
     std::vector<uint64_t> batch;
     for (; next != history.rend() && listing.backups.size() + batch.size() < limit; ++next) {

@@ -71,6 +71,7 @@ class BucketRepository final : public Repository {
       }
       options.cursor = std::move(page.cursor);
     } while (!options.cursor.empty());
+    if (chains.empty()) CO_TRY(co_await bucket_.check_not_hidden(kChainsPrefix));
     co_return std::vector(chains.begin(), chains.end());
   }
 

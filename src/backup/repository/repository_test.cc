@@ -34,6 +34,7 @@ class BackupRepository : public RepositoryRig {
 
 TEST_F(BackupRepository, OpeningNamesWhatIsWrong) {
   EXPECT_EQ(open_code({.key = " " + std::string(64, 'A') + "\r\n"}), Errc::ok);
+  EXPECT_EQ(open_code({.key = "\ufeff" + std::string(64, 'a')}), Errc::ok);
   EXPECT_EQ(open_code({.key = "abc"}), Errc::invalid_argument);
   EXPECT_EQ(open_code({.key = std::string(64, 'b'), .create = true}), Errc::permission_denied);
   EXPECT_EQ(open_code({.as_of_unix_ns = unix_ns()}), Errc::invalid_argument);

@@ -96,11 +96,12 @@ Task<Result<Job>> Scheduler::run_now(std::string name) {
 std::vector<ScheduleStatus> Scheduler::statuses() const {
   std::vector<ScheduleStatus> all;
   all.reserve(state_.schedules.size());
+  const int64_t now = state_.now_unix_ns();
   for (const auto& [name, record] : state_.schedules) {
     all.push_back({.schedule = record.schedule,
                    .last_run_unix_ns = record.last_run_unix_ns,
                    .last_success_unix_ns = record.last_success_unix_ns,
-                   .next_run_unix_ns = record.schedule.paused ? 0 : next_schedule_slot(record, state_.now_unix_ns()),
+                   .next_run_unix_ns = record.schedule.paused ? 0 : std::max(now, next_schedule_slot(record, now)),
                    .last_error = record.last_error()});
   }
   return all;

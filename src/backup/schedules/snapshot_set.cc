@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 
 #include "backup/schedules/calendar.h"
+#include "base/log.h"
 
 namespace cairn::backup {
 
@@ -35,15 +38,63 @@ Task<void> SnapshotSet::select(Selection selection) {
                           .status = Error(Errc::not_found, "it does not exist; correct the selection")});
     }
   }
+  labels_match_nothing_ = members_.empty() && !selection.labels.empty() && !selection.all;
+  find_groups();
+}
+
+// A restore takes each volume's newest backup, so every job must keep the groups of all schedules together.
+void SnapshotSet::find_groups() {
+  size_t number = 0;
+  for (const auto& [name, record] : state_.schedules) {
+    if (!record.schedule.group) continue;
+    ++number;
+    std::set<size_t> overlapping;
+    for (Member& member : members_) {
+      if (member.source.kind == SourceKind::volume && selects_source(record.schedule.selection, member.source))
+        overlapping.insert(std::exchange(member.group, number));
+    }
+    for (Member& member : members_) {
+      if (member.group != 0 && overlapping.contains(member.group)) member.group = number;
+    }
+  }
+}
+
+// A volume cannot join a group's snapshot that an earlier attempt has taken. It waits for the next run.
+Task<void> SnapshotSet::drop_late_volumes(std::string name, ResourceLabels labels) {
+  std::set<Id128> late;
+  bool taken = false;
+  for (const Member& member : members_) {
+    if (!member.status || member.source.kind != SourceKind::volume) continue;
+    // Without a yield, so that the snapshot cannot appear halfway through.
+    const auto all = co_await state_.drivers.at(SourceKind::volume)->snapshots(member.source, cancel_);
+    if (!all) co_return;
+    const auto found = std::ranges::find(*all, name, &Snapshot::name);
+    if (found == all->end()) {
+      late.insert(member.source.id);
+    } else if (found->labels == labels) {
+      taken = true;
+    }
+  }
+  if (taken) std::erase_if(members_, [&](const Member& member) { return late.contains(member.source.id); });
 }
 
 Task<void> SnapshotSet::take(std::string name, ResourceLabels labels, bool group) {
-  std::vector<Member*> together;
+  if (group) co_await drop_late_volumes(name, labels);
+  std::map<size_t, std::vector<Member*>> groups;
   std::vector<Member*> separate;
   for (Member& member : members_) {
-    if (member.status) (group && member.source.kind == SourceKind::volume ? together : separate).push_back(&member);
+    const size_t number = group && member.source.kind == SourceKind::volume ? 1 : member.group;
+    if (member.status) (number != 0 ? groups[number] : separate).push_back(&member);
   }
-  if (!together.empty()) co_await take_together(together, name, labels);
+  for (const auto& [number, together] : groups) {
+    co_await take_together(together, name, labels);
+    if (group || together.size() == 1 || together[0]->status || cancel_.cancelled()) continue;
+    // This job has not asked for a group, so one broken volume must not leave the others without a backup.
+    LOG(warn, "snapshot {} is taken of each volume separately, because their group has failed: {}", name,
+        together[0]->status.error().to_string());
+    for (Member* member : together) member->status = {};
+    separate.insert(separate.end(), together.begin(), together.end());
+  }
   for (Member* member : separate) co_await take_together({member}, name, labels);
 }
 
@@ -121,6 +172,10 @@ Task<Result<void>> SnapshotSet::prune_source(const Member& member, std::string s
 }
 
 Result<void> SnapshotSet::status() const {
+  if (labels_match_nothing_) {
+    return Error(Errc::not_found,
+                 "no volume or file system has these labels; see cairn volume label and cairn fs label");
+  }
   const auto failed = [](const Member& member) { return !member.status; };
   const auto first = std::ranges::find_if(members_, failed);
   if (first == members_.end()) return {};

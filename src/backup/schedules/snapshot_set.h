@@ -17,6 +17,7 @@ class SnapshotSet {
     Source source{};
     Snapshot snapshot{};
     Result<void> status{};  // later steps skip a member that has failed
+    size_t group = 0;       // the same for volumes that a schedule snapshots together; 0: none
   };
 
   SnapshotSet(ManagerState& state, CancelToken cancel) : state_(state), cancel_(cancel) {}
@@ -35,12 +36,15 @@ class SnapshotSet {
   Result<void> status() const;
 
  private:
+  void find_groups();
+  Task<void> drop_late_volumes(std::string name, ResourceLabels labels);
   Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
   Task<Result<void>> prune_source(const Member& member, std::string schedule);
 
   ManagerState& state_;
   const CancelToken cancel_;
   std::vector<Member> members_;
+  bool labels_match_nothing_ = false;
 };
 
 bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const std::string& value);

@@ -1,6 +1,7 @@
 // TextDriver: sources whose whole content is one short text, for tests of the manager.
 //
-// Fault model: snapshots of one source can fail; captures and restores can be slow; restores can fail halfway.
+// Fault model: snapshots of one source can fail; captures and restores can be slow; restores can fail halfway;
+// staged copies can be lost.
 #pragma once
 
 #include <algorithm>
@@ -37,6 +38,7 @@ struct TextDriver final : Driver {
   Task<Result<std::vector<Snapshot>>> snapshot(std::vector<Source> sources, std::string name, ResourceLabels labels,
                                                CancelToken /*cancel*/) override {
     std::vector<Snapshot> taken;
+    largest_group = std::max(largest_group, sources.size());
     for (const Source& source : sources) {
       Item& item = items.at(source.name);
       if (item.broken) co_return Error(Errc::io_error, "its device has failed");
@@ -74,7 +76,12 @@ struct TextDriver final : Driver {
     staged[work.job] = entries.at(0).data;
     co_return Result<void>();
   }
+  Task<Result<bool>> has_lost_copy(RestoreTarget /*target*/, Work work) override {
+    co_return !staged.contains(work.job);
+  }
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
+    if (loses_copy_at_publish) staged.erase(work.job);
+    if (!staged.contains(work.job) && !items.contains(target.name)) co_return Error(Errc::condition_failed);
     if (const auto copy = staged.extract(work.job)) add(target.name, copy.mapped());
     co_return Result<void>();
   }
@@ -90,6 +97,8 @@ struct TextDriver final : Driver {
   std::map<Id128, std::string> staged;        // by job
   Duration delay;
   Errc restore_error = Errc::ok;
+  bool loses_copy_at_publish = false;
+  size_t largest_group = 0;
 };
 
 }  // namespace cairn::backup

@@ -371,8 +371,10 @@ TEST_F(VolumeBackupTest, AStagedCopyThatLostDataIsRestoredAgain) {
   OpenBackup backup = back_up("a");
   ASSERT_EQ(restore(backup), Errc::ok);
   lose_first_chunk(staged_name());
+  EXPECT_TRUE(call(&Driver::has_lost_copy, target_, work_).value());
   EXPECT_EQ(publish(), Errc::condition_failed);
   ASSERT_EQ(restore(backup), Errc::ok);
+  EXPECT_FALSE(call(&Driver::has_lost_copy, target_, work_).value());
   expect_published(model_);
 }
 

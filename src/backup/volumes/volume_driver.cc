@@ -101,6 +101,15 @@ class VolumeDriver final : public Driver {
     return restore_volume(access(work.cancel), std::move(restore), work);
   }
 
+  Task<Result<bool>> has_lost_copy(RestoreTarget /*target*/, Work work) override {
+    CO_TRY(manager_.known());
+    const std::string job = work.job.to_string();
+    for (const auto& [name, volume] : manager_.catalog().volumes) {
+      if (block::is_staged(volume) && name.contains(job)) co_return manager_.may_have_lost(volume);
+    }
+    co_return !manager_.staged().is_published(work.job);
+  }
+
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
     const VolumeAccess calls = access(work.cancel);
     co_return co_await calls.retry([&](client::CallContext context) {

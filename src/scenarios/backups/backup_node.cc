@@ -51,6 +51,9 @@ class BackupNode::ObservedDriver final : public backup::Driver {
   Task<Result<void>> hold(Source source, std::string holder, std::set<std::string> names, CancelToken cancel) override {
     return real_->hold(std::move(source), std::move(holder), std::move(names), cancel);
   }
+  Task<Result<bool>> has_lost_copy(backup::RestoreTarget target, backup::Work work) override {
+    return real_->has_lost_copy(std::move(target), work);
+  }
   Task<Result<void>> publish(backup::RestoreTarget target, backup::Work work) override {
     return real_->publish(std::move(target), work);
   }

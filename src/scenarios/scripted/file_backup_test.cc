@@ -252,6 +252,7 @@ TEST_F(FileBackupTest, AStandbyAppliesOnlyTheChanges) {
   auto two = back_up("two");
   EXPECT_EQ(progress.read_bytes, 200 * kKiB + 10 + 1) << "one chunk of 'sparse', 'small' and 'new'";
   ASSERT_EQ(restore(two, true, &one), Errc::ok);
+  EXPECT_FALSE(run(&backup::Driver::has_lost_copy, driver.get(), target, work).value());
   EXPECT_EQ(progress.done_bytes, 64 * kKiB + 10 + 1);
   ASSERT_EQ(publish(), Errc::ok);
   EXPECT_TRUE(find("restored").value().config.snapshots.empty());
@@ -328,6 +329,13 @@ TEST_F(FileBackupTest, RestoresIntoADirectory) {
   EXPECT_EQ(publish(), Errc::condition_failed);
   EXPECT_EQ(discard(), Errc::ok);
   EXPECT_EQ(ask({}, file::op::ReadDirectory()).entries.size(), entries);
+  ASSERT_EQ(restore(one), Errc::ok);
+  // As after a loss, the staged files lack the marker of the pool's last one.
+  const file::Node staging = ask({}, file::op::Lookup{std::string(file::kStagedPrefix) + work.job.to_string()}).node;
+  const std::string markers = ask(staging, file::op::ListXattrs()).data;
+  const std::string marker = markers.substr(markers.find("user.cairn."));
+  ask(staging, file::op::SetXattr{marker.substr(0, marker.find('\0'))});
+  EXPECT_EQ(publish(), Errc::condition_failed);
   ASSERT_EQ(restore(one), Errc::ok);
   for (int repeat = 0; repeat < 2; ++repeat) ASSERT_EQ(publish(), Errc::ok);
   EXPECT_EQ(dump(false, ask(directory, file::op::Lookup{"old"}).node), expected);

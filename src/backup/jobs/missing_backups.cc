@@ -1,0 +1,41 @@
+#include "backup/jobs/missing_backups.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace cairn::backup {
+
+Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel) {
+  // Collected first, because the listing may miss a later chain.
+  std::map<std::string, std::string> expected;  // backups, by the key of the copy
+  for (const auto& [key, copy] : state.copies) {
+    if (copy.remote_id == remote.id && !copy.damaged && copy.has_backup_at(remote.settings.url))
+      expected[key] = copy.backup;
+  }
+  if (expected.empty()) co_return Result<void>();
+
+  const auto repository = co_await open_remote_repository(state.context, remote, {.cancel = cancel});
+  Result<std::vector<std::string>> chains;
+  if (repository) {
+    chains = co_await (*repository)->list_chains();
+  } else {
+    chains = repository.error();
+  }
+  if (!chains && chains.code() != Errc::not_found && chains.code() != Errc::corrupt) co_return chains.error();
+
+  for (const auto& [key, backup] : expected) {
+    if (chains && std::ranges::binary_search(*chains, backup.substr(0, backup.find('-')))) continue;
+    const auto found = state.copies.find(key);
+    if (found == state.copies.end() || found->second.backup != backup) continue;
+    CopyRecord& copy = found->second;
+    copy.damaged = true;
+    copy.last_error =
+        chains ? fmt::format("the remote no longer has backup {}", backup) : job_error_text(chains.error());
+    state.protection_changed = true;
+    CO_TRY(co_await state.store.write({FencedStore::put(copy)}));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,11 @@
+// Notices backups that have vanished from their bucket.
+#pragma once
+
+#include "backup/jobs/manager_state.h"
+
+namespace cairn::backup {
+
+// Marks each copy as damaged whose chain the remote no longer lists. It reads no backup.
+Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel);
+
+}  // namespace cairn::backup
