@@ -24,6 +24,11 @@ class GroupCensus {
   bool lacks_members(const BackupInfo& info) const {
     return !info.group.empty() && members_.at(key_of(info)).size() < info.group_size;
   }
+  // Whether the group of `older` is complete, and has a volume that the group of `newer` lacks.
+  bool makes_up_for(const BackupInfo& older, const BackupInfo& newer) const {
+    return lacks_members(newer) && !older.group.empty() && !lacks_members(older) &&
+           !std::ranges::includes(members_.at(key_of(newer)), members_.at(key_of(older)));
+  }
 
  private:
   // A snapshot's name can be reused.
@@ -60,12 +65,16 @@ Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) 
     return Error(Errc::not_found, "the remote has no readable backups; check its URL, and see 'cairn backup list'");
   if (newest.contains(wanted)) return wanted;
   std::string clusters;
-  for (const auto& [id, time] : newest)
-    clusters += fmt::format("{}{} (last backup {})", clusters.empty() ? "" : ", ", id.to_string(), date_text(time));
+  std::vector<Id128> abbreviated;
+  for (const auto& [id, time] : newest) {
+    clusters += fmt::format("{}{} ({}last backup {})", clusters.empty() ? "" : ", ", id.to_string(),
+                            id == own ? "this cluster, " : "", date_text(time));
+    if (id.to_string().substr(0, 8) + std::string(24, '0') == wanted.to_string()) abbreviated.push_back(id);
+  }
+  if (!wanted.is_zero() && abbreviated.size() == 1) return abbreviated.front();
   if (!wanted.is_zero())
     return Error(Errc::not_found,
                  fmt::format("the remote has no backups of cluster {}, only of {}", wanted.to_string(), clusters));
-  if (newest.size() > 1) newest.erase(own);
   if (newest.size() == 1) return newest.begin()->first;
   return Error(Errc::invalid_argument,
                "the remote has backups of several clusters; choose one with --cluster: " + clusters);
@@ -108,12 +117,14 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
   struct Candidates {
     const BackupInfo* newest;
     const BackupInfo* best;
+    bool saw_complete_group = false;
   };
   std::map<SourceKey, Candidates> sources;
   for (const BackupInfo& info : backups) {
     Candidates& source = sources.try_emplace({info.source.kind, info.source.id}, &info, &info).first->second;
-    if (available.lacks_members(*source.best) && !info.group.empty() && !available.lacks_members(info))
-      source.best = &info;
+    if (source.saw_complete_group) continue;
+    source.saw_complete_group = !info.group.empty() && !available.lacks_members(info);
+    if (available.makes_up_for(info, *source.best)) source.best = &info;
   }
   GroupCensus used;
   for (const auto& [key, source] : sources) used.add(*source.best);
@@ -160,6 +171,8 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
                     limits.snapshot_unix_ns == 0 ? "" : " before " + date_text(limits.snapshot_unix_ns)));
   }
   choice.configuration = std::move(configuration.mapped());
+  for (auto& [key, source] : choice.sources)
+    source.newer_than_configuration = source.snapshot_unix_ns > choice.configuration.snapshot_unix_ns;
   co_return choice;
 }
 

@@ -17,15 +17,17 @@ struct ChosenBackup {
   std::string source_name{};
   int64_t snapshot_unix_ns = 0;
   std::string warning{};
+  bool newer_than_configuration = false;
 };
 using ChosenBackups = std::map<SourceKey, ChosenBackup>;
 
-// The newest snapshot of each source. If that belongs to an incomplete group, the newest complete group is preferred.
+// The newest snapshot of each source. If that belongs to an incomplete group, the newest complete group is preferred,
+// provided that it has one of the missing volumes.
 ChosenBackups choose_newest(std::vector<backup::BackupInfo> backups);
 
 // Zero means no limit.
 struct BackupLimits {
-  Id128 cluster{};
+  Id128 cluster{};  // or its first 8 digits, padded with zeros
   int64_t snapshot_unix_ns = 0;
   int64_t completed_unix_ns = 0;
 };

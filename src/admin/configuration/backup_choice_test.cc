@@ -29,6 +29,10 @@ TEST(BackupChoiceTest, ACompleteGroupWinsOverANewerIncompleteOne) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2, 2)}), "a1! b1 ");
 }
 
+TEST(BackupChoiceTest, AnOlderGroupWithoutTheMissingVolumeIsNoBetter) {
+  EXPECT_EQ(chosen_of({volume_backup('a', 1, 1), volume_backup('a', 2, 2)}), "a2! ");
+}
+
 TEST(BackupChoiceTest, AGroupThatIsNotRestoredWholeIsReported) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1), volume_backup('a', 2, 2)}), "a2! ");
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2)}), "a2 b1! ");

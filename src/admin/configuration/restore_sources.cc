@@ -161,10 +161,18 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
       CO_TRY(co_await run.finish({item_kind(kind), name, chosen.id}, outcome));
     }
   }
-  for (const auto& [key, unused] : backups) {
-    run.report.add(
-        {item_kind(key.first), unused.source_name, unused.id},
-        Outcome::skip("it did not exist when the configuration was saved; restore it by its id if you need it"));
+  for (const auto& [key, unlisted] : backups) {
+    const Section section = key.first == SourceKind::volume ? Section::volume : Section::file_system;
+    Result<Outcome> outcome =
+        Outcome::skip("it did not exist when the configuration was saved; restore it by its id if you need it");
+    // A job saves the configuration last, so a new source can have a backup before any configuration lists it.
+    if (unlisted.newer_than_configuration && !run.archive[section].contains(unlisted.source_name)) {
+      SourceRestore source(run, key.first, unlisted.source_name, {.id = key.second});
+      outcome = co_await source.run(unlisted, false);
+      if (outcome && !outcome->skipped)
+        outcome = Outcome{outcome->message + "; it is newer than the configuration, so attach or export it by hand"};
+    }
+    CO_TRY(co_await run.finish({item_kind(key.first), unlisted.source_name, unlisted.id}, outcome));
   }
   co_return Result<void>();
 }

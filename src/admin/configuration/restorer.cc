@@ -46,6 +46,7 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   const std::string date = date_text(choice.configuration.snapshot_unix_ns);
   Result<Archive> archive = co_await open_archive(*run.job.repository, choice.configuration.id);
   if (archive.code() == Errc::corrupt) {
+    run.report.add({"configuration", "configuration", choice.configuration.id}, archive.error());
     co_return Error(Errc::corrupt,
                     fmt::format("backup {} of the configuration is damaged: {}; use an earlier one with --before {}",
                                 choice.configuration.id, archive.error().message(), date));

@@ -223,6 +223,14 @@ TEST_F(ClusterRestoreTest, UsesTheStateAtTheChosenTime) {
   EXPECT_EQ(new_.content("b"), 'b');
 }
 
+TEST_F(ClusterRestoreTest, AVolumeThatIsNewerThanTheConfigurationComesBack) {
+  ASSERT_TRUE(old_.world.create("late", 1 << 20));
+  old_.fill("late", 'l');
+  old_.back_up(*old_.volumes);
+  ASSERT_TRUE(new_.restore());
+  EXPECT_EQ(new_.content("late"), 'l');
+}
+
 TEST_F(ClusterRestoreTest, ANamesakeIsKeptAndInheritsNothing) {
   new_.post("/v1/users", {{"name", "alice"}, {"access_key", "OTHERKEY"}, {"secret_key", std::string(40, 'o')}});
   ASSERT_TRUE(new_.world.run(&block::VolumeManager::create,
@@ -259,7 +267,8 @@ TEST_F(ClusterRestoreTest, AnInterruptedCopyStaysUntilItIsDiscarded) {
 
 TEST_F(ClusterRestoreTest, OneOfSeveralClustersMustBeNamed) {
   new_.back_up();
-  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.restore().code(), Errc::invalid_argument);
+  ASSERT_TRUE(new_.restore({.cluster = Id128{{1}}, .dry_run = true}));
   EXPECT_EQ(new_.state("user", "alice"), "planned");
   TestSite third(3, server_);
   EXPECT_EQ(third.restore().code(), Errc::invalid_argument);

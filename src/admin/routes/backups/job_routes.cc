@@ -102,9 +102,10 @@ JsonTask BackupJobRoutes::restore_cluster(const Call& call) {
   backup::ClusterRestoreRequest request;
   CO_TRY(const std::string cluster, text_member(body, "cluster", kMaxNameBytes));
   if (!cluster.empty()) {
-    const auto id = Id128::parse(cluster);
+    const auto id = Id128::parse(cluster.size() == 8 ? cluster + std::string(24, '0') : cluster);
     if (!id)
-      co_return Error(Errc::invalid_argument, "'cluster' must be 32 hexadecimal digits; see 'cairn backup show'");
+      co_return Error(Errc::invalid_argument,
+                      "'cluster' must be 32 hexadecimal digits, or the first 8; see 'cairn backup list'");
     request.cluster = *id;
   }
   CO_TRY(request.before_unix_ns, unix_ns_member(body, "before_unix_ns"));
