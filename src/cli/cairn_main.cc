@@ -125,6 +125,8 @@ int run(int argc, char** argv) {
   add_file_system_commands(app, chosen, locate);
   add_share_commands(app, chosen);
   add_nlm_commands(*app.get_subcommand("fs"), chosen);
+  add_label_command(*app.get_subcommand("volume"), chosen, "volumes");
+  add_label_command(*app.get_subcommand("fs"), chosen, "file-systems");
   add_address_commands(app, chosen);
   add_remote_commands(app, chosen);
   add_schedule_commands(app, chosen);

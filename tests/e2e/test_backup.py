@@ -164,6 +164,23 @@ class Backups(suite.NodeTest):
         eventually(lambda: self.api.call("DELETE", f"/v1/remotes/{self.name}").status == 200, "the remote is unused")
         self.assertEqual(len(self.listed("--volume", "db", *self.offline)), 1)
 
+    def test_labels_select_what_is_backed_up(self):
+        self.new_volume("tagged")
+        self.cairn("fs", "create", "tagged")
+        for kind in ("volume", "fs"):
+            self.assertEqual(self.cairn(kind, "label", "tagged"), "no labels\n")
+            self.assertEqual(self.cairn(kind, "label", "tagged", "tier=gold", "x=y"), "tier=gold\nx=y\n")
+            self.assertEqual(self.cairn(kind, "label", "tagged", "--remove", "x"), "tier=gold\n")
+        self.assertEqual(len(self.json("backup", "create", "--label", "tier=gold", *self.remote)["backups"]), 3)
+        self.assertIn("volume label", self.cairn("backup", "create", "--label", "x=y", *self.remote, code=4))
+        cluster = self.json("backup", "list", *self.remote)["backups"][0]["cluster"]
+        self.cairn("backup", "restore", "--all", "--dry-run", "--cluster", cluster[:8], *self.remote)
+
+    def test_a_remote_that_looks_empty_says_why(self):
+        self.assertIn("had no backups", self.cairn("remote", "create", "typo", self.url + "/typo", *self.offline[2:]))
+        self.s3.put(self.bucket, "cairn-backup/chains", b"stray")
+        self.assertIn("may hide", self.cairn("backup", "list", *self.remote, code=1))
+
     @full_only
     def test_damage_is_named_and_leaves_no_partial_file(self):
         self.new_volume("harmed")
@@ -201,6 +218,7 @@ class Backups(suite.NodeTest):
                             ("backup list --remote r --as-of yesterday", "2027-03-01"),
                             ("backup prune --remote r --foreign-chain x", "--yes"),
                             ("schedule create s --every 24 --all", "add a unit"),
+                            ("schedule create s --every 1M --all", "30d"),
                             ("schedule create s --every 1h --remote r", "--volume"),
                             ("schedule create s --every 1h --label a", "NAME=VALUE")):
             self.assertIn(cure, self.cairn(*words.split(), code=2))

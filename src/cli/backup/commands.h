@@ -13,6 +13,8 @@ using Printed = std::expected<std::string, Failure>;
 void add_remote_commands(CLI::App& app, Action& chosen);
 void add_schedule_commands(CLI::App& app, Action& chosen);
 void add_backup_commands(CLI::App& app, Action& chosen);
+// `collection` is as in the admin API's paths.
+void add_label_command(CLI::App& parent, Action& chosen, const char* collection);
 // These three are below "backup".
 void add_backup_reading_commands(CLI::App& backup, Action& chosen);
 void add_backup_job_commands(CLI::App& backup, Action& chosen);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/decimal.h"
 #include "base/iso8601.h"
 #include "base/units.h"
 
@@ -17,6 +18,11 @@ Result<uint64_t> parse_whole_seconds(const std::string& text) {
   // "--every 24" would fill a pool with snapshots.
   if (text != "0" && text.find_first_not_of("0123456789. ") == std::string::npos)
     return Error(Errc::invalid_argument, "add a unit, as in 30m, 6h or 1d");
+  if (text.ends_with('M')) return Error(Errc::invalid_argument, "write minutes as in 5m, and a month as 30d");
+  if (text.ends_with('w')) {
+    const auto weeks = parse_decimal(text.substr(0, text.size() - 1));
+    if (weeks && *weeks <= UINT32_MAX) return *weeks * 7 * 86400;
+  }
   TRY(const Duration duration, parse_duration(text));
   if (duration.ns % seconds(1).ns != 0) return Error(Errc::invalid_argument, "give a whole number of seconds");
   return static_cast<uint64_t>(duration.ns / seconds(1).ns);

@@ -85,7 +85,18 @@ Printed post_remote(const Session& session, const std::string& path, json body) 
   const auto file = read_or_create_key_file(key_path);
   if (!file) return std::unexpected(file.error());
   body["key"] = file->key;
+  // A saved key suggests a recovery, in which a mistyped prefix must not pass unnoticed.
+  const bool expects_repository = !file->is_new && body.contains("name");
+  if (expects_repository) body["create"] = false;
   auto answer = session.client.post(path, body);
+  if (expects_repository && !answer && answer.error().code == "not_found") {
+    body.erase("create");
+    answer = session.client.post(path, body);
+    if (answer)
+      fmt::print(stderr,
+                 "cairn: warning: this URL had no backups, so a new repository was started; if you expected some, "
+                 "check the bucket and the prefix\n");
+  }
   if (!answer && file->is_new) {
     const bool removed = leaves_key_unused(answer.error()) && ::unlink(key_path.c_str()) == 0;
     answer.error().message += removed ? fmt::format(" ({} does not exist, so a new key was tried)", key_path)

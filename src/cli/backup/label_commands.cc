@@ -1,0 +1,52 @@
+// volume label and fs label, by which schedules and backups select their sources.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/printable.h"
+#include "cli/backup/fields.h"
+#include "cli/backup/options.h"
+#include "cli/input.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+std::string render_resource_labels(const json& resource, const Style& /*style*/) {
+  const json& labels = part_of(resource, "labels");
+  std::string text;
+  for (const auto& [name, value] : labels.items())
+    text += fmt::format("{}={}\n", printable(name), text_of(labels, name.c_str()));
+  return text.empty() ? "no labels\n" : text;
+}
+
+Printed label_resource(Session& session, const char* collection, json body) {
+  const std::string path = fmt::format("/v1/{}/{}", collection, percent_encode(take_member(body, "name")));
+  json labels = body.value("labels", json::object());
+  for (const json& name : list_of(body, "remove")) {
+    const auto entry = labels.emplace(name.get<std::string>(), nullptr).first;
+    if (!entry->is_null()) return wrong_usage("a label cannot be both set and removed");
+  }
+  for (const auto& [name, value] : labels.items()) {
+    if (!is_utf8_text(name) || (value.is_string() && !is_utf8_text(value.get<std::string>())))
+      return wrong_usage("a label is not text in UTF-8");
+  }
+  if (labels.empty()) return show(session, session.client.get(path), &render_resource_labels);
+  return show(session, session.client.post(path + "/update", json{{"labels", labels}}), &render_resource_labels);
+}
+
+}  // namespace
+
+void add_label_command(CLI::App& parent, Action& chosen, const char* collection) {
+  const BodyOptions options(
+      parent, chosen, "label", "show, set or remove labels, by which schedules select",
+      [collection](Session& session, json body) { return label_resource(session, collection, std::move(body)); });
+  options.add("name", "name", "NAME", "what has the labels")->required();
+  options.add("labels", "labels", "LABEL=VALUE", "set these labels; the others stay", BodyOptions::Type::pairs)
+      ->expected(1, -1)
+      ->allow_extra_args();
+  options.add("--remove", "remove", "LABEL", "remove this label; may be repeated", BodyOptions::Type::list);
+}
+
+}  // namespace cairn::cli
