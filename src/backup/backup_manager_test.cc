@@ -6,6 +6,7 @@
 
 #include "backup/jobs/fenced_store.h"
 #include "backup/jobs/job_run.h"
+#include "backup/repository/layout.h"
 #include "backup/testing/text_driver.h"
 #include "client/testing/memory_client.h"
 #include "control/pools.h"
@@ -345,6 +346,16 @@ TEST_F(BackupManagerTest, AnEmptiedBucketIsNoticedByAJobOrAfterAChangeOfTheRemot
   }
 }
 
+TEST_F(BackupManagerTest, ALostManifestIsNoticed) {
+  back_up();
+  server_.bucket("far").lose(repo::BackupId::parse(back_up())->manifest_name());
+  leader_ = 1;  // a new leader checks at once
+  loop_.run_for(seconds(15));
+  EXPECT_EQ(alarms(), "backup_damaged");
+  back_up();
+  EXPECT_EQ(alarms(), "");
+}
+
 TEST_F(BackupManagerTest, ALostStagedCopyIsFilledAgain) {
   const std::string first = back_up();
   const Id128 standby = wait(submit(RestoreRequest{first, {.name = "spare"}, true})).id;
@@ -387,7 +398,10 @@ TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
   EXPECT_EQ(volumes_.largest_group, 2u);
   EXPECT_EQ(loop_.run([&] { return repository_->open_backup(job.items.at(0).backup); })->info.group_size, 2u);
   db().broken = true;
-  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1).state, "done");
+  const JobItem alone = wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1);
+  ASSERT_EQ(alone.state, "done");
+  EXPECT_TRUE(alone.message.contains("its group"));
+  EXPECT_EQ(loop_.run([&] { return repository_->open_backup(alone.backup); })->info.group_size, 2u);
 }
 
 TEST_F(BackupManagerTest, AScheduleWhoseLabelsMatchNothingFails) {

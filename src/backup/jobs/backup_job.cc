@@ -1,4 +1,5 @@
 // A backup job: snapshots, the upload of each source, the configuration, and the verifications that are due.
+#include <algorithm>
 #include <cstdlib>
 #include <map>
 #include <utility>
@@ -60,7 +61,9 @@ class BackupJob {
       return (request_.group || member.group != 0) && member.status && member.source.kind == SourceKind::volume;
     };
     std::map<int64_t, uint32_t> group_sizes;  // by the snapshot's time
+    std::map<size_t, uint32_t> wanted_sizes;  // by the schedules' group
     for (const Member& member : snapshots_.members()) {
+      if (!request_.group && !member.source.id.is_zero()) ++wanted_sizes[member.group];
       if (in_group(member)) ++group_sizes[member.snapshot.created_unix_ns];
     }
     for (Member& member : snapshots_.members()) {
@@ -69,9 +72,13 @@ class BackupJob {
         continue;
       }
       BackupInfo info;
-      const uint32_t group_size = in_group(member) ? group_sizes.at(member.snapshot.created_unix_ns) : 0;
+      const uint32_t together = in_group(member) ? group_sizes.at(member.snapshot.created_unix_ns) : 0;
+      // Separate snapshots are stored as incomplete groups, so that no restore takes them for consistent.
+      const uint32_t group_size = in_group(member) ? std::max(together, wanted_sizes[member.group]) : 0;
       if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
       co_await upload(member, info);
+      if (member.status && together < group_size)
+        job_.items.back().message = "not all volumes of its group have a snapshot of this instant";
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       if (member.status.code() != Errc::unavailable) continue;
       // If the remote is down, each further source would wait for its own timeout.

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "backup/repository/layout.h"
+
 namespace cairn::backup {
 
 Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel) {
@@ -25,7 +27,12 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   if (!chains && chains.code() != Errc::not_found && chains.code() != Errc::corrupt) co_return chains.error();
 
   for (const auto& [key, backup] : expected) {
-    if (chains && std::ranges::binary_search(*chains, backup.substr(0, backup.find('-')))) continue;
+    CO_TRY(const repo::BackupId id, repo::BackupId::parse(backup));
+    if (chains && std::ranges::binary_search(*chains, id.chain)) {
+      // Packs alone keep a chain listed.
+      CO_TRY(const BackupListing listing, co_await (*repository)->list(id.chain, 1));
+      if (!listing.backups.empty() && listing.backups.back().sequence >= id.sequence) continue;
+    }
     const auto found = state.copies.find(key);
     if (found == state.copies.end() || found->second.backup != backup) continue;
     CopyRecord& copy = found->second;

@@ -5,7 +5,7 @@
 
 namespace cairn::backup {
 
-// Marks each copy as damaged whose chain the remote no longer lists. It reads no backup.
+// Marks each copy as damaged whose chain, as the remote lists it, ends before its backup. It reads no pack.
 Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel);
 
 }  // namespace cairn::backup

@@ -102,8 +102,9 @@ Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions
 
 Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
   const auto list = versioned_ ? &remote::S3Client::list_versions : &remote::S3Client::list;
+  const bool lists_folders = !options.delimiter.empty();  // an object of any date can hide one
   auto page = co_await (*client_.*list)(std::move(options), cancel_);
-  if (page && as_of_unix_ns_ != 0) {
+  if (page && as_of_unix_ns_ != 0 && !lists_folders) {
     std::erase_if(page->entries,
                   [&](const auto& entry) { return entry.modified_unix_s > as_of_unix_ns_ / seconds(1).ns; });
   }
@@ -113,8 +114,18 @@ Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
 Task<Result<void>> Bucket::check_not_hidden(std::string prefix) {
   for (size_t end = prefix.find('/'); end != std::string::npos; end = prefix.find('/', end + 1)) {
     const std::string name = prefix.substr(0, end);
-    const auto got = co_await get(name, {.max_bytes = kKiB});
-    if (!got && got.code() != Errc::too_large) continue;
+    // Unlike a GET, a listing also finds a version that is behind a delete marker or needs an SSE-C key.
+    remote::ListOptions options{.prefix = name, .delimiter = "/"};
+    const auto is_stray = [&](const remote::ListEntry& entry) { return entry.key == name && !entry.is_delete_marker; };
+    bool found = false;
+    do {
+      auto page = co_await list_page(options);
+      if (page.code() == Errc::permission_denied) break;  // a policy may allow only longer prefixes
+      if (!page) co_return std::move(page).error();
+      found = std::ranges::any_of(page->entries, is_stray);
+      options.cursor = std::move(page->cursor);
+    } while (!found && !options.cursor.empty());
+    if (!found) continue;
     co_return Error(Errc::corrupt,
                     fmt::format("the object {} is not part of a backup, and may hide the backups below it from "
                                 "listings; delete all its versions, or restore backups by their ids",

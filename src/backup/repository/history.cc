@@ -120,6 +120,7 @@ Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size
   BackupListing listing;
   if (history.empty()) {
     const Result<void> visible = co_await bucket.check_not_hidden(backups_prefix(chain));
+    if (!visible && visible.code() != Errc::corrupt) co_return visible.error();
     if (!visible) listing.unreadable.push_back(visible.error().message());
   }
   for (auto next = history.rbegin(); next != history.rend() && listing.backups.size() < limit;) {

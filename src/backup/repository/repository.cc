@@ -64,6 +64,8 @@ class BucketRepository final : public Repository {
     remote::ListOptions options{.prefix = kChainsPrefix, .delimiter = "/"};
     do {
       CO_TRY(remote::ListPage page, co_await bucket_.list_page(options));
+      // MinIO lists an object in place of the folder of the same name.
+      for (const remote::ListEntry& entry : page.entries) page.common_prefixes.push_back(entry.key);
       for (std::string_view prefix : page.common_prefixes) {
         if (!prefix.starts_with(options.prefix)) continue;
         prefix.remove_prefix(options.prefix.size());

@@ -74,6 +74,25 @@ TEST_F(BackupRepository, ChainsAreListedAndDeleted) {
   EXPECT_TRUE(restores(kept));
 }
 
+TEST_F(BackupRepository, AnObjectInPlaceOfAFolderIsReported) {
+  bucket_.enable_lock(10);
+  restart();
+  const std::string chain = chain_->id();
+  const auto past = must([&] { return open({.as_of_unix_ns = unix_ns()}); });
+  loop_.advance(seconds(5));
+  for (const std::string& name : {kChainsPrefix + chain, kChainsPrefix + chain + "/backups"}) {
+    ASSERT_TRUE(bucket_.put(name, "stray", {}, server_.now_unix_s()));
+    ASSERT_TRUE(bucket_.remove(name, {}, server_.now_unix_s()));
+    for (Repository* repository : {repository_.get(), past.get()}) {
+      EXPECT_EQ(must([&] { return repository->list_chains(); }), std::vector{chain});
+      EXPECT_EQ(must([&] { return repository->list(chain, 1); }).unreadable.size(), 1U);
+    }
+    bucket_.lose(name);
+  }
+  ASSERT_TRUE(bucket_.put("cairn-backup/chains", "stray", {}, server_.now_unix_s()));
+  EXPECT_EQ(code_of([&] { return past->list_chains(); }), Errc::corrupt);
+}
+
 TEST_F(BackupRepository, VerificationNamesEachPackAndItsKeys) {
   const Content content = random_content(64);  // 16 blocks in each pack
   const BackupInfo info = back_up(content);
