@@ -197,6 +197,15 @@ TEST_F(ReplicationTest, AFailedVersionBlocksNothingAndItsRetryDoesNotBecomeCurre
   EXPECT_EQ(alarms.list().at(0).code, "replication_failed");
 }
 
+TEST_F(ReplicationTest, HealthNamesABucketUntilItIsReplicated) {
+  loop.run_for(seconds(16));
+  EXPECT_EQ(alarms.list().at(0).code, "unreplicated_buckets");
+  EXPECT_TRUE(alarms.list().at(0).what.ends_with(": b"));
+  replicate({{.enabled = true, .existing_objects = true, .named_key_objects = true}});
+  loop.run_for(seconds(16));
+  EXPECT_TRUE(alarms.list().empty());
+}
+
 TEST_F(ReplicationTest, ARequestThatLandsLateIsCorrected) {
   replicate();
   write("k", "1");

@@ -19,6 +19,28 @@ namespace {
 constexpr int64_t kPollsPerReport = 15;
 constexpr Duration kWorryingLag = seconds(900);
 
+void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses, Alarms& alarms) {
+  constexpr size_t kNamed = 3;
+  const std::string code = "unreplicated_buckets";
+  size_t count = 0;
+  std::string names;
+  for (const ReplicationStatus& status : statuses) {
+    const bool is_unreadable = status.remote.empty() && !status.last_error.empty();
+    if (is_unreadable || (status.configured && status.covers_all)) continue;
+    if (++count <= kNamed) names += (count == 1 ? "" : ", ") + status.bucket;
+  }
+  if (count == 0) {
+    alarms.clear(code);
+    return;
+  }
+  if (count > kNamed) names += fmt::format(" and {} more", count - kNamed);
+  alarms.raise(code, {.code = code,
+                      .what = "some buckets have no complete off-site copy: " + printable(names),
+                      .danger = "their objects would be lost with the cluster",
+                      .cure = "see cairn backup status, and replicate them: cairn replication enable",
+                      .unhealthy = false});
+}
+
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(ReplicationContext& context, Replication& replication, LocalGroups local_groups)
@@ -127,6 +149,7 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   context_.metrics.lag_seconds.set(lag_ns / seconds(1).ns);
   Alarms* const alarms = context_.options.alarms;
   if (alarms == nullptr) return;
+  report_unreplicated_buckets(statuses, *alarms);
   const auto warn = [&](const std::string& code, const std::string& what, const std::string& cure) {
     alarms->raise(code, {.code = code,
                          .what = printable(what),
