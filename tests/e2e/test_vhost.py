@@ -207,7 +207,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
 
     def test_a_daemon_on_standby_follows_the_size(self):
         daemon = self.launch("v", "--incoming").wait_ready()
-        disk = self.attach(daemon)
+        disk = self.attach(daemon, starts=False)  # A QEMU that awaits its guest has not started the disk.
         self.cairn("volume", "resize", "v", "32MiB")
         cluster.eventually(lambda: disk.geometry() == (32 * MIB, 512), "the new size", vhost.SECONDS)
         self.cairn("volume", "rename", "v", "w")

@@ -129,7 +129,7 @@ class FrontEnd:
         except ConnectionResetError:
             return True
 
-    def connect(self, plugs_in=False):
+    def connect(self, plugs_in=False, starts=True):
         self.disconnect()
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(SECONDS)
@@ -141,7 +141,7 @@ class FrontEnd:
             self.ask(SET_CHANNEL, fds=[theirs.fileno()])
         if plugs_in:
             self.geometry()
-        return self.start()
+        return self.start() if starts else self
 
     def share_memory(self):
         regions = [struct.pack("<QQQQ", at, end - at, USER + at, at) for at, end in ((0, BORDER), (BORDER, MEMORY))]
@@ -282,10 +282,10 @@ class VhostMixin:
         self.addCleanup(daemon.close)
         return daemon
 
-    def attach(self, daemon):
+    def attach(self, daemon, starts=True):
         disk = FrontEnd(daemon.path)
         self.addCleanup(disk.close)
-        return disk.connect()
+        return disk.connect(starts=starts)
 
     def copy_of(self, source, daemon):
         """What a migration transfers of a stopped guest. It has not connected yet."""
