@@ -118,6 +118,22 @@ TEST_F(ReplicationTest, VersionsArriveInOrderAndOutliveTheirDeletion) {
   EXPECT_EQ(records(keys::kReplicationWork), 0U);
 }
 
+TEST_F(ReplicationTest, AnEmptiedRemoteIsReportedUntilAResync) {
+  const auto reported = [&] {
+    loop.run_for(seconds(245));
+    return std::ranges::any_of(alarms.list(), [](const auto& alarm) { return alarm.code == "replication_missing"; });
+  };
+  replicate();
+  write("k", "1");
+  EXPECT_FALSE(reported());
+  far.lose("k");
+  EXPECT_TRUE(reported());
+  EXPECT_TRUE(status().last_error.contains("resync"));
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_FALSE(reported());
+}
+
 TEST_F(ReplicationTest, TheMatchingRuleWithTheHighestPriorityDecides) {
   write("a/old", "x");
   replicate({{.enabled = true, .priority = 1, .prefix = "a/", .delete_markers = true},

@@ -113,6 +113,7 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
     out.scanned = scan->progress.versions;
     out.last_error = scan->progress.obstacle;
   }
+  bool remote_has_lost = false;
   for (Id128 id = ref.id; !id.is_zero();) {
     for (const std::string_view tag : {keys::kPendingMarks, keys::kFailedMarks})
       CO_TRY(co_await count_marks(keys::space_prefix(tag, id), ref.state->config_revision, &out, context));
@@ -120,9 +121,11 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
            co_await core_.client.kv_get(core_.client.group_of_key(id), keys::space_prefix(keys::kHasReplicas, id),
                                         core_.call(context)));
     if (has_replicas) out.covers_all = false;
+    if (has_replicas && !has_replicas->empty()) remote_has_lost = true;
     CO_TRY(const StoredRange range, co_await read_linked_range(core_, ref.id, id, core_.call(context)));
     id = range.record.range.next;
   }
+  if (remote_has_lost) out.last_error = kRemoteLossError;
   if (out.last_error.empty() && !out.failures.empty()) out.last_error = out.failures.front().error;
   co_return out;
 }

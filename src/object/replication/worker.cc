@@ -11,12 +11,14 @@
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/replication/job_steps.h"
+#include "object/replication/remote_versions.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr int64_t kPollsPerReport = 15;
+constexpr int64_t kPollsPerSample = 225;
 constexpr Duration kWorryingLag = seconds(900);
 
 void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses, Alarms& alarms) {
@@ -26,7 +28,7 @@ void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses,
   std::string names;
   for (const ReplicationStatus& status : statuses) {
     const bool is_unreadable = status.remote.empty() && !status.last_error.empty();
-    if (is_unreadable || (status.configured && status.covers_all)) continue;
+    if (is_unreadable || status.last_error == kRemoteLossError || (status.configured && status.covers_all)) continue;
     if (++count <= kNamed) names += (count == 1 ? "" : ", ") + status.bucket;
   }
   if (count == 0) {
@@ -41,12 +43,48 @@ void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses,
                       .unhealthy = false});
 }
 
+// The next scan erases the record. One that is running may not have reached the sample yet.
+Task<Result<void>> record_remote_loss(Core* core, Id128 bucket) {
+  Commit commit;
+  commit.require_present(Guard::bucket, keys::bucket_state(bucket));
+  commit.require_absent(Guard::record, keys::space_prefix(keys::kReplicationScans, bucket));
+  commit.put(keys::space_prefix(keys::kHasReplicas, bucket), "lost");
+  CO_TRY(co_await commit.run(core->client, core->client.group_of_key(bucket), mem::Purpose::internal,
+                             core->background_call().deadline));
+  co_return Result<void>();
+}
+
+// Looks up one replicated key: the oldest among the first that a rule matches.
+Task<Result<void>> sample_remote(ReplicationContext* context, std::string name) {
+  CO_TRY(const BucketPtr bucket, co_await context->store.find_bucket(name, context->call()));
+  for (const ReplicationRule& rule : bucket->config.replication.rules) {
+    if (!rule.enabled) continue;
+    CO_TRY(ListResult listed, co_await context->store.list_versions(
+                                  name, {.prefix = rule.prefix.value_or(""), .max_keys = 256}, context->call()));
+    std::erase_if(listed.objects, [&](const ObjectInfo& info) {
+      const auto has_tag = [&](const auto& tag) { return std::ranges::count(info.attributes.tags, tag) > 0; };
+      return info.delete_marker || info.replication.state != ReplicationState::completed ||
+             !std::ranges::all_of(rule.tags, has_tag);
+    });
+    if (listed.objects.empty()) continue;
+    const std::string key = std::ranges::min_element(listed.objects, {}, &ObjectInfo::modified_unix_ns)->key;
+    CO_TRY(const ReplicationLink link,
+           co_await context->connect(bucket, bucket->config.replication.remote, context->call()));
+    const Result<RemoteKey> found = co_await list_remote_key(&link, key);
+    if (!found && found.code() != Errc::not_found) co_return found.error();
+    if (found && !found->versions.empty()) break;
+    co_return co_await record_remote_loss(&context->core, bucket->id);
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(ReplicationContext& context, Replication& replication, LocalGroups local_groups)
     : context_(context), core_(context.core), replication_(replication), local_groups_(std::move(local_groups)) {
   core_.background.spawn(&ReplicationWorker::poll, this);
   core_.background.spawn(&ReplicationWorker::watch, this);
+  if (context_.options.alarms != nullptr) core_.background.spawn(&ReplicationWorker::sample_remotes, this);
 }
 
 bool ReplicationWorker::leads(engine::GroupId group) const {
@@ -130,6 +168,23 @@ Task<void> ReplicationWorker::watch() {
   }
 }
 
+// A task of its own, so that an unreachable remote delays no report.
+Task<void> ReplicationWorker::sample_remotes() {
+  remote::Registry registry(core_.client);
+  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerSample),
+                                         context_.call().cancel)) {
+    if (!leads(core_.client.system_group())) continue;
+    const auto remotes = co_await registry.list(core_.background_call());
+    if (!remotes || remotes->empty()) continue;
+    const auto buckets = co_await context_.store.list_buckets(context_.call());
+    if (!buckets) continue;
+    for (const BucketInfo& bucket : *buckets) {
+      // An error proves no loss, and the next round tries again.
+      if (leads(core_.client.system_group())) (void)co_await sample_remote(&context_, bucket.name);
+    }
+  }
+}
+
 void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   uint64_t pending = 0;
   uint64_t failed = 0;
@@ -157,6 +212,13 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
                          .cure = printable(cure),
                          .unhealthy = false});
   };
+  const auto lost = std::ranges::find(statuses, kRemoteLossError, &ReplicationStatus::last_error);
+  if (lost == statuses.end()) {
+    alarms->clear("replication_missing");
+  } else {
+    warn("replication_missing", fmt::format("remote {} has lost versions of bucket {}", lost->remote, lost->bucket),
+         "check the remote's lifecycle rules, then: cairn replication resync " + lost->bucket);
+  }
   if (failing == nullptr) {
     alarms->clear("replication_failed");
   } else {

@@ -4,12 +4,15 @@
 
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "object/placement/groups.h"
 #include "object/replication/mark_queue.h"
 
 namespace cairn::object {
+
+inline constexpr std::string_view kRemoteLossError = "the remote has lost objects; run cairn replication resync";
 
 class ReplicationWorker {
  public:
@@ -23,6 +26,7 @@ class ReplicationWorker {
   Task<Result<void>> run_job(engine::GroupId group, std::string key);
   bool leads(engine::GroupId group) const;
   Task<void> watch();
+  Task<void> sample_remotes();
   void report(const std::vector<ReplicationStatus>& statuses);
 
   ReplicationContext& context_;
