@@ -356,6 +356,20 @@ TEST_F(BackupManagerTest, ALostManifestIsNoticed) {
   EXPECT_EQ(alarms(), "");
 }
 
+TEST_F(BackupManagerTest, LostPacksAndTheLostChainOfAStandbyAreNoticed) {
+  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
+  remote::FakeBucket& bucket = server_.bucket("far");
+  for (const std::string& key : bucket.keys()) {
+    if (key.contains("/packs/")) bucket.lose(key);
+  }
+  leader_ = 1;
+  loop_.run_for(seconds(15));
+  EXPECT_EQ(alarms(), "backup_damaged");
+  for (const std::string& key : bucket.keys(repo::kChainsPrefix)) bucket.lose(key);
+  loop_.run_for(seconds(70));
+  EXPECT_EQ(alarms(), "backup_damaged standby_failed");
+}
+
 TEST_F(BackupManagerTest, ALostStagedCopyIsFilledAgain) {
   const std::string first = back_up();
   const Id128 standby = wait(submit(RestoreRequest{first, {.name = "spare"}, true})).id;

@@ -58,7 +58,10 @@ Task<void> ManagerTerm::check_remotes(std::vector<remote::Remote> remotes) {
   checking_ = true;
   bool failed = false;
   for (const remote::Remote& remote : remotes) {
-    if (!co_await find_missing_backups(state, remote, state.store.token())) failed = true;
+    const bool packs = state.loop.now() >= next_pack_checks_[remote.id];
+    const auto checked = co_await find_missing_backups(state, remote, packs, state.store.token());
+    if (!checked) failed = true;
+    if (packs) next_pack_checks_[remote.id] = state.loop.now() + seconds(checked ? 86400 : 3600);
   }
   checked_remotes_ = remotes;
   next_check_ = state.loop.now() + seconds(failed ? 300 : 3600);

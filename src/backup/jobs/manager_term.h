@@ -2,6 +2,7 @@
 // except through the system group.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -47,6 +48,7 @@ class ManagerTerm {
   bool checking_ = false;
   std::vector<remote::Remote> checked_remotes_;
   Time next_check_;
+  std::map<Id128, Time> next_pack_checks_;  // by remote
 };
 
 }  // namespace cairn::backup

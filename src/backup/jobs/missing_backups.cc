@@ -5,10 +5,11 @@
 #include <algorithm>
 
 #include "backup/repository/layout.h"
+#include "backup/repository/verifier.h"
 
 namespace cairn::backup {
 
-Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel) {
+Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, bool packs, CancelToken cancel) {
   // Collected first, because the listing may miss a later chain.
   std::map<std::string, std::string> expected;  // backups, by the key of the copy
   for (const auto& [key, copy] : state.copies) {
@@ -26,12 +27,21 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   }
   if (!chains && chains.code() != Errc::not_found && chains.code() != Errc::corrupt) co_return chains.error();
 
+  Result<void> status;
   for (const auto& [key, backup] : expected) {
     CO_TRY(const repo::BackupId id, repo::BackupId::parse(backup));
+    Result<void> complete;
     if (chains && std::ranges::binary_search(*chains, id.chain)) {
       // Packs alone keep a chain listed.
       CO_TRY(const BackupListing listing, co_await (*repository)->list(id.chain, 1));
-      if (!listing.backups.empty() && listing.backups.back().sequence >= id.sequence) continue;
+      if (!listing.backups.empty() && listing.backups.back().sequence >= id.sequence) {
+        if (packs) complete = co_await repo::check_backup_packs(**repository, id);
+        if (complete) continue;
+        if (complete.code() != Errc::corrupt && complete.code() != Errc::not_found) {
+          status = complete;
+          continue;
+        }
+      }
     }
     const auto found = state.copies.find(key);
     if (found == state.copies.end() || found->second.backup != backup) continue;
@@ -39,10 +49,14 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
     copy.damaged = true;
     copy.last_error =
         chains ? fmt::format("the remote no longer has backup {}", backup) : job_error_text(chains.error());
+    if (complete.code() == Errc::corrupt) {
+      copy.distrust_pending = true;
+      copy.last_error = job_error_text(complete.error());
+    }
     state.protection_changed = true;
     CO_TRY(co_await state.store.write({FencedStore::put(copy)}));
   }
-  co_return Result<void>();
+  co_return status;
 }
 
 }  // namespace cairn::backup

@@ -5,7 +5,8 @@
 
 namespace cairn::backup {
 
-// Marks each copy as damaged whose chain, as the remote lists it, ends before its backup. It reads no pack.
-Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, CancelToken cancel);
+// Marks each copy as damaged whose chain, as the remote lists it, ends before its backup. With `packs`, also each whose
+// backup lacks a pack.
+Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, bool packs, CancelToken cancel);
 
 }  // namespace cairn::backup

@@ -125,6 +125,7 @@ class RestoreJob {
     CO_TRY(const auto repository, co_await run_.connect(cancel));
     CO_TRY(const auto chains, co_await repository->list_chains());
     std::string newest = job_.applied;
+    bool has_backup = false;
     std::pair newest_time(job_.applied_snapshot_unix_ns, job_.applied_completed_unix_ns);
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain)) continue;
@@ -142,11 +143,14 @@ class RestoreJob {
           namesake_ = head;
         continue;
       }
+      has_backup = true;
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head));
       if (backup_times(info) <= newest_time) continue;
       newest = info.id;
       newest_time = backup_times(info);
     }
+    if (!has_backup)
+      co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
     co_return newest;
   }
 

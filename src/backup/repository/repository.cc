@@ -7,6 +7,7 @@
 
 #include "backup/repository/fenced_chain.h"
 #include "backup/repository/history.h"
+#include "backup/repository/pack_table.h"
 #include "backup/repository/pruner.h"
 #include "backup/repository/verifier.h"
 #include "backup/tree/stored_tree.h"
@@ -100,6 +101,12 @@ class BucketRepository final : public Repository {
 
   Task<Result<void>> delete_chain(std::string chain) override { return delete_whole_chain(bucket_, std::move(chain)); }
 
+  Task<Result<void>> check_packs_of(BackupId id) {
+    CO_TRY(const Manifest manifest, co_await read_backup(bucket_, id));
+    PackReader reader(bucket_, id.chain);
+    co_return co_await check_packs(reader, manifest.trees.table, 0);
+  }
+
  private:
   std::string descriptor() const {
     return fmt::format("{}{}\n{}\n", kDescriptorMagic, kRepositoryVersion, bucket_.key().check());
@@ -146,6 +153,12 @@ class BucketRepository final : public Repository {
 };
 
 }  // namespace
+
+Task<Result<void>> check_backup_packs(Repository& repository, BackupId id) {
+  // Repository::open() makes no other kind.
+  return static_cast<BucketRepository&>(repository).check_packs_of(std::move(id));
+}
+
 }  // namespace cairn::backup::repo
 
 namespace cairn::backup {
