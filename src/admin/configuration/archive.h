@@ -28,6 +28,7 @@ enum class Section : char {
   user = 'u',
   volume = 'v',
   webhook = 'w',
+  offsite_copy = 'x',
 };
 
 // By name.

@@ -15,6 +15,9 @@ namespace {
 using backup::BackupInfo;
 using Listings = std::map<std::string, backup::BackupListing>;  // by chain
 
+// More than one interrupted run of a daily schedule costs.
+constexpr Duration kMaxGroupFallback = seconds(int64_t{36} * 3600);
+
 // Which groups have all their members in a set of backups.
 class GroupCensus {
  public:
@@ -132,6 +135,9 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
   for (const auto& [key, source] : sources) {
     const BackupInfo& best = *source.best;
     chosen[key] = {best.id, best.source.name, best.snapshot.created_unix_ns};
+    chosen[key].chain = best.chain;
+    if (source.newest->snapshot.created_unix_ns - best.snapshot.created_unix_ns > kMaxGroupFallback.ns)
+      chosen[key].much_newer = source.newest->id;
     if (used.lacks_members(best)) {
       chosen[key].warning = fmt::format("not all volumes of group '{}' are restored to this instant", best.group);
     } else if (source.best != source.newest) {

@@ -18,6 +18,8 @@ struct ChosenBackup {
   int64_t snapshot_unix_ns = 0;
   std::string warning{};
   bool newer_than_configuration = false;
+  std::string chain{};
+  std::string much_newer{};  // a backup that was passed over, because its group is incomplete
 };
 using ChosenBackups = std::map<SourceKey, ChosenBackup>;
 

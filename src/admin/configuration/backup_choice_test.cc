@@ -29,6 +29,14 @@ TEST(BackupChoiceTest, ACompleteGroupWinsOverANewerIncompleteOne) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2, 2)}), "a1! b1 ");
 }
 
+TEST(BackupChoiceTest, AFallbackOfDaysIsFlagged) {
+  for (const int64_t days : {1, 2}) {
+    const auto newer = volume_backup('a', seconds(days * 86400).ns, 2);
+    const auto chosen = choose_newest({volume_backup('a', 1, 2), volume_backup('b', 1, 2), newer});
+    EXPECT_EQ(chosen.begin()->second.much_newer, days == 1 ? "" : newer.id);
+  }
+}
+
 TEST(BackupChoiceTest, AnOlderGroupWithoutTheMissingVolumeIsNoBetter) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 1), volume_backup('a', 2, 2)}), "a2! ");
 }

@@ -10,6 +10,7 @@
 #include "admin/configuration/backup_settings.h"
 #include "admin/configuration/records.h"
 #include "backup/backup_manager.h"
+#include "backup/jobs/records.h"
 #include "base/log.h"
 #include "block/edit_steps.h"
 #include "client/outages.h"
@@ -42,6 +43,7 @@ class Capture {
     for (const remote::Remote& one : remotes)
       archive_[Section::remote][one.settings.name] =
           encode_saved(SavedRemote{one.settings, one.sealing_key, one.created_unix_s});
+    CO_TRY(co_await save_copies(remotes));
     for (auto accounts = kAccountSections.rbegin(); accounts != kAccountSections.rend(); ++accounts) {
       CO_TRY(archive_[accounts->section], co_await scan(accounts->prefix));
     }
@@ -141,6 +143,26 @@ class Capture {
       for (const auto& [name, value] : status.schedule.selection.labels) saved.labels.push_back({name, value});
       archive_[Section::schedule][status.schedule.name] = encode_saved(saved);
     }
+    co_return Result<void>();
+  }
+
+  // A restore may know the remote by another name and URL, so the chain of the configuration identifies it.
+  Task<Result<void>> save_copies(const std::vector<remote::Remote>& remotes) {
+    CO_TRY(const Records records, co_await scan(backup::CopyRecord::kPrefix));
+    std::map<Id128, std::string> chains;  // by remote
+    std::vector<backup::CopyRecord> copies;
+    for (const auto& [key, bytes] : records) {
+      backup::CopyRecord copy;
+      if (!backup::decode_manager_record(bytes, copy)) co_return Error(Errc::corrupt, "a backup record is corrupt");
+      const auto at = std::ranges::find(remotes, copy.remote_id, &remote::Remote::id);
+      if (copy.source.kind == backup::SourceKind::configuration) {
+        chains[copy.remote_id] = copy.chain;
+      } else if (at != remotes.end() && copy.has_backup_at(at->settings.url)) {
+        copies.push_back(std::move(copy));
+      }
+    }
+    for (const backup::CopyRecord& copy : copies)
+      archive_[Section::offsite_copy][chains[copy.remote_id] + "/" + copy.source.id.to_string()] = copy.chain;
     co_return Result<void>();
   }
 

@@ -50,6 +50,7 @@ class RestoreRun {
   Report report;
   Checkpoint checkpoint;
   Archive archive;
+  std::string archive_chain;
   std::set<std::string> missing_users;   // saved users that are absent here, or whose name another user has
   std::map<SourceKey, Id128> local_ids;  // of the saved sources that are here; zero if only planned
   std::vector<BucketPull> pulls;

@@ -84,7 +84,7 @@ class SourceRestore {
     CO_TRY(const auto restored_by, co_await find_local());
     if (restored_by) co_return *restored_by == job_.to_string() ? done : Outcome::exists();
     if (run_.job.request.configuration_only) co_return Outcome::skip("only the configuration is restored");
-    if (chosen.id.empty()) co_return Outcome::skip("it has no backup on this remote");
+    if (chosen.id.empty()) co_return without_backup();
     if (postpones) co_return Error(Errc::unavailable, "not tried, because the previous ones have failed");
     if (run_.is_dry()) {
       run_.local_ids[key_] = {};
@@ -103,6 +103,14 @@ class SourceRestore {
   }
 
  private:
+  Result<Outcome> without_backup() {
+    if (!run_.archive[Section::offsite_copy].contains(run_.archive_chain + "/" + key_.second.to_string()))
+      return Outcome::skip("it has no backup on this remote");
+    return Error(Errc::not_found,
+                 "the remote no longer has the backup that it had when the configuration was saved; see 'cairn backup "
+                 "list', or use another remote");
+  }
+
   // Adds to `local_ids`. Returns the job that has restored what has the name, or "". None: the name is free.
   Task<Result<std::optional<std::string>>> find_local() {
     const Services& services = run_.services;
@@ -159,6 +167,12 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
       const Result<Outcome> outcome = co_await source.run(chosen, failures >= kMaxTransientFailures);
       failures = is_transient(outcome.code()) ? failures + 1 : 0;
       CO_TRY(co_await run.finish({item_kind(kind), name, chosen.id}, outcome));
+      if (!outcome || outcome->skipped || chosen.much_newer.empty()) continue;
+      run.report.add(
+          {"backup", chosen.much_newer},
+          Error(Errc::condition_failed, fmt::format("its group is incomplete, so '{}' gets the much older data of {}; "
+                                                    "for the newer data, restore this backup by its id",
+                                                    name, date_text(chosen.snapshot_unix_ns))));
     }
   }
   for (const auto& [key, unlisted] : backups) {

@@ -52,6 +52,7 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
                                 choice.configuration.id, archive.error().message(), date));
   }
   CO_TRY(run.archive, std::move(archive));
+  run.archive_chain = choice.configuration.chain;
   CO_TRY(check_request(run));
   checkpoint.cluster = choice.limits.cluster;
   checkpoint.completed_unix_ns = choice.limits.completed_unix_ns;

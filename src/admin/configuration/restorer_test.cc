@@ -6,10 +6,13 @@
 #include "admin/configuration/report.h"
 #include "admin/configuration_backup.h"
 #include "admin/testing/api_test_base.h"
+#include "backup/jobs/fenced_store.h"
+#include "backup/jobs/records.h"
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_backup.h"
 #include "base/hex.h"
 #include "object/store.h"
+#include "remote/registry.h"
 #include "remote/testing/fake_server.h"
 
 namespace cairn::admin::configuration {
@@ -251,6 +254,28 @@ TEST_F(ClusterRestoreTest, ADamagedBackupStopsNoOtherAndLeavesNoCopy) {
   EXPECT_EQ(new_.state("volume", "a"), "failed");
   EXPECT_EQ(new_.content("b"), 'b');
   EXPECT_EQ(new_.catalog().volumes.size(), 1U);
+}
+
+TEST_F(ClusterRestoreTest, AVanishedChainFailsTheRestore) {
+  const remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite"), std::string(64, 'a')};
+  remote::Registry remotes(old_.world.client);
+  backup::FencedStore store(old_.environment, old_.world.client);
+  ASSERT_TRUE(old_.world.loop.run([&] { return remotes.create(far, {}); }));
+  ASSERT_TRUE(old_.world.loop.run([&] { return store.open(); }));
+  for (const backup::Source& source : {backup::Source{.id = old_.catalog().volumes.at("a").id, .name = "a"},
+                                       backup::Source{.kind = SourceKind::configuration, .name = "configuration"}}) {
+    const backup::CopyRecord copy{.remote_id = far.id,
+                                  .source = source,
+                                  .chain = old_.chains.at(source.name),
+                                  .backup = "any",
+                                  .url = far.settings.url};
+    ASSERT_TRUE(old_.world.loop.run([&] { return store.write({backup::FencedStore::put(copy)}); }));
+  }
+  old_.back_up(*old_.settings);
+  for (const std::string& key : bucket_.keys("cairn-backup/chains/" + old_.chains.at("a"))) bucket_.lose(key);
+  EXPECT_EQ(new_.restore().code(), Errc::not_found);
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+  EXPECT_EQ(new_.content("b"), 'b');
 }
 
 TEST_F(ClusterRestoreTest, AnInterruptedCopyStaysUntilItIsDiscarded) {
