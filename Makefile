@@ -67,7 +67,7 @@ tuned: setup configure
 test: estimate-test setup-test configure
 	@cmake --build $(BUILD) --target test_programs
 	@scripts/npm-install
-	@ctest --test-dir $(BUILD) --output-on-failure -j4 -LE full
+	@ctest --test-dir $(BUILD) --output-on-failure -j5 -LE full
 
 ## make test-full           all tests: also virtual machines, all seeds, soak, fuzzers, benchmarks' smoke test, sanitizers
 test-full: setup build

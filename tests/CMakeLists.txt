@@ -1,6 +1,6 @@
 # Tests with real processes. Each file of e2e/ and srpc/ is one test; they need the programs in the build's root and Python 3.
 #
-# `make test` runs four at a time on two cores, since most wait for disks, timers and restarts.
+# `make test` runs five at a time on two cores, since most wait for disks, timers and restarts.
 # COST: the longest begin first, also where nobody has measured them yet.
 
 # What only `make test-full` runs; every other test is also part of `make test`. To move a test, add or remove its name.
