@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "backup/repository/layout.h"
-#include "backup/repository/verifier.h"
 
 namespace cairn::backup {
 
@@ -35,7 +34,7 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
       // Packs alone keep a chain listed.
       CO_TRY(const BackupListing listing, co_await (*repository)->list(id.chain, 1));
       if (!listing.backups.empty() && listing.backups.back().sequence >= id.sequence) {
-        if (packs) complete = co_await repo::check_backup_packs(**repository, id);
+        if (packs) complete = co_await (*repository)->check_packs_of(backup);
         if (complete) continue;
         if (complete.code() != Errc::corrupt && complete.code() != Errc::not_found) {
           status = complete;

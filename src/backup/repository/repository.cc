@@ -101,7 +101,8 @@ class BucketRepository final : public Repository {
 
   Task<Result<void>> delete_chain(std::string chain) override { return delete_whole_chain(bucket_, std::move(chain)); }
 
-  Task<Result<void>> check_packs_of(BackupId id) {
+  Task<Result<void>> check_packs_of(std::string backup) override {
+    CO_TRY(const BackupId id, BackupId::parse(backup));
     CO_TRY(const Manifest manifest, co_await read_backup(bucket_, id));
     PackReader reader(bucket_, id.chain);
     co_return co_await check_packs(reader, manifest.trees.table, 0);
@@ -153,11 +154,6 @@ class BucketRepository final : public Repository {
 };
 
 }  // namespace
-
-Task<Result<void>> check_backup_packs(Repository& repository, BackupId id) {
-  // Repository::open() makes no other kind.
-  return static_cast<BucketRepository&>(repository).check_packs_of(std::move(id));
-}
 
 }  // namespace cairn::backup::repo
 

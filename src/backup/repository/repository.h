@@ -65,6 +65,8 @@ class Repository {
   virtual Task<Result<OpenBackup>> open_backup(std::string id) = 0;
   // Reads and authenticates every node and block, and continues after damage. Updates the progress.
   virtual Task<Result<Verification>> verify(std::string id) = 0;
+  // Reads only the pack table and a listing. Errors: corrupt, if a pack is missing; not_found; the remote's.
+  virtual Task<Result<void>> check_packs_of(std::string backup) = 0;
 
   // `state` belongs to one source and this remote, outlives the chain, and has one user at a time. A new chain begins
   // if it is empty, is from another repository, or has another `owner`. Completes an interrupted commit or removal.
