@@ -32,20 +32,18 @@ struct HugePageHooks : extent_hooks_t {
   extent_hooks_t* defaults;
 };
 
-template <typename T>
-bool read_allocator_value(const std::string& name, T& value) {
-  size_t size = sizeof(T);
-  return mallctl(name.c_str(), static_cast<void*>(&value), &size, nullptr, 0) == 0;
+bool read_allocator_value(const std::string& name, void* value, size_t size) {
+  return mallctl(name.c_str(), value, &size, nullptr, 0) == 0;
 }
 
 }  // namespace
 
 void use_huge_pages_for_large_heap() {
   unsigned arena = 0;
-  if (&mallctl == nullptr || !read_allocator_value("thread.arena", arena)) return;
+  if (&mallctl == nullptr || !read_allocator_value("thread.arena", &arena, sizeof(arena))) return;
   const std::string name = fmt::format("arena.{}.extent_hooks", arena);
   extent_hooks_t* hooks = nullptr;
-  if (!read_allocator_value(name, hooks)) return;
+  if (!read_allocator_value(name, static_cast<void*>(&hooks), sizeof(void*))) return;
   // cairn-allow(global): jemalloc keeps the pointer until the process ends
   static HugePageHooks huge_page_hooks(hooks);
   hooks = &huge_page_hooks;
