@@ -171,6 +171,29 @@ TEST_F(BackupManagerTest, AFailedRunIsRepeatedWithinItsSlot) {
   EXPECT_EQ(volumes_.frozen.size(), 1u);
 }
 
+TEST_F(BackupManagerTest, ARetryDoesNotDisplaceTheBackupOfALaterRun) {
+  volumes_.add("web", "pages");
+  volumes_.items.at("web").broken = true;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(5));
+  const std::string newest = wait(call(&BackupManager::run_schedule, "s")->id).items.at(0).backup;
+  loop_.run_for(seconds(100));
+  EXPECT_EQ(loop_.run([&] { return repository_->list(newest.substr(0, 16), 0); }).value().backups.back().id, newest);
+}
+
+TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
+  back_up();
+  Schedule paused = schedule("far");
+  paused.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  EXPECT_EQ(alarms(), "");
+  loop_.run_for(seconds(310));
+  EXPECT_EQ(alarms(), "backup_overdue");
+  EXPECT_TRUE(protection().overdue);
+}
+
 TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {
   server_.options().reachable = false;
   Schedule rare = schedule("far");

@@ -138,7 +138,10 @@ std::expected<std::string, Failure> send_replication_request(Session& session, c
                                    ? session.client.post(path + request.route, request.body)
                                    : session.client.remove(path + request.route);
   if (answer && request.wait) answer = follow_replication(session, path, request.route == "/pull", *answer);
-  return show(session, answer, &render_replication_status);
+  auto printed = show(session, answer, &render_replication_status);
+  if (printed && !session.json && request.method != Method::get && request.route.empty())
+    *printed += "A restore uses the old settings until the next backup. Start one: cairn schedule run NAME\n";
+  return printed;
 }
 
 // One of the commands about a single bucket.

@@ -94,8 +94,11 @@ Task<Result<void>> list_older(backup::Repository& repository, BackupLimits limit
     return !backups.empty() && (!is_within(backups.back(), limits) || census.lacks_members(backups.back()));
   });
   for (auto& [chain, listing] : listings) {
-    // A backup that was made by hand may have an older snapshot than its predecessor.
-    if (listing.backups.empty() || (!needs_older && !listing.backups.back().schedule.empty())) continue;
+    if (listing.backups.empty()) continue;
+    // A manual or delayed backup may have an older snapshot than its predecessor.
+    const BackupInfo& head = listing.backups.back();
+    const bool delayed = head.completed_unix_ns - head.snapshot.created_unix_ns > seconds(5).ns;
+    if (!needs_older && !delayed && !head.schedule.empty()) continue;
     CO_TRY(listing, co_await repository.list(chain, 0));
   }
   co_return Result<void>();

@@ -82,7 +82,9 @@ class SourceRestore {
                                               chosen.warning.empty() ? "" : "; ", chosen.warning),
                        .routine = chosen.warning.empty() && !chosen.id.empty()};
     CO_TRY(const auto restored_by, co_await find_local());
-    if (restored_by) co_return *restored_by == job_.to_string() ? done : Outcome::exists();
+    if (restored_by && *restored_by == job_.to_string()) co_return done;
+    if (restored_by && restored_by->ends_with(source_tag(key_)) && !chosen.id.empty()) co_return restored_earlier();
+    if (restored_by) co_return Outcome::exists();
     if (run_.job.request.configuration_only) co_return Outcome::skip("only the configuration is restored");
     if (chosen.id.empty()) co_return without_backup();
     if (postpones) co_return Error(Errc::unavailable, "not tried, because the previous ones have failed");
@@ -103,6 +105,14 @@ class SourceRestore {
   }
 
  private:
+  Result<Outcome> restored_earlier() const {
+    const std::string message =
+        "it exists from an earlier restore and may hold data of another date; to get this backup, remove it and "
+        "restore again";
+    if (run_.job.request.before_unix_ns != 0) return Error(Errc::condition_failed, message);
+    return Outcome::skip(message);
+  }
+
   Result<Outcome> without_backup() {
     if (!run_.archive[Section::offsite_copy].contains(run_.archive_chain + "/" + key_.second.to_string()))
       return Outcome::skip("it has no backup on this remote");

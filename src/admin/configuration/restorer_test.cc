@@ -226,6 +226,12 @@ TEST_F(ClusterRestoreTest, UsesTheStateAtTheChosenTime) {
   EXPECT_EQ(new_.content("b"), 'b');
 }
 
+TEST_F(ClusterRestoreTest, ARepeatedRestoreWithADateFails) {
+  ASSERT_TRUE(new_.restore());
+  EXPECT_FALSE(new_.restore({.before_unix_ns = old_.world.wall.unix_ns()}));
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+}
+
 TEST_F(ClusterRestoreTest, AVolumeThatIsNewerThanTheConfigurationComesBack) {
   ASSERT_TRUE(old_.world.create("late", 1 << 20));
   old_.fill("late", 'l');

@@ -36,7 +36,11 @@ void add_schedule_alarms(const ManagerState& state, std::vector<Alarm>& alarms) 
   BackupAlarmCases overdue;
   const int64_t now = state.now_unix_ns();
   for (const auto& [name, record] : state.schedules) {
-    if (record.schedule.paused) continue;
+    if (record.schedule.paused) {
+      if (is_overdue(record, record.last_success_unix_ns, now))
+        overdue.add(fmt::format("schedule {0} is paused (cairn schedule resume {0})", name));
+      continue;
+    }
     if (!record.snapshot_error.empty()) snapshots.add(fmt::format("schedule {} ({})", name, record.snapshot_error));
     if (!record.backup_error.empty()) backups.add(fmt::format("schedule {} ({})", name, record.backup_error));
     if (!is_overdue(record, record.last_success_unix_ns, now)) continue;

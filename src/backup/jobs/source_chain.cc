@@ -73,9 +73,11 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
 
 bool SourceChain::is_committed(const BackupInfo& info) const {
   const std::optional<BackupInfo>& head = chain_->head();
-  if (!head || copy_.damaged || head->snapshot.identity != info.snapshot.identity || head->schedule != info.schedule) {
-    return false;
-  }
+  if (!head || copy_.damaged || head->schedule != info.schedule) return false;
+  // A retry must not displace a later run's backup, nor an intact backup of a snapshot that has lost data since.
+  const int64_t head_ns = head->snapshot.created_unix_ns;
+  if (run_.job.automatic && head_ns >= info.snapshot.created_unix_ns && head_ns <= state_.now_unix_ns()) return true;
+  if (head->snapshot.identity != info.snapshot.identity) return false;
   // A user may back up an existing snapshot twice, and then expects two backups.
   const JobRecord& job = run_.job;
   return job.as<BackupRequest>()->snapshot.empty() ||

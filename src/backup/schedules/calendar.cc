@@ -86,7 +86,9 @@ std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns
 
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns) {
   const int64_t age_ns = now_unix_ns - std::max(success_unix_ns, record.active_since_unix_ns);
-  return !record.schedule.paused && age_ns > std::max(2 * schedule_interval_ns(record.schedule), kScheduleTolerance.ns);
+  // Off-site copies also age while their schedule is paused.
+  if (record.schedule.paused && record.schedule.remote.empty()) return false;
+  return age_ns > std::max(2 * schedule_interval_ns(record.schedule), kScheduleTolerance.ns);
 }
 
 std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t> unix_ns) {

@@ -112,7 +112,11 @@ Printed post_remote(const Session& session, const std::string& path, json body) 
 Printed set_remote(Session& session, json body) {
   const std::string path = take_remote_path(body) + "/update";
   if (body.empty()) return wrong_usage("give a setting to change; see cairn remote set --help");
-  return post_remote(session, path, std::move(body));
+  const bool changes_access = body.contains("url") || body.contains("access_key");
+  Printed printed = post_remote(session, path, std::move(body));
+  if (printed && changes_access && !session.json)
+    *printed += "A restore uses the old settings until the next backup. Start one: cairn schedule run NAME\n";
+  return printed;
 }
 
 Printed remove_remote(Session& session, json body) {
