@@ -151,9 +151,16 @@ Task<Result<bool>> Bucket::remove(const StoredObject& object) {
   co_return true;
 }
 
+Task<Result<std::optional<remote::Retention>>> Bucket::retention_of(const remote::ListEntry& version) {
+  auto found = co_await client_->get_retention(version.key, version.version_id, cancel_);
+  if (found.code() == Errc::permission_denied)
+    co_return std::move(found).error().with_context("object lock needs s3:GetObjectRetention");
+  co_return std::move(found);
+}
+
 Task<Result<void>> Bucket::retain(const remote::ListEntry& version, int64_t needed_unix_s) {
   ASSERT(lock_period_s() > 0);
-  CO_TRY(const auto current, co_await client_->get_retention(version.key, version.version_id, cancel_));
+  CO_TRY(const auto current, co_await retention_of(version));
   if (current && current->until_unix_s >= needed_unix_s) co_return Result<void>();
   remote::Retention wanted = *pack_retention();
   wanted.until_unix_s = std::max(wanted.until_unix_s, needed_unix_s);
@@ -218,6 +225,11 @@ Task<Result<std::optional<std::string>>> VersionReader::next() {
     if (got.code() == Errc::not_found) continue;
     found_ = true;
     if (got) co_return std::optional(std::move(got->body));
+    // Only this version may be archived, or have a disabled KMS key.
+    if (got.code() == Errc::permission_denied) {
+      refusal_ = std::move(got).error();
+      continue;
+    }
     if (got.code() != Errc::invalid_argument && got.code() != Errc::too_large) co_return std::move(got).error();
     if (got.code() == Errc::too_large || refusal_proves_wrong_content(got.error()))
       co_return std::optional(std::string());

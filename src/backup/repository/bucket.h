@@ -57,6 +57,7 @@ class Bucket {
   Task<Result<bool>> remove(const StoredObject& object);
   // Makes the version's retention last until at least `needed_unix_s`.
   Task<Result<void>> retain(const remote::ListEntry& version, int64_t needed_unix_s);
+  Task<Result<std::optional<remote::Retention>>> retention_of(const remote::ListEntry& version);
 
  private:
   friend class VersionReader;

@@ -261,6 +261,19 @@ TEST_F(BackupChain, LocksOfSharedPacksAreExtendedInStrides) {
   EXPECT_EQ(bucket_.objects.size(), 1U);  // no versions or delete markers are left
 }
 
+TEST_F(BackupChain, ComplianceModeReusesNoPacksInGovernanceMode) {
+  bucket_.enable_lock(1, remote::LockMode::governance);
+  restart();
+  const Content content = random_content(10);
+  back_up(content);
+  const auto deletable = pack_names();
+  bucket_.enable_lock(30);
+  const BackupInfo locked = back_up(content);
+  for (const std::string& name : deletable) bucket_.lose(name);
+  EXPECT_TRUE(restores(locked));
+  EXPECT_EQ(back_up(content).uploaded_bytes, 0U);
+}
+
 TEST_F(BackupChain, EveryListedBackupSurvivesAFaultyRemote) {
   tuning_.checkpoint_bytes = 3000;
   tuning_.prune_grace = {};

@@ -39,6 +39,7 @@ class FencedChain final : public Chain {
   Task<Result<bool>> matches(const History& history);
   Task<Result<History>> list_own_history();
   Task<Result<bool>> has_packs(const Trees& trees);
+  Task<Result<bool>> can_reuse(const Trees& trees);
   Task<Result<void>> publish_head();
   Task<Result<void>> publish_removal(BackupId backup);
   Task<Result<void>> complete_pending();
@@ -127,6 +128,17 @@ Task<Result<bool>> FencedChain::has_packs(const Trees& trees) {
   co_return false;
 }
 
+// A lock keeps its mode, so packs in governance mode would leave a backup in compliance mode deletable.
+Task<Result<bool>> FencedChain::can_reuse(const Trees& trees) {
+  CO_TRY(const bool complete, co_await has_packs(trees));
+  const std::optional<remote::Retention> wanted = bucket_.pack_retention();
+  if (!complete || !wanted || wanted->mode != remote::LockMode::compliance) co_return complete;
+  PackReader reader(bucket_, id());
+  CO_TRY(const bool weaker, co_await has_governance_packs(reader, trees.table));
+  if (weaker) LOG(info, "backup chain {} uploads all data again, to lock it in compliance mode", id());
+  co_return !weaker;
+}
+
 Task<Result<void>> FencedChain::publish_head() {
   head_.reset();
   if (state_.head_pending) {
@@ -163,13 +175,13 @@ Task<Result<void>> FencedChain::complete_pending() {
 
 Task<Result<Checkpoint>> FencedChain::choose_start(std::string identity, bool full) {
   if (const auto& last = state_.checkpoint; last && (!full || (last->is_full && last->identity == identity))) {
-    CO_TRY(const bool usable, co_await has_packs(last->trees));
+    CO_TRY(const bool usable, co_await can_reuse(last->trees));
     if (usable && last->identity == identity) co_return *last;
     if (usable) co_return Checkpoint{.trees = last->trees, .identity = identity};
   }
   state_.checkpoint.reset();
   if (state_.head && !state_.head_distrusted && !full) {
-    CO_TRY(const bool usable, co_await has_packs(state_.head->trees));
+    CO_TRY(const bool usable, co_await can_reuse(state_.head->trees));
     if (usable) co_return Checkpoint{.trees = state_.head->trees, .identity = identity, .base = state_.head->snapshot};
   }
   co_return Checkpoint{.identity = identity, .is_full = true};

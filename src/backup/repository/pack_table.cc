@@ -51,7 +51,11 @@ class PackCheck {
       co_return reader_.damage(pack, "is missing");
     if (size_bytes && object->versions.front().size != *size_bytes)
       co_return reader_.damage(pack, "has the wrong size");
-    if (until_unix_s_ != 0) to_retain_.push_back(*object->original());
+    const remote::ListEntry& version = *object->original();
+    if (extremes_.empty()) extremes_.assign(2, version);
+    if (version.modified_unix_s < extremes_.front().modified_unix_s) extremes_.front() = version;
+    if (version.modified_unix_s > extremes_.back().modified_unix_s) extremes_.back() = version;
+    if (until_unix_s_ != 0) to_retain_.push_back(version);
     if (to_retain_.size() == kReadBatchEntries) co_return co_await flush();
     co_return Result<void>();
   }
@@ -63,12 +67,27 @@ class PackCheck {
                                    [&](size_t i) { return bucket.retain(versions[i], until_unix_s_); });
   }
 
+  const std::vector<remote::ListEntry>& oldest_and_newest() const { return extremes_; }
+
  private:
   PackReader& reader_;
   ObjectLister lister_;
   int64_t until_unix_s_;
   std::vector<remote::ListEntry> to_retain_;
+  std::vector<remote::ListEntry> extremes_;
 };
+
+Task<Result<void>> check_table(PackReader& reader, std::string root, PackCheck& check) {
+  Walker table(reader, root);
+  CO_TRY(const auto own_packs, co_await packs_of_nodes(table));
+  for (auto own = own_packs.begin();;) {
+    CO_TRY(const auto row, co_await next_row(table));
+    for (; own != own_packs.end() && (!row || *own < row->pack); ++own)
+      CO_TRY(co_await check.expect(*own, std::nullopt));
+    if (!row) co_return co_await check.flush();
+    CO_TRY(co_await check.expect(row->pack, row->size_bytes));
+  }
+}
 
 }  // namespace
 
@@ -105,16 +124,18 @@ Task<Result<std::string>> update_table(PackReader& reader, PackWriter& writer, s
 }
 
 Task<Result<void>> check_packs(PackReader& reader, std::string root, int64_t retain_until_unix_s) {
-  Walker table(reader, root);
-  CO_TRY(const auto own_packs, co_await packs_of_nodes(table));
   PackCheck check(reader, retain_until_unix_s);
-  for (auto own = own_packs.begin();;) {
-    CO_TRY(const auto row, co_await next_row(table));
-    for (; own != own_packs.end() && (!row || *own < row->pack); ++own)
-      CO_TRY(co_await check.expect(*own, std::nullopt));
-    if (!row) co_return co_await check.flush();
-    CO_TRY(co_await check.expect(row->pack, row->size_bytes));
+  co_return co_await check_table(reader, std::move(root), check);
+}
+
+Task<Result<bool>> has_governance_packs(PackReader& reader, std::string root) {
+  PackCheck check(reader, 0);
+  CO_TRY(co_await check_table(reader, std::move(root), check));
+  for (const remote::ListEntry& version : check.oldest_and_newest()) {
+    CO_TRY(const auto retention, co_await reader.bucket().retention_of(version));
+    if (retention && retention->mode == remote::LockMode::governance) co_return true;
   }
+  co_return false;
 }
 
 Task<Result<std::set<Id128>>> find_sparse_packs(PackReader& reader, std::string root) {

@@ -28,6 +28,9 @@ Task<Result<std::string>> update_table(PackReader& reader, PackWriter& writer, s
 // 0, it also extends their locks.
 Task<Result<void>> check_packs(PackReader& reader, std::string root, int64_t retain_until_unix_s);
 
+// Whether the oldest or the newest of those packs is locked in governance mode.
+Task<Result<bool>> has_governance_packs(PackReader& reader, std::string root);
+
 // Packs that are less than a quarter live. Empty while they waste little of the backup's space.
 Task<Result<std::set<Id128>>> find_sparse_packs(PackReader& reader, std::string root);
 

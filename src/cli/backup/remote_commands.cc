@@ -51,10 +51,14 @@ std::string render_remote_list(const json& answer, const Style& style) {
 
 std::string render_remote_check(const json& answer, const Style& style) {
   const uint64_t days = number_of(answer, "object_lock_days");
+  const std::string mode = text_of(answer, "object_lock_mode");
+  std::string lock =
+      days == 0 ? "off: these credentials may be able to destroy the backups" : fmt::format("{} days", days);
+  if (mode == "compliance") lock += " in compliance mode";
+  if (mode == "governance") lock += " in governance mode: credentials that may bypass it can destroy the backups";
+  if (mode == "unknown") lock = "unknown: to make backups, allow s3:GetBucketObjectLockConfiguration";
   return field_line("access", style(Tone::good, "ok")) +
-         field_line("versioning", is_set(answer, "versioning") ? "on" : "off") +
-         field_line("object lock", days == 0 ? "off: these credentials may be able to destroy the backups"
-                                             : fmt::format("{} days", days));
+         field_line("versioning", is_set(answer, "versioning") ? "on" : "off") + field_line("object lock", lock);
 }
 
 std::expected<void, Failure> read_remote_inputs(json& body) {

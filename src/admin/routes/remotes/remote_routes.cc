@@ -67,8 +67,12 @@ JsonTask probe_remote_bucket(const backup::Environment& environment, std::shared
   if (!lock && lock.code() != Errc::permission_denied) co_return lock.error();
   // Last, because it may bind the bucket to a key that the client discards after a refusal.
   if (!options.key.empty()) CO_TRY(co_await backup::Repository::open(environment, bucket, options));
-  co_return json{{"versioning", versioning && *versioning == remote::Versioning::enabled},
-                 {"object_lock_days", lock && lock->enabled ? lock->default_days : 0}};
+  json features{{"versioning", versioning && *versioning == remote::Versioning::enabled},
+                {"object_lock_days", lock && lock->enabled ? lock->default_days : 0}};
+  if (lock && lock->enabled && lock->default_days > 0)
+    features["object_lock_mode"] = lock->default_mode == remote::LockMode::compliance ? "compliance" : "governance";
+  if (!lock && (!versioning || *versioning != remote::Versioning::off)) features["object_lock_mode"] = "unknown";
+  co_return features;
 }
 
 Result<void> check_bucket_spares_remote(const object::ReplicationStatus& bucket, const std::string& name) {
