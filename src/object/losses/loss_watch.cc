@@ -119,7 +119,7 @@ std::optional<Alarm> LossWatch::alarm() const {
                             names_of_lost(found)),
         .danger = found.has_coded ? "reading them fails, and they can hold up a rebuild" : "reading them fails",
         .cure = fmt::format(
-            "{}replace or delete what this lists: cairn check lost",
+            "{}restore (cairn replication pull), replace or delete what this lists: cairn check lost",
             found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
         .unhealthy = found.has_coded};
   }

@@ -98,6 +98,7 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
     record.replication.state = is_there ? ReplicationState::completed : first_replication_state(config, key, record);
   }
   if (state.target() == nullptr) {
+    if (imported.sequence == 0) return Error(Errc::busy, "the version was deleted during its repair");
     change.usage = state.insert(change.commit, record);
     return true;
   }
@@ -108,6 +109,19 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
     return Error(Errc::invalid_argument, "A bucket can't replicate to itself.");
   if (kept.delete_marker != record.delete_marker || kept.data.size != record.data.size || kept.etag != record.etag)
     return Error(Errc::invalid_argument, "The key has a version with this id and other content.");
+  // A pull downloads a version that the bucket has when its data is lost. Only the data is replaced.
+  if (!imported.pulled_from.empty() && !record.delete_marker) {
+    ASSERT(record.data.id != kept.data.id);
+    record.versioned = kept.versioned;
+    kept.data = record.data;
+    kept.part_count = record.part_count;
+    kept.upload = record.upload;
+    kept.beside_crc = record.beside_crc;
+    kept.encryption = record.encryption;
+    kept.attributes.storage_class = record.attributes.storage_class;
+    change.usage = state.move_target(change.commit, kept);
+    return true;  // the new data must be stored
+  }
   if (kept.replication.state == ReplicationState::replica && imported.pulled_from.empty() &&
       imported.edits > kept.replication.edits)
     adopt_edits(kept, record, earliest_unix_ns(core_.wall));

@@ -29,6 +29,15 @@ bool has_open_mark(const ObjectRecord* record) {
                                record->replication.state == ReplicationState::failed);
 }
 
+Task<Result<void>> repair_remote_details(const ReplicationLink* link, const VersionOrigin* origin) {
+  const std::string key = origin->details_key();
+  const auto got = co_await link->client->get(key, {.max_bytes = origin->details.size()}, link->call.cancel);
+  if (got && got->body == origin->details) co_return Result<void>();
+  if (!got && got.code() != Errc::not_found && !is_lasting_failure(got.error())) co_return got.error();
+  CO_TRY(co_await link->client->put(key, remote::Body(origin->details), {}, link->call.cancel));
+  co_return Result<void>();
+}
+
 }  // namespace
 
 Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::KeyValue stored,
@@ -136,7 +145,9 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
   }
   if (latest == nullptr) co_return has_original;
   origin->version.edits = std::max(origin->version.edits, latest->origin->edits + 1);
-  co_return latest->digest == origin->digest;
+  if (latest->digest != origin->digest) co_return false;
+  if (latest->has_separate_details) CO_TRY(co_await repair_remote_details(&link_, origin));
+  co_return true;
 }
 
 Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {

@@ -98,18 +98,31 @@ class PullStep {
   Task<Result<void>> pull_version(std::string key, const PlannedImport* planned) {
     if (key.size() > keys::kMaxObjectKey) co_return Error(Errc::too_large, "its key is too long");
     const ImportedVersion& version = planned->version;
-    CO_TRY(auto known, co_await context_.objects.find_at(link_.name(), key, version.sequence, link_.call));
-    if (known) co_return Result<void>();
-    if (version.is_null) {
-      // The bucket may be the one that it came from, where it has no sequence.
-      CO_TRY(known, co_await context_.objects.find_at(link_.name(), key, 0, link_.call));
-      if (known && known->etag == version.etag) co_return Result<void>();
+    CO_TRY(const auto known, co_await find_local_version(&context_, link_.name(), key, version, link_.call));
+    if (known) {
+      if (known->delete_marker || planned->entry->is_delete_marker ||
+          known->encryption.mode == EncryptionMode::customer)
+        co_return Result<void>();
+      const Result<void> read = co_await read_through({key, known->version()});
+      if (read.code() != Errc::corrupt) co_return read;
+      PlannedImport repair = *planned;
+      repair.version.sequence = known->sequence;
+      co_return co_await download_replica(&context_, &link_, std::move(key), &repair);
     }
     if (!planned->entry->is_delete_marker)
       co_return co_await download_replica(&context_, &link_, std::move(key), planned);
     WriteConditions conditions{.imported = std::make_shared<ImportedVersion>(version)};
     CO_TRY(co_await context_.store.remove(link_.name(), std::move(key), std::move(conditions), link_.call));
     co_return Result<void>();
+  }
+
+  // A record may have outlived its data.
+  Task<Result<void>> read_through(ObjectName name) {
+    CO_TRY(const auto reader, co_await context_.store.open(link_.name(), std::move(name), nullptr, link_.call));
+    for (;;) {
+      CO_TRY(const mem::BufChain piece, co_await reader->next());
+      if (piece.empty()) co_return Result<void>();
+    }
   }
 
   void note_failure(const std::string& key, const std::string& why) {

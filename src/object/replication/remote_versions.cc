@@ -49,8 +49,20 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
   if (std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key, info)) {
     version->origin = std::move(origin->version);
     version->digest = std::move(origin->digest);
+    version->has_separate_details = origin->details.empty();
   }
   co_return Result<void>();
+}
+
+Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext* context, std::string bucket,
+                                                             std::string key, ImportedVersion version,
+                                                             CallContext call) {
+  CO_TRY(auto known, co_await context->objects.find_at(bucket, key, version.sequence, call));
+  if (known || !version.is_null) co_return known;
+  // The bucket may be the one that it came from, where it has no sequence.
+  CO_TRY(known, co_await context->objects.find_at(bucket, key, 0, call));
+  if (known && known->etag != version.etag) known.reset();
+  co_return known;
 }
 
 void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions) {

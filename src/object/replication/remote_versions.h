@@ -20,6 +20,7 @@ struct RemoteVersion {
   // Set by identify(), if it is a replica.
   std::optional<ImportedVersion> origin{};
   std::string digest{};
+  bool has_separate_details = false;
 };
 
 struct RemoteKey {
@@ -32,6 +33,11 @@ struct RemoteKey {
 
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
+
+// The bucket's record of a version that the remote has.
+Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext* context, std::string bucket,
+                                                             std::string key, ImportedVersion version,
+                                                             CallContext call);
 
 // Of identified versions. One without an origin has only the time of its arrival.
 void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions);

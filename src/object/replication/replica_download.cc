@@ -125,16 +125,31 @@ class ReplicaDownload {
   }
 
   Task<Result<void>> read_details(VersionOrigin* origin) {
-    if (origin->details.empty()) {
-      auto got =
-          co_await link_.client->get(origin->details_key(), {.max_bytes = kLargestDetailsBytes}, link_.call.cancel);
-      if (got.code() == Errc::not_found)
-        co_return Error(Errc::corrupt,
-                        fmt::format("the remote lacks its attributes, '{}'; copy its data with any S3 client",
-                                    origin->details_key()));
-      if (!got) co_return got.error();
-      origin->details = std::move(got->body);
+    if (!origin->details.empty()) {
+      CO_TRY(details_, origin->parse_details());
+      co_return Result<void>();
     }
+    Result<void> read = co_await fetch_details(origin, "");
+    if (read || !is_lasting_failure(read.error())) co_return read;
+    // They may have been deleted or overwritten. The digest identifies the right version.
+    CO_TRY(const RemoteKey listed, co_await list_remote_key(&link_, origin->details_key()));
+    for (const RemoteVersion& version : listed.versions) {
+      if (version.entry.is_delete_marker) continue;
+      read = co_await fetch_details(origin, version.entry.version_id);
+      if (read || !is_lasting_failure(read.error())) break;
+    }
+    co_return read;
+  }
+
+  Task<Result<void>> fetch_details(VersionOrigin* origin, std::string version_id) {
+    const remote::GetOptions options{.version_id = std::move(version_id), .max_bytes = kLargestDetailsBytes};
+    auto got = co_await link_.client->get(origin->details_key(), options, link_.call.cancel);
+    if (got.code() == Errc::not_found)
+      co_return Error(Errc::corrupt,
+                      fmt::format("the remote lacks its attributes, '{}'; copy its data with any S3 client",
+                                  origin->details_key()));
+    if (!got) co_return got.error();
+    origin->details = std::move(got->body);
     CO_TRY(details_, origin->parse_details());
     co_return Result<void>();
   }

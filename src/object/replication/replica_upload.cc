@@ -16,10 +16,10 @@ namespace {
 constexpr size_t kReplicaMetadataBytes = 2000;
 constexpr int64_t kReplicaPartAttempts = 4;
 
-// Swift and POST uploads accept more than a signed request can carry. The origin has all of it.
+// Servers agree on the signature of printable ASCII only. The origin has what is left out.
 bool fits_http_header(std::string_view name, std::string_view value) {
   return !value.empty() && value.front() != ' ' && value.back() != ' ' &&
-         std::ranges::none_of(value, [](unsigned char c) { return c < ' ' || c == 0x7f; }) &&
+         std::ranges::none_of(value, [](unsigned char c) { return c < ' ' || c > '~'; }) &&
          std::ranges::all_of(name,
                              [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; });
 }
@@ -56,7 +56,8 @@ class ReplicaUpload final : private RangeChooser {
     const auto add = [&](std::string_view name, std::string_view value) {
       if (fits_http_header(name, value)) options.headers.emplace(name, value);
     };
-    add("content-type", attributes.content_type);
+    // MinIO would take the start of a multipart upload for a POST form.
+    if (!attributes.content_type.contains("multipart/form-data")) add("content-type", attributes.content_type);
     for (const auto& [name, value] : attributes.headers) {
       if (is_portable_header(name)) add(name, value);
     }

@@ -132,6 +132,50 @@ TEST_F(ReplicationTest, AnEmptiedRemoteIsReportedUntilAResync) {
   ASSERT_TRUE(ask(&Replication::resync, "b"));
   drain();
   EXPECT_FALSE(reported());
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  EXPECT_TRUE(reported());
+}
+
+TEST_F(ReplicationTest, APullReplacesLostData) {
+  const std::string body = pattern(kChunkedBytes, 1);
+  ASSERT_TRUE(must_put("null", body));
+  replicate({{.enabled = true, .existing_objects = true}});
+  ASSERT_TRUE(must_put("k", body));
+  drain();
+  const Lines before = contents("b");
+  for (const auto& chunk : world.client.chunks()) world.client.damage(chunk);
+  ASSERT_EQ(read("k").code(), Errc::corrupt);
+  ASSERT_EQ(pull("b").first_failure, "");
+  reap_for(seconds(30));
+  EXPECT_EQ(contents("b"), before);
+  EXPECT_EQ(world.client.chunks().size(), 2U);
+}
+
+TEST_F(ReplicationTest, AttributesThatNoHeaderCarriesSurviveTheirDeletion) {
+  replicate();
+  write("k", "x", {.user_metadata = {{"long", std::string(3000, 'm')}, {"name", "gro\xc3\x9f"}}});
+  drain();
+  EXPECT_FALSE(far.find("k")->headers.contains("x-amz-meta-name"));
+  const std::string details = far.keys().front();
+  far.lose(details);
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  ASSERT_TRUE(far.put(details, "other", {}, server.now_unix_s()));
+  ASSERT_TRUE(far.remove(details, {}, server.now_unix_s()));
+  EXPECT_EQ(pull("c").first_failure, "");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, TheObjectsOfTwoBucketsDoNotMix) {
+  replicate();
+  write("k", "x");
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), std::string("c"), std::string(), CallContext{}));
+  EXPECT_EQ(ask(&Replication::allow, "c", "far").code(), Errc::condition_failed);
+  pull("c");
+  ASSERT_TRUE(ask(&Replication::allow, "c", "far"));
+  EXPECT_EQ(ask(&Replication::start_pull, "b", "far", PullLimits()).code(), Errc::condition_failed);
 }
 
 TEST_F(ReplicationTest, TheMatchingRuleWithTheHighestPriorityDecides) {
@@ -339,6 +383,11 @@ TEST_F(ReplicationTest, APullStopsAtItsDates) {
   pull("c", {.before_unix_ns = date});
   EXPECT_EQ(contents("c"), then);
   EXPECT_EQ(pull("d", {.as_of_unix_ns = date}).versions, 1U);
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  const Replication::Rules rules{"far", "", {{.enabled = true}}, true};
+  EXPECT_EQ(ask(&Replication::configure, "c", rules).code(), Errc::condition_failed);
+  pull("c");
+  EXPECT_TRUE(ask(&Replication::configure, "c", rules));
 }
 
 TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {

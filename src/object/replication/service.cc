@@ -7,6 +7,7 @@
 
 #include "kv/prefix_store.h"
 #include "object/keys.h"
+#include "object/replication/remote_versions.h"
 #include "remote/overlap.h"
 #include "remote/registry.h"
 
@@ -44,6 +45,33 @@ remote::Location location_of_remote(const std::vector<remote::Remote>& remotes, 
       std::ranges::find_if(remotes, [&](const remote::Remote& each) { return each.settings.name == name; });
   return found == remotes.end() ? remote::Location()
                                 : remote::parse_url(found->settings.url).value_or(remote::Location());
+}
+
+// A remote keeps a bucket's replicas after its assignment has ended. Its first versions tell whose they are.
+Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, const ReplicationLink* link) {
+  constexpr size_t kSamples = 8;
+  const CallContext call{link->call.deadline, link->call.cancel};
+  CO_TRY(remote::ListPage page, co_await link->client->list_versions({}, call.cancel));
+  std::erase_if(page.entries, [](const remote::ListEntry& entry) {
+    return entry.is_delete_marker || entry.key.empty() || entry.key.size() > keys::kMaxObjectKey ||
+           is_reserved_remote_key(entry.key);
+  });
+  page.entries.resize(std::min(page.entries.size(), kSamples));
+  CO_TRY(const std::vector<BucketInfo> buckets, co_await context->store.list_buckets(call));
+  for (const remote::ListEntry& entry : page.entries) {
+    RemoteVersion version{.entry = entry};
+    if (!co_await identify(link, entry.key, &version) || !version.origin) continue;
+    CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry.key, *version.origin, call));
+    if (own) break;
+    for (const BucketInfo& other : buckets) {
+      const auto found = co_await find_local_version(context, other.name, entry.key, *version.origin, call);
+      if (!found || !found->has_value()) continue;
+      co_return Error(Errc::condition_failed,
+                      fmt::format("remote '{}' has replicas of bucket '{}'; register one with another bucket or prefix",
+                                  link->remote, other.name));
+    }
+  }
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -182,6 +210,8 @@ Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::strin
   if (bucket->config.replication.allowed_remote != remote)
     CO_TRY(co_await require_unshared(link.name(), remote, context));
   Result<void> fits = co_await require_remote_versioning(&link);
+  if (fits && bucket->config.replication.allowed_remote != remote)
+    fits = co_await require_no_foreign_replicas(&context_, &link);
   if (fits && bucket->config.object_lock) {
     const auto lock = co_await link.client->lock_configuration(context.cancel);
     if (!lock) fits = lock.error();
@@ -240,6 +270,14 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
   CO_TRY(require_format());
   CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
   CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
+  CO_TRY(const auto pull, co_await pull_of(bucket, context));
+  if (pull && pull->remote == remote && pull->limits != PullLimits() &&
+      std::ranges::any_of(rules.rules, &ReplicationRule::enabled))
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("the bucket was restored to an earlier date, and later versions would stay current at remote '{}'; "
+                    "register another remote with a new prefix, or fetch them with 'cairn replication pull'",
+                    remote));
   // Rules can be changed while their remote is down.
   if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
@@ -280,6 +318,17 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   CO_TRY(require_format());
   CO_TRY(co_await context_.connect(nullptr, remote, context));
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
+  CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
+  CO_TRY(const auto last, co_await pull_of(bucket, context));
+  if (!first.objects.empty() && ref.config().replication.allowed_remote != remote &&
+      (!last || last->remote != remote)) {
+    const Result<void> unshared = co_await require_unshared(bucket, remote, context);
+    if (unshared.code() == Errc::condition_failed)
+      co_return Error(Errc::condition_failed, fmt::format("remote '{}' is in use for other data, which would mix with "
+                                                          "this bucket's objects; pull it into a new bucket",
+                                                          remote));
+    CO_TRY(unshared);
+  }
   const auto enable = [](BucketInfo& /*info*/, BucketConfig& config) {
     config.versioning = Versioning::enabled;
     return Result<void>();

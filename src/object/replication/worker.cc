@@ -54,7 +54,7 @@ Task<Result<void>> record_remote_loss(Core* core, Id128 bucket) {
   co_return Result<void>();
 }
 
-// Looks up one replicated key: the oldest among the first that a rule matches.
+// Looks up one replicated key: the oldest among the first that a rule matches. Noncurrent versions may expire there.
 Task<Result<void>> sample_remote(ReplicationContext* context, std::string name) {
   CO_TRY(const BucketPtr bucket, co_await context->store.find_bucket(name, context->call()));
   for (const ReplicationRule& rule : bucket->config.replication.rules) {
@@ -63,16 +63,19 @@ Task<Result<void>> sample_remote(ReplicationContext* context, std::string name) 
                                   name, {.prefix = rule.prefix.value_or(""), .max_keys = 256}, context->call()));
     std::erase_if(listed.objects, [&](const ObjectInfo& info) {
       const auto has_tag = [&](const auto& tag) { return std::ranges::count(info.attributes.tags, tag) > 0; };
-      return info.delete_marker || info.replication.state != ReplicationState::completed ||
+      return !info.latest || info.delete_marker || info.replication.state != ReplicationState::completed ||
              !std::ranges::all_of(rule.tags, has_tag);
     });
     if (listed.objects.empty()) continue;
-    const std::string key = std::ranges::min_element(listed.objects, {}, &ObjectInfo::modified_unix_ns)->key;
+    const ObjectInfo& sample = *std::ranges::min_element(listed.objects, {}, &ObjectInfo::modified_unix_ns);
     CO_TRY(const ReplicationLink link,
            co_await context->connect(bucket, bucket->config.replication.remote, context->call()));
-    const Result<RemoteKey> found = co_await list_remote_key(&link, key);
+    const Result<RemoteKey> found = co_await list_remote_key(&link, sample.key);
     if (!found && found.code() != Errc::not_found) co_return found.error();
-    if (found && !found->versions.empty()) break;
+    if (found && !found->versions.empty() && !found->versions.front().entry.is_delete_marker) break;
+    // The marker may be that of a delete since the listing.
+    const Result<ObjectInfo> current = co_await context->store.head(name, sample.key, context->call());
+    if (!current || current->version != sample.version) break;
     co_return co_await record_remote_loss(&context->core, bucket->id);
   }
   co_return Result<void>();
