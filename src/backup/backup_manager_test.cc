@@ -183,6 +183,66 @@ TEST_F(BackupManagerTest, ARetryDoesNotDisplaceTheBackupOfALaterRun) {
   EXPECT_EQ(loop_.run([&] { return repository_->list(newest.substr(0, 16), 0); }).value().backups.back().id, newest);
 }
 
+TEST_F(BackupManagerTest, ARetryAfterALossAndAManualBackupKeepsTheIntactBackup) {
+  volumes_.add("web", "pages");
+  volumes_.items.at("web").broken = true;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  rare.keep.last = 1;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(5));
+  const std::string intact = protection().backup;
+  const std::string manual = back_up();
+  const auto held = db().held;
+  db().snapshots.at(0).identity = "after the loss";
+  volumes_.frozen["after the loss"] = "zeroes";
+  loop_.run_for(seconds(100));
+  EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(intact); }));
+  EXPECT_EQ(count_backups(manual), 2u);
+  EXPECT_EQ(protection().backup, manual);
+  EXPECT_EQ(db().held, held);
+}
+
+TEST_F(BackupManagerTest, RetentionKeepsTheLastCompleteGroup) {
+  volumes_.add("wal", "log");
+  Schedule grouped = schedule("far");
+  grouped.selection = {.volumes = {"db", "wal"}};
+  grouped.group = grouped.paused = true;
+  grouped.keep.last = 1;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, grouped));
+  const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id); };
+  const Job complete = run();
+  auto wal = volumes_.items.extract("wal");
+  EXPECT_EQ(run().state, JobState::failed);
+  EXPECT_EQ(count_backups(complete.items.at(0).backup), 2u);
+  volumes_.items.insert(std::move(wal));
+  const auto capacity = std::exchange(server_.bucket("far").capacity_bytes, 0);
+  EXPECT_EQ(run().error, Errc::no_space);
+  EXPECT_EQ(count_backups(complete.items.at(0).backup), 2u);
+  server_.bucket("far").capacity_bytes = capacity;
+  EXPECT_EQ(run().state, JobState::done);
+  for (const JobItem& item : complete.items) EXPECT_EQ(count_backups(item.backup), 1u);
+}
+
+TEST_F(BackupManagerTest, OnlyAUserSupersedesABackupThatARecoveryForgot) {
+  const std::string first = back_up();
+  const auto lagging = client_.contents(client_.system_group());
+  const std::string newer = back_up();
+  ASSERT_EQ(wait(submit(PruneRequest{first})).state, JobState::done);
+  client_.recover(client_.system_group(), lagging);
+  loop_.run_for(seconds(15));
+  EXPECT_EQ(alarms(), "backup_newer");
+
+  EXPECT_EQ(wait(submit(PruneRequest())).state, JobState::done);
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
+  loop_.run_for(seconds(5));
+  EXPECT_EQ(alarms(), "backup_failed backup_newer");
+  EXPECT_EQ(protection().backup, newer);
+  EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
+  EXPECT_EQ(alarms(), "");
+  EXPECT_EQ(count_backups(newer), 1u);
+}
+
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   back_up();
   Schedule paused = schedule("far");

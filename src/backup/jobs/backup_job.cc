@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "backup/jobs/job_run.h"
@@ -27,6 +28,7 @@ class BackupJob {
       job_.progress.phase = "connecting to remote " + job_.request.remote;
       CO_TRY(repository_, co_await run_.connect(run_.token()));
       CO_TRY(co_await upload_sources());
+      CO_TRY(co_await expire_groups());
       CO_TRY(co_await upload_configuration());
       co_await verify_due_sources();
     }
@@ -39,6 +41,14 @@ class BackupJob {
 
  private:
   using Member = SnapshotSet::Member;
+  using Expiry = SourceChain::Expiry;
+
+  // A volume whose retention waits for the rest of its group.
+  struct GroupBackup {
+    size_t index = 0;  // of the member and of its item
+    int64_t snapshot_unix_ns = 0;
+    uint32_t group_size = 0;
+  };
 
   Task<Result<void>> prepare_snapshots() {
     job_.progress.phase = "taking snapshots";
@@ -76,7 +86,10 @@ class BackupJob {
       // Separate snapshots are stored as incomplete groups, so that no restore takes them for consistent.
       const uint32_t group_size = in_group(member) ? std::max(together, wanted_sizes[member.group]) : 0;
       if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
-      co_await upload(member, info);
+      const bool waits = in_group(member) && !job_.schedule.empty();
+      const size_t index = job_.items.size();
+      co_await upload(member, info, waits ? Expiry::none : Expiry::all);
+      if (waits && member.status) group_backups_.push_back({index, info.snapshot.created_unix_ns, info.group_size});
       if (member.status && together < group_size)
         job_.items.back().message = "not all volumes of its group have a snapshot of this instant";
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
@@ -85,6 +98,34 @@ class BackupJob {
       auto reopened = co_await run_.connect(run_.token());
       if (!reopened) co_return snapshots_.status();
       repository_ = *std::move(reopened);
+    }
+    co_return Result<void>();
+  }
+
+  // A part of a group must not displace the last complete one.
+  Task<Result<void>> expire_groups() {
+    // A volume whose snapshot has failed is not among the members.
+    if (!request_.group && !job_.snapshot_error.empty()) co_return Result<void>();
+    const auto group_of = [this](const Member& member) { return request_.group ? size_t{1} : member.group; };
+    std::set<size_t> failed;
+    for (const Member& member : snapshots_.members()) {
+      if (!member.status && member.source.kind == SourceKind::volume) failed.insert(group_of(member));
+    }
+    std::map<int64_t, uint32_t> uploaded;  // by the snapshot's time
+    for (const GroupBackup& backup : group_backups_) ++uploaded[backup.snapshot_unix_ns];
+    for (const GroupBackup& backup : group_backups_) {
+      Member& member = snapshots_.members().at(backup.index);
+      if (failed.contains(group_of(member))) continue;
+      const bool complete = uploaded.at(backup.snapshot_unix_ns) >= backup.group_size;
+      SourceChain chain(run_, *repository_, member.source);
+      auto removed = co_await chain.remove_expired(complete ? Expiry::all : Expiry::until_last_success);
+      if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
+      if (removed) continue;
+      member.status =
+          std::move(removed).error().with_context("the backup is complete, but the removal of older data failed");
+      job_.items.at(backup.index).state = "failed";
+      job_.items.at(backup.index).message = job_error_text(member.status.error());
+      if (member.status.code() == Errc::unavailable) break;
     }
     co_return Result<void>();
   }
@@ -101,18 +142,18 @@ class BackupJob {
     CO_TRY(const auto taken, co_await (*driver)->snapshot({member.source}, job_.snapshot, {}, run_.token()));
     member.snapshot = taken.at(0);
     BackupInfo info;
-    co_await upload(member, info);
+    co_await upload(member, info, Expiry::all);
     if (member.status) job_.configuration_backup = info.id;
     co_return co_await run_.save();
   }
 
-  Task<void> upload(Member& member, BackupInfo& info) {
+  Task<void> upload(Member& member, BackupInfo& info, Expiry expiry) {
     info.source = member.source;
     info.snapshot = member.snapshot;
     info.schedule = job_.schedule;
     job_.progress.phase = "backing up " + source_title(member.source);
     SourceChain chain(run_, *repository_, member.source);
-    member.status = co_await chain.back_up(info, request_.full);
+    member.status = co_await chain.back_up(info, request_.full, expiry);
     report(member, info.id);
   }
 
@@ -143,6 +184,7 @@ class BackupJob {
   JobRecord& job_;
   const BackupRequest request_;
   SnapshotSet snapshots_;
+  std::vector<GroupBackup> group_backups_;
   std::unique_ptr<Repository> repository_;
 };
 

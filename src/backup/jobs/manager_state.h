@@ -45,6 +45,7 @@ struct ManagerState {
   std::map<std::string, CopyRecord> copies;  // by key
 
   std::map<std::string, uint64_t> pruned_bytes;  // by remote
+  std::set<std::string> newer_backups;           // that adopt_newer_backup() has found
   bool protection_changed = true;
 };
 

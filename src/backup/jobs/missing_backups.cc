@@ -5,8 +5,43 @@
 #include <algorithm>
 
 #include "backup/repository/layout.h"
+#include "backup/repository/records.h"
 
 namespace cairn::backup {
+
+std::string newer_backup_text(const std::string& backup) {
+  return fmt::format("backup {} is newer than the recovered cluster; restore what you need before the next backup",
+                     backup);
+}
+
+Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, Repository& repository, CopyRecord copy,
+                                                           std::string url) {
+  const std::optional<BackupInfo> none;
+  if (state.store.last_loss() == 0) co_return none;
+  CO_TRY(const auto stored, co_await state.store.get(copy.chain_key()));
+  const auto known = repo::ChainState::decode(stored.value_or(""));
+  if (!known || known->last_loss == state.store.last_loss()) co_return none;
+  CO_TRY(const BackupListing last, co_await repository.list(known->chain, 1));
+  if (last.backups.empty() || last.backups.back().sequence <= known->sequence) co_return none;
+
+  CO_TRY(const BackupListing all, co_await repository.list(known->chain, 0));
+  BackupInfo newest = last.backups.back();
+  for (const BackupInfo& info : all.backups) {
+    if (info.snapshot.created_unix_ns > newest.snapshot.created_unix_ns) newest = info;
+  }
+  // Meanwhile the remote may have been released, or a job may have begun a new chain.
+  const auto found = state.copies.find(copy.key());
+  if (found == state.copies.end() || found->second.chain != copy.chain) co_return none;
+  CopyRecord& record = found->second;
+  record.backup = newest.id;
+  record.url = std::move(url);
+  record.snapshot_unix_ns = newest.snapshot.created_unix_ns;
+  if (!record.damaged) record.last_error = newer_backup_text(newest.id);
+  state.newer_backups.insert(newest.id);
+  state.protection_changed = true;
+  CO_TRY(co_await state.store.write({FencedStore::put(record)}));
+  co_return std::optional(std::move(newest));
+}
 
 Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, bool packs, CancelToken cancel) {
   // Collected first, because the listing may miss a later chain.
@@ -27,7 +62,12 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   if (!chains && chains.code() != Errc::not_found && chains.code() != Errc::corrupt) co_return chains.error();
 
   Result<void> status;
-  for (const auto& [key, backup] : expected) {
+  for (auto& [key, backup] : expected) {
+    if (chains && state.copies.contains(key)) {
+      CO_TRY(const auto newer,
+             co_await adopt_newer_backup(state, **repository, state.copies.at(key), remote.settings.url));
+      if (newer) backup = newer->id;
+    }
     CO_TRY(const repo::BackupId id, repo::BackupId::parse(backup));
     Result<void> complete;
     if (chains && std::ranges::binary_search(*chains, id.chain)) {

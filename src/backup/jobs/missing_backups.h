@@ -1,5 +1,8 @@
-// Notices backups that have vanished from their bucket.
+// Notices backups that have vanished from their bucket, or from the cluster's records.
 #pragma once
+
+#include <optional>
+#include <string>
 
 #include "backup/jobs/manager_state.h"
 
@@ -8,5 +11,11 @@ namespace cairn::backup {
 // Marks each copy as damaged whose chain, as the remote lists it, ends before its backup. With `packs`, also each whose
 // backup lacks a pack.
 Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, bool packs, CancelToken cancel);
+
+// If a recovery has rolled the records back and the chain has later backups, records the newest one and returns it.
+// It does so until the chain is opened again.
+Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, Repository& repository, CopyRecord copy,
+                                                           std::string url);
+std::string newer_backup_text(const std::string& backup);
 
 }  // namespace cairn::backup

@@ -78,7 +78,9 @@ Task<Result<std::vector<Protection>>> ProtectionMonitor::survey(std::vector<remo
     CO_TRY(const auto sources, co_await driver->list(state_.store.token()));
     for (const Source& source : sources) {
       const Protection& found = all.emplace_back(assess(source, remotes));
-      if (!remotes.empty() && (found.backup.empty() || found.overdue || found.damaged)) exposed.push_back(found);
+      const bool newer = state_.newer_backups.contains(found.backup);
+      if (!remotes.empty() && (found.backup.empty() || found.overdue || found.damaged || newer))
+        exposed.push_back(found);
       // A sleep, unlike a yield, lets the reactor poll for I/O.
       if (all.size() % 128 == 0) CO_TRY(co_await state_.loop.sleep(microseconds(50), state_.store.token()));
     }
@@ -122,10 +124,13 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
 std::vector<Alarm> ProtectionMonitor::alarms() const {
   std::vector<Alarm> alarms;
   add_schedule_alarms(state_, alarms);
+  BackupAlarmCases newer;
   BackupAlarmCases damaged;
   BackupAlarmCases unprotected;
   BackupAlarmCases standbys;
   for (const Protection& protection : exposed_) {
+    if (state_.newer_backups.contains(protection.backup))
+      newer.add(fmt::format("{} ({})", source_title(protection.source), protection.backup));
     if (protection.damaged) damaged.add(source_title(protection.source));
     if (protection.backup.empty()) unprotected.add(source_title(protection.source));
   }
@@ -134,6 +139,11 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
     if (request == nullptr || !request->standby || !job.staged || job.cancelling || job.error == Errc::ok) continue;
     standbys.add(fmt::format("{} ({})", request->target.name, job.error_message));
   }
+  newer.raise(alarms, {.code = "backup_newer",
+                       .what = "backups are newer than the recovered cluster",
+                       .danger = "their scheduled backups have stopped, because restores would prefer rolled-back data",
+                       .cure = "first restore what you need: cairn backup restore; then accept the cluster's state: "
+                               "cairn schedule run NAME, or cairn backup create"});
   damaged.raise(alarms, {.code = "backup_damaged",
                          .what = "backups are damaged or missing",
                          .danger = "they cannot be restored completely",

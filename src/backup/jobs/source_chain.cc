@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "backup/jobs/missing_backups.h"
 #include "backup/schedules/calendar.h"
 #include "backup/schedules/snapshot_set.h"
 #include "base/bounded_clock.h"
@@ -34,15 +35,21 @@ SourceChain::SourceChain(JobRun& run, Repository& repository, const Source& sour
       copy_(find_or_add_copy(run, source)),
       cell_(state_.store, copy_.chain_key()) {}
 
-Task<Result<void>> SourceChain::back_up(BackupInfo& info, bool full) {
+Task<Result<void>> SourceChain::back_up(BackupInfo& info, bool full, Expiry expiry) {
+  expiry_ = expiry;
   auto result = co_await with_chain([&] { return upload_and_expire(info, full); });
   if (result || !state_.still_leads()) co_return result;
   if (!run_.token().cancelled()) copy_.last_error = job_error_text(result.error());
   copy_.prune_pending = true;  // for the packs after the last checkpoint
   CO_TRY(co_await state_.store.save(copy_));
   // Otherwise neither a shorter retention nor the end of a lock would ever free a full remote.
-  if (result.code() == Errc::no_space) (void)co_await with_chain([this] { return expire(); });
+  if (result.code() == Errc::no_space) (void)co_await remove_expired(std::max(expiry, Expiry::until_last_success));
   co_return result;
+}
+
+Task<Result<void>> SourceChain::remove_expired(Expiry expiry) {
+  expiry_ = expiry;
+  co_return co_await with_chain([this] { return expire(); });
 }
 
 Task<Result<void>> SourceChain::prune(std::string backup) {
@@ -58,6 +65,19 @@ Task<Result<void>> SourceChain::with_chain(std::function<Task<Result<void>>()> s
 }
 
 Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<void>>()>& step) {
+  CO_TRY(const auto newer, co_await adopt_newer_backup(state_, repository_, copy_, run_.remote.settings.url));
+  if (newer) {
+    // Opening begins a new chain, which restores then prefer. Only a backup that a user starts now may do that.
+    const JobRecord& job = run_.job;
+    const auto* pruning = job.as<PruneRequest>();
+    if (pruning != nullptr && pruning->backup.empty()) {
+      copy_.prune_pending = false;
+      co_return co_await state_.store.save(copy_);
+    }
+    if (pruning != nullptr || job.automatic || job.created_unix_ns < newer->completed_unix_ns)
+      co_return Error(Errc::condition_failed, newer_backup_text(newer->id));
+    state_.newer_backups.erase(newer->id);
+  }
   const ChainOwner owner{.cluster = state_.context.client.map().cluster, .last_loss = state_.store.last_loss()};
   CO_TRY(chain_, co_await repository_.open_chain(&cell_, owner));
   if (!copy_.backup.empty() && !copy_.backup.starts_with(chain_->id())) {
@@ -71,12 +91,31 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
   co_return co_await step();
 }
 
+// A retry must not displace a later run's backup, nor an intact backup of a snapshot that has lost data since.
+Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const BackupInfo& info) {
+  std::optional<BackupInfo> found;
+  if (copy_.damaged || info.schedule.empty() || (!run_.job.automatic && run_.job.attempts == 1)) co_return found;
+  const int64_t wanted_ns = info.snapshot.created_unix_ns;
+  const auto suffices = [&](const BackupInfo& other) {
+    if (other.chain == copy_.chain && other.sequence <= copy_.suspect_sequence) return false;
+    const int64_t other_ns = other.snapshot.created_unix_ns;
+    if (other_ns == wanted_ns && other.snapshot.name == info.snapshot.name)
+      return other.schedule == info.schedule || other.snapshot.identity != info.snapshot.identity;
+    return other.schedule == info.schedule && other_ns >= wanted_ns && other_ns <= state_.now_unix_ns();
+  };
+  const std::optional<BackupInfo>& head = chain_->head();
+  if (head && suffices(*head)) co_return head;
+  if (copy_.backup.empty() || copy_.snapshot_unix_ns < wanted_ns) co_return found;
+  CO_TRY(const BackupListing listing, co_await repository_.list(copy_.backup.substr(0, copy_.backup.find('-')), 0));
+  for (const BackupInfo& other : listing.backups) {
+    if (suffices(other)) found = other;
+  }
+  co_return found;
+}
+
 bool SourceChain::is_committed(const BackupInfo& info) const {
   const std::optional<BackupInfo>& head = chain_->head();
   if (!head || copy_.damaged || head->schedule != info.schedule) return false;
-  // A retry must not displace a later run's backup, nor an intact backup of a snapshot that has lost data since.
-  const int64_t head_ns = head->snapshot.created_unix_ns;
-  if (run_.job.automatic && head_ns >= info.snapshot.created_unix_ns && head_ns <= state_.now_unix_ns()) return true;
   if (head->snapshot.identity != info.snapshot.identity) return false;
   // A user may back up an existing snapshot twice, and then expects two backups.
   const JobRecord& job = run_.job;
@@ -85,7 +124,15 @@ bool SourceChain::is_committed(const BackupInfo& info) const {
 }
 
 Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
-  if (is_committed(info)) {
+  CO_TRY(const auto earlier, co_await find_earlier_upload(info));
+  if (earlier && (!chain_->head() || chain_->head()->id != earlier->id)) {
+    // The record and the hold stay with the head.
+    info = *earlier;
+    if (!copy_.damaged) copy_.last_error.clear();
+    CO_TRY(co_await state_.store.save(copy_));
+    co_return co_await expire();
+  }
+  if (earlier || is_committed(info)) {
     info = *chain_->head();
   } else {
     CO_TRY(info, co_await upload(info, full));
@@ -128,6 +175,7 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
 }
 
 Task<Result<void>> SourceChain::expire() {
+  if (expiry_ == Expiry::none) co_return Result<void>();
   CO_TRY(const auto expired, co_await expired_backups());
   if (!expired.empty()) {
     copy_.prune_pending = true;
@@ -152,6 +200,8 @@ Task<Result<std::vector<std::string>>> SourceChain::expired_backups() {
 
   std::vector<BackupInfo>& own = listing.backups;
   std::erase_if(own, [&](const BackupInfo& info) { return info.schedule != schedule; });
+  if (record != nullptr && expiry_ == Expiry::until_last_success)
+    std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > record->last_success_unix_ns; });
   std::ranges::reverse(own);
   std::vector<int64_t> times(own.size());
   std::ranges::transform(own, times.begin(), [](const BackupInfo& info) { return info.snapshot.created_unix_ns; });

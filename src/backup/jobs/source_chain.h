@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,12 +13,16 @@ namespace cairn::backup {
 
 class SourceChain {
  public:
+  // Which backups retention may count and remove.
+  enum class Expiry : uint8_t { none, until_last_success, all };
+
   SourceChain(JobRun& run, Repository& repository, const Source& source);
 
   // Each locks, opens and closes the chain. An instance serves one call.
   //
   // Sets `info.id` once the backup is committed, even if the removal of older ones then fails.
-  Task<Result<void>> back_up(BackupInfo& info, bool full);
+  Task<Result<void>> back_up(BackupInfo& info, bool full, Expiry expiry);
+  Task<Result<void>> remove_expired(Expiry expiry);
   // First removes `backup`, unless that is empty.
   Task<Result<void>> prune(std::string backup);
 
@@ -25,6 +30,7 @@ class SourceChain {
   Task<Result<void>> with_chain(std::function<Task<Result<void>>()> step);
   Task<Result<void>> open_and_run(const std::function<Task<Result<void>>()>& step);
   Task<Result<void>> upload_and_expire(BackupInfo& info, bool full);
+  Task<Result<std::optional<BackupInfo>>> find_earlier_upload(const BackupInfo& info);
   bool is_committed(const BackupInfo& info) const;
   Task<Result<BackupInfo>> upload(BackupInfo info, bool full);
   Task<Result<void>> expire();
@@ -39,6 +45,7 @@ class SourceChain {
   CopyRecord& copy_;
   FencedCell cell_;
   std::unique_ptr<Chain> chain_;
+  Expiry expiry_ = Expiry::all;
 };
 
 // Lets the remote hold only `base`, and removes the other snapshots that were taken for manual backups to it, unless a
