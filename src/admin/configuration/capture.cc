@@ -34,6 +34,7 @@ class Capture {
     save_layout();
     CO_TRY(save_volumes());
     CO_TRY(co_await save_buckets());
+    CO_TRY(co_await save_lost_buckets());
     if (services_.files != nullptr) {
       CO_TRY(co_await save_shares());
       CO_TRY(co_await save_file_systems());
@@ -113,6 +114,16 @@ class Capture {
     co_return Result<void>();
   }
 
+  // Any lookup, such as that of save_buckets(), replaces a lost bucket's entry with a note that has no id.
+  Task<Result<void>> save_lost_buckets() {
+    CO_TRY(const Records notes, co_await scan(object::keys::kLostBuckets));
+    for (const auto& [name, note] : notes) {
+      if (!archive_[Section::bucket].contains(name))
+        CO_TRY(co_await keep_previous(Section::bucket, name, SavedBucket()));
+    }
+    co_return Result<void>();
+  }
+
   Task<Result<void>> save_shares() {
     CO_TRY(smb::Shares all, co_await smb::ShareCatalog(*services_.files, services_.call()).read());
     if (all.sid_cluster.is_zero()) all.sid_cluster = client_.map().cluster;
@@ -177,7 +188,8 @@ class Capture {
       CO_TRY(previous_, co_await read_archive(previous_tree_));
     }
     const auto earlier = decode_saved<Saved>((*previous_)[section][name]);
-    const bool known = earlier && earlier->id == saved.id && earlier->freshness != Freshness::unknown;
+    const bool known =
+        earlier && (saved.id.is_zero() || earlier->id == saved.id) && earlier->freshness != Freshness::unknown;
     if (known) saved = *earlier;
     saved.freshness = known ? Freshness::earlier : Freshness::unknown;
     archive_[section][name] = encode_saved(saved);

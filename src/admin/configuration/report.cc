@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "client/outages.h"
 
 namespace cairn::admin::configuration {
@@ -40,6 +42,19 @@ void Report::add(backup::JobItem item, const Result<Outcome>& outcome) {
     items_.push_back({.kind = item.kind, .state = success_});
   }
   items_.at(plain.summary_index).message = fmt::format("and {} more", plain.count - listed);
+}
+
+void Report::fail(backup::JobItem item, const Error& error) {
+  add(item, error);
+  const auto first = std::ranges::find_if(items_, [&](const backup::JobItem& other) {
+    return other.kind == item.kind && other.name == item.name && other.backup == item.backup;
+  });
+  if (first != items_.end() - 1) {
+    *first = std::move(items_.back());
+    items_.pop_back();
+  } else if (Successes& plain = successes_[item.kind]; plain.count > kListedBackups) {
+    items_.at(plain.summary_index).message = fmt::format("and {} more", --plain.count - kListedBackups);
+  }
 }
 
 Result<void> Report::status() const {

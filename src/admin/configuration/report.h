@@ -28,6 +28,8 @@ class Report {
 
   // Sets the item's state and message.
   void add(backup::JobItem item, const Result<Outcome>& outcome);
+  // Turns an item that was added without an error into a failure.
+  void fail(backup::JobItem item, const Error& error);
   Result<void> status() const;
 
  private:

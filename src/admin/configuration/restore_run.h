@@ -54,6 +54,8 @@ class RestoreRun {
   std::set<std::string> missing_users;   // saved users that are absent here, or whose name another user has
   std::map<SourceKey, Id128> local_ids;  // of the saved sources that are here; zero if only planned
   std::vector<BucketPull> pulls;
+  std::map<SourceKey, backup::JobItem> copies;  // the sources that are reported as restored
+  const uint64_t first_epoch = services.client.epoch();
 
  private:
   Result<void> last_store_;
@@ -70,6 +72,7 @@ Task<Result<void>> restore_shares(RestoreRun& run);
 Task<Result<void>> restore_exports(RestoreRun& run);
 Task<Result<void>> restore_schedules(RestoreRun& run);
 Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning);
+Task<Result<void>> recheck_sources(RestoreRun& run);
 
 Task<Result<void>> discard_staged_copies(RestoreRun& run);
 

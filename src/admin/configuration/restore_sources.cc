@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "block/edit_steps.h"
+#include "client/losses.h"
 #include "file/catalog.h"
 
 namespace cairn::admin::configuration {
@@ -18,6 +19,8 @@ namespace {
 using backup::SourceKind;
 
 constexpr const char* kRestoredByLabel = "cairn/restored-by";
+// The last loss of a file system's pool before it was restored, if any.
+constexpr const char* kAfterLossLabel = "cairn/restored-after-loss";
 // Bounds the checkpoint.
 constexpr size_t kMaxStagedCopies = 8;
 // After that many in a row, the remote or the cluster is down, and each further source would wait for its own timeout.
@@ -52,6 +55,23 @@ Task<Result<void>> discard_copy(RestoreRun& run, StagedCopy copy) {
   co_return co_await forget_copy(run, copy.job);
 }
 
+bool copy_may_have_lost(const Services& services, const block::VolumeRecord& volume) {
+  return services.node.volumes().may_have_lost(volume);
+}
+
+bool copy_may_have_lost(const Services& services, const file::FileSystem& copy) {
+  const control::GroupEntry* group = services.client.map().find_group(services.client.group_of_key(copy.id));
+  const auto label = copy.labels.find(kAfterLossLabel);
+  const uint64_t before = label == copy.labels.end() ? 0 : client::loss_in_mark(label->second);
+  return group != nullptr && client::last_loss(services.client, group->pool) > before;
+}
+
+Error lost_copy_error() {
+  return {Errc::condition_failed,
+          "its pool has lost data since it was restored (see 'cairn check lost'); save what was written to it since, "
+          "remove it, and restore again"};
+}
+
 // A driver's part of the checkpoint.
 class DriverCell final : public backup::StateCell {
  public:
@@ -78,6 +98,25 @@ class SourceRestore {
 
   // `chosen` has no id if there is no backup.
   Task<Result<Outcome>> run(const ChosenBackup& chosen, bool postpones) {
+    Result<Outcome> outcome = co_await restore(chosen, postpones);
+    if (!outcome || !is_copy_ || chosen.id.empty()) co_return outcome;
+    if (lost_) {
+      run_.local_ids.erase(key_);  // It is neither attached nor exported.
+      co_return lost_copy_error();
+    }
+    run_.copies[key_] = {item_kind(key_.first), target_.name, chosen.id};
+    co_return outcome;
+  }
+
+  Task<Result<void>> recheck() {
+    CO_TRY(co_await find_local());
+    if (!is_copy_) co_return Error(Errc::not_found, "it was lost or removed after it was restored");
+    if (lost_) co_return lost_copy_error();
+    co_return Result<void>();
+  }
+
+ private:
+  Task<Result<Outcome>> restore(const ChosenBackup& chosen, bool postpones) {
     const Outcome done{.message = fmt::format("as of {}{}{}", date_text(chosen.snapshot_unix_ns),
                                               chosen.warning.empty() ? "" : "; ", chosen.warning),
                        .routine = chosen.warning.empty() && !chosen.id.empty()};
@@ -100,11 +139,11 @@ class SourceRestore {
       co_return copied.error();
     }
     CO_TRY(co_await forget_copy(run_, job_));
+    is_copy_ = true;
     CO_TRY(co_await find_local());
     co_return done;
   }
 
- private:
   Result<Outcome> restored_earlier() const {
     const std::string message =
         "it exists from an earlier restore and may hold data of another date; to get this backup, remove it and "
@@ -139,7 +178,9 @@ class SourceRestore {
     const std::string& job = found->labels[kRestoredByLabel];
     // Restoring the data by hand and then only the configuration says that they belong together.
     const bool by_hand = !job.empty() && run_.job.request.configuration_only;
-    if (found->id == key_.second || job.ends_with(source_tag(key_)) || by_hand) run_.local_ids[key_] = found->id;
+    is_copy_ = job.ends_with(source_tag(key_));
+    lost_ = is_copy_ && copy_may_have_lost(run_.services, *found);
+    if (found->id == key_.second || is_copy_ || by_hand) run_.local_ids[key_] = found->id;
     return std::optional(job);
   }
 
@@ -160,6 +201,8 @@ class SourceRestore {
   const SourceKey key_;
   const Id128 job_;
   const backup::RestoreTarget target_;
+  bool is_copy_ = false;  // this job or an earlier one has restored the source under its name
+  bool lost_ = false;
 };
 
 }  // namespace
@@ -197,6 +240,26 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
         outcome = Outcome{outcome->message + "; it is newer than the configuration, so attach or export it by hand"};
     }
     CO_TRY(co_await run.finish({item_kind(key.first), unlisted.source_name, unlisted.id}, outcome));
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> recheck_sources(RestoreRun& run) {
+  const client::Client& cluster = run.services.client;
+  const auto has_lost = [&](engine::GroupId group) { return client::last_loss(cluster, group) > run.first_epoch; };
+  if (std::ranges::none_of(cluster.all_groups(), has_lost)) co_return Result<void>();
+  const auto copies = std::exchange(run.copies, {});
+  for (const auto& [key, item] : copies) {
+    SourceRestore source(run, key.first, item.name, {.id = key.second});
+    const Result<void> intact = co_await source.recheck();
+    CO_TRY(run.may_continue());
+    if (intact) {
+      run.copies[key] = item;
+    } else {
+      run.local_ids.erase(key);
+      run.report.fail(item, intact.error());
+    }
+    co_await run.services.clock.yield();
   }
   co_return Result<void>();
 }

@@ -95,6 +95,7 @@ class Restorer final : public backup::ClusterRestorer {
     CO_TRY(co_await restore_remotes(run));
     CO_TRY(co_await restore_buckets(run));
     CO_TRY(co_await restore_sources(run, std::move(backups)));
+    CO_TRY(co_await recheck_sources(run));
     begin("restoring targets, shares and exports");
     CO_TRY(co_await restore_targets(run));
     // An SMB-only file system refuses other writers before NFS clients can reach it.
@@ -103,6 +104,7 @@ class Restorer final : public backup::ClusterRestorer {
     CO_TRY(co_await restore_schedules(run));
     begin("pulling objects");
     CO_TRY(co_await restore_objects(run, tuning_));
+    CO_TRY(co_await recheck_sources(run));
     report_layout(run);
     CO_TRY(run.report.status());
     // A source's name may have been taken since an earlier attempt.

@@ -1,6 +1,8 @@
 // File systems, shares, schedules and pulls need real nodes: tests/e2e/test_backup_configuration.py.
 #include <gtest/gtest.h>
 
+#include <functional>
+
 #include "admin/configuration/backup_settings.h"
 #include "admin/configuration/records.h"
 #include "admin/configuration/report.h"
@@ -24,12 +26,14 @@ using backup::SourceKind;
 struct ExpiringCell final : backup::StateCell {
   Task<Result<std::string>> load() override { return cell.load(); }
   Task<Result<void>> store(std::string value) override {
+    if (on_store) on_store();
     cell.deposed = stores_left-- <= 0;
     return cell.store(std::move(value));
   }
 
   backup::MemoryCell cell;
   int stores_left = 1000;
+  std::function<void()> on_store;
 };
 
 struct TestSite {
@@ -327,6 +331,51 @@ TEST_F(ClusterRestoreTest, AnUnavailableBucketKeepsItsSavedSettings) {
   EXPECT_TRUE(std::ranges::find(new_.items, name, &backup::JobItem::name)->message.contains("earlier backup"));
 }
 
+TEST_F(ClusterRestoreTest, ALostBucketKeepsItsSavedSettings) {
+  client::MemoryClient& client = old_.world.client;
+  std::string name = "photos";
+  const auto group = [&] { return client.group_of_key(old_.objects(&object::Store::find_bucket, name).value()->id); };
+  while (group() == client.system_group()) {
+    name += 's';
+    ASSERT_LT(name.size(), 40U);
+    ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = name},
+                             object::BucketConfig{.tags = tags_}));
+  }
+  old_.back_up(*old_.settings);
+  client.recover(group(), {});
+  old_.world.loop.run_for(seconds(11));  // for the cache of buckets
+  old_.back_up(*old_.settings);
+  ASSERT_FALSE(old_.records().contains("B/" + name));
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  ASSERT_EQ(new_.state("bucket", name), "done");
+  EXPECT_EQ(new_.objects(&object::Store::find_bucket, name).value()->config.tags, tags_);
+}
+
+TEST_F(ClusterRestoreTest, AVolumeThatLosesDataDuringTheJobFailsUntilItIsRemoved) {
+  bool lost = false;
+  // When "a" has been reported, and "b" is about to be created.
+  int stores_with_a = 0;
+  new_.checkpoint.on_store = [&] {
+    if (!new_.catalog().volumes.contains("a") || ++stores_with_a != 2) return;
+    lost = new_.state("volume", "a") == "done";
+    auto groups = new_.world.client.all_groups();
+    std::erase(groups, new_.world.client.system_group());
+    new_.world.client.lose_chunks(std::set<engine::GroupId>(groups.begin(), groups.end()));
+  };
+  EXPECT_FALSE(new_.restore());
+  ASSERT_TRUE(lost);
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+  EXPECT_FALSE(new_.resume());
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+  EXPECT_EQ(new_.state("volume", "b"), "done");
+  EXPECT_FALSE(new_.restore());
+  EXPECT_EQ(new_.state("volume", "a"), "failed");
+  ASSERT_TRUE(new_.world.run(&block::VolumeManager::remove, "a", true));
+  EXPECT_TRUE(new_.restore());
+  EXPECT_EQ(new_.content("a"), 'a');
+}
+
 TEST(ClusterRestoreReportTest, CountsRoutineItemsAndListsAllOthers) {
   std::vector<backup::JobItem> items;
   Report report(items, false);
@@ -335,6 +384,10 @@ TEST(ClusterRestoreReportTest, CountsRoutineItemsAndListsAllOthers) {
   ASSERT_EQ(items.size(), 22U);
   EXPECT_EQ(items[20].message, "and 80 more");
   EXPECT_EQ(items[21].state, "skipped");
+  report.fail({"user", "3"}, Error(Errc::corrupt, "lost"));
+  EXPECT_EQ(items.size(), 22U);
+  EXPECT_EQ(items[3].state, "failed");
+  EXPECT_EQ(report.status().code(), Errc::corrupt);
 }
 
 TEST(SavedConfigurationTest, RecordsKeepTheirBytes) {

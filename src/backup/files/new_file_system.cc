@@ -289,6 +289,12 @@ Task<Result<void>> NewFileSystem::replace_labels(const file::FileSystem& before,
 }
 
 Task<Result<void>> NewFileSystem::move_entry(size_t slot, file::FileSystem published) {
+  // Tells a restore of everything which losses of the pool are older than this copy.
+  std::istringstream complete(published.labels[kCompleteLabel]);
+  uint64_t revision = 0;
+  uint64_t loss = 0;
+  complete >> revision >> loss;
+  if (loss != 0) published.labels["cairn/restored-after-loss"] = std::to_string(loss);
   published.labels.erase(kCompleteLabel);
   published.labels[kJobLabel] = context_.work.job.to_string();
   return catalog_.move_entry(name_of(slot), std::move(published), call_);

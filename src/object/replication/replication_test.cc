@@ -136,6 +136,22 @@ TEST_F(ReplicationTest, AnEmptiedRemoteIsReportedUntilAResync) {
   EXPECT_TRUE(reported());
 }
 
+TEST_F(ReplicationTest, ALostBucketIsListedUntilItExistsAgain) {
+  const auto listed = [&] { return run(&Replication::statuses, store->replication(), CallContext{}).value(); };
+  const Id128 id = run(&Store::find_bucket, store.get(), std::string("b"), CallContext{}).value()->id;
+  const engine::GroupId group = world.client.group_of_key(id);
+  auto left = world.client.contents(group);
+  left.erase(keys::bucket_state(id));
+  left.erase(keys::config(id));
+  world.client.recover(group, std::move(left));
+  loop.run_for(seconds(11));
+  ASSERT_EQ(listed().size(), 1U);
+  EXPECT_TRUE(listed().at(0).last_error.contains("accept-loss b"));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), std::string("b"), std::string(), CallContext{}));
+  ASSERT_EQ(listed().size(), 1U);
+  EXPECT_EQ(listed().at(0).last_error, "");
+}
+
 TEST_F(ReplicationTest, APullReplacesLostData) {
   const std::string body = pattern(kChunkedBytes, 1);
   ASSERT_TRUE(must_put("null", body));

@@ -171,7 +171,24 @@ Task<Result<std::vector<ReplicationStatus>>> ReplicationService::statuses(CallCo
     all.push_back(found ? *std::move(found)
                         : ReplicationStatus{.bucket = bucket.name, .last_error = describe_failure(found.error())});
   }
-  co_return all;
+  // Last, because a lookup replaces a lost bucket's entry with a note.
+  for (kv::ScanOptions next{.begin = std::string(keys::kLostBuckets), .end = kv::prefix_end(keys::kLostBuckets)};;) {
+    CallContext last = context;
+    last.deadline = core_.loop.now() + seconds(5);  // Unavailable buckets may have used up the caller's time.
+    CO_TRY(const auto page, co_await core_.client.kv_scan(core_.client.system_group(), next, core_.call(last)));
+    for (const kv::KeyValue& item : page.items) {
+      const std::string name = item.key.substr(keys::kLostBuckets.size());
+      const auto at = std::ranges::lower_bound(all, name, {}, &ReplicationStatus::bucket);
+      if (at != all.end() && at->bucket == name) continue;
+      all.insert(
+          at, ReplicationStatus{
+                  .bucket = name,
+                  .last_error = fmt::format(
+                      "the bucket is lost; run 'cairn backup restore --all', or 'cairn bucket accept-loss {}'", name)});
+    }
+    if (!page.more) co_return all;
+    next.begin = page.items.back().key + '\0';
+  }
 }
 
 Task<Result<void>> ReplicationService::change(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
