@@ -68,7 +68,11 @@ Task<void> run(World* world, std::string_view input) {
   do {
     for (int round = 0; round < 8; ++round) co_await reactor.yield();
     control.announce_size();
-    if (device.has_been_used(0)) ASSERT(device.migration_ticket().is_migrated());
+    // No ring, whatever its content, yields a ticket that gives access or passes for a new guest's.
+    ASSERT(device.migration_ticket().is_migrated());
+    // Only a stopped ring counts as restored, and only a running one is stamped.
+    const bool is_restored = device.is_restored(0);
+    if (device.stamp_if_unused(0)) ASSERT(!is_restored);
   } while (input.size() >= 3 && co_await control.handle(next_message(input, guest)));
   co_await device.close();
 }
