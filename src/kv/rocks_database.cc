@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "kv/rocks_log.h"
+#include "kv/rocks_memtable.h"
 
 namespace cairn::kv {
 
@@ -39,6 +40,7 @@ rocksdb::Options rocks_options(const RocksStore::Options& options, const std::sh
   // Memory: four tables at most, together within their limit, which is charged to the cache.
   db.write_buffer_size = options.write_buffer_bytes / 4;
   db.max_write_buffer_number = 4;
+  db.memtable_factory = bytewise_memtable_factory();
   // A filter spares most lookups the search of a memory table that doesn't have the key.
   db.memtable_whole_key_filtering = true;
   db.memtable_prefix_bloom_size_ratio = 0.02;

@@ -96,6 +96,25 @@ TEST(RocksStore, ReadsItsWritesBeforeAndAfterAFlush) {
   }
 }
 
+// The lengths take one, two and three bytes in a memtable's entry.
+TEST(RocksStore, MemtablesAndFilesAgreeOnTheOrderOfKeysAndVersions) {
+  TempDir dir;
+  Node node({.path = dir.path});
+  std::vector<std::string> keys;
+  for (const char byte : {'\0', 'a', '\x80', '\xff'}) {
+    for (const size_t length : {1, 8, 115, 116, 117, 118, 119, 120, 300, 17000}) keys.emplace_back(length, byte);
+  }
+  for (int version = 0; version < 10; ++version) {
+    for (size_t i = 0; i < keys.size(); ++i) node.put(keys[i * 7 % keys.size()], std::to_string(version));
+  }
+  for (int round = 0; round < 2; ++round) {
+    const auto all = node.scan({}).items;
+    ASSERT_EQ(all.size(), keys.size());
+    for (size_t i = 0; i < keys.size(); ++i) EXPECT_TRUE(all[i].key == keys[i] && all[i].value == "9") << i;
+    node.flush();
+  }
+}
+
 // RocksDB can be told to keep only some of its files open, and then misses what is in the others.
 TEST(RocksStore, ReadsFromHundredsOfFiles) {
   TempDir dir;
