@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 // Tests and sanitizer builds don't link jemalloc.
@@ -15,10 +16,13 @@ namespace {
 
 // An arena grows by ever larger mappings, so a small heap has none of this size, and takes no more memory than it uses.
 constexpr size_t kLargeMappingBytes = size_t{4} << 20;
+constexpr size_t kHeapHugePageBytes = size_t{2} << 20;
 
 struct HugePageHooks : extent_hooks_t {
   explicit HugePageHooks(extent_hooks_t* its_defaults) : extent_hooks_t(*its_defaults), defaults(its_defaults) {
     alloc = &allocate;
+    purge_forced = &purge_whole_pages;
+    purge_lazy = nullptr;
   }
 
   static void* allocate(extent_hooks_t* hooks, void* address, size_t bytes, size_t alignment, bool* zero, bool* commit,
@@ -27,6 +31,17 @@ struct HugePageHooks : extent_hooks_t {
     void* mapped = next->alloc(next, address, bytes, alignment, zero, commit, arena);
     if (mapped != nullptr && bytes >= kLargeMappingBytes) (void)madvise(mapped, bytes, MADV_HUGEPAGE);
     return mapped;
+  }
+
+  // Releasing part of a huge page would split it. Returning true tells jemalloc that the range is not all zeroes.
+  static bool purge_whole_pages(extent_hooks_t* /*hooks*/, void* extent, size_t /*extent_bytes*/, size_t offset,
+                                size_t bytes, unsigned /*arena*/) {
+    std::byte* begin = static_cast<std::byte*>(extent) + offset;
+    const size_t head = -reinterpret_cast<uintptr_t>(begin) % kHeapHugePageBytes;
+    if (bytes >= head + kHeapHugePageBytes) {
+      (void)madvise(begin + head, (bytes - head) / kHeapHugePageBytes * kHeapHugePageBytes, MADV_DONTNEED);
+    }
+    return true;
   }
 
   extent_hooks_t* defaults;
