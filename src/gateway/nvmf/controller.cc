@@ -131,7 +131,8 @@ void Controller::note_life(const Command& command) {
   if (command.opcode == Admin::keep_alive) return;
   // Under a stream of admin commands, each poll may find a newer response in flight.
   if (failover_.is_unacknowledged_for(kAcknowledgementPoll, server_.context_.loop.now())) check_acknowledgement();
-  failover_.note_other_command(server_.context_.loop.now());
+  // An event request has no response that the host could acknowledge.
+  if (command.opcode != Admin::async_event) failover_.note_other_command(server_.context_.loop.now());
   publish_failover_deadline();
 }
 

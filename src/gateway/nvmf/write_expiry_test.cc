@@ -117,6 +117,15 @@ TEST_F(NvmfWriteExpiry, AKeepAliveThatArrivesAfterTheFailoverReleasesNoWrite) {
   EXPECT_FALSE(survives_ms(500));
 }
 
+TEST_F(NvmfWriteExpiry, ALongerTimeoutCountsOnceTheHostHasTheResponse) {
+  host_ = rig_.connect({.keep_alive_ms = 5'000, .segment_bytes = 16});
+  post(*host_.admin, admin_command(Admin::set_features, 0x0f, 0, 60'000));
+  EXPECT_FALSE(survives_ms(4'800));
+  expect_completion(status::not_ready);
+  ASSERT_TRUE(rig_.run(&TestHost::next, host_.admin.get()));
+  EXPECT_TRUE(survives_ms(500));
+}
+
 // Linux's keep-alive timers, and the deadline of its controller.
 struct LinuxTimers {
   enum class Kind : uint8_t { adds_grace, halves_interval, subtracts_round_trip };
@@ -175,6 +184,21 @@ TEST(FailoverDeadline, IgnoresADelayedCommandBeforeTheFirstKeepAlive) {
   for (LinuxTimers& host : all_linux_timers()) {
     host.deadline.note_other_command(host.sent + host.timeout / 2);
     EXPECT_TRUE(host.is_safe()) << host.timeout.ms();
+  }
+}
+
+TEST(FailoverDeadline, NoCommandExtendsItWithoutAnAcknowledgement) {
+  for (LinuxTimers& host : all_linux_timers()) {
+    const Time late = host.sent + host.timeout;
+    host.deadline.note_queue(late);
+    EXPECT_TRUE(host.is_safe()) << host.timeout.ms();
+    host.deadline.note_other_command(late + seconds(300));
+    EXPECT_TRUE(host.is_safe()) << host.timeout.ms();
+    host.deadline.restart(late + seconds(301), {});
+    host.deadline.note_keep_alive(late + seconds(302));
+    EXPECT_TRUE(host.is_safe()) << host.timeout.ms();
+    host.deadline.note_acknowledgement();
+    EXPECT_TRUE(host.deadline.at() == Time::never());
   }
 }
 
