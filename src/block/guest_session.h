@@ -60,7 +60,9 @@ class GuestSession {
   bool is_current(GuestTicket ticket) const { return session_ && order().is_current(ticket); }
   bool is_replaced(GuestTicket ticket) const;
 
-  bool can_migrate() const { return context_.client.map().format >= control::kScaleFormat; }
+  // After open(). No offers are made, and the front end refuses to migrate or save its guest.
+  void forbid_migration() { allows_migration_ = false; }
+  bool can_migrate() const { return allows_migration_ && context_.client.map().format >= control::kScaleFormat; }
   // Such a guest must complete no request at all before admit(), since its queues identify it.
   bool is_in_handover(GuestTicket ticket) const {
     return !session_ || ticket.is_provisional() || order().is_offered_to(ticket);
@@ -72,7 +74,8 @@ class GuestSession {
   // The guest has stopped its queues, and no request is in flight.
   void offer(GuestTicket from, GuestTicket to);
   // A guest that migrates while its disk is reset has no rings to match an offer. So for some minutes after the front
-  // end has left, the offer is open to a new guest of any daemon. No request is in flight at either call.
+  // end has left, the offer is open to a new guest that was already connected to another daemon, as the destination
+  // of a migration is. No request is in flight at either call.
   void on_connect();
   void on_disconnect(bool has_started_disk);
 
@@ -87,6 +90,7 @@ class GuestSession {
   Task<bool> release_if_superseded();
   Task<void> release();
   Task<Result<void>> refresh_info(CancelToken cancel);
+  void note_offer(const GuestRecord& record);
   Task<void> watch_offers();
 
   const DirectSession::Context context_;
@@ -97,6 +101,8 @@ class GuestSession {
   Event may_be_offered_;
   Time polls_fast_until_{};
   std::optional<Time> disconnected_at_;
+  bool allows_migration_ = true;
+  bool may_be_late_ = false;  // The front end may have connected after the offer was opened.
   Scope scope_;
 };
 

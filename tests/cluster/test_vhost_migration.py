@@ -18,8 +18,8 @@ A, B = b"a" * PAGE, b"b" * PAGE
 class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def setUp(self):
         self.members = [self.enterContext(Member())]
-        self.members[0].answer("volume", "create", "v", "16MiB")
-        self.first, self.source = self.serve("v")
+        self.members[0].answer("volume", "create", "v", "16MiB", "--no-target")
+        self.first, self.source = self.serve("v", "--migratable")
         self.source.write(0, A)
         self.second = self.launch("v", "--incoming").wait_ready()
 
@@ -138,8 +138,8 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_a_saved_guest_is_restored_only_once(self):
         attempts = []  # They wait for their refusals together.
         for how in ("loadvm", "while-disconnected", "interrupted-start", "new-process"):
-            self.members[0].answer("volume", "create", how, "1MiB")
-            daemon, guest = self.serve(how)
+            self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
+            daemon, guest = self.serve(how, "--migratable")
             for data in (B, A):
                 guest.write(0, data)
             guest.stop()
@@ -171,8 +171,8 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_an_outdated_copy_with_idle_rings_is_refused(self):
         attempts = []  # They wait for their refusals together.
         for how in ("replaced", "saved-without-daemon", "restart-in-reset", "interrupted-start"):
-            self.members[0].answer("volume", "create", how, "1MiB")
-            daemon, guest = self.serve(how)
+            self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
+            daemon, guest = self.serve(how, "--migratable")
             guest.write(0, A)
             if how == "replaced":
                 guest.disconnect()
@@ -214,15 +214,25 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
 
     def test_a_guest_migrates_while_no_driver_has_its_disk(self):
         self.source.stop()  # The firmware resets the disk.
+        copy = self.attach(self.second, starts=False)
         self.source.disconnect()
-        copy = self.attach(self.second)
-        copy.write(0, B)
+        self.first.wait_for_log("may take the volume")
+        copy.start().write(0, B)
         self.assertEqual(self.source.connect().status(WRITE, 0, A), IO_ERROR)
         self.source.disconnect()
+        back = self.attach(self.first, starts=False)
         copy.disconnect()
         with socket.socket(socket.AF_UNIX) as before_firmware:
             before_firmware.connect(self.second.path)
-        self.assertEqual(self.attach(self.first).read(0, PAGE), B)
+        self.assertEqual(back.start().read(0, PAGE), B)
+
+    def test_a_guest_that_arrives_after_the_source_has_left_is_refused(self):
+        self.source.stop()
+        self.source.disconnect()
+        self.first.wait_for_log("may take the volume")
+        woken = self.attach(self.second)  # It was saved while suspended, so its rings are fresh.
+        self.assertEqual(woken.status(WRITE, 0, B), IO_ERROR)
+        self.assertEqual(self.copy_of(self.source, self.first).connect(plugs_in=True).read(0, PAGE), A)
 
     def test_a_restarted_daemon_follows_a_rename(self):
         for change in ("rename", "v", "old"), ("create", "v", "16MiB"):

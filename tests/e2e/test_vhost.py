@@ -190,10 +190,21 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         old.clear()
         old.connect(plugs_in=True).write(0, A)
 
+    def test_migration_needs_the_option_and_a_volume_without_a_target(self):
+        daemon, disk = self.serve("v", "--migratable")
+        daemon.wait_for_log("cairn target detach default v")
+        self.assertFalse(disk.features & vhost.LOG_ALL)
+        disk.write(0, A)
+        self.assert_refused(self.launch("v", "--incoming"), 1, "cairn target detach default v")
+        self.cairn("volume", "create", "w", "1MiB", "--no-target")
+        self.assertFalse(self.serve("w")[1].features & vhost.LOG_ALL)
+
     def test_a_guest_migrates_and_comes_back(self):
-        first, source = self.serve("v")
+        self.cairn("target", "detach", "default", "v")
+        first, source = self.serve("v", "--migratable")
         second = self.launch("v", "--incoming").wait_ready()
         for daemon, data in ((second, A), (first, B)):
+            self.assertTrue(source.features & vhost.LOG_ALL)
             source.start_log()
             source.write(0, data)
             self.assertEqual(source.dirty_pages() - {vhost.USED // vhost.PAGE}, {BUFFERS // vhost.PAGE + 1})
@@ -206,6 +217,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
             source = copy
 
     def test_a_daemon_on_standby_follows_the_size(self):
+        self.cairn("target", "detach", "default", "v")
         daemon = self.launch("v", "--incoming").wait_ready()
         disk = self.attach(daemon, starts=False)  # A QEMU that awaits its guest has not started the disk.
         self.cairn("volume", "resize", "v", "32MiB")

@@ -96,7 +96,10 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
     record.offer = added;
     ++record.offer_serial;
   };
+  const bool was_open = record_.offer && record_.offer->is_open;
   CO_TRY(co_await try_update(&add, cancel));
+  if (!was_open && record_.offer && record_.offer->is_open)
+    LOG(info, "the front end has left, so a guest that already waits at another daemon may take the volume");
   // Another guest has made an offer meanwhile, which the next call stores.
   if (unstored_offer_ && (!added || added->from != unstored_offer_->from)) co_return Result<void>{};
   if (added && record_.offer) LOG(info, "the disk has stopped, and the volume is offered for a migration");
@@ -155,6 +158,17 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   if (record.last < record_.last) record = record_;
   (*edit)(record);
   if (record.last < lowest) record = {.last = lowest, .offer_serial = record.offer_serial};
+  if (record.offer && !loaded.record.offer) {
+    // An attachment after the load changes the offer's key, so the batch fails.
+    CO_TRY(const auto target, co_await load_target_of(client_, own_.volume, {.cancel = cancel}));
+    if (target) {
+      LOG(warn,
+          "a migrated or saved copy of this guest will be refused, since hosts of target '{}' can write to the volume: "
+          "detach it, and resume the guest first",
+          *target);
+      record.offer.reset();
+    }
+  }
   record.writer_generation = own_.generation;
   CO_TRY(co_await store_guest_record(client_, own_.volume, std::move(loaded), record, {.cancel = cancel}));
   record_ = record;

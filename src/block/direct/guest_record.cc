@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "base/endian.h"
+#include "block/catalog/records.h"
 #include "block/direct/last_writer.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
+#include "kv/prefix_store.h"
 
 namespace cairn::block {
 namespace {
@@ -115,6 +117,22 @@ kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce) {
   // No delayed batch expects this serial number.
   withdrawn.serial = (uint64_t{layer} << 32) | (nonce >> 1);
   return {handover_key(volume), seal_guest_value(withdrawn)};
+}
+
+Task<Result<std::optional<std::string>>> load_target_of(client::Client& client, Id128 volume,
+                                                        client::CallContext context) {
+  const std::string prefix = TargetRecord().key();
+  for (kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
+    CO_TRY(const auto page, co_await client.kv_scan(client.system_group(), range, context));
+    for (const kv::KeyValue& item : page.items) {
+      CO_TRY(const TargetRecord target, TargetRecord::decode(item.value));
+      for (const auto& [number, member] : target.members) {
+        if (member == volume) co_return std::optional(target.name);
+      }
+    }
+    if (!page.more || page.items.empty()) co_return std::optional<std::string>();
+    range.begin = page.items.back().key + '\0';
+  }
 }
 
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

@@ -11,7 +11,8 @@
 
 namespace cairn::block {
 
-// Invariant: while it exists, no request has started since the guest `from` stopped its queues.
+// Invariant: while it exists, no request has started since the guest `from` stopped its queues, and the volume is
+// on no target.
 struct HandoverOffer {
   GuestTicket from{};
   GuestTicket to{};      // the provisional ticket of a migrated copy of that guest
@@ -54,6 +55,10 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
 // For the batch of a change after which a saved guest may not match the volume. `layer` is the volume's from then
 // on. Unless that is new, `nonce` is random.
 kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce = 0);
+
+// The name of a target that has the volume. Its hosts can write without a ticket. Errors: those of the client.
+Task<Result<std::optional<std::string>>> load_target_of(client::Client& client, Id128 volume,
+                                                        client::CallContext context);
 
 // For the manager: whether the last writer hands the volume over to `writer`, and so needs no time to return.
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

@@ -146,7 +146,8 @@ Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
 Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
   GuestRecord record = loaded.record;
-  const bool is_open = record.offer && record.offer->is_open && ticket == GuestTicket::pending();
+  note_offer(record);
+  const bool is_open = record.offer && record.offer->is_open && !may_be_late_ && ticket == GuestTicket::pending();
   if (is_open || record.is_offered_to(ticket)) {
     record.offer->successor = own_.identity;
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
@@ -193,6 +194,7 @@ void GuestSession::offer(GuestTicket from, GuestTicket to) {
 
 void GuestSession::on_connect() {
   disconnected_at_.reset();
+  may_be_late_ = true;
   if (session_) order().set_offer_open(false);
 }
 
@@ -230,7 +232,15 @@ Task<Result<void>> GuestSession::refresh_info(CancelToken cancel) {
          co_await load_volume_record(context_.client, own_.volume, info_.name, soon.token()));
   info_.name = record.name;
   info_.bytes = record.bytes;
+  if (may_be_late_) {
+    CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = soon.token()}));
+    note_offer(loaded.record);
+  }
   co_return Result<void>{};
+}
+
+void GuestSession::note_offer(const GuestRecord& record) {
+  if (!record.offer || !record.offer->is_open) may_be_late_ = false;
 }
 
 Task<void> GuestSession::watch_offers() {

@@ -22,6 +22,7 @@ class Handover : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(world_.create("v", 1 << 20));
     volume_ = world_.volume("v")->info().id;
+    ASSERT_TRUE(world_.run(&VolumeManager::detach, std::string("default"), std::string("v")));
     set_format(control::kScaleFormat);
     open_next_daemon();
     source_ = order_->issue();
@@ -124,6 +125,18 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
   offer(source_);
   ASSERT_EQ(sync(), Errc::ok);
   EXPECT_TRUE(redeem(kCopy));
+}
+
+TEST_F(Handover, AVolumeOnATargetIsNotOffered) {
+  ASSERT_EQ(claim(source_), Errc::ok);
+  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
+  ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
+  offer(source_);
+  ASSERT_EQ(sync(), Errc::ok);
+  ASSERT_TRUE(world_.run(&VolumeManager::remove_target, std::string("t")));
+  ASSERT_EQ(sync(), Errc::ok);
+  EXPECT_FALSE(redeem(kCopy));
+  EXPECT_TRUE(order_->is_current(source_));
 }
 
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {

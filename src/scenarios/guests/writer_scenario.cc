@@ -86,13 +86,16 @@ Result<Id128> WriterScenario::create_volume() {
   SimLoop& loop = world_.machines.front()->loop();
   if (single_) {
     TRY(sim_.run(loop, &block::VolumeManager::create, &single_->manager(),
-                 block::VolumeManager::NewVolume{.name = "v", .bytes = engine::kChunkBytes}, client::CallContext{}));
+                 block::VolumeManager::NewVolume{.name = "v", .bytes = engine::kChunkBytes, .target = std::nullopt},
+                 client::CallContext{}));
     return single_->manager().catalog().volumes.at("v").id;
   }
   VolumeNode& first = *members_.front();
   if (!world_.wait_until([&] { return first.serves(); }, seconds(30))) return Error(Errc::unavailable);
   TRY(sim_.run(loop, &VolumeNode::admin, &first, world_.rng.chance(1, 2) ? "create v" : "create v 1"));
-  return first.volume("v")->info().id;
+  const Id128 id = first.volume("v")->info().id;
+  TRY(sim_.run(loop, &VolumeNode::admin, &first, "detach v"));
+  return id;
 }
 
 void WriterScenario::disturb_nodes() {
@@ -227,6 +230,8 @@ SimGuest& WriterScenario::migrate_without_driver(SimGuest& owner) {
   const uint32_t to = (source.hypervisor + 1) % kHypervisors;
   if (!hypervisors_[to].set_incoming(true)) hypervisors_[to].end_daemon(true, sim_.now());
   SimGuest& copy = guests_.emplace_back(SimGuest{.hypervisor = to});
+  const auto has_connected = [&] { return copy.ticket.has_value(); };
+  world_.check.that(world_.wait_until(has_connected, seconds(90)), "the destination doesn't connect");
   sim_.run_for(up_to(6000));
   world_.check.that(copy.successes == 0, "a new guest takes the volume of a connected one");
   source.hangs_until = Time::never();
