@@ -25,6 +25,7 @@ struct FillLimit {
 };
 constexpr FillLimit kShortFill{.part_of_free = 0.4, .at_least = 0.55};
 constexpr FillLimit kAmpleFill{.part_of_free = 0.25, .at_least = 0.45};
+constexpr double kNearlyFullFill = 0.8;
 
 }  // namespace
 
@@ -276,6 +277,11 @@ bool ShardLoads::is_short_of_space(Replica replica) const {
   const PoolState& pool = pools_[pool_number(replica.group)];
   return load(replica) != kInfiniteLoad &&
          byte_fill(replica.slot, 0) > kShortFill.at(std::min(pool.bytes / pool.capacity, 1.0));
+}
+
+bool ShardLoads::is_nearly_full(Slot slot) const {
+  const Bin& shard = shards_[topology_.index_of(slot)];
+  return shard.bytes > kNearlyFullFill * shard.capacity;
 }
 
 std::vector<Slot> ShardLoads::ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const {

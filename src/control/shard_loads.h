@@ -81,6 +81,7 @@ class ShardLoads {
   // These go by stored bytes alone. A shard is short of space if it is far fuller than the pool's mean, and ample if
   // it stays well below that with the group. The gap keeps moves for space and for load from undoing each other.
   bool is_short_of_space(Replica replica) const;
+  bool is_nearly_full(Slot slot) const;
   std::vector<Slot> ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const;
   // As better(), but with the least tolerance, and only to a shard that ends up with fewer bytes for its size.
   std::optional<Slot> emptier(Replica replica, const DeviceFilter& allowed);

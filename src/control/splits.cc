@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "base/units.h"
 #include "control/pools.h"
@@ -30,6 +31,7 @@ struct PoolLimits {
   uint64_t group_bytes = kLargestGroupBytes;
   uint64_t narrow_group_bytes = kLargestGroupBytes;
   uint64_t urgent_bytes = UINT64_MAX;
+  std::set<std::pair<Id128, uint32_t>> full_shards{};  // over 90 %, while the pool as a whole is not
 };
 
 std::vector<PoolLimits> limits_of_pools(const ClusterMap& map, const SplitLoad& load) {
@@ -58,7 +60,10 @@ std::vector<PoolLimits> limits_of_pools(const ClusterMap& map, const SplitLoad& 
       total += shard.total_bytes;
       free += shard.total_bytes - std::min(shard.total_bytes, shard.used_bytes);
       smallest = std::min(smallest, shard.total_bytes);
+      if (shard.used_bytes > shard.total_bytes / 10 * 9)
+        limits[number].full_shards.emplace(shard.place.device, shard.place.shard);
     }
+    if (free < total / 10) limits[number].full_shards.clear();
     if (shards == 0 || map.pools[number].removed) continue;
     const uint64_t width = groups_per_range(map.pools[number]);
     const uint64_t replicas = width * map.replicas_of(PoolId(static_cast<uint8_t>(number)));
@@ -92,9 +97,12 @@ std::optional<Cut> cut_of(const ClusterMap& map, const SplitLoad& load, const Po
 }
 
 // The absent replica may have to copy the child, but without a split the volume would fill its shard.
-bool is_urgent(const SplitLoad& load, const PoolLimits& limit, engine::GroupId group) {
-  return !load.ready_if_urgent.empty() && load.ready_if_urgent[group.value] &&
-         load.usage[group.value].narrow_bytes > limit.urgent_bytes;
+bool is_urgent(const ClusterMap& map, const SplitLoad& load, const PoolLimits& limit, engine::GroupId group) {
+  if (load.ready_if_urgent.empty() || !load.ready_if_urgent[group.value]) return false;
+  const bool must_move = std::ranges::any_of(map.groups[group.value].replicas, [&](const ReplicaEntry& place) {
+    return limit.full_shards.contains({place.device, place.shard});
+  });
+  return load.usage[group.value].narrow_bytes > (must_move ? limit.narrow_group_bytes : limit.urgent_bytes);
 }
 
 }  // namespace
@@ -121,7 +129,9 @@ std::vector<Cut> groups_to_split(const ClusterMap& map, const SplitLoad& load) {
     if (entry.position > 0) continue;
     const PoolLimits& limit = limits[entry.pool.value];
     const auto set = map.is_coded(group) ? set_of(map, group) : std::span<const engine::GroupId>(&group, 1);
-    const auto is_ready = [&](engine::GroupId one) { return load.ready[one.value] || is_urgent(load, limit, one); };
+    const auto is_ready = [&](engine::GroupId one) {
+      return load.ready[one.value] || is_urgent(map, load, limit, one);
+    };
     if (!std::ranges::all_of(set, is_ready) || wanted.size() + set.size() > most) continue;
     const std::optional<Cut> cut = for_widths.contains(group) ? for_widths.at(group) : cut_of(map, load, limit, group);
     if (!cut) continue;

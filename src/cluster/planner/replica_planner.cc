@@ -243,7 +243,22 @@ class ReplicaPlanner {
     }
     if (changed(number) || surplus_[number].empty()) return;
     const ReplicaCondition& surplus = *surplus_[number].front();
-    if (others_whole(group, surplus) >= group.wanted) retire(number, surplus, DropGrounds::surplus);
+    if (others_whole(group, surplus) < group.wanted) return;
+    if (surplus.absent && fate_of(surplus) == Fate::stays) finish_move_off_full_shard(number, surplus);
+    if (!changed(number)) retire(number, surplus, DropGrounds::surplus);
+  }
+
+  // Dropping the absent replica instead would leave the one on the full shard with nowhere to go. The group ends up
+  // with as many working replicas as it had before the move.
+  void finish_move_off_full_shard(uint32_t number, const ReplicaCondition& absent) {
+    const GroupCondition& group = groups_[number];
+    if (!group.is_narrow || group.replicas.size() != group.wanted + 1) return;
+    const auto source = std::ranges::find(group.replicas, plan_.groups[number].replaced, &ReplicaCondition::member);
+    if (source == group.replicas.end() || source->absent || !loads_.is_nearly_full(source->slot)) return;
+    const Exclusion excluded = exclusion_of(number, absent.slot);
+    if (loads_.best(engine::GroupId(number), group.bytes, excluded.filter())) return;
+    // These grounds require two other intact replicas.
+    retire(number, *source, DropGrounds::unreplaced);
   }
 
   void count_copy(control::Slot to) {

@@ -14,9 +14,9 @@
 namespace cairn::cluster {
 namespace {
 
-// A working replica changes nodes only in a complete group, and a full shard can't wait for the rebuild delay or the
-// end of maintenance. So the absent replica is replaced early, if that leaves a place for the crowded one.
-void replace_absent_replica(VolumeMoves& moves, control::ShardLoads::Replica crowded) {
+// A full shard can't wait for the rebuild delay or the end of maintenance. The absent replica is replaced early, if
+// that leaves a place for the crowded one. With only one place, the crowded replica takes it as a last resort.
+void relieve_degraded_group(VolumeMoves& moves, control::ShardLoads::Replica crowded) {
   const control::Topology& topology = moves.topology();
   const GroupCondition& group = moves.condition(crowded.group);
   const auto absent = std::ranges::find_if(group.replicas, &ReplicaCondition::absent);
@@ -33,7 +33,9 @@ void replace_absent_replica(VolumeMoves& moves, control::ShardLoads::Replica cro
            topology.node_of({.device = device}) != topology.node_of(absent->slot) &&
            topology.domain_of(domain, device) != topology.domain_of(domain, relief->device);
   });
-  if (to) moves.move(crowded.group, absent->slot, *to);
+  if (to) return moves.move(crowded.group, absent->slot, *to);
+  if (group.whole_replicas() + 1 == group.wanted && moves.loads().is_nearly_full(crowded.slot))
+    moves.move(crowded.group, crowded.slot, *relief);
 }
 
 // Within its node if that helps, since that changes no leader.
@@ -49,7 +51,7 @@ void relieve_replica(VolumeMoves& moves, control::ShardLoads::Replica replica) {
       return (may_leave || node == own) && moves.takes_copies(node) && allowed(device);
     });
   }
-  if (!to) return replace_absent_replica(moves, replica);
+  if (!to) return relieve_degraded_group(moves, replica);
   if (moves.takes_copies(topology.node_of(*to))) moves.move(replica.group, replica.slot, *to);
 }
 

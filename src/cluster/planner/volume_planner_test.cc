@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "cluster/planner/places.h"
+#include "cluster/planner/split_planner.h"
 #include "cluster/pool_summary.h"
 #include "cluster/testing/model_volumes.h"
 
@@ -258,9 +259,46 @@ TEST(VolumePlannerTest, AnAbsentReplicaStaysIfReplacingItMakesNoRoom) {
   model.settle();
   const Id128 absent = *model.leaders_of(window).begin();
   model.cluster.down[absent] = seconds(5);
-  model.volumes[window].bytes = 0.9 * kModelShard;
+  model.volumes[window].bytes = 0.75 * kModelShard;
   model.settle();
   EXPECT_EQ(model.cluster.copied_bytes, 0U);
+
+  // Nearly full shards give replicas to the fourth node.
+  while (model.volumes[window].bytes < 1.1 * kModelShard) {
+    model.volumes[window].bytes += kModelShard / 100;
+    model.run(1);
+    ASSERT_LT(model.fullest_shard(), kRefusedAbove);
+  }
+  model.settle();
+  const control::ClusterMap& map = model.cluster.map;
+  for (const engine::GroupId group : model.groups_of(window)) {
+    const auto& places = map.groups[group.value].replicas;
+    EXPECT_EQ(places.size(), 3U);
+    EXPECT_EQ(std::ranges::count_if(places, [&](const auto& place) { return map.locate(place)->node == absent; }), 1);
+  }
+  model.cluster.down.clear();
+  model.settle();
+  EXPECT_LT(model.fullest_shard(), kRefusedAbove);
+}
+
+TEST(VolumePlannerTest, ADegradedGroupOnAFullShardIsSplitToFitElsewhere) {
+  ModelVolumes model(4, 1);
+  const engine::Window window = model.add({});
+  model.settle();
+  model.cluster.down[*model.leaders_of(window).begin()] = seconds(5);
+  model.volumes[window].bytes = 0.3 * kModelShard;
+  model.run(1);
+  const auto splits_at = [&](double leader_fill, double other_fill) {
+    Survey seen = model.cluster.survey();
+    for (auto& [id, node] : seen.nodes) {
+      const double fill = model.leaders_of(window).contains(id) ? leader_fill : other_fill;
+      if (node.report) node.report->shards.front().used_bytes = static_cast<uint64_t>(fill * kModelShard);
+    }
+    return plan_splits(seen, assess(seen), SplitsOf::all_groups).has_value();
+  };
+  EXPECT_FALSE(splits_at(0.85, 0.7));
+  EXPECT_TRUE(splits_at(0.95, 0.7));
+  EXPECT_FALSE(splits_at(0.95, 0.95));
 }
 
 TEST(VolumePlannerTest, ANewNodeTakesWholeWindows) {

@@ -56,6 +56,20 @@ TEST(RoomForecast, AMoveThatNeedsAnAbsentNodeIsAwaitedUntilThatIsOut) {
   }
 }
 
+TEST(RoomForecast, AReplicaWithoutADestinationWaitsIfANarrowVolumeCanLeaveItsShard) {
+  cluster::ModelCluster model = cluster::cluster_of(4, 64);
+  const engine::GroupId group(1);
+  const std::vector<control::ReplicaEntry>& places = model.map.groups[group.value].replicas;
+  for (const control::NodeEntry& node : model.map.nodes) model.down[node.id] = seconds(5);
+  for (const control::ReplicaEntry& place : places) model.down.erase(model.map.locate(place)->node);
+  cluster::Survey survey = model.survey();
+  for (cluster::ShardReport& shard : survey.nodes.at(model.map.locate(places.front())->node).report->shards)
+    shard.used_bytes = shard.total_bytes;
+  EXPECT_EQ(SpaceOutlook(survey).room_for(group), Room::none);
+  for (control::GroupEntry& entry : survey.map.groups) entry.window_mode = control::WindowMode::gathered;
+  EXPECT_EQ(SpaceOutlook(survey).room_for(group), Room::delayed);
+}
+
 TEST(RoomForecast, AFragmentWaitsOnlyIfANarrowVolumeCanLeaveItsShard) {
   cluster::ModelCluster model = cluster::cluster_of(3, 8);
   control::upgrade_format(model.map);

@@ -38,6 +38,11 @@ SpaceOutlook::SpaceOutlook(cluster::Survey survey)
     for (const cluster::ReplicaCondition& replica : group.replicas)
       shards_[topology_.index_of(replica.slot)].has_moving_group |= replica.in_sync;
   }
+  for (engine::GroupId id; id.value < groups_.size(); ++id) {
+    if (!groups_[id.value].is_narrow) continue;
+    for (const cluster::ReplicaCondition& replica : groups_[id.value].replicas)
+      shards_[topology_.index_of(replica.slot)].narrow_groups.push_back(id);
+  }
   // The space of a moved copy comes back when the new one is verified.
   for (const auto& [id, node] : survey_.nodes) {
     if (!node.report) continue;
@@ -111,7 +116,8 @@ bool SpaceOutlook::fits_without_node_of(engine::GroupId group, const cluster::Re
   return domains.size() >= groups_[group.value].wanted;
 }
 
-// This follows the planner: no replica moves while another catches up, and none changes nodes while another is absent.
+// This follows the planner: no replica moves while another catches up, and only some change nodes while another is
+// absent.
 Room SpaceOutlook::room_for_replica(engine::GroupId group, const cluster::ReplicaCondition& full) const {
   const Destination destination = destination_of(group, full);
   if (destination == Destination::none) return Room::none;
@@ -132,16 +138,19 @@ Room SpaceOutlook::room_for_replica(engine::GroupId group, const cluster::Replic
 }
 
 // The balancer relieves the shard by moving the narrow volumes on it.
-Room SpaceOutlook::room_for_position(engine::GroupId group, const cluster::ReplicaCondition& full) const {
-  if (shard_of(full).has_moving_group && destination_of(group, full) != Destination::none) return Room::coming;
+Room SpaceOutlook::room_from_narrow_groups(control::Slot full) const {
   Room best = Room::none;
-  for (engine::GroupId id; id.value < groups_.size(); ++id) {
-    if (!groups_[id.value].is_narrow) continue;
+  for (const engine::GroupId id : shards_[topology_.index_of(full)].narrow_groups) {
     for (const cluster::ReplicaCondition& replica : groups_[id.value].replicas) {
-      if (replica.slot == full.slot) best = std::min(best, room_for_replica(id, replica));
+      if (replica.slot == full) best = std::min(best, room_for_replica(id, replica));
     }
   }
   return best;
+}
+
+Room SpaceOutlook::room_for_position(engine::GroupId group, const cluster::ReplicaCondition& full) const {
+  if (shard_of(full).has_moving_group && destination_of(group, full) != Destination::none) return Room::coming;
+  return room_from_narrow_groups(full.slot);
 }
 
 Room SpaceOutlook::room_for(engine::GroupId group) const {
@@ -151,7 +160,8 @@ Room SpaceOutlook::room_for(engine::GroupId group) const {
     const Shard& shard = shard_of(replica);
     if (shard.report == nullptr || !refuses_writes(*shard.report)) continue;
     if (!groups_[group.value].position) {
-      worst = std::max(worst, room_for_replica(group, replica));
+      const Room own = room_for_replica(group, replica);
+      worst = std::max(worst, own == Room::none ? room_from_narrow_groups(replica.slot) : own);
     } else if (!replica.leaving) {  // The source of a rebuild takes no writes.
       worst = room_for_position(group, replica);
     }

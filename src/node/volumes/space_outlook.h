@@ -14,7 +14,7 @@ namespace cairn::node {
 enum class Room : uint8_t {
   available,  // no shard of it is full
   coming,     // a group is moving off the full shard
-  delayed,    // its replica can move once another has returned or caught up
+  delayed,    // its replica's move may have to wait until another has returned or caught up
   possible,   // another shard could take its replica
   none,
 };
@@ -34,6 +34,7 @@ class SpaceOutlook {
     const cluster::ShardReport* report = nullptr;  // null: it has failed, or its node does not respond
     control::Slot slot{};
     bool has_moving_group = false;
+    std::vector<engine::GroupId> narrow_groups{};
   };
 
   const Shard& shard_of(const cluster::ReplicaCondition& replica) const {
@@ -43,6 +44,7 @@ class SpaceOutlook {
   Destination destination_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
   bool fits_without_node_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const;
   Room room_for_replica(engine::GroupId group, const cluster::ReplicaCondition& full) const;
+  Room room_from_narrow_groups(control::Slot full) const;
   Room room_for_position(engine::GroupId group, const cluster::ReplicaCondition& full) const;
 
   const cluster::Survey survey_;
