@@ -185,6 +185,7 @@ TEST_F(VolumeBackupTest, RestoresDataLabelsAndLimits) {
   write(mem::kMaxBlock - kBlockBytes - 512, 3 * kBlockBytes);
   const auto limit = [](block::Limits /*old*/) -> Result<block::Limits> { return block::Limits{.iops = 500}; };
   ASSERT_TRUE(world_.run(&Manager::limit, "v", limit));
+  ASSERT_TRUE(world_.run(&Manager::widen, "v", block::kWidthAll));
   source_.labels = {{"app", "db"}, {"cairn/other", "x"}};
   OpenBackup backup = back_up("a");
   ASSERT_EQ(restore(backup), Errc::ok);
@@ -193,6 +194,8 @@ TEST_F(VolumeBackupTest, RestoresDataLabelsAndLimits) {
   expect_published(model_);
   const block::VolumeRecord volume = catalog().volumes.at("r");
   EXPECT_EQ(volume.limits.iops, 500u);
+  EXPECT_EQ(VolumeAttributes::of(backup.info).value().width, block::kWidthAll);
+  EXPECT_TRUE(volume.has_explicit_width);
   EXPECT_EQ(volume.labels, (ResourceLabels{{"app", "db"}, {"cairn/restored-by", work_.job.to_string()}}));
   EXPECT_EQ(catalog().places_of(volume.id).size(), 1u);
 
@@ -392,9 +395,10 @@ TEST(VolumeFormatTest, KeepsItsBytesAndChecksThem) {
   using namespace std::string_literals;
   EXPECT_EQ(volume_block_key(0x102), "\0\0\0\0\0\0\1\2"s);
   BackupInfo info{.source = {.name = "v"}, .size_bytes = 3 * kBlockBytes};
-  info.attributes = VolumeAttributes{info.size_bytes, 4096, "p", {1, 2, 3, 4}}.encode();
+  info.attributes = VolumeAttributes{info.size_bytes, 4096, "p", {1, 2, 3, 4}, 5}.encode();
   EXPECT_EQ(info.attributes,
-            "\1\0\0\3\0\0\0\0\0\0\x10\0\0\1\0\0\0p\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0"s);
+            "\1\0\0\3\0\0\0\0\0\0\x10\0\0\1\0\0\0p\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0"
+            "\5\0\0\0"s);
   EXPECT_EQ(VolumeAttributes::of(info).value().encode(), info.attributes);
   info.attributes.pop_back();
   EXPECT_EQ(VolumeAttributes::of(info).code(), Errc::corrupt);

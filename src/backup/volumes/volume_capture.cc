@@ -230,10 +230,12 @@ Task<Result<Captured>> capture_volume(VolumeAccess access, Source source, Snapsh
     co_return Error(Errc::not_found, fmt::format("snapshot '{}@{}' has been removed", source.name, snapshot.name));
   const block::SnapshotRecord record = *found;
   const block::VolumeRecord volume = *access.manager.catalog().find(source.id);
+  const uint32_t width = volume.layer.window() ? volume.width : block::kWidthAll;
   const VolumeAttributes attributes{.bytes = record.bytes,
                                     .block_bytes = volume.block_bytes,
                                     .pool = std::string(access.manager.pool_of(volume)),
-                                    .limits = volume.limits};
+                                    .limits = volume.limits,
+                                    .width = volume.has_explicit_width ? width : 0};
 
   block::StagedVolumes& staged = access.manager.staged();
   CO_TRY(const Id128 clone,

@@ -26,7 +26,7 @@ uint64_t volume_offset_at(std::string key, uint64_t volume_bytes) {
 
 std::string VolumeAttributes::encode() const {
   return file::encode(kVolumeFormatVersion, bytes, block_bytes, pool, limits.iops, limits.burst_iops,
-                      limits.bytes_per_second, limits.burst_bytes_per_second);
+                      limits.bytes_per_second, limits.burst_bytes_per_second, width);
 }
 
 Result<VolumeAttributes> VolumeAttributes::of(const BackupInfo& backup) {
@@ -36,7 +36,7 @@ Result<VolumeAttributes> VolumeAttributes::of(const BackupInfo& backup) {
   uint8_t version = 0;
   const bool decoded =
       file::decode(backup.attributes, version, out.bytes, out.block_bytes, out.pool, out.limits.iops,
-                   out.limits.burst_iops, out.limits.bytes_per_second, out.limits.burst_bytes_per_second);
+                   out.limits.burst_iops, out.limits.bytes_per_second, out.limits.burst_bytes_per_second, out.width);
   if (version > kVolumeFormatVersion)
     return Error(Errc::unsupported, fmt::format("backup {} was made by a later release: upgrade Cairn", backup.id));
   if (!decoded || version == 0 || !block::check_size(out.bytes, out.block_bytes))

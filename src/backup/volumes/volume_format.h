@@ -18,6 +18,7 @@ struct VolumeAttributes {
   uint32_t block_bytes = 512;
   std::string pool{};
   block::Limits limits{};
+  uint32_t width = 0;  // 0: the user has not chosen one
 
   std::string encode() const;
   // Errors: invalid_argument, for another kind of backup; unsupported; corrupt.

@@ -150,6 +150,7 @@ Result<block::StagedContent> plan_volume_restore(const VolumeAccess& access, con
                                .labels = backup.source.labels};
   if (target.pool.empty() && control::replicated_pool_named(access.client.map(), attributes.pool))
     content.pool = attributes.pool;
+  if (attributes.width != 0) content.width = attributes.width;
   std::erase_if(content.labels, [](const auto& label) { return label.first.starts_with("cairn/"); });
   return content;
 }

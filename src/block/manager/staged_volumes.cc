@@ -90,6 +90,7 @@ Result<RestoreAttempt> take_over_restore(CatalogEdit& edit, const VolumeRecord& 
     next.labels[kRestoreBaseLabel] = content.base;
   }
   next.width = old.width;
+  next.has_explicit_width = old.has_explicit_width;
   next.limits = old.limits;
   TRY(next.layer, add_layer(edit, old.layer.family, parent));
   erase_staged(edit, old);
@@ -144,7 +145,7 @@ Task<Result<RestoreAttempt>> StagedVolumes::begin_restore(StagedContent content,
   CO_TRY(check_size(content.bytes, content.block_bytes));
   CO_TRY(check(content.limits));
   CO_TRY(const control::PoolId pool, control::replicated_pool_named(client_.map(), content.pool));
-  const NewVolume wanted{.bytes = content.bytes};
+  const NewVolume wanted{.bytes = content.bytes, .width = content.width};
   const PoolSurvey survey = co_await widths_.survey_for(&wanted, pool);
   const uint64_t random = loop_.rng().next();
   const VolumeRecord empty{
@@ -161,7 +162,8 @@ Task<Result<RestoreAttempt>> StagedVolumes::begin_restore(StagedContent content,
       return {};
     }
     VolumeRecord volume = empty;
-    TRY(widths_.place(edit, volume, std::nullopt, pool, survey, random));
+    TRY(widths_.place(edit, volume, content.width, pool, survey, random));
+    volume.has_explicit_width = content.width.has_value();
     edit.put(std::move(volume));
     return {};
   };

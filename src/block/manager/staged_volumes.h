@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/time.h"
@@ -27,6 +28,7 @@ struct StagedContent {
   uint32_t block_bytes = 512;
   Limits limits{};
   ResourceLabels labels{};
+  std::optional<uint32_t> width{};  // none: by its size
 };
 
 struct RestoreAttempt {
