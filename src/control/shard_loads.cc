@@ -281,7 +281,8 @@ bool ShardLoads::is_short_of_space(Replica replica) const {
 
 bool ShardLoads::is_nearly_full(Slot slot) const {
   const Bin& shard = shards_[topology_.index_of(slot)];
-  return shard.bytes > kNearlyFullFill * shard.capacity;
+  // The metadata store and the reserve also take space.
+  return shard.bytes > kNearlyFullFill * shard.capacity || static_cast<double>(shard.room_bytes) < shard.capacity / 20;
 }
 
 std::vector<Slot> ShardLoads::ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const {

@@ -60,6 +60,7 @@ class ShardLoads {
   const std::vector<uint32_t>& nodes_for(PoolId pool) const { return pools_[pool.value].usable_nodes; }
   bool is_usable(PoolId pool, uint32_t device) const { return pools_[pool.value].usable[device]; }
   bool has_room(Slot slot, uint64_t bytes) const { return shards_[topology_.index_of(slot)].room_bytes > bytes; }
+  bool is_nearly_full(Slot slot) const;
 
   // Of the pool's shards with room for `bytes`, the one that is least loaded with the group, if that is below `limit`.
   // Within that device, see prefer_like_reactor().
@@ -81,7 +82,6 @@ class ShardLoads {
   // These go by stored bytes alone. A shard is short of space if it is far fuller than the pool's mean, and ample if
   // it stays well below that with the group. The gap keeps moves for space and for load from undoing each other.
   bool is_short_of_space(Replica replica) const;
-  bool is_nearly_full(Slot slot) const;
   std::vector<Slot> ample_shards(engine::GroupId group, uint32_t node, const DeviceFilter& allowed) const;
   // As better(), but with the least tolerance, and only to a shard that ends up with fewer bytes for its size.
   std::optional<Slot> emptier(Replica replica, const DeviceFilter& allowed);

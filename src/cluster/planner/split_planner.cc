@@ -14,7 +14,7 @@ std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report) continue;
     for (const ShardReport& shard : node.report->shards)
-      load.shards.push_back({shard.place, shard.total_bytes, shard.used_bytes});
+      load.shards.push_back({shard.place, shard.total_bytes, shard.used_bytes + shard.reserve_bytes});
   }
   for (size_t number = 0; number < groups.size(); ++number) {
     const GroupCondition& group = groups[number];

@@ -263,6 +263,12 @@ TEST(VolumePlannerTest, AnAbsentReplicaStaysIfReplacingItMakesNoRoom) {
   model.settle();
   EXPECT_EQ(model.cluster.copied_bytes, 0U);
 
+  Survey seen = model.cluster.survey();
+  seen.nodes.at(*model.leaders_of(window).begin()).report->shards.front().reserve_bytes = ModelVolumes::kShardBytes / 5;
+  control::ClusterMap planned = seen.map;
+  plan_volumes(seen, assess(seen), planned);
+  EXPECT_TRUE(std::ranges::any_of(planned.groups, [](const auto& group) { return group.replicas.size() == 4; }));
+
   // Nearly full shards give replicas to the fourth node.
   while (model.volumes[window].bytes < 1.1 * kModelShard) {
     model.volumes[window].bytes += kModelShard / 100;
@@ -292,7 +298,9 @@ TEST(VolumePlannerTest, ADegradedGroupOnAFullShardIsSplitToFitElsewhere) {
     Survey seen = model.cluster.survey();
     for (auto& [id, node] : seen.nodes) {
       const double fill = model.leaders_of(window).contains(id) ? leader_fill : other_fill;
-      if (node.report) node.report->shards.front().used_bytes = static_cast<uint64_t>(fill * kModelShard);
+      if (!node.report) continue;
+      ShardReport& shard = node.report->shards.front();
+      shard.reserve_bytes = static_cast<uint64_t>(fill * kModelShard) - shard.used_bytes;
     }
     return plan_splits(seen, assess(seen), SplitsOf::all_groups).has_value();
   };
