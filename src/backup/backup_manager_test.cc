@@ -237,10 +237,41 @@ TEST_F(BackupManagerTest, OnlyAUserSupersedesABackupThatARecoveryForgot) {
   ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
   loop_.run_for(seconds(5));
   EXPECT_EQ(alarms(), "backup_failed backup_newer");
+  EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).error, Errc::condition_failed);
+  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}})).error, Errc::condition_failed);
   EXPECT_EQ(protection().backup, newer);
+  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .accept_rollback = true})).state, JobState::done);
   EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
   EXPECT_EQ(alarms(), "");
   EXPECT_EQ(count_backups(newer), 1u);
+}
+
+TEST_F(BackupManagerTest, AChainThatARecoveryForgotIsFound) {
+  const auto lagging = client_.contents(client_.system_group());
+  const std::string newer = back_up();
+  client_.recover(client_.system_group(), lagging);
+  loop_.run_for(seconds(15));
+  EXPECT_TRUE(wait(submit(BackupRequest{.selection = {.all = true}})).error_message.contains(newer));
+  EXPECT_EQ(alarms(), "backup_newer");
+  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .accept_rollback = true})).state, JobState::done);
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, AChangedConfigurationIsBackedUpUnlessTheSchedulesArePaused) {
+  loop_.run([&] { return manager().stop(); });
+  managers_[0] = BackupManager::create({environment_, client_, factory_, [] { return true; }});
+  configuration_.kind = SourceKind::configuration;
+  manager().start({{SourceKind::configuration, &configuration_}}, nullptr);
+  const std::string first = wait(submit(BackupRequest())).items.at(0).backup;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, Schedule{.name = "s", .remote = "far", .paused = true}));
+  configuration_.items.at("configuration").text = "another remote";
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(alarms(), "configuration_outdated");
+  EXPECT_TRUE(protection().overdue);
+  ASSERT_TRUE(call(&BackupManager::remove_schedule, "s"));
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(alarms(), "");
+  EXPECT_EQ(count_backups(first), 2u);
 }
 
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {

@@ -20,6 +20,8 @@ struct Work {
   Id128 job{};  // the same after a failover; it names temporary volumes and file systems
   Progress* progress = nullptr;
   CancelToken cancel{};
+  // For a capture of the configuration that has no base: the last backup, perhaps of another chain. May be null.
+  OpenBackup* previous = nullptr;
 };
 
 // For the members of BackupInfo with these names.
@@ -70,6 +72,11 @@ class Driver {
   // Edits the tree until it equals the snapshot. Does not rely on holds: it compares everything if the base is gone or
   // unusable, and fails if a snapshot that it uses disappears meanwhile, or if data of the snapshot is lost.
   virtual Task<Result<Captured>> capture(Source source, Snapshot snapshot, Upload upload, Work work) = 0;
+  // Of the configuration: an opaque entry for each setting that a restore needs to pull the replicated objects. Reads
+  // the backup `saved`, or the cluster if that is null.
+  virtual Task<Result<std::set<std::string>>> pull_prerequisites(TreeReader* /*saved*/, CancelToken /*cancel*/) {
+    co_return std::set<std::string>();
+  }
 
   // Fills the job's staged copy, which clients cannot use, and makes it durable. Errors: already_exists, for the name.
   virtual Task<Result<void>> restore(Restore restore, Work work) = 0;

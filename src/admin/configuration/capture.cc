@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <utility>
 
@@ -11,8 +10,11 @@
 #include "admin/configuration/records.h"
 #include "backup/backup_manager.h"
 #include "backup/jobs/records.h"
+#include "base/hex.h"
 #include "base/log.h"
+#include "base/sha256.h"
 #include "block/edit_steps.h"
+#include "client/losses.h"
 #include "client/outages.h"
 #include "file/catalog.h"
 #include "file/floating/address_store.h"
@@ -26,11 +28,11 @@ namespace {
 
 class Capture {
  public:
-  Capture(const Services& services, backup::TreeReader& previous)
+  Capture(const Services& services, backup::TreeReader* previous)
       : services_(services), client_(services.client), previous_tree_(previous) {}
 
   // What refers to others is read before them, so that a concurrent creation leaves no dangling reference.
-  Task<Result<Archive>> run() {
+  Task<Result<Archive>> run(int64_t previous_unix_ns) {
     save_layout();
     CO_TRY(save_volumes());
     CO_TRY(co_await save_buckets());
@@ -40,18 +42,31 @@ class Capture {
       CO_TRY(co_await save_file_systems());
     }
     if (services_.backups != nullptr) CO_TRY(co_await save_schedules());
-    CO_TRY(const auto remotes, co_await remote::Registry(client_).list(services_.call()));
-    for (const remote::Remote& one : remotes)
-      archive_[Section::remote][one.settings.name] =
-          encode_saved(SavedRemote{one.settings, one.sealing_key, one.created_unix_s});
+    CO_TRY(const auto remotes, co_await save_remotes());
     CO_TRY(co_await save_copies(remotes));
     for (auto accounts = kAccountSections.rbegin(); accounts != kAccountSections.rend(); ++accounts) {
       CO_TRY(archive_[accounts->section], co_await scan(accounts->prefix));
     }
+    CO_TRY(co_await save_rollback(previous_unix_ns));
+    co_return std::move(archive_);
+  }
+
+  Task<Result<Archive>> read_pull_settings() {
+    CO_TRY(co_await save_buckets());
+    CO_TRY(co_await save_remotes());
+    CO_TRY(archive_[Section::encryption_key], co_await scan(object::keys::kEncryptionKeys));
     co_return std::move(archive_);
   }
 
  private:
+  Task<Result<std::vector<remote::Remote>>> save_remotes() {
+    CO_TRY(auto remotes, co_await remote::Registry(client_).list(services_.call()));
+    for (const remote::Remote& one : remotes)
+      archive_[Section::remote][one.settings.name] =
+          encode_saved(SavedRemote{one.settings, one.sealing_key, one.created_unix_s});
+    co_return remotes;
+  }
+
   Task<Result<Records>> scan(std::string_view prefix) {
     Records records;
     for (kv::ScanOptions next{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};;) {
@@ -120,7 +135,51 @@ class Capture {
     for (const auto& [name, note] : notes) {
       if (!archive_[Section::bucket].contains(name))
         CO_TRY(co_await keep_previous(Section::bucket, name, SavedBucket()));
+      CO_TRY(co_await load_previous());
+      const Section section = previous_[Section::lost_bucket].contains(name) ? Section::lost_bucket : Section::bucket;
+      auto lost = decode_saved<SavedBucket>(previous_[section][name]);
+      CO_TRY(const auto current, decode_saved<SavedBucket>(archive_[Section::bucket][name]));
+      if (!lost || lost->id == current.id || lost->freshness == Freshness::unknown) continue;
+      // A new bucket has its name. With the same remote, it is the restored one.
+      if (const std::string remote = replication_remote(current);
+          !remote.empty() && remote == replication_remote(*lost))
+        continue;
+      lost->freshness = Freshness::earlier;
+      archive_[Section::lost_bucket][name] = encode_saved(*lost);
     }
+    co_return Result<void>();
+  }
+
+  // What is missing after a recovery may never have been deleted. It is noted until its name is used again.
+  Task<Result<void>> save_rollback(int64_t previous_unix_ns) {
+    const uint64_t loss = client::last_loss(client_, client_.system_group());
+    if (loss == 0) co_return Result<void>();
+    CO_TRY(co_await load_previous());
+    archive_[Section::cluster]["loss"] = encode_saved(loss);
+    const bool recovered = previous_[Section::cluster]["loss"] != encode_saved(loss);
+    Records notes = previous_[Section::rolled_back];
+    for (const auto& [section, kind] : kNamedSections) {
+      for (const auto& [name, record] : previous_[section]) {
+        if (!recovered) break;
+        SavedRollback note{previous_unix_ns};
+        if (section == Section::volume || section == Section::file_system) {
+          if (const auto source = decode_saved<SavedSource>(record)) note.source = source->id;
+        }
+        notes[SavedRollback::key(section, name)] = encode_saved(note);
+      }
+      for (const auto& [name, record] : archive_[section]) notes.erase(SavedRollback::key(section, name));
+    }
+    archive_[Section::rolled_back] = std::move(notes);
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> load_previous() {
+    if (previous_tree_ == nullptr) co_return Result<void>();
+    Result<Archive> read = co_await read_archive(*previous_tree_);
+    previous_tree_ = nullptr;
+    // A damaged backup must not prevent the one that replaces it.
+    if (read.code() == Errc::corrupt) co_return Result<void>();
+    CO_TRY(previous_, std::move(read));
     co_return Result<void>();
   }
 
@@ -181,13 +240,13 @@ class Capture {
   template <typename Saved>
   Task<Result<void>> keep_previous(Section section, std::string name, Saved saved) {
     if (services_.cancel.cancelled()) co_return Error(Errc::cancelled);
-    if (!previous_) {
+    if (previous_tree_ != nullptr) {
       LOG(warn,
           "backup: can't read the settings of '{}'; unavailable buckets and file systems keep their last saved ones",
           name);
-      CO_TRY(previous_, co_await read_archive(previous_tree_));
+      CO_TRY(co_await load_previous());
     }
-    const auto earlier = decode_saved<Saved>((*previous_)[section][name]);
+    const auto earlier = decode_saved<Saved>(previous_[section][name]);
     const bool known =
         earlier && (saved.id.is_zero() || earlier->id == saved.id) && earlier->freshness != Freshness::unknown;
     if (known) saved = *earlier;
@@ -198,16 +257,44 @@ class Capture {
 
   const Services& services_;
   client::Client& client_;
-  backup::TreeReader& previous_tree_;
-  std::optional<Archive> previous_;
+  backup::TreeReader* previous_tree_;  // null once it is read, or if there is none
+  Archive previous_;
   Archive archive_;
 };
 
 }  // namespace
 
-Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous) {
-  Capture capture(services, previous);
-  co_return co_await capture.run();
+Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous, int64_t previous_unix_ns) {
+  Capture capture(services, &previous);
+  co_return co_await capture.run(previous_unix_ns);
+}
+
+std::string replication_remote(const SavedBucket& bucket) {
+  const auto config = object::decode_bucket_config(bucket.config);
+  return config ? config->replication.remote : "";
+}
+
+Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, backup::TreeReader* saved) {
+  Archive archive;
+  if (saved != nullptr) {
+    CO_TRY(archive, co_await read_archive(*saved));
+  } else {
+    Capture capture(services, nullptr);
+    CO_TRY(archive, co_await capture.read_pull_settings());
+  }
+  std::set<std::string> all;
+  for (const auto& [name, record] : archive[Section::bucket]) {
+    CO_TRY(const auto bucket, decode_saved<SavedBucket>(record));
+    const auto config = object::decode_bucket_config(bucket.config);
+    if (!config || config->replication.remote.empty()) continue;
+    const std::string& remote = config->replication.remote;
+    all.insert(to_hex(sha256(file::encode(bucket.id, config->object_lock, remote, archive[Section::remote][remote]))));
+    co_await services.clock.yield();
+  }
+  if (all.empty()) co_return all;
+  // A pull encrypts each version with the key that it had.
+  for (const auto& [name, record] : archive[Section::encryption_key]) all.insert("key " + name);
+  co_return all;
 }
 
 }  // namespace cairn::admin::configuration

@@ -1,12 +1,22 @@
 // Reads the cluster's configuration.
 #pragma once
 
+#include <set>
+#include <string>
+
 #include "admin/configuration/archive.h"
+#include "admin/configuration/records.h"
 #include "admin/configuration/services.h"
 
 namespace cairn::admin::configuration {
 
-// `previous` is read only for the settings of unavailable buckets and file systems.
-Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous);
+// The previous backup is read only for what is unavailable or lost.
+Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous, int64_t previous_unix_ns);
+
+// See Driver::pull_prerequisites(). Of the cluster's buckets, only the available ones count.
+Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, backup::TreeReader* saved);
+
+// Empty: it is not replicated, or its settings are unknown.
+std::string replication_remote(const SavedBucket& bucket);
 
 }  // namespace cairn::admin::configuration

@@ -32,9 +32,15 @@ class ConfigurationDriver final : public backup::Driver {
   Task<Result<backup::Captured>> capture(backup::Source, backup::Snapshot, backup::Upload upload,
                                          backup::Work work) override {
     const configuration::Services services(context_, work.cancel);
-    CO_TRY(const auto archive, co_await configuration::capture_archive(services, upload.tree->base()));
+    if (work.previous != nullptr) upload.base = work.previous->info.snapshot;
+    backup::TreeReader& previous = work.previous != nullptr ? *work.previous->tree : upload.tree->base();
+    const int64_t previous_unix_ns = upload.base ? upload.base->created_unix_ns : 0;
+    CO_TRY(const auto archive, co_await configuration::capture_archive(services, previous, previous_unix_ns));
     CO_TRY(const uint64_t bytes, co_await configuration::write_archive(archive, *upload.tree));
     co_return backup::Captured{.size_bytes = bytes};
+  }
+  Task<Result<std::set<std::string>>> pull_prerequisites(backup::TreeReader* saved, CancelToken cancel) override {
+    return configuration::list_pull_prerequisites({context_, cancel}, saved);
   }
 
   Task<Result<void>> restore(backup::Restore, backup::Work) override { co_return refusal(); }

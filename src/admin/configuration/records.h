@@ -44,6 +44,34 @@ inline constexpr std::array<AccountSection, 5> kAccountSections{{
     {Section::token, "token", kTokenKeyPrefix},
 }};
 
+// What a recovery of the system group can take away.
+struct NamedSection {
+  Section section;
+  const char* kind;
+};
+inline constexpr std::array<NamedSection, 11> kNamedSections{{
+    {Section::user, "user"},
+    {Section::access_key, "access_key"},
+    {Section::encryption_key, "encryption_key"},
+    {Section::webhook, "webhook"},
+    {Section::token, "token"},
+    {Section::remote, "remote"},
+    {Section::schedule, "schedule"},
+    {Section::target, "target"},
+    {Section::bucket, "bucket"},
+    {Section::volume, "volume"},
+    {Section::file_system, "file_system"},
+}};
+
+// Something that was missing after such a recovery. Its chain of backups is never pruned again.
+struct SavedRollback {
+  int64_t last_saved_unix_ns = 0;
+  Id128 source{};  // of a volume or file system
+
+  static std::string key(Section section, const std::string& name) { return static_cast<char>(section) + name; }
+  auto fields(this auto& self) { return std::tie(self.last_saved_unix_ns, self.source); }
+};
+
 // The settings of an unavailable bucket or file system are those of an earlier backup, or unknown.
 enum class Freshness : uint8_t { current, earlier, unknown };
 constexpr Freshness last_value(Freshness /*freshness*/) { return Freshness::unknown; }

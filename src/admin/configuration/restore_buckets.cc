@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "admin/configuration/capture.h"
 #include "admin/configuration/records.h"
 #include "admin/configuration/restore_run.h"
 #include "object/records.h"
@@ -144,9 +145,28 @@ class PullWatch {
   Time last_progress_;
 };
 
+// Of a lost bucket and a later one with its name, only one can come back: preferably one that has replicas.
+Result<Outcome> choose_among_namesakes(RestoreRun& run, const std::string& name, const std::string& lost_record) {
+  std::string& record = run.archive[Section::bucket][name];
+  TRY(const auto lost, decode_saved<SavedBucket>(lost_record));
+  TRY(const auto later, decode_saved<SavedBucket>(record));
+  const std::string remote = replication_remote(lost);
+  if (remote.empty()) return Outcome::skip("a later bucket has its name, and it was not replicated");
+  if (!replication_remote(later).empty()) {
+    return Error(Errc::condition_failed,
+                 fmt::format("a later bucket has its name; pull its objects into a new one with 'cairn replication "
+                             "pull BUCKET --remote {}'",
+                             remote));
+  }
+  record = lost_record;
+  return Outcome{"it is chosen in place of a later bucket with its name, which was not replicated"};
+}
+
 }  // namespace
 
 Task<Result<void>> restore_buckets(RestoreRun& run) {
+  for (const auto& [name, record] : run.archive[Section::lost_bucket])
+    run.report.add({"lost_bucket", name}, choose_among_namesakes(run, name, record));
   return run.restore_each(Section::bucket, "bucket", &restore_bucket);
 }
 

@@ -232,12 +232,22 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
     const Section section = key.first == SourceKind::volume ? Section::volume : Section::file_system;
     Result<Outcome> outcome =
         Outcome::skip("it did not exist when the configuration was saved; restore it by its id if you need it");
+    Records& notes = run.archive[Section::rolled_back];
+    const auto note = notes.find(SavedRollback::key(section, unlisted.source_name));
+    bool rolled_back = false;
+    if (note != notes.end()) {
+      CO_TRY(const auto saved, decode_saved<SavedRollback>(note->second));
+      rolled_back = saved.source == key.second;
+    }
+    if (rolled_back) notes.erase(note);
     // A job saves the configuration last, so a new source can have a backup before any configuration lists it.
-    if (unlisted.newer_than_configuration && !run.archive[section].contains(unlisted.source_name)) {
+    if ((rolled_back || unlisted.newer_than_configuration) && !run.archive[section].contains(unlisted.source_name)) {
       SourceRestore source(run, key.first, unlisted.source_name, {.id = key.second});
       outcome = co_await source.run(unlisted, false);
       if (outcome && !outcome->skipped)
-        outcome = Outcome{outcome->message + "; it is newer than the configuration, so attach or export it by hand"};
+        outcome = Outcome{
+            fmt::format("{}; {}, so attach or export it by hand", outcome->message,
+                        rolled_back ? "it was missing after a recovery" : "it is newer than the configuration")};
     }
     CO_TRY(co_await run.finish({item_kind(key.first), unlisted.source_name, unlisted.id}, outcome));
   }

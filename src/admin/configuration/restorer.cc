@@ -77,6 +77,23 @@ void report_layout(RestoreRun& run) {
     run.report.add({"node", name}, Outcome::skip(fmt::format("nodes are not restored ({})", text)));
 }
 
+// These are not restored unasked, because some may have been revoked before the recovery.
+Result<void> report_rollback(RestoreRun& run) {
+  for (const auto& [key, record] : run.archive[Section::rolled_back]) {
+    TRY(const auto note, decode_saved<SavedRollback>(record));
+    for (const auto& [section, kind] : kNamedSections) {
+      if (!key.starts_with(static_cast<char>(section))) continue;
+      std::string message = "it was missing after a recovery";
+      if (note.source.is_zero())
+        message += "; to get it, restore again with --configuration-only --before " +
+                   date_text(note.last_saved_unix_ns + seconds(1).ns);
+      if (section == Section::bucket) message += ", and run 'cairn replication pull'";
+      run.report.add({kind, key.substr(1)}, Outcome::skip(std::move(message)));
+    }
+  }
+  return {};
+}
+
 class Restorer final : public backup::ClusterRestorer {
  public:
   Restorer(backup::Tuning tuning, const Api::Context& context) : tuning_(tuning), context_(context) {}
@@ -105,6 +122,7 @@ class Restorer final : public backup::ClusterRestorer {
     begin("pulling objects");
     CO_TRY(co_await restore_objects(run, tuning_));
     CO_TRY(co_await recheck_sources(run));
+    CO_TRY(report_rollback(run));
     report_layout(run);
     CO_TRY(run.report.status());
     // A source's name may have been taken since an earlier attempt.

@@ -65,7 +65,13 @@ struct TestSite {
     const Id128 id = Id128::random(world.loop.rng());
     CO_TRY(const auto taken, co_await driver->snapshot({source}, "s" + id.to_string(), {}, {}));
     CO_TRY(const backup::Upload begun, co_await chain->begin(taken.at(0), false));
-    CO_TRY(const auto captured, co_await driver->capture(source, taken.at(0), begun, {id, &progress}));
+    backup::Work work{id, &progress};
+    backup::OpenBackup previous;
+    if (source.kind == SourceKind::configuration && !begun.base && !last_configuration.empty()) {
+      CO_TRY(previous, co_await repository->open_backup(last_configuration));
+      work.previous = &previous;
+    }
+    CO_TRY(const auto captured, co_await driver->capture(source, taken.at(0), begun, work));
     co_return co_await chain->commit({.source = source,
                                       .snapshot = taken.at(0),
                                       .attributes = captured.attributes,
@@ -83,6 +89,7 @@ struct TestSite {
       world.loop.run(&backup::Chain::close, chain.get());
       ASSERT_TRUE(info) << info.error().to_string();
       chains[source.name] = info->chain;
+      if (source.kind == SourceKind::configuration) last_configuration = info->id;
     }
   }
   void back_up() {
@@ -128,6 +135,7 @@ struct TestSite {
   std::unique_ptr<backup::Repository> repository;
   std::map<Id128, backup::MemoryCell> chain_cells;
   std::map<std::string, std::string> chains;  // by the source's name
+  std::string last_configuration;
   backup::Progress progress;
   Id128 job;
   ExpiringCell checkpoint;
@@ -148,6 +156,11 @@ class ClusterRestoreTest : public ::testing::Test {
     }
     old_.post("/v1/targets/default/admit", {{"host", "iqn.2026-01.test:h"}, {"secret", "twelve-bytes"}});
     old_.back_up();
+  }
+
+  static object::BucketConfig replicated() {
+    return {.versioning = object::Versioning::enabled,
+            .replication = {.allowed_remote = "offsite", .remote = "offsite", .rules = {{.id = "all"}}}};
   }
 
   void expect_restored(TestSite& site) {
@@ -346,10 +359,68 @@ TEST_F(ClusterRestoreTest, ALostBucketKeepsItsSavedSettings) {
   old_.world.loop.run_for(seconds(11));  // for the cache of buckets
   old_.back_up(*old_.settings);
   ASSERT_FALSE(old_.records().contains("B/" + name));
+  old_.chain_cells.clear();  // The next backup has no base.
   old_.back_up(*old_.settings);
   ASSERT_TRUE(new_.restore({.configuration_only = true}));
   ASSERT_EQ(new_.state("bucket", name), "done");
   EXPECT_EQ(new_.objects(&object::Store::find_bucket, name).value()->config.tags, tags_);
+}
+
+TEST_F(ClusterRestoreTest, ALostBucketWithReplicasOutranksANewOneWithItsName) {
+  client::MemoryClient& client = old_.world.client;
+  std::string name = "docs";
+  const auto group = [&] { return client.group_of_key(old_.objects(&object::Store::find_bucket, name).value()->id); };
+  while (name == "docs" || group() == client.system_group()) {
+    name += 's';
+    ASSERT_LT(name.size(), 40U);
+    ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = name}, replicated()));
+  }
+  old_.back_up(*old_.settings);
+  client.recover(group(), {});
+  old_.world.loop.run_for(seconds(11));
+  ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = name}, object::BucketConfig()));
+  for (int i = 0; i < 2; ++i) old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("lost_bucket", name), "planned");
+  EXPECT_EQ(new_.state("objects", name), "planned");
+}
+
+TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
+  auto& loop = old_.world.loop;
+  const auto is_saved = [&] {
+    const auto saved = loop.run([&] { return old_.repository->open_backup(old_.last_configuration); });
+    return loop.run([&] { return old_.settings->pull_prerequisites(saved->tree.get(), {}); }).value() ==
+           loop.run([&] { return old_.settings->pull_prerequisites(nullptr, {}); }).value();
+  };
+  remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite")};
+  remote::Registry remotes(old_.world.client);
+  ASSERT_TRUE(loop.run([&] { return remotes.create(far, {}); }));
+  EXPECT_TRUE(is_saved());
+  ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = "docs"}, replicated()));
+  EXPECT_FALSE(is_saved());
+  old_.back_up(*old_.settings);
+  EXPECT_TRUE(is_saved());
+  far = loop.run([&] { return remotes.get("offsite", {}); }).value();
+  far.settings.url += "/moved";
+  ASSERT_TRUE(loop.run([&] { return remotes.update(far, {}); }));
+  EXPECT_FALSE(is_saved());
+}
+
+TEST_F(ClusterRestoreTest, WhatARecoveryTookIsNotTakenForDeleted) {
+  client::MemoryClient& client = old_.world.client;
+  ASSERT_TRUE(old_.world.run(&block::VolumeManager::remove, "b", true));
+  auto lagging = old_.records();
+  lagging.erase("T/token/ci");
+  client.recover(client.system_group(), lagging);
+  old_.world.loop.run_for(seconds(60));
+  old_.chain_cells.clear();
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(old_.objects(&object::Store::remove_access_key, "ALICEKEY"));
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore());
+  EXPECT_EQ(new_.content("b"), 'b');
+  EXPECT_EQ(new_.state("token", "ci"), "skipped");
+  EXPECT_EQ(new_.state("access_key", "ALICEKEY"), "absent");
 }
 
 TEST_F(ClusterRestoreTest, AVolumeThatLosesDataDuringTheJobFailsUntilItIsRemoved) {

@@ -18,6 +18,7 @@ struct BackupRequest {
   std::string snapshot{};  // an existing one; empty: take one now
   bool group = false;
   bool full = false;
+  bool accept_rollback = false;  // supersede backups that are newer than the recovered cluster
 };
 
 struct RestoreRequest {

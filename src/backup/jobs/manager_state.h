@@ -7,6 +7,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/backup_manager.h"
@@ -44,8 +45,11 @@ struct ManagerState {
   std::map<Id128, JobRecord> jobs;
   std::map<std::string, CopyRecord> copies;  // by key
 
-  std::map<std::string, uint64_t> pruned_bytes;  // by remote
-  std::set<std::string> newer_backups;           // that adopt_newer_backup() has found
+  std::map<std::string, uint64_t> pruned_bytes;   // by remote
+  std::set<std::string> newer_backups;            // that adopt_newer_backup() has found
+  std::set<std::string> outdated_configurations;  // backups; see ConfigurationWatch
+  // After a recovery: the chain with this cluster's newest backup of each source, by the remote's URL.
+  std::map<std::string, std::map<std::pair<SourceKind, Id128>, std::string>> listed_chains;
   bool protection_changed = true;
 };
 

@@ -48,6 +48,7 @@ Task<Result<void>> ManagerTerm::refresh() {
   }
   if (!checking_ && !state.store.ended() && (remotes != checked_remotes_ || state.loop.now() >= next_check_))
     scope.spawn(&ManagerTerm::check_remotes, this, remotes);
+  if (!watching_configuration_ && !state.store.ended()) scope.spawn(&ManagerTerm::watch_configuration, this);
   if (state.loop.now() >= next_prunes_) CO_TRY(co_await queue_prunes());
   CO_TRY(co_await monitor.survey(remotes));
   co_return Result<void>();
@@ -66,6 +67,29 @@ Task<void> ManagerTerm::check_remotes(std::vector<remote::Remote> remotes) {
   checked_remotes_ = remotes;
   next_check_ = state.loop.now() + seconds(failed ? 300 : 3600);
   checking_ = false;
+}
+
+Task<void> ManagerTerm::watch_configuration() {
+  watching_configuration_ = true;
+  const Time start = state.loop.now();
+  (void)co_await queue_configuration_backups();
+  // It reads every bucket's settings, which must stay a small part of the load.
+  const Duration pause = std::min((state.loop.now() - start) * 20, seconds(120));
+  (void)co_await state.loop.sleep(pause, state.store.token());
+  watching_configuration_ = false;
+}
+
+Task<Result<void>> ManagerTerm::queue_configuration_backups() {
+  CO_TRY(auto remotes, co_await monitor.backup_remotes());
+  CO_TRY(co_await configuration_.compare(remotes));
+  if (state.outdated_configurations.empty()) co_return Result<void>();
+  CO_TRY(const auto guard, co_await enter(true));
+  std::vector<JobRecord> jobs = configuration_.take_due_jobs(remotes);
+  for (JobRecord& job : jobs) {
+    if (state.store.ended()) break;
+    CO_TRY(co_await queue.add(std::move(job)));
+  }
+  co_return Result<void>();
 }
 
 // For garbage in chains that get no further backup, which would prune them.

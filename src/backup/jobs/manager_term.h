@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/jobs/configuration_watch.h"
 #include "backup/jobs/job_queue.h"
 #include "backup/jobs/manager_state.h"
 #include "backup/jobs/protection_monitor.h"
@@ -39,9 +40,13 @@ class ManagerTerm {
   Task<void> check_remotes(std::vector<remote::Remote> remotes);
   Task<Result<void>> refresh();
   Task<Result<void>> queue_prunes();
+  Task<void> watch_configuration();
+  Task<Result<void>> queue_configuration_backups();
 
   NamedLocks changes_{state.loop};
   NamedLocks reads_{state.loop, 64};
+  ConfigurationWatch configuration_{state};
+  bool watching_configuration_ = false;
   Time next_refresh_;
   Time next_prunes_;
   bool refreshing_ = false;

@@ -6,12 +6,41 @@
 
 #include "backup/repository/layout.h"
 #include "backup/repository/records.h"
+#include "control/cluster_map.h"
 
 namespace cairn::backup {
+namespace {
+
+// A recovery can forget whole chains. The remote is listed once in a term, because later chains are on record.
+Task<Result<std::string>> find_listed_chain(ManagerState& state, Repository& repository, Source source,
+                                            std::string url) {
+  if (!state.listed_chains.contains(url)) {
+    CO_TRY(const auto chains, co_await repository.list_chains());
+    std::map<std::pair<SourceKind, Id128>, std::string> newest;
+    std::map<std::pair<SourceKind, Id128>, int64_t> times;
+    for (const std::string& chain : chains) {
+      const auto listing = co_await repository.list(chain, 1);
+      if (listing.code() == Errc::unsupported) continue;  // of a cluster with a later release
+      if (!listing) co_return listing.error();
+      for (const BackupInfo& info : listing->backups) {
+        const std::pair key(info.source.kind, info.source.id);
+        if (info.cluster != state.context.client.map().cluster || info.completed_unix_ns < times[key]) continue;
+        times[key] = info.completed_unix_ns;
+        newest[key] = chain;
+      }
+    }
+    state.listed_chains.try_emplace(url, std::move(newest));
+  }
+  co_return state.listed_chains[url][{source.kind, source.id}];
+}
+
+}  // namespace
 
 std::string newer_backup_text(const std::string& backup) {
-  return fmt::format("backup {} is newer than the recovered cluster; restore what you need before the next backup",
-                     backup);
+  return fmt::format(
+      "backup {} is newer than the recovered cluster; restore what you need, then run cairn backup create with "
+      "--accept-rollback",
+      backup);
 }
 
 Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, Repository& repository, CopyRecord copy,
@@ -20,11 +49,15 @@ Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, 
   if (state.store.last_loss() == 0) co_return none;
   CO_TRY(const auto stored, co_await state.store.get(copy.chain_key()));
   const auto known = repo::ChainState::decode(stored.value_or(""));
-  if (!known || known->last_loss == state.store.last_loss()) co_return none;
-  CO_TRY(const BackupListing last, co_await repository.list(known->chain, 1));
-  if (last.backups.empty() || last.backups.back().sequence <= known->sequence) co_return none;
+  if (known && known->last_loss == state.store.last_loss()) co_return none;
+  CO_TRY(std::string chain, co_await find_listed_chain(state, repository, copy.source, url));
+  if (chain.empty() && known) chain = known->chain;
+  if (chain.empty()) co_return none;
+  const uint64_t known_sequence = known && known->chain == chain ? known->sequence : 0;
+  CO_TRY(const BackupListing last, co_await repository.list(chain, 1));
+  if (last.backups.empty() || last.backups.back().sequence <= known_sequence) co_return none;
 
-  CO_TRY(const BackupListing all, co_await repository.list(known->chain, 0));
+  CO_TRY(const BackupListing all, co_await repository.list(chain, 0));
   BackupInfo newest = last.backups.back();
   for (const BackupInfo& info : all.backups) {
     if (info.snapshot.created_unix_ns > newest.snapshot.created_unix_ns) newest = info;

@@ -12,7 +12,7 @@ namespace cairn::backup {
 // backup lacks a pack.
 Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remote, bool packs, CancelToken cancel);
 
-// If a recovery has rolled the records back and the chain has later backups, records the newest one and returns it.
+// If a recovery has rolled the records back and the source has later backups, records the newest one and returns it.
 // It does so until the chain is opened again.
 Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, Repository& repository, CopyRecord copy,
                                                            std::string url);

@@ -100,6 +100,11 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     if (!copy.has_backup_at(remote.settings.url)) continue;
     copy_times[remote.settings.name] = copy.snapshot_unix_ns;
     result.damaged = result.damaged || copy.damaged;
+    if (state_.outdated_configurations.contains(copy.backup)) {
+      result.overdue = true;
+      if (result.last_error.empty())
+        result.last_error = fmt::format("its backup on remote {} may lack replication settings", remote.settings.name);
+    }
     if (copy.snapshot_unix_ns < result.snapshot_unix_ns) continue;
     result.remote = remote.settings.name;
     result.backup = copy.backup;
@@ -141,9 +146,20 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
   }
   newer.raise(alarms, {.code = "backup_newer",
                        .what = "backups are newer than the recovered cluster",
-                       .danger = "their scheduled backups have stopped, because restores would prefer rolled-back data",
+                       .danger = "their backups have stopped, because restores would prefer rolled-back data",
                        .cure = "first restore what you need: cairn backup restore; then accept the cluster's state: "
-                               "cairn schedule run NAME, or cairn backup create"});
+                               "cairn backup create --all --remote NAME --accept-rollback"});
+  const bool outdated =
+      !state_.outdated_configurations.empty() && std::ranges::any_of(state_.copies, [this](const auto& entry) {
+        return state_.outdated_configurations.contains(entry.second.backup);
+      });
+  if (outdated) {
+    alarms.push_back({.code = "configuration_outdated",
+                      .what = "the backup of the configuration may lack replication settings",
+                      .danger = "a restore would pull old objects, or none",
+                      .cure = "see cairn backup status, then run: cairn backup create --configuration --remote NAME",
+                      .unhealthy = false});
+  }
   damaged.raise(alarms, {.code = "backup_damaged",
                          .what = "backups are damaged or missing",
                          .danger = "they cannot be restored completely",

@@ -73,7 +73,7 @@ class ManagerRecordFields {
   void one(Retention& r) { all(r.last, r.hourly, r.daily, r.weekly); }
   void one(Progress& p) { all(p.phase, p.done_bytes, p.total_bytes, p.files, p.read_bytes, p.transferred_bytes); }
   void one(RestoreTarget& t) { all(t.name, t.pool, t.paths, t.directory, t.attach); }
-  void one(BackupRequest& r) { all(r.selection, r.snapshot, r.group, r.full); }
+  void one(BackupRequest& r) { all(r.selection, r.snapshot, r.group, r.full, r.accept_rollback); }
   void one(RestoreRequest& r) { all(r.backup, r.target, r.standby); }
   void one(ClusterRestoreRequest& r) { all(r.cluster, r.before_unix_ns, r.pools, r.configuration_only, r.dry_run); }
   void one(VerifyRequest& r) { all(r.backup); }

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "backup/jobs/configuration_watch.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/schedules/calendar.h"
 #include "backup/schedules/snapshot_set.h"
@@ -67,14 +68,15 @@ Task<Result<void>> SourceChain::with_chain(std::function<Task<Result<void>>()> s
 Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<void>>()>& step) {
   CO_TRY(const auto newer, co_await adopt_newer_backup(state_, repository_, copy_, run_.remote.settings.url));
   if (newer) {
-    // Opening begins a new chain, which restores then prefer. Only a backup that a user starts now may do that.
+    // Opening begins a new chain, which restores then prefer. A user must confirm that, after the recovery.
     const JobRecord& job = run_.job;
     const auto* pruning = job.as<PruneRequest>();
     if (pruning != nullptr && pruning->backup.empty()) {
       copy_.prune_pending = false;
       co_return co_await state_.store.save(copy_);
     }
-    if (pruning != nullptr || job.automatic || job.created_unix_ns < newer->completed_unix_ns)
+    const auto* request = job.as<BackupRequest>();
+    if (request == nullptr || !request->accept_rollback || job.created_unix_ns < newer->completed_unix_ns)
       co_return Error(Errc::condition_failed, newer_backup_text(newer->id));
     state_.newer_backups.erase(newer->id);
   }
@@ -167,7 +169,18 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
   if (!copy_.base_snapshot.empty()) held.insert(copy_.base_snapshot);
   CO_TRY(co_await driver->hold(info.source, run_.job.request.remote, held, run_.token()));
   CO_TRY(const Upload begun, co_await chain_->begin(info.snapshot, full));
-  CO_TRY(Captured captured, co_await driver->capture(info.source, info.snapshot, begun, run_.work()));
+  Work work = run_.work();
+  OpenBackup previous;
+  if (info.source.kind == SourceKind::configuration && !begun.base && !copy_.backup.empty()) {
+    auto opened = co_await repository_.open_backup(copy_.backup);
+    if (opened) {
+      previous = *std::move(opened);
+      work.previous = &previous;
+    } else if (opened.code() != Errc::not_found && opened.code() != Errc::corrupt) {
+      co_return std::move(opened).error();
+    }
+  }
+  CO_TRY(Captured captured, co_await driver->capture(info.source, info.snapshot, begun, work));
   info.attributes = std::move(captured.attributes);
   info.size_bytes = captured.size_bytes;
   info.files = captured.files;
@@ -200,6 +213,11 @@ Task<Result<std::vector<std::string>>> SourceChain::expired_backups() {
 
   std::vector<BackupInfo>& own = listing.backups;
   std::erase_if(own, [&](const BackupInfo& info) { return info.schedule != schedule; });
+  if (schedule.empty()) {
+    std::erase_if(own, [&](const BackupInfo& info) {
+      return info.snapshot.name.starts_with(ConfigurationWatch::kSnapshotPrefix) != run_.job.automatic;
+    });
+  }
   if (record != nullptr && expiry_ == Expiry::until_last_success)
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > record->last_success_unix_ns; });
   std::ranges::reverse(own);

@@ -29,7 +29,7 @@ struct TextDriver final : Driver {
   Task<Result<std::vector<Source>>> list(CancelToken /*cancel*/) override {
     std::vector<Source> sources;
     sources.reserve(items.size());
-    for (const auto& [name, item] : items) sources.push_back({.id = item.id, .name = name});
+    for (const auto& [name, item] : items) sources.push_back({.kind = kind, .id = item.id, .name = name});
     co_return sources;
   }
   Task<Result<std::vector<Snapshot>>> snapshots(Source source, CancelToken /*cancel*/) override {
@@ -67,6 +67,12 @@ struct TextDriver final : Driver {
     CO_TRY(co_await upload.tree->put("text", "", frozen.at(snapshot.identity)));
     co_return Captured();
   }
+  Task<Result<std::set<std::string>>> pull_prerequisites(TreeReader* saved, CancelToken /*cancel*/) override {
+    if (saved == nullptr) co_return std::set{items.at("configuration").text};
+    const auto cursor = saved->scan({.with_data = true});
+    CO_TRY(const auto entries, co_await cursor->next());
+    co_return std::set<std::string>{entries.at(0).data};
+  }
   Task<Result<void>> restore(Restore restore, Work work) override {
     staged.try_emplace(work.job);
     CO_TRY(co_await loop.sleep(delay, work.cancel));
@@ -95,6 +101,7 @@ struct TextDriver final : Driver {
   std::map<std::string, Item> items;
   std::map<std::string, std::string> frozen;  // by snapshot identity
   std::map<Id128, std::string> staged;        // by job
+  SourceKind kind = SourceKind::volume;
   Duration delay;
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;

@@ -103,6 +103,7 @@ void add_backup_commands(CLI::App& app, Action& chosen) {
   create.flag("--configuration", "configuration", "back up the configuration even if nothing else is selected");
   create.add("--snapshot", "snapshot", "NAME", "back up this existing snapshot, and take no new one");
   create.flag("--full", "full", "rely on no earlier backup");
+  create.flag("--accept-rollback", "accept_rollback", "supersede backups that are newer than the recovered cluster");
   add_backup_reading_commands(*backup, chosen);
   add_restore_options(job_command("restore", "restore files, a volume, a file system or everything", &restore_backup));
   job_command("remove", "remove a backup", &remove_backup).add("id", "id", "ID", "the backup")->required();

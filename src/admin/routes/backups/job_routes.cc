@@ -55,13 +55,14 @@ std::vector<Route> BackupJobRoutes::routes() {
 }
 
 JsonTask BackupJobRoutes::create_backup(const Call& call) {
-  CO_TRY(const json body,
-         parse_body(call.request, {"remote", "volumes", "file_systems", "labels", "all", "snapshot", "group", "full"}));
+  CO_TRY(const json body, parse_body(call.request, {"remote", "volumes", "file_systems", "labels", "all", "snapshot",
+                                                    "group", "full", "accept_rollback"}));
   backup::BackupRequest request;
   CO_TRY(revise_selection(request.selection, body));
   CO_TRY(request.snapshot, text_member(body, "snapshot", kMaxNameBytes));
   CO_TRY(request.group, flag_member(body, "group"));
   CO_TRY(request.full, flag_member(body, "full"));
+  CO_TRY(request.accept_rollback, flag_member(body, "accept_rollback"));
   co_return co_await submit(call, body, {.what = std::move(request)});
 }
 
