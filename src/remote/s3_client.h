@@ -133,6 +133,7 @@ struct ListEntry {
   std::string version_id{};
   bool is_latest = true;
   bool is_delete_marker = false;
+  int64_t received_unix_s = 0;  // of a replica at a Cairn, whose sender has chosen modified_unix_s
 };
 
 // A page may be short or empty without being the last.
@@ -185,6 +186,7 @@ class S3Client {
   // Shortening a retention fails with permission_denied.
   virtual Task<Result<void>> put_retention(std::string key, std::string version_id, Retention retention,
                                            CancelToken cancel) = 0;
+  virtual Task<Result<bool>> get_legal_hold(std::string key, std::string version_id, CancelToken cancel) = 0;
   virtual Task<Result<void>> put_legal_hold(std::string key, std::string version_id, bool on, CancelToken cancel) = 0;
 
   // A server without the feature reports it as off.

@@ -39,6 +39,9 @@ void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo
   if (as_version) {
     xml.element("VersionId", object::format_version(info.version));
     xml.element("IsLatest", info.latest);
+    // A replica's sender chooses its LastModified, so a restore can't trust that.
+    if (info.replication.received_unix_ns != 0)
+      xml.element("CairnReceived", format_last_modified(info.replication.received_unix_ns));
   }
   xml.element("LastModified", format_last_modified(info.modified_unix_ns));
   if (view.fetch_owner) write_owner(xml, "Owner", owner, view.names);

@@ -220,6 +220,14 @@ class HttpS3Client final : public S3Client {
                         xml_root("Retention", elements), cancel);
   }
 
+  Task<Result<bool>> get_legal_hold(std::string key, std::string version_id, CancelToken cancel) override {
+    const S3Request request = version_request("GET", std::move(key), version_id, "legal-hold");
+    auto outcome = co_await requester_.perform(request, cancel);
+    if (lacks_lock(outcome)) co_return false;
+    CO_TRY(const auto response, response_of(request, std::move(outcome)));
+    co_return named(request, parse_legal_hold(response.body));
+  }
+
   Task<Result<void>> put_legal_hold(std::string key, std::string version_id, bool on, CancelToken cancel) override {
     return put_document(version_request("PUT", std::move(key), version_id, "legal-hold"),
                         xml_root("LegalHold", xml_element("Status", on ? "ON" : "OFF")), cancel);

@@ -84,6 +84,23 @@ TEST_F(HttpClient, SignsAsBotocoreDoes) {
   EXPECT_THAT(sent("authorization"), EndsWith("290f038cc3e58d0f3ef25a63565a27b2724b16313da1140401eedd89724175c9"));
 }
 
+TEST_F(HttpClient, AnUnreadableLegalHoldIsNotAnAbsentOne) {
+  respond({xml("<LegalHold><Status>ON</Status></LegalHold>"), s3_error(400, "NoSuchObjectLockConfiguration"),
+           s3_error(403, "AccessDenied")});
+  const auto held = [&] { return call(&S3Client::get_legal_hold, std::string("k"), std::string("v")); };
+  EXPECT_TRUE(held().value());
+  EXPECT_FALSE(held().value());
+  EXPECT_EQ(held().code(), Errc::permission_denied);
+}
+
+TEST_F(HttpClient, AListingHasTheArrivalOfAReplica) {
+  respond(
+      {xml("<ListVersionsResult><IsTruncated>false</IsTruncated><DeleteMarker><Key>p/k</Key>"
+           "<CairnReceived>2013-05-24T00:00:00.000Z</CairnReceived>"
+           "<LastModified>2001-01-01T00:00:00.000Z</LastModified></DeleteMarker></ListVersionsResult>")});
+  EXPECT_EQ(call(&S3Client::list_versions, ListOptions()).value().entries.at(0).received_unix_s, kNowS);
+}
+
 TEST_F(HttpClient, ErrorsNameTheirCauseAndOnlyTransientOnesAreRetried) {
   const struct {
     Result<HttpResponse> response;

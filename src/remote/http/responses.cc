@@ -77,6 +77,9 @@ Result<ListEntry> parse_entry(pugi::xml_node node, bool versions, const KeyDecod
     entry.version_id = text_of(node, "VersionId");
     if (entry.version_id.empty()) entry.version_id = "null";
     entry.is_latest = text_of(node, "IsLatest") == "true";
+    if (!text_of(node, "CairnReceived").empty()) {
+      TRY(entry.received_unix_s, date_of(node, "CairnReceived"));
+    }
   }
   return entry;
 }
@@ -237,6 +240,12 @@ Result<std::optional<Retention>> parse_retention(std::string_view body) {
   TRY(retention.mode, mode_of(root));
   TRY(retention.until_unix_s, date_of(root, "RetainUntilDate"));
   return std::optional(retention);
+}
+
+Result<bool> parse_legal_hold(std::string_view body) {
+  pugi::xml_document document;
+  TRY(const auto root, load_root(document, body, "LegalHold"));
+  return text_of(root, "Status") == "ON";
 }
 
 Result<Versioning> parse_versioning(std::string_view body) {

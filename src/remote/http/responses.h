@@ -35,6 +35,7 @@ Result<std::string> parse_upload_id(std::string_view body);
 Result<std::string> parse_completed_etag(std::string_view body);
 Result<Tags> parse_tags(std::string_view body);
 Result<std::optional<Retention>> parse_retention(std::string_view body);
+Result<bool> parse_legal_hold(std::string_view body);
 Result<Versioning> parse_versioning(std::string_view body);
 Result<LockConfiguration> parse_lock_configuration(std::string_view body);
 

@@ -155,7 +155,8 @@ ListPage FakeBucket::list(const ListOptions& options, bool versions) const {
                                 .modified_unix_s = version->modified_unix_s,
                                 .version_id = versions ? version->id : "",
                                 .is_latest = is_latest,
-                                .is_delete_marker = version->is_delete_marker});
+                                .is_delete_marker = version->is_delete_marker,
+                                .received_unix_s = version->received_unix_s});
       }
       after = name;
       after_sequence = versions && !is_folder ? version->sequence : 0;

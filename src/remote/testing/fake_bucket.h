@@ -22,7 +22,8 @@ struct FakeVersion {
   Tags tags{};
   std::optional<Retention> retention{};
   bool legal_hold = false;
-  uint64_t sequence = 0;  // orders the bucket's versions
+  uint64_t sequence = 0;        // orders the bucket's versions
+  int64_t received_unix_s = 0;  // see ListEntry
 };
 
 struct FakeUpload {
@@ -38,6 +39,7 @@ struct FakeBucket {
   uint64_t min_part_bytes = S3Client::kMinPartBytes;
   bool honors_conditions = true;  // of writes; false: they are ignored
   bool denies_get_versioning = false;
+  bool denies_get_legal_hold = false;
 
   std::map<std::string, std::vector<FakeVersion>> objects{};  // oldest version first; never empty
   std::map<std::string, FakeUpload> uploads{};                // by id

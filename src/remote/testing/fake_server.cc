@@ -36,6 +36,7 @@ struct FakeTarget {
     }
     ObjectInfo result{found->body.size(), found->etag, bucket.versioning == Versioning::off ? "" : found->id,
                       found->modified_unix_s, found->headers};
+    if (bucket.denies_get_legal_hold) result.headers.erase("x-amz-object-lock-legal-hold");
     if (!found->tags.empty()) result.headers["x-amz-tagging-count"] = std::to_string(found->tags.size());
     return result;
   }
@@ -154,6 +155,14 @@ class FakeClient final : public S3Client {
       }
       version->retention = retention;
       return {};
+    });
+  }
+
+  Task<Result<bool>> get_legal_hold(std::string key, std::string version_id, CancelToken cancel) override {
+    return call<bool>(Operation::get_attribute, key, cancel, [=](FakeTarget at) -> Result<bool> {
+      if (at.bucket.denies_get_legal_hold) return Error(Errc::permission_denied, "access denied");
+      TRY(const FakeVersion* const version, at.lockable_version(version_id));
+      return version->legal_hold;
     });
   }
 
