@@ -42,6 +42,7 @@ struct PullProgress {
   bool finished = false;
   std::string obstacle{};  // why it waits; it continues by itself
   PullLimits limits{};
+  bool precedes_loss = false;  // the cluster has lost data since it finished
 };
 
 struct ReplicationFailure {

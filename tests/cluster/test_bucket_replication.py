@@ -207,6 +207,7 @@ class ToCairn(ToAnyServer, unittest.TestCase):
         tenants.answer(self.far_node, "bucket", "quota", "copy", "--size", "1GiB")
         self.command("status", "--wait")
         self.assertEqual(self.far.versions("copy"), self.near.versions(BUCKET))
+        self.assertEqual(self.far.ok("GET", "copy", query=[("versions", "")]).body.count(b"<CairnReceived>"), 3)
         replica = boto(self.far).head_object(Bucket="copy", Key="key")
         original = boto(self.near).head_object(Bucket=BUCKET, Key="key")
         self.assertEqual((replica["ReplicationStatus"], replica["Metadata"], replica["LastModified"]),

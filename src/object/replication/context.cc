@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <algorithm>
+#include "client/losses.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
@@ -18,6 +19,13 @@ ReplicationMetrics::ReplicationMetrics(Registry& registry)
       pending(registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets")),
       failed(registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets")),
       lag_seconds(registry.gauge("object_replication_lag_seconds", "How long the oldest pending version has waited")) {}
+
+uint64_t ReplicationContext::last_loss() const {
+  uint64_t last = 0;
+  for (engine::GroupId group; group.value < core.client.group_count(); ++group)
+    last = std::max(last, client::last_loss(core.client, group));
+  return last;
+}
 
 Task<Result<ReplicationLink>> ReplicationContext::connect(BucketPtr bucket, std::string remote_name,
                                                           CallContext context) const {

@@ -46,6 +46,8 @@ struct ReplicationContext {
   Semaphore buffer_bytes{core.loop, 0};
 
   CallContext call(Id128 bucket = {}) const { return {.cancel = core.background.token(), .bucket = bucket}; }
+  // The epoch with which any group last lost data. Storage classes spread a bucket over pools.
+  uint64_t last_loss() const;
   Task<Result<ReplicationLink>> connect(BucketPtr bucket, std::string remote_name, CallContext context) const;
 };
 

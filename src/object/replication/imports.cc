@@ -13,8 +13,6 @@
 namespace cairn::object {
 namespace {
 
-constexpr Duration kMaxReplicaClockLead = seconds(86'400);
-
 // A replica from the future would stay current above all later ones, which lifecycle rules would then expire.
 Result<void> check_replica_date(const ImportedVersion& version, int64_t now_unix_ns) {
   const int64_t limit = now_unix_ns + kMaxReplicaClockLead.ns;

@@ -50,6 +50,7 @@ Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::Key
 }
 
 Task<Result<void>> KeySender::process(const StoredMark* mark) {
+  mark_key_ = mark->stored.key;
   const uint64_t sequence = keys::sequence_of_mark(mark->stored.key);
   CO_TRY(const auto found, co_await context_.objects.find_at(link_.name(), key_, sequence, link_.call));
   const ObjectRecord* const record = found ? &*found : nullptr;
@@ -146,6 +147,9 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
   if (latest == nullptr) co_return has_original;
   origin->version.edits = std::max(origin->version.edits, latest->origin->edits + 1);
   if (latest->digest != origin->digest) co_return false;
+  // A pull ignores the locks of a copy from before the bucket had object lock.
+  const bool is_locked = info->attributes.legal_hold == true || info->attributes.retention.mode != LockMode::none;
+  if (is_locked && origin->object_lock && !latest->had_object_lock) co_return false;
   if (latest->has_separate_details) CO_TRY(co_await repair_remote_details(&link_, origin));
   co_return true;
 }
@@ -186,7 +190,8 @@ Task<Result<void>> KeySender::update_tags_and_locks(const ObjectInfo* info, std:
 
 Task<Result<void>> KeySender::upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin) {
   if (!info->delete_marker) CO_TRY(co_await require_no_nested_keys(&link_, key_));
-  CO_TRY(const remote::WriteResult written, co_await upload_replica(&context_, &link_, rule, info, std::move(origin)));
+  CO_TRY(const remote::WriteResult written,
+         co_await upload_replica(&context_, &link_, rule, info, std::move(origin), {group_, mark_key_}));
   // The response names no id for a null version.
   const std::optional<VersionId> id = written.version_id.empty() ? kNullVersion : parse_version(written.version_id);
   needs_recheck_ |= id != info->version && id != imported_sequence(*info);

@@ -50,6 +50,7 @@ class KeySender {
   const engine::GroupId group_;
   const std::string key_;
   std::optional<RemoteKey> listed_;  // may lack the copies that this sender has made
+  std::string mark_key_;             // of the mark at hand
   bool needs_recheck_ = false;       // for the mark at hand
 };
 

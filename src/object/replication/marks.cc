@@ -37,6 +37,7 @@ std::string ReplicationJob::encode() const {
   message.set_before_unix_ns(progress.limits.before_unix_ns);
   message.set_as_of_unix_ns(progress.limits.as_of_unix_ns);
   message.set_cursor(cursor);
+  message.set_loss_epoch(loss_epoch);
   return seal(RecordType::replication_job, message);
 }
 
@@ -54,7 +55,8 @@ Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
                          in.finished(),
                          in.obstacle(),
                          {in.before_unix_ns(), in.as_of_unix_ns()}},
-                        in.cursor()};
+                        in.cursor(),
+                        in.loss_epoch()};
 }
 
 const ReplicationRule* replication_rule_for(const BucketConfig& config, std::string_view key,

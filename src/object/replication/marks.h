@@ -28,14 +28,15 @@ struct ReplicationMark {
   static Result<ReplicationMark> decode(std::string_view bytes);
 };
 
-// A scan or a pull, in the group of the bucket's first range.
+// A scan, a pull or an audit, in the group of the bucket's first range.
 struct ReplicationJob {
   std::string bucket_name{};
   int64_t started_unix_ns = 0;
   std::string key{};  // the last one that is done
   VersionId version = kNullVersion;
   PullProgress progress{};
-  std::string cursor{};  // of the remote's page on which a pull continues
+  std::string cursor{};     // of the remote's page on which a pull continues
+  uint64_t loss_epoch = 0;  // ReplicationContext::last_loss() when a pull began
 
   std::string encode() const;
   static Result<ReplicationJob> decode(std::string_view bytes);

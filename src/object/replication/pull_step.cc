@@ -24,12 +24,19 @@ class PullStep {
       : context_(context), link_(std::move(link)), job_(std::move(job)) {}
 
   Task<Result<ReplicationJob>> run() {
+    if (job_.key.empty()) job_.loss_epoch = context_.last_loss();
     CO_TRY(co_await list());
     Scope pullers(context_.core.loop);
     for (size_t i = 0; i < kKeysPulledAtOnce; ++i) pullers.spawn(&PullStep::pull_keys, this);
     co_await pullers.join();
     CO_TRY(outcome_);
     if (!keys_.empty()) job_.key = keys_.back().key;
+    if (context_.last_loss() > job_.loss_epoch) {
+      LOG(warn, "bucket {}: the cluster has lost data, so the pull checks all versions again", link_.name());
+      job_.key.clear();
+      job_.cursor.clear();
+      job_.progress = PullProgress{.remote = link_.remote, .limits = job_.progress.limits};
+    }
     co_return job_;
   }
 
@@ -50,7 +57,8 @@ class PullStep {
         }
         ++versions;
         if (is_reserved_remote_key(entry.key)) continue;
-        if (as_of_unix_ns != 0 && entry.modified_unix_s > as_of_unix_ns / seconds(1).ns) continue;
+        const int64_t arrived_unix_s = entry.received_unix_s != 0 ? entry.received_unix_s : entry.modified_unix_s;
+        if (as_of_unix_ns != 0 && arrived_unix_s > as_of_unix_ns / seconds(1).ns) continue;
         bytes += entry.size;
         keys_.back().add(std::move(entry));
       }
@@ -77,6 +85,7 @@ class PullStep {
     }
     std::erase_if(key->versions,
                   [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
+    reject_future_dates(*key);
     if (const int64_t limit = job_.progress.limits.before_unix_ns; limit != 0)
       drop_versions_after(limit, key->versions);
     // The newest first, so that clients never see an older one as current.
@@ -93,6 +102,24 @@ class PullStep {
       }
     }
     co_return Result<void>();
+  }
+
+  // A version from the future would stay current above all that arrived after it.
+  void reject_future_dates(RemoteKey& key) {
+    const int64_t limit = context_.core.wall.unix_ns() + kMaxReplicaClockLead.ns;
+    const auto is_ahead = [&](const RemoteVersion& version) {
+      return version.entry.modified_unix_s > limit / seconds(1).ns;
+    };
+    for (RemoteVersion& version : key.versions) {
+      if (is_ahead(version))
+        note_failure(key.key,
+                     "its date at the remote is more than a day ahead; if it is genuine, copy it with any S3 client");
+      // The source's clock may have been wrong, so the data is kept, in the place of its arrival.
+      if (version.origin &&
+          (version.origin->modified_unix_ns > limit || std::cmp_greater(version.origin->sequence, limit)))
+        version.origin.reset();
+    }
+    std::erase_if(key.versions, is_ahead);
   }
 
   Task<Result<void>> pull_version(std::string key, const PlannedImport* planned) {

@@ -50,6 +50,7 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
     version->origin = std::move(origin->version);
     version->digest = std::move(origin->digest);
     version->has_separate_details = origin->details.empty();
+    version->had_object_lock = origin->object_lock;
   }
   co_return Result<void>();
 }
@@ -102,7 +103,7 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
           rollback = std::max(history.begin()->first + 1, static_cast<uint64_t>(modified_unix_ns));
           if (&version == &versions.front()) history[rollback] = {&entry, {rollback, false, modified_unix_ns}};
         } else if (known->edits >= planned.version.edits) {
-          planned = {&entry, *known};
+          planned = {&entry, *known, planned.first != nullptr ? planned.first : planned.entry};
         }
         continue;
       }

@@ -21,6 +21,7 @@ struct RemoteVersion {
   std::optional<ImportedVersion> origin{};
   std::string digest{};
   bool has_separate_details = false;
+  bool had_object_lock = false;
 };
 
 struct RemoteKey {
@@ -45,6 +46,12 @@ void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions);
 struct PlannedImport {
   const remote::ListEntry* entry = nullptr;
   ImportedVersion version{};
+  // The version's first copy, if `entry` is a later one.
+  const remote::ListEntry* first = nullptr;
+
+  // Any writer can claim an origin, so a later copy supplies the data only if the server's ETag shows it to be the
+  // same.
+  const remote::ListEntry& data() const { return first != nullptr && first->etag != entry->etag ? *first : *entry; }
 };
 // The history that identified versions stand for: each version once, the newest first. The same listing always gives
 // the same sequences, which makes a pull repeatable.

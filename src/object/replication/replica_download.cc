@@ -60,6 +60,7 @@ class ReplicaDownload {
         link_(link),
         key_(std::move(key)),
         entry_(*planned.entry),
+        data_(planned.data()),
         version_(planned.version) {}
 
   Task<Result<void>> run() {
@@ -86,7 +87,7 @@ class ReplicaDownload {
   // Moves the window to the position.
   Task<Result<void>> fetch() {
     std::string().swap(window_.body);
-    const remote::GetOptions range{.version_id = entry_.version_id, .offset = position_, .length = window_bytes()};
+    const remote::GetOptions range{.version_id = data_.version_id, .offset = position_, .length = window_bytes()};
     Result<remote::GetResult> got = co_await link_.client->get(key_, range, link_.call.cancel);
     // A short outage must not cost all the bytes so far.
     for (int64_t attempt = 1; attempt < kPulledRangeAttempts && position_ > 0 && got.code() == Errc::unavailable;
@@ -106,7 +107,11 @@ class ReplicaDownload {
   }
 
   Task<Result<void>> read_attributes() {
-    std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, window_.info);
+    remote::ObjectInfo latest = window_.info;
+    if (&data_ != &entry_) {
+      CO_TRY(latest, co_await link_.client->head(key_, {.version_id = entry_.version_id}, link_.call.cancel));
+    }
+    std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, latest);
     if (origin) {
       CO_TRY(co_await read_details(&*origin));
       version_.etag = origin->version.etag;
@@ -166,13 +171,30 @@ class ReplicaDownload {
       };
       CO_TRY(co_await store_.update_bucket(link_.name(), enable, link_.call));
     }
+    const Result<void> read = co_await fetch_locks();
+    if (read || !is_lasting_failure(read.error())) co_return read;
+    // Servers without object lock refuse these requests in many ways.
+    const auto lock = co_await link_.client->lock_configuration(link_.call.cancel);
+    if (lock && !lock->enabled) co_return Result<void>();
+    if (!lock && !is_lasting_failure(lock.error())) co_return lock.error();
+    co_return Error(read.code(),
+                    "its locks can't be read, which needs s3:GetObjectLegalHold and s3:GetObjectRetention: " +
+                        read.error().message());
+  }
+
+  Task<Result<void>> fetch_locks() {
     const remote::Headers& headers = window_.info.headers;
-    if (const auto hold = headers.find("x-amz-object-lock-legal-hold"); hold != headers.end())
+    if (const auto hold = headers.find("x-amz-object-lock-legal-hold"); hold != headers.end()) {
       details_.attributes.legal_hold = hold->second == "ON";
-    const auto found = co_await link_.client->get_retention(key_, entry_.version_id, link_.call.cancel);
-    // The remote has no object lock.
-    if (found.code() == Errc::invalid_argument || found.code() == Errc::unsupported) co_return Result<void>();
-    CO_TRY(const std::optional<remote::Retention> retention, found);
+    } else {
+      // Servers also omit the header if the key may not read it.
+      CO_TRY(const bool held, co_await link_.client->get_legal_hold(key_, data_.version_id, link_.call.cancel));
+      if (held) details_.attributes.legal_hold = true;
+    }
+    CO_TRY(const auto retention, co_await link_.client->get_retention(key_, data_.version_id, link_.call.cancel));
+    if (const auto mode = headers.find("x-amz-object-lock-mode");
+        !retention && mode != headers.end() && !mode->second.empty())
+      co_return Error(Errc::unsupported, "the remote does not return its retention");
     if (retention) {
       details_.attributes.retention = {
           retention->mode == remote::LockMode::compliance ? LockMode::compliance : LockMode::governance,
@@ -251,6 +273,7 @@ class ReplicaDownload {
   const ReplicationLink& link_;
   const std::string key_;
   const remote::ListEntry& entry_;
+  const remote::ListEntry& data_;
   ImportedVersion version_;
   VersionDetails details_;
   EncryptionChoice encryption_;

@@ -26,13 +26,21 @@ bool fits_http_header(std::string_view name, std::string_view value) {
 
 class ReplicaUpload final : private RangeChooser {
  public:
-  ReplicaUpload(ReplicationContext& context, const ReplicationLink& link, const ObjectInfo& info)
-      : context_(context), link_(link), client_(*link.client), cancel_(link.call.cancel), info_(info) {}
+  ReplicaUpload(ReplicationContext& context, const ReplicationLink& link, const ObjectInfo& info, MarkLocation mark)
+      : context_(context),
+        link_(link),
+        client_(*link.client),
+        cancel_(link.call.cancel),
+        info_(info),
+        mark_(std::move(mark)) {}
 
   Task<Result<remote::WriteResult>> run(const ReplicationRule* rule, VersionOrigin origin) {
     remote::Headers identity;
     identity.emplace(kReplicaHeader, format_replica_header(origin.version));
-    if (info_.delete_marker) co_return co_await client_.remove(info_.key, {.headers = identity}, cancel_);
+    if (info_.delete_marker) {
+      CO_TRY(co_await require_mark());
+      co_return co_await client_.remove(info_.key, {.headers = identity}, cancel_);
+    }
     remote::PutOptions options = options_for(*rule);
     CO_TRY(co_await add_metadata(&options.headers, std::move(origin)));
     const std::vector<uint64_t> sizes = part_sizes();
@@ -40,6 +48,7 @@ class ReplicaUpload final : private RangeChooser {
       options.headers.merge(identity);
       BufferShare share(context_);
       CO_TRY(const std::string body, co_await read(&share, {0, info_.size}));
+      CO_TRY(co_await require_mark());
       co_return co_await client_.put(info_.key, remote::Body(body), std::move(options), cancel_);
     }
     CO_TRY(const remote::Upload upload, co_await client_.create_upload(info_.key, std::move(options), cancel_));
@@ -49,6 +58,15 @@ class ReplicaUpload final : private RangeChooser {
   }
 
  private:
+  // An upload may take hours, in which a new leader sends this version and later ones, and rechecks the key. This copy
+  // would then become current, and a pull would take it for a rollback.
+  Task<Result<void>> require_mark() {
+    const Core& core = context_.core;
+    CO_TRY(const auto stored, co_await core.client.kv_get(mark_.group, mark_.key, core.background_call()));
+    if (!stored) co_return Error(Errc::busy, "another sender has taken over the version");
+    co_return Result<void>();
+  }
+
   remote::PutOptions options_for(const ReplicationRule& rule) const {
     const Attributes& attributes = info_.attributes;
     remote::PutOptions options{.tags = remote::Tags(attributes.tags.begin(), attributes.tags.end()),
@@ -124,6 +142,7 @@ class ReplicaUpload final : private RangeChooser {
       }
       CO_TRY(etags.emplace_back(), std::move(etag));
     }
+    CO_TRY(co_await require_mark());
     co_return co_await client_.complete_upload(std::move(upload), std::move(etags), std::move(identity), cancel_);
   }
 
@@ -163,6 +182,7 @@ class ReplicaUpload final : private RangeChooser {
   remote::S3Client& client_;
   const CancelToken cancel_;
   const ObjectInfo& info_;
+  const MarkLocation mark_;
   ByteRange range_;
 };
 
@@ -170,8 +190,8 @@ class ReplicaUpload final : private RangeChooser {
 
 Task<Result<remote::WriteResult>> upload_replica(ReplicationContext* context, const ReplicationLink* link,
                                                  const ReplicationRule* rule, const ObjectInfo* info,
-                                                 VersionOrigin origin) {
-  ReplicaUpload upload(*context, *link, *info);
+                                                 VersionOrigin origin, MarkLocation mark) {
+  ReplicaUpload upload(*context, *link, *info, std::move(mark));
   CO_TRY(remote::WriteResult written, co_await upload.run(rule, std::move(origin)));
   context->metrics.sent.add();
   context->metrics.sent_bytes.add(info->size);

@@ -136,6 +136,96 @@ TEST_F(ReplicationTest, AnEmptiedRemoteIsReportedUntilAResync) {
   EXPECT_TRUE(reported());
 }
 
+TEST_F(ReplicationTest, AnAuditReachesEveryKeyAndReportsAnUnreachableRemote) {
+  replicate({{.enabled = true, .existing_objects = true, .named_key_objects = true}});
+  fill(260);  // more than one round's lookups
+  write("z", "1");
+  write("z", "2");
+  drain();
+  loop.run_for(seconds(40));
+  server.options().reachable = false;
+  loop.run_for(seconds(450));
+  EXPECT_FALSE(status().covers_all);
+  EXPECT_TRUE(status().last_error.contains("can't be checked"));
+  server.options().reachable = true;
+  far.objects.at("z").pop_back();
+  loop.run_for(seconds(225));
+  EXPECT_TRUE(status().covers_all);
+  loop.run_for(seconds(225));
+  EXPECT_TRUE(status().last_error.contains("resync"));
+}
+
+TEST_F(ReplicationTest, AnUploadIsAbandonedOnceItsMarkIsGone) {
+  replicate();
+  server.options().bytes_per_s = 10'000;
+  ASSERT_TRUE(must_put("k", pattern(100'000, 1)));
+  loop.run_for(seconds(3));
+  ASSERT_EQ(far.uploads.size(), 1U);
+  const engine::GroupId group = world.client.group_of_key(wait(&Store::find_bucket).value()->id);
+  auto left = world.client.contents(group);
+  ASSERT_EQ(std::erase_if(left, [](const auto& item) { return item.first.starts_with(keys::kPendingMarks); }), 1U);
+  world.client.recover(group, std::move(left));
+  loop.run_for(seconds(12));
+  EXPECT_EQ(server.calls(Operation::upload_part), 7U);
+  EXPECT_TRUE(far.objects.empty());
+  EXPECT_TRUE(far.uploads.empty());
+}
+
+TEST_F(ReplicationTest, APullDropsNoLegalHold) {
+  replicate();
+  write("k", "from before object lock");
+  drain();
+  enable_object_lock();
+  edit("k", [](Attributes& attributes) { attributes.legal_hold = true; });
+  drain();
+  far.denies_get_legal_hold = true;
+  EXPECT_TRUE(pull("c").first_failure.contains("s3:GetObjectLegalHold"));
+  far.denies_get_legal_hold = false;
+  EXPECT_EQ(pull("c").first_failure, "");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullStartsOverAfterALocalLoss) {
+  replicate();
+  ASSERT_TRUE(must_put("k", pattern(kChunkedBytes, 1)));
+  write("slow", std::string(1000, 'x'));
+  drain();
+  ASSERT_TRUE(erase({"slow", wait(&Store::head, "slow").value().version}));
+  server.options().bytes_per_s = 250;
+  ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
+  loop.run_for(seconds(3));
+  const engine::GroupId group = world.client.group_of_chunk(world.client.chunks().at(0));
+  world.client.lose_chunks({group});
+  server.options().bytes_per_s = 0;
+  loop.run_for(seconds(6));
+  EXPECT_EQ(read("k").code(), Errc::ok);
+  EXPECT_EQ(status().pull.value().versions, 2U);
+  EXPECT_FALSE(status().pull.value().precedes_loss);
+  world.client.lose_chunks({group});
+  EXPECT_TRUE(status().pull.value().precedes_loss);
+}
+
+TEST_F(ReplicationTest, ForgedOriginsAndDatesDisplaceNothing) {
+  replicate();
+  write("k", "good");
+  drain();
+  const int64_t now = server.now_unix_s();
+  const remote::FakeVersion good = *far.find("k");
+  ASSERT_TRUE(far.put("k", "evil", {.headers = good.headers}, now));
+  pull("c");
+  EXPECT_EQ(contents("c"), contents("b"));
+  VersionOrigin pinned = VersionOrigin::of(wait(&Store::head, "k").value(), false);
+  pinned.version.sequence = INT64_MAX;
+  ASSERT_TRUE(far.put("k", "evil", {.headers = {{"x-amz-meta-cairn-origin", pinned.to_header()}}}, now));
+  far.find("k")->received_unix_s = now + 2;
+  EXPECT_EQ(pull("d", {.as_of_unix_ns = seconds(now + 1).ns}).versions, 1U);
+  write("k", "newer");
+  drain();
+  ASSERT_TRUE(far.remove("k", {}, now + 200'000));
+  EXPECT_TRUE(pull("b").first_failure.contains("a day ahead"));
+  EXPECT_EQ(read("k").value(), "newer");
+}
+
 TEST_F(ReplicationTest, ALostBucketIsListedUntilItExistsAgain) {
   const auto listed = [&] { return run(&Replication::statuses, store->replication(), CallContext{}).value(); };
   const Id128 id = run(&Store::find_bucket, store.get(), std::string("b"), CallContext{}).value()->id;

@@ -42,6 +42,7 @@ Task<void> mark_scanned_key(ScanPage* page, size_t first) {
 Task<Result<void>> forget_replicas(Core* core, Id128 range) {
   Commit commit;
   commit.erase(keys::space_prefix(keys::kHasReplicas, range));
+  commit.erase(keys::space_prefix(keys::kReplicaAudits, range));
   CO_TRY(co_await commit.run(core->client, core->client.group_of_key(range), mem::Purpose::internal,
                              core->background_call().deadline));
   co_return Result<void>();

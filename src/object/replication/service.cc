@@ -16,6 +16,7 @@ namespace {
 
 constexpr uint64_t kMostCountedMarks = 10'000;
 constexpr size_t kListedFailures = 10;
+constexpr uint64_t kReportedAuditFailures = 2;  // in a row
 
 bool rules_cover_all(const ReplicationConfig& config) {
   bool has_unfiltered = false;
@@ -152,6 +153,12 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
     if (has_replicas && !has_replicas->empty()) remote_has_lost = true;
     CO_TRY(const StoredRange range, co_await read_linked_range(core_, ref.id, id, core_.call(context)));
     id = range.record.range.next;
+  }
+  CO_TRY(const auto audit, co_await read_job(keys::kReplicaAudits, ref.id, context));
+  // Without writes, nothing else notices that the remote's bucket or key is gone.
+  if (out.configured && audit && audit->progress.failed >= kReportedAuditFailures) {
+    out.covers_all = false;
+    if (out.last_error.empty()) out.last_error = "the replicas can't be checked: " + audit->progress.obstacle;
   }
   if (remote_has_lost) out.last_error = kRemoteLossError;
   if (out.last_error.empty() && !out.failures.empty()) out.last_error = out.failures.front().error;
@@ -375,8 +382,10 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
 Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::string bucket, CallContext context) {
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(std::move(bucket), context));
   for (const std::string_view tag : {keys::kPulls, keys::kFinishedPulls}) {
-    CO_TRY(const auto job, co_await read_job(tag, ref.id, context));
-    if (job) co_return std::optional(job->progress);
+    CO_TRY(auto job, co_await read_job(tag, ref.id, context));
+    if (!job) continue;
+    job->progress.precedes_loss = job->progress.finished && job->loss_epoch < context_.last_loss();
+    co_return std::optional(job->progress);
   }
   co_return std::optional<PullProgress>();
 }

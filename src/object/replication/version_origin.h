@@ -20,6 +20,7 @@ inline constexpr std::string_view kEncryptionHeader = "x-amz-server-side-encrypt
 inline constexpr size_t kMd5HexDigits = 32;
 // Listings give 1 a meaning of its own.
 inline constexpr uint64_t kLowestImportedSequence = 2;
+inline constexpr Duration kMaxReplicaClockLead = seconds(86'400);
 
 struct VersionDetails {
   Attributes attributes{};

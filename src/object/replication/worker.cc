@@ -10,15 +10,15 @@
 #include "base/printable.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
+#include "object/replication/audit.h"
 #include "object/replication/job_steps.h"
-#include "object/replication/remote_versions.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
 namespace {
 
 constexpr int64_t kPollsPerReport = 15;
-constexpr int64_t kPollsPerSample = 225;
+constexpr int64_t kPollsPerAudit = 225;
 constexpr Duration kWorryingLag = seconds(900);
 
 void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses, Alarms& alarms) {
@@ -43,51 +43,13 @@ void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses,
                       .unhealthy = false});
 }
 
-// The next scan erases the record. One that is running may not have reached the sample yet.
-Task<Result<void>> record_remote_loss(Core* core, Id128 bucket) {
-  Commit commit;
-  commit.require_present(Guard::bucket, keys::bucket_state(bucket));
-  commit.require_absent(Guard::record, keys::space_prefix(keys::kReplicationScans, bucket));
-  commit.put(keys::space_prefix(keys::kHasReplicas, bucket), "lost");
-  CO_TRY(co_await commit.run(core->client, core->client.group_of_key(bucket), mem::Purpose::internal,
-                             core->background_call().deadline));
-  co_return Result<void>();
-}
-
-// Looks up one replicated key: the oldest among the first that a rule matches. Noncurrent versions may expire there.
-Task<Result<void>> sample_remote(ReplicationContext* context, std::string name) {
-  CO_TRY(const BucketPtr bucket, co_await context->store.find_bucket(name, context->call()));
-  for (const ReplicationRule& rule : bucket->config.replication.rules) {
-    if (!rule.enabled) continue;
-    CO_TRY(ListResult listed, co_await context->store.list_versions(
-                                  name, {.prefix = rule.prefix.value_or(""), .max_keys = 256}, context->call()));
-    std::erase_if(listed.objects, [&](const ObjectInfo& info) {
-      const auto has_tag = [&](const auto& tag) { return std::ranges::count(info.attributes.tags, tag) > 0; };
-      return !info.latest || info.delete_marker || info.replication.state != ReplicationState::completed ||
-             !std::ranges::all_of(rule.tags, has_tag);
-    });
-    if (listed.objects.empty()) continue;
-    const ObjectInfo& sample = *std::ranges::min_element(listed.objects, {}, &ObjectInfo::modified_unix_ns);
-    CO_TRY(const ReplicationLink link,
-           co_await context->connect(bucket, bucket->config.replication.remote, context->call()));
-    const Result<RemoteKey> found = co_await list_remote_key(&link, sample.key);
-    if (!found && found.code() != Errc::not_found) co_return found.error();
-    if (found && !found->versions.empty() && !found->versions.front().entry.is_delete_marker) break;
-    // The marker may be that of a delete since the listing.
-    const Result<ObjectInfo> current = co_await context->store.head(name, sample.key, context->call());
-    if (!current || current->version != sample.version) break;
-    co_return co_await record_remote_loss(&context->core, bucket->id);
-  }
-  co_return Result<void>();
-}
-
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(ReplicationContext& context, Replication& replication, LocalGroups local_groups)
     : context_(context), core_(context.core), replication_(replication), local_groups_(std::move(local_groups)) {
   core_.background.spawn(&ReplicationWorker::poll, this);
   core_.background.spawn(&ReplicationWorker::watch, this);
-  if (context_.options.alarms != nullptr) core_.background.spawn(&ReplicationWorker::sample_remotes, this);
+  if (context_.options.remotes != nullptr) core_.background.spawn(&ReplicationWorker::audit_remotes, this);
 }
 
 bool ReplicationWorker::leads(engine::GroupId group) const {
@@ -172,9 +134,9 @@ Task<void> ReplicationWorker::watch() {
 }
 
 // A task of its own, so that an unreachable remote delays no report.
-Task<void> ReplicationWorker::sample_remotes() {
+Task<void> ReplicationWorker::audit_remotes() {
   remote::Registry registry(core_.client);
-  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerSample),
+  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerAudit),
                                          context_.call().cancel)) {
     if (!leads(core_.client.system_group())) continue;
     const auto remotes = co_await registry.list(core_.background_call());
@@ -182,8 +144,8 @@ Task<void> ReplicationWorker::sample_remotes() {
     const auto buckets = co_await context_.store.list_buckets(context_.call());
     if (!buckets) continue;
     for (const BucketInfo& bucket : *buckets) {
-      // An error proves no loss, and the next round tries again.
-      if (leads(core_.client.system_group())) (void)co_await sample_remote(&context_, bucket.name);
+      // After an error, the next round tries again.
+      if (leads(core_.client.system_group())) (void)co_await audit_replicas(&context_, bucket.name);
     }
   }
 }

@@ -26,7 +26,7 @@ class ReplicationWorker {
   Task<Result<void>> run_job(engine::GroupId group, std::string key);
   bool leads(engine::GroupId group) const;
   Task<void> watch();
-  Task<void> sample_remotes();
+  Task<void> audit_remotes();
   void report(const std::vector<ReplicationStatus>& statuses);
 
   ReplicationContext& context_;

@@ -38,6 +38,8 @@ class ReplicationScenario {
   void set_remote_faults();
   void storm(uint64_t strikes, bool writes);
   void calm();
+  void lose_replica();
+  void forge_replicas();
   void reach(Goal goal, std::string_view what);
   object::CallContext within() const { return {.deadline = world_.sim.now() + seconds(20)}; }
 
@@ -47,6 +49,14 @@ class ReplicationScenario {
   Result<void> check_replicas(const object::ObjectInfo& version);
   Task<Result<void>> start_pull(ClusterMachine* machine) {
     return machine->node().objects().replication()->start_pull(kPulled, kRemote, {}, within());
+  }
+  Task<Result<void>> loss_is_reported(ClusterMachine* machine) {
+    CO_TRY(const auto status, co_await machine->node().objects().replication()->status(kSource, within()));
+    if (!status.last_error.contains("resync")) co_return Error(Errc::condition_failed, "status: " + status.last_error);
+    co_return Result<void>();
+  }
+  Task<Result<void>> resync(ClusterMachine* machine) {
+    return machine->node().objects().replication()->resync(kSource, within());
   }
   Task<Result<void>> pull_is_complete(ClusterMachine* machine);
   Task<Result<void>> check_pulled(ClusterMachine* machine, const object::ObjectInfo* version);
@@ -137,6 +147,31 @@ void ReplicationScenario::calm() {
   if (!world_.wait_until(is_whole, seconds(60)))
     world_.check.fail("nothing is broken, and the cluster doesn't come to rest:{}", world_.describe());
   server_.land_late_requests();
+}
+
+// All copies of one key's current version.
+void ReplicationScenario::lose_replica() {
+  remote::FakeBucket& bucket = server_.bucket(kRemote);
+  const std::vector<std::string> keys = bucket.keys("k");
+  if (keys.empty()) return;
+  const std::string& key = keys[world_.rng.below(keys.size())];
+  const std::string body = bucket.find(key)->body;
+  std::erase_if(bucket.objects.at(key), [&](const remote::FakeVersion& version) { return version.body == body; });
+  if (bucket.objects.at(key).empty()) bucket.lose(key);
+  reach(&ReplicationScenario::loss_is_reported, "a lost replica is not reported");
+  reach(&ReplicationScenario::resync, "the resync can't be started");
+  reach(&ReplicationScenario::remote_has_converged, "the resync does not replace a lost replica");
+}
+
+// A writer at the remote stores other data with the origins of the current versions.
+void ReplicationScenario::forge_replicas() {
+  remote::FakeBucket& bucket = server_.bucket(kRemote);
+  for (const std::string& key : bucket.keys("k")) {
+    const remote::FakeVersion real = *bucket.find(key);
+    const auto forged = bucket.put(key, std::string(real.body.size(), '!'),
+                                   {.headers = real.headers, .tags = real.tags}, server_.now_unix_s());
+    ASSERT(forged.has_value());
+  }
 }
 
 void ReplicationScenario::reach(Goal goal, std::string_view what) {
@@ -268,6 +303,9 @@ RunOutcome ReplicationScenario::run() {
   if (world_.input.seed % 8 == 0) work_for(kRecheckDelay, false);
   calm();
   reach(&ReplicationScenario::remote_has_converged, "the remote does not converge");
+  // Rarely, because the audit is 90 seconds away.
+  if (world_.input.seed % 128 == 102) lose_replica();
+  if (world_.input.seed % 4 == 1) forge_replicas();
   reach(&ReplicationScenario::start_pull, "the pull can't be started");
   if (world_.check.ok() && world_.rng.chance(1, 2)) {
     storm(1, false);
