@@ -101,7 +101,7 @@ class PullWatch {
                       "the bucket has been pulled up to a later date; remove it, and restore again");
     if (first && wanted &&
         (!progress || progress->failed > 0 || progress->versions == 0 || progress->remote != pull_.remote ||
-         progress->limits != limits)) {
+         progress->limits != limits || progress->precedes_loss)) {
       CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, limits, call()));
       co_return std::optional<Outcome>();
     }
@@ -115,6 +115,14 @@ class PullWatch {
                                                   progress->first_failure));
     CO_TRY(co_await restore_deferred_settings());
     co_return wanted ? Outcome{fmt::format("{} versions from remote {}", progress->versions, pull_.remote)} : unwanted;
+  }
+
+  // After poll() has returned an outcome. The pulls of other buckets may have taken much longer.
+  Task<Result<void>> recheck() {
+    if (run_.is_dry() || run_.job.request.configuration_only) co_return Result<void>();
+    CO_TRY(const auto progress, co_await run_.services.objects.replication()->pull_of(pull_.bucket, call()));
+    if (progress && progress->finished && !progress->precedes_loss) co_return Result<void>();
+    co_return Error(Errc::io_error, "the cluster has lost data since they were pulled; restore again to replace it");
   }
 
  private:
@@ -172,6 +180,7 @@ Task<Result<void>> restore_buckets(RestoreRun& run) {
 
 Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
   std::map<std::string, PullWatch> running;
+  std::map<std::string, PullWatch> done;
   for (const BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
   while (!running.empty()) {
     for (auto watch = running.begin(); watch != running.end();) {
@@ -182,9 +191,15 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
       }
       const Result<Outcome> outcome = polled ? Result<Outcome>(**polled) : Result<Outcome>(polled.error());
       CO_TRY(co_await run.finish({"objects", watch->first}, outcome));
+      if (outcome) done.insert(*watch);
       watch = running.erase(watch);
     }
     if (!running.empty()) CO_TRY(co_await run.services.clock.sleep(tuning.tick, run.services.cancel));
+  }
+  for (auto& [bucket, watch] : done) {
+    const Result<void> intact = co_await watch.recheck();
+    CO_TRY(run.may_continue());
+    if (!intact) run.report.fail({"objects", bucket}, intact.error());
   }
   co_return Result<void>();
 }
