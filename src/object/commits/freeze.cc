@@ -3,6 +3,13 @@
 #include "object/keys.h"
 
 namespace cairn::object {
+namespace {
+
+// A scan on an overloaded disk can outlast kFreezePatience. Two requests would then break each other's freezes until
+// one runs out of attempts.
+constexpr Duration kOverloadedFreezeTimeout = seconds(60);
+
+}  // namespace
 
 void require_not_frozen(Commit& commit, Id128 id) { commit.require_absent(Guard::frozen, keys::frozen(id)); }
 
@@ -15,7 +22,8 @@ Task<Result<void>> wait_until_thawed(Core& core, engine::GroupId group, Id128 id
     if (now != first) {
       first = std::move(now);
       since = core.loop.now();
-    } else if (core.loop.now() - since >= kFreezePatience) {
+    } else if (core.loop.now() - since >=
+               (core.client.has_met_overload() ? kOverloadedFreezeTimeout : kFreezePatience)) {
       Commit commit;
       commit.require_unchanged(Guard::frozen, keys::frozen(id), first);
       commit.erase(keys::frozen(id));

@@ -283,7 +283,14 @@ TEST_F(UploadsTest, AFreezeWhoseOwnerDiedIsBroken) {
   const Time start = loop.now();
   ASSERT_TRUE(put_part(upload, 2, "two"));
   EXPECT_GE(loop.now() - start, seconds(2));
+  EXPECT_LT(loop.now() - start, seconds(60));
+
+  // Under overload, its owner may only be slow.
+  world.client.set_overloaded(true);
+  ASSERT_TRUE(run(&client::Client::kv_batch, static_cast<client::Client*>(&world.client),
+                  world.client.group_of_key(bucket->id), batch, mem::Purpose::client, client::CallContext{}));
   EXPECT_TRUE(complete(upload, {named(1, "one"), named(2, "two")}));
+  EXPECT_GE(loop.now() - start, seconds(62));
 }
 
 }  // namespace
