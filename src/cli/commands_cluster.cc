@@ -148,7 +148,7 @@ std::string render_restored(const json& answer, const Style& style) {
          render_health(answer, style);
 }
 
-// The system group stops following an index on devices once the default pool is spread over nodes.
+// Once the default pool is spread over nodes, the system group follows an index only if they have enough devices.
 std::vector<std::string> system_group_warnings(const Session& session, uint64_t replicas) {
   std::vector<std::string> warnings;
   const auto pools = session.client.get("/v1/pools");
@@ -156,6 +156,14 @@ std::vector<std::string> system_group_warnings(const Session& session, uint64_t 
   for (const json& pool : list_of(*pools, "pools")) {
     const uint64_t failures = number_of(part_of(pool, "tolerance"), "failures");
     if (part_of(pool, "erasure").empty() || 2 * failures + 1 <= replicas) continue;
+    if (replicas >= 3) {
+      warnings.push_back(fmt::format(
+          "Pool '{}' now stays available without any {} devices. It needs the system group, which keeps its {} "
+          "replicas, at most {} on a node, in cluster format 4 or later. If the nodes have too few devices for that, "
+          "it gets fewer; check cairn health after they have joined.",
+          text_of(pool, "name"), failures, 2 * failures + 1, failures / ((replicas - 1) / 2)));
+      continue;
+    }
     warnings.push_back(fmt::format(
         "Pool '{}' now stays available without any {} devices; once nodes have joined, only without {}. It "
         "needs the system group, which will have {} replicas, one on each node. To restore that, with {} nodes: "

@@ -63,7 +63,11 @@ std::string advice_for_fragments(const control::Topology& topology, control::Poo
 std::string advice_for_index(const control::Topology& topology, const control::PoolEntry& coded, control::PoolId holder,
                              control::ReplicaRule rule) {
   const uint32_t wanted = std::min(2 * (coded.code.parity / coded.fragments_per_domain) + 1, kMaxReplicas);
-  if (rule.replicas >= wanted && rule.domain >= coded.domain) return "";
+  const auto suffices = [&] { return rule.replicas >= wanted && rule.domain >= coded.domain; };
+  // With a limit for each node, the group also survives as much as fewer replicas on separate nodes.
+  if (!suffices() && rule.max_per_node != 0)
+    rule = {.replicas = rule.replicas / 2 / rule.max_per_node * 2 + 1, .domain = FailureDomain::node};
+  if (suffices()) return "";
   const FailureDomain domain = std::max(rule.domain, coded.domain);
   const bool fits = places_by_rule(topology, holder, domain, 1) >= wanted;
   const std::string& device_class = topology.pool(holder).device_class;

@@ -1,4 +1,5 @@
 #include "cluster/survey.h"
+#include "cluster/planner/places.h"
 #include "cluster/sets/set_conditions.h"
 
 #include <algorithm>
@@ -41,13 +42,12 @@ struct ReportIndex {
   std::vector<std::vector<std::pair<uint32_t, const ReplicaReport*>>> replicas;  // by group, with the node's number
 };
 
-uint32_t count_unplaced(const control::Topology& topology, control::FailureDomain kind, const GroupCondition& group) {
-  std::vector<uint32_t> domains;
+uint32_t count_unplaced(const control::Topology& topology, engine::GroupId id, const GroupCondition& group) {
+  Exclusion taken(topology, id);
   for (const ReplicaCondition& replica : group.replicas) {
-    const uint32_t domain = topology.domain_of(kind, replica.slot.device);
-    if (!replica.leaving && !replica.misplaced && !lists(domains, domain)) domains.push_back(domain);
+    if (!replica.leaving && !replica.misplaced) taken.add_domain_of(replica.slot);
   }
-  return group.wanted - std::min(group.wanted, static_cast<uint32_t>(domains.size()));
+  return group.wanted - std::min(group.wanted, taken.domain_count());
 }
 
 // For how long a replica has been unable to take part; none: it can.
@@ -124,7 +124,7 @@ GroupCondition assess_group(const control::Topology& topology, const ReportIndex
     group.leader = node_id;
     group.stable = report->membership_committed && node.report->epoch >= entry.epoch;
   }
-  group.unplaced = count_unplaced(topology, rule.domain, group);
+  group.unplaced = count_unplaced(topology, engine::GroupId(number), group);
   group.is_moving = entry.replaced != 0 && has_replacement(group, entry.replaced);
   if (leader != nullptr) group.usage = leader->usage;
   group.is_narrow = entry.window_mode != control::WindowMode::none || !group.usage.windows.empty();

@@ -63,6 +63,31 @@ bool is_position(const GroupEntry& group) {
          (group.replicas.size() == 2 && group.rebuilding && group.replicas.front() != group.replicas.back());
 }
 
+bool default_pool_has_devices_for(const ClusterMap& map, ReplicaRule rule) {
+  const std::string& device_class = map.pools.front().device_class;
+  std::map<Id128, uint32_t> taken;
+  uint32_t places = 0;
+  for (const DeviceEntry& device : map.devices) {
+    if (device.draining || (!device_class.empty() && device.device_class != device_class)) continue;
+    const NodeEntry* node = map.find_node(device.node);
+    if (node == nullptr || node->draining || node->removing || rule.fills_node(taken[node->id]++)) continue;
+    if (++places == rule.replicas) return true;
+  }
+  return false;
+}
+
+// A rule that survives as many node failures as `on_nodes`, and up to `device_failures` failed devices.
+ReplicaRule with_device_tolerance(const ClusterMap& map, ReplicaRule on_nodes, uint32_t device_failures) {
+  const uint32_t node_failures = (on_nodes.replicas - 1) / 2;
+  if (map.format < kScaleFormat || on_nodes.domain != FailureDomain::node || node_failures == 0) return on_nodes;
+  for (uint32_t failures = device_failures; failures > node_failures; --failures) {
+    const ReplicaRule rule{
+        .replicas = 2 * failures + 1, .domain = FailureDomain::device, .max_per_node = failures / node_failures};
+    if (default_pool_has_devices_for(map, rule)) return rule;
+  }
+  return on_nodes;
+}
+
 Error wrong(std::string what) { return {Errc::invalid_argument, "cluster map: " + std::move(what)}; }
 
 }  // namespace
@@ -118,13 +143,15 @@ ReplicaRule ClusterMap::rule_of(engine::GroupId group) const {
   const ReplicaRule own = rule_of(groups.at(group.value).pool);
   if (group != kSystemGroup) return own;
   ReplicaRule strongest = own;
+  uint32_t device_failures = 0;
   for (const PoolEntry& pool : pools) {
     if (!pool.code || pool.removed) continue;
     const ReplicaRule index = rule_of(pool.index_pool);
     // More replicas in narrower domains could put a quorum into one of the default pool's domains.
     if (index.replicas > strongest.replicas && (own.replicas == 1 || index.domain >= own.domain)) strongest = index;
+    device_failures = std::max(device_failures, (index.replicas - 1) / 2);
   }
-  return strongest;
+  return with_device_tolerance(*this, strongest, device_failures);
 }
 
 bool ClusterMap::is_redundant(engine::GroupId group) const {

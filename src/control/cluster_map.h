@@ -154,6 +154,10 @@ struct ErasureCode {
 struct ReplicaRule {
   uint32_t replicas = 1;
   FailureDomain domain = FailureDomain::node;
+  // Only the system group can have this limit, with the domain `device`. Zero: none.
+  uint32_t max_per_node = 0;
+
+  bool fills_node(ptrdiff_t replicas_on_node) const { return max_per_node != 0 && replicas_on_node >= max_per_node; }
 };
 
 struct PoolEntry {

@@ -168,10 +168,10 @@ class OneNode(CodedTest):
         coded.new_bucket(node, "2+2")
         self.assertIn("from 5 to 3 replicas", node.cli("cluster", "init").stderr)
 
-    def test_forming_a_cluster_says_that_the_system_group_gets_fewer_replicas(self):
+    def test_forming_a_cluster_says_what_the_system_group_needs(self):
         node = self.enterContext(coded.Disks(6, 256, {"device.protection": "auto"}))
         coded.await_tolerance(node, "objects", 2)
-        self.assertIn("system group, which will have 3 replicas", node.answer("cluster", "init")["warnings"][0])
+        self.assertIn("keeps its 5 replicas, at most 2 on a node", node.answer("cluster", "init")["warnings"][0])
 
     def test_two_plus_two_rebuilds_from_two_fragments(self):
         node = self.enterContext(coded.Disks(7, 256, {"cluster.rebuild_after": "5s"}))
@@ -288,6 +288,17 @@ class Nodes(CodedTest):
         third.stop()
         eventually(lambda: "down" in [one["state"] for one in first.health()["nodes"]], "it counts as down")
         self.assertIn("still holds objects", first.cli("pool", "remove", "cold").stderr)
+
+    def test_a_protected_node_that_grows_still_survives_two_disks(self):
+        first = self.enterContext(coded.Disks(6, 256, {"device.protection": "auto"}))
+        first.answer("bucket", "create", "data")
+        objects = coded.Objects("data").add(first.s3(), "o", 8, MIB // 4)
+        others = self.grow(first, 2, 2)
+        coded.await_tolerance(first, "objects", 2)
+        coded.await_tolerance(first, "default", 1)
+        for node in others:
+            node.restart_without(1)
+        eventually(lambda: not objects.unreadable(first.s3()), "all objects are served")
 
     def test_a_node_that_grows_to_three_survives_one_after_the_advice(self):
         first = self.enterContext(coded.Disks(6, 256))

@@ -34,6 +34,9 @@ Error no_place(const control::Topology& topology, const control::ShardLoads& loa
 
 // How many replicas a group may go on lacking, because the cluster has too few nodes as yet.
 uint32_t excused_replicas(const control::ClusterMap& map, engine::GroupId id, const GroupCondition& before) {
+  // Two failed devices must not block each other's removal, which may lower the system group's count.
+  if (const control::ReplicaRule rule = map.rule_of(id); rule.max_per_node != 0)
+    return rule.replicas - map.replicas_of(control::kDefaultPool);
   if (!map.is_cluster() || map.format < control::kRecoveryFormat ||
       map.rule_of(id).domain == control::FailureDomain::device)
     return 0;

@@ -82,11 +82,14 @@ bool is_absent_and_departing(const Survey& survey, const control::Topology& topo
 }
 
 void Exclusion::add_domain_of(control::Slot slot) {
-  if (allows_domain_of(slot.device)) domains_.push_back(topology_.domain_of(domain_, slot.device));
+  if (!allows_domain_of(slot.device)) return;
+  domains_.push_back(topology_.domain_of(rule_.domain, slot.device));
+  if (rule_.max_per_node != 0) nodes_.push_back(topology_.node_of(slot));
 }
 
 bool Exclusion::allows_domain_of(uint32_t device) const {
-  return std::ranges::count(domains_, topology_.domain_of(domain_, device)) == 0;
+  return std::ranges::count(domains_, topology_.domain_of(rule_.domain, device)) == 0 &&
+         !rule_.fills_node(std::ranges::count(nodes_, topology_.node_of({.device = device})));
 }
 
 control::ShardLoads::DeviceFilter Exclusion::filter() const {

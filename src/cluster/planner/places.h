@@ -30,10 +30,10 @@ bool is_absent_and_departing(const Survey& survey, const control::Topology& topo
 class Exclusion {
  public:
   Exclusion(const control::Topology& topology, engine::GroupId group)
-      : topology_(topology), domain_(topology.map().rule_of(group).domain) {}
+      : topology_(topology), rule_(topology.map().rule_of(group)) {}
 
   uint32_t host_of(uint32_t device) const {
-    return topology_.domain_of(std::min(domain_, control::FailureDomain::node), device);
+    return topology_.domain_of(std::min(rule_.domain, control::FailureDomain::node), device);
   }
   void add_host_of(control::Slot slot) { hosts_.push_back(host_of(slot.device)); }
   void add_domain_of(control::Slot slot);
@@ -45,9 +45,10 @@ class Exclusion {
 
  private:
   const control::Topology& topology_;
-  control::FailureDomain domain_;
+  control::ReplicaRule rule_;
   std::vector<uint32_t> hosts_;
   std::vector<uint32_t> domains_;
+  std::vector<uint32_t> nodes_;  // of `domains_`, if the rule limits the replicas on a node
 };
 
 // How many replicas of a group, or fragments of a stripe, the pool's rule asks for, and how many it lets these devices

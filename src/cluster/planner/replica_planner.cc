@@ -94,9 +94,8 @@ class ReplicaPlanner {
     return !groups_[number].position &&
            (!survey_.map.is_single_node() || survey_.map.is_redundant(engine::GroupId(number)));
   }
-  control::FailureDomain domain_of(uint32_t number) const {
-    return survey_.map.rule_of(engine::GroupId(number)).domain;
-  }
+  control::ReplicaRule rule_of(uint32_t number) const { return survey_.map.rule_of(engine::GroupId(number)); }
+  control::FailureDomain domain_of(uint32_t number) const { return rule_of(number).domain; }
   bool spans_devices(uint32_t number) const { return domain_of(number) == control::FailureDomain::device; }
 
   uint32_t node_of(const ReplicaCondition& replica) const { return topology_.node_of(replica.slot); }
@@ -129,13 +128,12 @@ class ReplicaPlanner {
   // The one of `kept` that the group misses least.
   const ReplicaCondition* most_dispensable(uint32_t number, const std::vector<const ReplicaCondition*>& kept) const {
     const control::GroupEntry& entry = plan_.groups[number];
-    const auto place_of = [&](const ReplicaCondition* one) {
-      return topology_.domain_of(domain_of(number), one->slot.device);
-    };
     const auto rank = [&](const ReplicaCondition* replica) {
-      const bool shares_domain = std::ranges::any_of(kept, [&](const ReplicaCondition* other) {
-        return other != replica && fate_of(*other) == Fate::stays && place_of(other) == place_of(replica);
-      });
+      Exclusion others(topology_, engine::GroupId(number));
+      for (const ReplicaCondition* other : kept) {
+        if (other != replica && fate_of(*other) == Fate::stays) others.add_domain_of(other->slot);
+      }
+      const bool shares_domain = !others.allows_domain_of(replica->slot.device);
       // One surplus replica is most likely a move. It must not undo itself: its copy is finished, and the new replica
       // goes only if moving it back would be worth it. More than one means that the count was lowered.
       const bool by_state = replica->votes == (kept.size() == groups_[number].wanted + 1);
@@ -239,6 +237,7 @@ class ReplicaPlanner {
         return;
       }
       assign(number, *place);
+      if (swap_within_node(number, *place)) return;
       excluded.add_domain_of(*place);
     }
     if (changed(number) || surplus_[number].empty()) return;
@@ -259,6 +258,17 @@ class ReplicaPlanner {
     if (loads_.best(engine::GroupId(number), group.bytes, excluded.filter())) return;
     // These grounds require two other intact replicas.
     retire(number, *source, DropGrounds::unreplaced);
+  }
+
+  // A drain must not take a node's votes beyond the limit, so the new replica gets the vote of the drained one.
+  bool swap_within_node(uint32_t number, control::Slot added) {
+    if (rule_of(number).max_per_node == 0) return false;
+    for (const ReplicaCondition& replica : groups_[number].replicas) {
+      if (!replica.misplaced || !replica.is_whole() || node_of(replica) != topology_.node_of(added)) continue;
+      edit(number).replaced = std::max(replica.member, 1U);
+      return true;
+    }
+    return false;
   }
 
   void count_copy(control::Slot to) {
@@ -368,8 +378,8 @@ class ReplicaPlanner {
     if (is_busy(number, place->device)) return ShardLoads::Verdict::pool_waits;
     loads_.remove(replica);
     assign(number, *place);
-    // Otherwise the leader might turn out to be the surplus replica.
-    if (const GroupCondition& group = groups_[number]; group.is_narrow)
+    // Otherwise the leader might turn out to be the surplus replica, or a node get more votes than its limit.
+    if (const GroupCondition& group = groups_[number]; group.is_narrow || rule_of(number).max_per_node != 0)
       edit(number).replaced =
           std::max(std::ranges::find(group.replicas, replica.slot, &ReplicaCondition::slot)->member, 1U);
     return ShardLoads::Verdict::moved;

@@ -94,9 +94,14 @@ bool VolumeMoves::takes_copies(uint32_t node) const {
 }
 
 control::ShardLoads::DeviceFilter VolumeMoves::targets_for(engine::GroupId group, control::Slot from) const {
-  return [this, group, from, domain = survey_.map.rule_of(group).domain](uint32_t device) {
+  return [this, group, from, rule = survey_.map.rule_of(group)](uint32_t device) {
+    const auto is_on_node = [&](control::Slot other) {
+      return other != from && topology_.node_of(other) == topology_.node_of({.device = device});
+    };
+    if (rule.fills_node(std::ranges::count_if(places(group), is_on_node))) return false;
     return !wiped_[device] && std::ranges::none_of(places(group), [&](control::Slot other) {
-      return other != from && topology_.domain_of(domain, other.device) == topology_.domain_of(domain, device);
+      return other != from &&
+             topology_.domain_of(rule.domain, other.device) == topology_.domain_of(rule.domain, device);
     });
   };
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/units.h"
+#include "cluster/planner/places.h"
 
 namespace cairn::node {
 namespace {
@@ -84,17 +85,18 @@ SpaceOutlook::Destination SpaceOutlook::destination_of(engine::GroupId group,
                                                        const cluster::ReplicaCondition& replica) const {
   const control::FailureDomain domain = survey_.map.rule_of(group).domain;
   const cluster::GroupCondition& condition = groups_[group.value];
-  std::set<uint32_t> taken;
-  for (const cluster::ReplicaCondition& other : condition.replicas)
-    taken.insert(topology_.domain_of(domain, other.slot.device));
-  taken.erase(topology_.domain_of(domain, replica.slot.device));
+  cluster::Exclusion taken(topology_, group);
+  for (const cluster::ReplicaCondition& other : condition.replicas) {
+    if (topology_.domain_of(domain, other.slot.device) != topology_.domain_of(domain, replica.slot.device))
+      taken.add_domain_of(other.slot);
+  }
   // A surplus replica may be the destination.
-  if (taken.size() >= condition.wanted) taken.clear();
+  const bool has_surplus = taken.domain_count() >= condition.wanted;
   Destination found = Destination::none;
   for (const Shard& shard : shards_) {
     if (shard.report == nullptr || !has_room_to_spare(*shard.report)) continue;
     if (!topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device)) continue;
-    if (taken.contains(topology_.domain_of(domain, shard.slot.device))) continue;
+    if (!has_surplus && !taken.allows_domain_of(shard.slot.device)) continue;
     if (topology_.node_of(shard.slot) == topology_.node_of(replica.slot)) return Destination::own_node;
     found = Destination::other_node;
   }
@@ -102,18 +104,17 @@ SpaceOutlook::Destination SpaceOutlook::destination_of(engine::GroupId group,
 }
 
 bool SpaceOutlook::fits_without_node_of(engine::GroupId group, const cluster::ReplicaCondition& replica) const {
-  const control::FailureDomain domain = survey_.map.rule_of(group).domain;
-  std::set<uint32_t> domains;
+  cluster::Exclusion taken(topology_, group);
   for (const cluster::ReplicaCondition& other : groups_[group.value].replicas) {
-    if (!other.absent && other.slot != replica.slot) domains.insert(topology_.domain_of(domain, other.slot.device));
+    if (!other.absent && other.slot != replica.slot) taken.add_domain_of(other.slot);
   }
   for (const Shard& shard : shards_) {
     if (shard.report == nullptr || refuses_writes(*shard.report)) continue;
     if (topology_.node_of(shard.slot) != topology_.node_of(replica.slot) &&
         topology_.allows(survey_.map.groups[group.value].pool, shard.slot.device))
-      domains.insert(topology_.domain_of(domain, shard.slot.device));
+      taken.add_domain_of(shard.slot);
   }
-  return domains.size() >= groups_[group.value].wanted;
+  return taken.domain_count() >= groups_[group.value].wanted;
 }
 
 // This follows the planner: no replica moves while another catches up, and only some change nodes while another is
