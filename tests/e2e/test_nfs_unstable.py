@@ -63,6 +63,10 @@ class Unstable(StabilityTest):
         self.nfs.credentials = words(1) + opaque(words(0) + opaque("libnfs") + words(1000, 1000, 0))
         self.assert_all_writes_are_stable()
 
+    def test_a_client_with_another_stamp_than_linux_gets_stable_writes(self):
+        self.nfs.credentials = words(1) + opaque(words(1234567) + opaque("host") + words(1000, 1000, 0))
+        self.assert_all_writes_are_stable()
+
 
 class TurnedOff(StabilityTest):
     settings = {"nfs.unstable_writes": "off"}

@@ -16,11 +16,12 @@ constexpr uint32_t kMaxAuthBytes = 400;
 constexpr uint32_t kMaxMachineNameBytes = 255;
 constexpr uint32_t kMaxAuthGroups = 16;
 
-// libnfs sends UNSTABLE writes, but never repeats them. It gives its own name as the machine's.
-bool ignores_write_verifier(std::string_view auth_sys) {
+// Some clients send UNSTABLE writes, but never repeat them. Linux repeats them (nfs_commit_release_pages), and its
+// stamp is zero (unx_marshal). That of libnfs is the time, also if a program replaces its default machine name.
+bool checks_write_verifier(std::string_view auth_sys) {
   XdrReader reader(auth_sys);
-  (void)reader.u32();  // a stamp
-  return reader.opaque(kMaxMachineNameBytes) == "libnfs";
+  const uint32_t stamp = reader.u32();
+  return stamp == 0 && reader.opaque(kMaxMachineNameBytes) != "libnfs";
 }
 
 }  // namespace
@@ -65,7 +66,7 @@ std::optional<CallHead> read_call_head(XdrReader& reader) {
   if (!reader.ok()) return std::nullopt;
   XdrReader body(credentials);
   if (flavor == kAuthSys) head.caller = read_auth_sys(body);
-  head.stable_writes_only = flavor == kAuthSys && ignores_write_verifier(credentials);
+  head.stable_writes_only = flavor != kAuthSys || !checks_write_verifier(credentials);
   if (flavor != kAuthNone && (flavor != kAuthSys || !body.ok())) head.problem = CallHead::Problem::credentials;
   return head;
 }
