@@ -185,6 +185,7 @@ class Locks(files.FileTest):
             self.expect(WHOLE_FILE, self.b, TEST)
         daemons.state, daemons.lockd_port = 5, 112
         eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
+        eventually(lambda: "nlm_unconfirmed_restart" in self.node.cli("--json", "health").stdout, "health warns")
 
     def test_a_statd_that_has_started_before_sm_notify(self):
         address = "127.0.0.4"

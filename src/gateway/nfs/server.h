@@ -31,6 +31,7 @@ class Server {
     Reactor& loop;
     mem::Pool& pool;
     Registry& registry;
+    Alarms& alarms;
     file::FileClient& files;
     const WallClock& wall_clock;
     const Clock& boot_clock;

@@ -27,12 +27,13 @@ NfsService::NfsService(const NodeContext& node, NfsPort& port, SmbService& smb)
 
 std::unique_ptr<Front<nfs::Server>> NfsService::make_front(Part& part) const {
   return std::make_unique<Front<nfs::Server>>(
-      part.reactor(),
-      nfs::Server::Context{
-          part.reactor(), part.pool(), part.registry(), part.storage().files(), node_.wall_clock, part.lease_clock(),
-          node_.directory.identity().cluster_id, node_.settings.nfs_lease, delegation_policy_of(node_.settings),
-          part.index(), node_.parts.count(), [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); },
-          release_policy_of(node_.settings), node_.settings.nfs_unstable_writes == "on", &part.zero_copy()});
+      part.reactor(), nfs::Server::Context{part.reactor(), part.pool(), part.registry(), part.storage().alarms(),
+                                           part.storage().files(), node_.wall_clock, part.lease_clock(),
+                                           node_.directory.identity().cluster_id, node_.settings.nfs_lease,
+                                           delegation_policy_of(node_.settings), part.index(), node_.parts.count(),
+                                           [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); },
+                                           release_policy_of(node_.settings),
+                                           node_.settings.nfs_unstable_writes == "on", &part.zero_copy()});
 }
 
 Task<Result<void>> NfsService::start() {

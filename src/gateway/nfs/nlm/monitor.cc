@@ -1,5 +1,7 @@
 #include "gateway/nfs/nlm/monitor.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <string_view>
@@ -25,6 +27,8 @@ constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
 constexpr Duration kShortestReboot = seconds(1);
+constexpr Duration kRestartWarningTime = seconds(3600);
+constexpr const char* kUnconfirmedRestart = "nlm_unconfirmed_restart";
 constexpr uint32_t kStateStep = 2;  // of a boot: odd numbers mean that the host is up
 
 // A client's statd and its lock manager may differ in whether they append the domain.
@@ -73,12 +77,13 @@ bool may_have_live_locks(const BootRecord& boot, const MonitoredHost& host, cons
 
 }  // namespace
 
-Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time,
+Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Alarms& alarms, Duration idle_time,
                  ReleasePolicy policy)
     : loop_(files.loop()),
       client_(files.client()),
       store_(files),
       callbacks_(callbacks),
+      alarms_(alarms),
       idle_time_(idle_time),
       policy_(policy),
       restarts_(
@@ -225,6 +230,19 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
   co_return FsResult<void>();
 }
 
+void Monitor::warn_of_unconfirmed_restart(const MonitoredHost& host) {
+  warn_until_ = loop_.now() + kRestartWarningTime;
+  alarms_.raise(
+      kUnconfirmedRestart,
+      {.code = kUnconfirmedRestart,
+       .what = fmt::format("it has freed the locks of NFSv3 client {}, because the machine at {} has restarted",
+                           printable(host.name), host.address),
+       .danger = "if that is a NAT router or a new owner of the address, the client still relies on its locks",
+       .cure = "none if the client has rebooted; otherwise restart its applications, and set nfs.nlm_release=restart "
+               "on all nodes",
+       .unhealthy = false});
+}
+
 // What fails is tried again in the next round.
 Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const Turn turn(*slots);
@@ -251,7 +269,9 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const bool is_next_boot = before && status->state == before->state + kStateStep;
   // A LOCK that has come meanwhile may be newer than the status.
   if (is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
-    if (policy_ == ReleasePolicy::poll) (void)co_await release(host, context);
+    if (policy_ != ReleasePolicy::poll) co_return;
+    warn_of_unconfirmed_restart(host);  // A release that fails may still take effect.
+    (void)co_await release(host, context);
   } else if (!host.state_confirmed && knows_daemons(*boot, host)) {
     (void)co_await store_.confirm_state(host, context);
   }
@@ -261,6 +281,7 @@ Task<void> Monitor::poll_regularly() {
   Semaphore slots(loop_, kPollsAtOnce);
   Scope polls(loop_);
   while (co_await loop_.sleep(Duration{idle_time_.ns / kPollsPerIdleTime}, scope_.token())) {
+    if (loop_.now() >= warn_until_) alarms_.clear(kUnconfirmedRestart);
     const auto hosts = co_await store_.list("", {loop_.now() + kPollTime, scope_.token()});
     if (!hosts) continue;
     for (const MonitoredHost& host : *hosts) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "base/alarms.h"
 #include "base/metrics.h"
 #include "file/monitored/host_store.h"
 #include "gateway/nfs/nlm/callbacks.h"
@@ -30,7 +31,8 @@ class Monitor {
   using CallContext = client::CallContext;
 
   // A session without locks ends after `idle_time`.
-  Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Duration idle_time, ReleasePolicy policy);
+  Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Alarms& alarms, Duration idle_time,
+          ReleasePolicy policy);
 
   // `host`: as a request describes it. Zero: it has no session, and `begins` is not set.
   Task<file::FsResult<Id128>> session_of(file::MonitoredHost host, Route route, bool begins, CallContext context);
@@ -56,6 +58,7 @@ class Monitor {
   Task<file::FsResult<bool>> admit_lock(file::MonitoredHost host, uint32_t state, Route route, CallContext context);
   Task<file::FsResult<std::optional<file::MonitoredHost>>> find(std::string key, CallContext context);
   Task<file::FsResult<void>> release(file::MonitoredHost host, CallContext context);
+  void warn_of_unconfirmed_restart(const file::MonitoredHost& host);
   Task<void> poll_regularly();
   Task<void> poll(file::MonitoredHost host, Semaphore* slots);
 
@@ -63,6 +66,8 @@ class Monitor {
   client::Client& client_;
   file::HostStore store_;
   Callbacks& callbacks_;
+  Alarms& alarms_;
+  Time warn_until_{};
   const Duration idle_time_;
   const ReleasePolicy policy_;
   Counter& restarts_;

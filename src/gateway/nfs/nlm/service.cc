@@ -42,12 +42,12 @@ file::MonitoredHost host_of_call(const RpcCall& call, const Arguments& arguments
 
 }  // namespace
 
-Service::Service(Reactor& reactor, file::FileClient& files, ExportTable& exports, Registry& registry,
+Service::Service(Reactor& reactor, file::FileClient& files, ExportTable& exports, Registry& registry, Alarms& alarms,
                  Duration idle_time, ReleasePolicy policy)
     : files_(files),
       exports_(exports),
       callbacks_(reactor),
-      monitor_(files, callbacks_, registry, idle_time, policy),
+      monitor_(files, callbacks_, registry, alarms, idle_time, policy),
       waiters_(files, callbacks_, registry),
       calls_(registry.counter("nlm_calls_total", "NFSv3 calls that test, take, cancel or free a lock")) {}
 

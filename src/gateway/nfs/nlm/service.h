@@ -14,8 +14,8 @@ namespace cairn::nfs::nlm {
 class Service {
  public:
   // All outlive the service.
-  Service(Reactor& reactor, file::FileClient& files, ExportTable& exports, Registry& registry, Duration idle_time,
-          ReleasePolicy policy);
+  Service(Reactor& reactor, file::FileClient& files, ExportTable& exports, Registry& registry, Alarms& alarms,
+          Duration idle_time, ReleasePolicy policy);
 
   static bool serves(uint32_t program) { return program == kLockProgram || program == kStatusProgram; }
   // Leaves the reply in the call.
