@@ -37,6 +37,8 @@ class SuspectParity {
   bool is_disputed(const engine::ChunkId& stripe) const;
   // Even its data fragments may be wrong. Gathering it takes memory for k+m+1 ranges.
   bool needs_cross_check(const engine::ChunkId& stripe) const;
+  // It is recorded, or the list may lack it.
+  bool may_mismatch(const engine::ChunkId& stripe) const { return in_stripe(stripe) != 0 || needs_cross_check(stripe); }
 
   // As gather(). It also fails with corrupt if too few fragments can be trusted, or with unavailable if a holder that
   // does not respond may change that.

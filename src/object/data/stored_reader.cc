@@ -145,7 +145,7 @@ Task<void> StoredReader::fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, e
     fetch->result = co_await core->stripes->read(stripe, range, call);
     const bool is_refused = fetch->result.code() == Errc::corrupt || fetch->result.code() == Errc::unavailable;
     // Fragments that agree can be wrong too, if one was rebuilt from another.
-    if (!fetch->sources && (fetch->result || is_refused) && core->stripes->suspects().in_stripe(stripe.id) != 0)
+    if (!fetch->sources && (fetch->result || is_refused) && core->stripes->suspects().may_mismatch(stripe.id))
       fetch->disputed = stripe.id;
   }
   fetch->done.set();

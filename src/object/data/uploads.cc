@@ -41,9 +41,12 @@ Task<Result<void>> check_stored(const Base& base, const SuspectChunks* suspects,
 Task<Result<void>> check_parts_stored(const Base& base, const PartTable* table, client::CallContext context) {
   SuspectChunks suspects(base, context);
   co_await suspects.list();
-  for (const TablePart& part : table->parts) {
-    const Result<void> stored = co_await check_stored(base, &suspects, part.data, context);
-    if (!stored) co_return is_data_loss(stored.code()) ? bad_part(part.number) : stored.error();
+  for (const bool is_last_pass : {false, true}) {
+    for (const TablePart& part : table->parts) {
+      const Result<void> stored = co_await check_stored(base, &suspects, part.data, context);
+      if (!stored) co_return is_data_loss(stored.code()) ? bad_part(part.number) : stored.error();
+    }
+    if (is_last_pass || !co_await suspects.list()) break;
   }
   co_return Result<void>();
 }

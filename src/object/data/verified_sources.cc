@@ -50,7 +50,8 @@ class SourceSearch {
     for (uint32_t number = 0; number < stripes_.count(); ++number) {
       const engine::ChunkId id = stripes_.at(number).id;
       const erasure::Positions recorded = core_.stripes->suspects().in_stripe(id);
-      if (recorded != 0 || id == wanted) mismatched_.push_back({.id = id, .recorded = recorded});
+      if (core_.stripes->suspects().may_mismatch(id) || id == wanted)
+        mismatched_.push_back({.id = id, .recorded = recorded});
     }
     ASSERT(!mismatched_.empty());
     if (co_await try_choice(Choice(mismatched_.size()))) co_return outcome_;

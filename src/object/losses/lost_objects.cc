@@ -35,6 +35,7 @@ Task<Result<LostReport>> LostObjects::find() {
     CO_TRY(co_await look_at_all());
     after_ = range_.last;
   } while (!range_.end);
+  if (!counts_unavailable_ && co_await suspects_.list()) report_.has_unavailable = true;  // The search is repeated.
   if (!base_.skips(base_.client.system_group())) {
     CO_TRY(report_.buckets, co_await find_lost_buckets(base_, context_));
   }

@@ -4,13 +4,15 @@
 
 namespace cairn::object {
 
-Task<void> SuspectChunks::list() {
-  if (base_.stripes == nullptr) co_return;
+Task<bool> SuspectChunks::list() {
+  if (base_.stripes == nullptr) co_return false;
+  const size_t known = chunks_.size();
   const std::set<engine::ChunkId> chunks = co_await base_.stripes->fragments().all_corrupt_chunks(context_.cancel);
   for (const engine::ChunkId& chunk : chunks)
     chunks_.insert(base_.client.map().code_of(control::pool_of(chunk)) ? control::fragment_of(chunk, 0) : chunk);
   for (const engine::ChunkId& fragment : base_.stripes->suspects().fragments())
     chunks_.insert(control::fragment_of(fragment, 0));
+  co_return chunks_.size() > known;
 }
 
 Task<Result<void>> SuspectChunks::check_replicated(DataRef run) const {

@@ -15,8 +15,9 @@ class SuspectChunks {
   // `base` outlives it.
   SuspectChunks(const Base& base, client::CallContext context) : base_(base), context_(context) {}
 
-  // Asks all devices, and leaves out those that don't respond.
-  Task<void> list();
+  // Asks all devices, and leaves out those that don't respond. A slow one may serve the checks all the same, so call
+  // this again after them. True: it has found new suspects.
+  Task<bool> list();
   // Both read only what is suspect. A loss takes precedence over another chunk's error.
   Task<Result<void>> check_replicated(DataRef run) const;
   Task<Result<void>> check_stripe(erasure::Stripe stripe) const;

@@ -3,134 +3,19 @@
 
 #include <algorithm>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "cluster/sets/set_conditions.h"
 #include "erasure/coder.h"
-#include "erasure/scrub/mismatch_keys.h"
 #include "erasure/stripe_writer.h"
 #include "erasure/stripes.h"
 #include "scenarios/cluster/latent_corruption.h"
-#include "scenarios/cluster/sim_controller.h"
+#include "scenarios/scripted/coded_test_base.h"
 
 namespace cairn::scenarios {
 namespace {
-
-// Position p is on machine p.
-class CodedCostTest : public ::testing::Test {
- public:
-  static constexpr control::ErasureCode kCode{4, 3};
-  static constexpr uint32_t kStripes = 12;
-  static constexpr uint32_t kLength = 2 * engine::kUnitBytes - 100;
-  static constexpr uint64_t kStoredBytes = uint64_t{kStripes} * 7 * 2 * engine::kUnitBytes;
-
-  explicit CodedCostTest(uint32_t format = control::kLatestFormat)
-      : world(input, {.machines = kCode.width(),
-                      .groups = 1,
-                      .replicas = 3,
-                      .data_bytes = 16 << 20,
-                      .format = format,
-                      .fragment_bytes = 2 * engine::kUnitBytes}),
-        pool(controller.add_coded_pool({.name = "coded", .code = kCode}, 0)) {
-    ++world.map.epoch;
-    world.publish_map();
-    world.start();
-    world.sim.run_for(seconds(1));
-    for (uint32_t number = 0; number < kStripes; ++number) write(number);
-    restart();
-  }
-
-  // It also empties the caches.
-  void restart() {
-    for (const auto& machine : world.machines) machine->stop(ClusterMachine::End::stop);
-    world.start();
-    world.sim.run_for(seconds(2));
-  }
-  engine::ChunkId stripe(uint32_t number) const {
-    engine::ChunkId first{{0, 0, 0, 9}};
-    first.bytes[control::kObjectPoolByte] = static_cast<uint8_t>(pool.value);
-    return erasure::stripe_id(first, number);
-  }
-  // The fragments at `wrong` have a flipped bit under a valid checksum.
-  void write(uint32_t number, erasure::Positions wrong = 0) {
-    EXPECT_TRUE(world.sim.run(world.machines[0]->loop(), &CodedCostTest::write_stripe, this, number, wrong));
-  }
-  Task<Result<void>> write_stripe(uint32_t number, erasure::Positions wrong) {
-    erasure::FragmentClient& client = world.machines[0]->node().fragment_client();
-    CO_TRY(auto all,
-           co_await erasure::zeroed_fragments(&client.pool(), kCode.width(), kLength, mem::Purpose::client, {}));
-    for (const mem::BufChain& data : std::span(all).first(kCode.data)) {
-      for (mem::Buf slice : data.slices()) world.rng.fill(slice.writable_bytes().last(256));
-    }
-    erasure::Coder::for_parity(kCode).compute(std::span(all).first(kCode.data), std::span(all).last(kCode.parity));
-    for (uint32_t position = 0; position < kCode.width(); ++position) {
-      mem::Buf last = all[position].slices().back();
-      if ((wrong & erasure::position_bit(position)) != 0) last.writable_bytes().back() ^= std::byte{1};
-      CO_TRY(co_await client.write(control::fragment_of(stripe(number), position), all[position], {}));
-    }
-    co_return Result<void>();
-  }
-  // Of the machines from `first` on.
-  uint64_t total(std::string_view metric, size_t first = 0) {
-    uint64_t sum = 0;
-    for (const auto& machine : std::span(world.machines).subspan(first)) {
-      if (!machine->running()) continue;
-      std::istringstream lines(Registry::expose({{&machine->registry(), ""}}));
-      for (std::string line; std::getline(lines, line);)
-        sum += line.starts_with(metric) ? std::stoull(line.substr(line.rfind(' '))) : 0;
-    }
-    return sum;
-  }
-  uint64_t device_bytes() { return total("engine_read_bytes_total"); }
-  uint64_t decoded_bytes() { return total("erasure_repair_read_bytes_total"); }
-  uint64_t mismatches() { return total("erasure_parity_mismatches_total"); }
-  // Of the machines from `first` on.
-  void scrub(size_t first = 0) {
-    const auto machines = std::span(world.machines).subspan(first);
-    for (const auto& machine : machines) {
-      machine->shard().start_scrub();
-      machine->node().parity_scrub().request();
-    }
-    const auto is_busy = [](const auto& machine) {
-      return machine->shard().scrub_status().asked || machine->node().parity_scrub().is_requested();
-    };
-    EXPECT_TRUE(world.wait_until([&] { return std::ranges::none_of(machines, is_busy); }, seconds(60)));
-  }
-  void replace_disks(const std::vector<uint32_t>& positions) {
-    for (const uint32_t position : positions) {
-      ClusterMachine& machine = *world.machines[position];
-      machine.stop(ClusterMachine::End::power_loss);
-      machine.replace_disk(world.shape.data_bytes);
-      world.map.devices.push_back({.id = machine.device(),
-                                   .node = machine.id(),
-                                   .shards = 1,
-                                   .first_shard = world.map.next_shard(machine.id())});
-    }
-    ++world.map.epoch;
-    world.publish_map();
-    world.start();
-    for (const uint32_t position : positions) {
-      const ClusterMachine& machine = *world.machines[position];
-      control::replace_position(world.map, world.map.pools[pool.value].groups[position], {.device = machine.device()},
-                                std::nullopt);
-    }
-    ++world.map.epoch;
-    world.publish_map();
-  }
-  bool becomes_complete(uint32_t position) {
-    return world.wait_until([&] { return world.machines[position]->shard().list({}, 100).size() == kStripes; },
-                            seconds(30));
-  }
-
-  mem::Arena arena = *mem::Arena::create(size_t{128} << 20);
-  RunInput input{.seed = 1, .arena = arena};
-  ClusterWorld world;
-  SimController controller{world, seconds(600)};
-  control::PoolId pool;
-};
 
 class FullPositionTest : public CodedCostTest {
  public:
@@ -352,123 +237,6 @@ TEST_F(CodedMismatchTest, ADegradedReadDoesNotNeedTheSystemGroup) {
   remove(3);
   for (const size_t number : {1U, 2U}) world.machines[number]->stop(ClusterMachine::End::kill);
   EXPECT_EQ(last_byte().value(), right);
-}
-
-class CodedConversionTest : public CodedCostTest {
- public:
-  node::StorageNode& node() { return world.machines[0]->node(); }
-  // Stores 512 KiB of zeroes, under the ETag as its key.
-  Task<Result<void>> put(std::string etag) {
-    constexpr uint64_t kUnits = 8;
-    CO_TRY(const auto writer, co_await node().objects().put("bucket", etag, {}));
-    CO_TRY(co_await writer->expect({.size = kUnits * engine::kUnitBytes}));
-    for (uint64_t i = 0; i < kUnits; ++i) {
-      CO_TRY(mem::Buf unit, co_await node().pool().alloc(engine::kUnitBytes, mem::Purpose::client, {}));
-      std::ranges::fill(unit.writable_bytes(), std::byte{0});
-      CO_TRY(co_await writer->write(mem::BufChain(std::move(unit))));
-    }
-    CO_TRY(co_await writer->commit({.etag = std::move(etag)}));
-    co_return Result<void>();
-  }
-  Task<Result<void>> record_mismatches_of_all_stripes(uint32_t position = 6) {
-    kv::Batch batch;
-    for (const engine::ChunkId& fragment : world.machines[position]->shard().list({}, 100))
-      batch.mutations.push_back({std::string(erasure::kMismatchKeys) + fragment.to_string(), ""});
-    return node().client().kv_batch(control::kSystemGroup, std::move(batch), mem::Purpose::internal, {});
-  }
-  // Leaves a new object with recorded mismatches and only its data fragments, and returns how many bytes a GET yields.
-  Task<Result<uint64_t>> read_disputed(std::string etag) {
-    (void)co_await node().objects().add_bucket({.name = "bucket", .pool = "coded"}, {}, {});
-    CO_TRY(co_await put(etag));
-    CO_TRY(co_await node().loop().sleep(seconds(1)));
-    for (const uint32_t position : {4U, 5U, 6U}) CO_TRY(co_await record_mismatches_of_all_stripes(position));
-    CO_TRY(co_await node().loop().sleep(seconds(4)));
-    for (const uint32_t position : {4U, 5U, 6U}) {
-      for (const engine::ChunkId& fragment : world.machines[position]->shard().list({}, 100))
-        CO_TRY(co_await node().fragment_client().remove(fragment, {}));
-    }
-    CO_TRY(const auto reader, co_await node().objects().open("bucket", object::ObjectName(etag), nullptr, {}));
-    for (uint64_t bytes = 0;;) {
-      CO_TRY(const mem::BufChain piece, co_await reader->next());
-      if (piece.empty()) co_return bytes;
-      bytes += piece.size();
-    }
-  }
-  Task<Result<void>> put_with_mismatch(std::string etag) {
-    CO_TRY(co_await node().objects().add_bucket({.name = "bucket", .pool = "coded"}, {}, {}));
-    CO_TRY(co_await put(std::move(etag)));
-    CO_TRY(co_await node().loop().sleep(seconds(1)));
-    co_return co_await record_mismatches_of_all_stripes();
-  }
-  // Writes one fragment of a stripe whose data is a 1 followed by zeroes.
-  Task<Result<void>> write_wrong(engine::ChunkId fragment) {
-    CO_TRY(auto all, co_await erasure::zeroed_fragments(&node().pool(), kCode.width(), 2 * engine::kUnitBytes,
-                                                        mem::Purpose::client, {}));
-    mem::Buf first = all[0].slices().front();
-    first.writable_bytes().front() = std::byte{1};
-    erasure::Coder::for_parity(kCode).compute(std::span(all).first(kCode.data), std::span(all).last(kCode.parity));
-    co_return co_await node().fragment_client().write(fragment, all[control::position_of(fragment)], {});
-  }
-  Task<Result<std::byte>> read_first_byte(std::string key) {
-    CO_TRY(const auto reader, co_await node().objects().open("bucket", object::ObjectName(key), nullptr, {}));
-    CO_TRY(const mem::BufChain piece, co_await reader->next());
-    co_return piece.slices().front().bytes().front();
-  }
-  Task<Result<std::optional<object::ConversionProgress>>> fill_and_convert() {
-    CO_TRY(co_await node().objects().add_bucket({.name = "bucket", .pool = "coded"}, {}, {}));
-    CO_TRY(co_await put("59071590099d21dd439896592338bf95"));
-    CO_TRY(co_await put("no MD5, with a mismatch"));
-    CO_TRY(co_await record_mismatches_of_all_stripes());
-    CO_TRY(co_await put(std::string(32, '0')));
-    CO_TRY(co_await put("no MD5"));
-    CO_TRY(co_await node().objects().convert_bucket("bucket", "default", {}));
-    CO_TRY(co_await node().loop().sleep(seconds(12)));
-    co_return co_await node().objects().conversion_of("bucket", {});
-  }
-};
-
-TEST_F(CodedConversionTest, TheETagDecidesWhereFragmentsCannot) {
-  world.bucket_worker = object::BucketWorker::Options{};
-  restart();
-  const auto read = [this](std::string etag) {
-    return world.sim.run(world.machines[0]->loop(), &CodedConversionTest::read_disputed, this, std::move(etag));
-  };
-  EXPECT_EQ(read("59071590099d21dd439896592338bf95").value_or(0), 8 * engine::kUnitBytes);
-  EXPECT_EQ(read(std::string(32, '0')).code(), Errc::corrupt);
-}
-
-TEST_F(CodedConversionTest, TheETagOverrulesFragmentsThatAgree) {
-  world.bucket_worker = object::BucketWorker::Options{};
-  restart();
-  const std::string etag = "59071590099d21dd439896592338bf95";
-  ClusterMachine& first = *world.machines[0];
-  const std::vector<engine::ChunkId> others = world.machines[6]->shard().list({}, 100);
-  ASSERT_TRUE(world.sim.run(first.loop(), &CodedConversionTest::put_with_mismatch, this, etag));
-  std::vector<engine::ChunkId> added = world.machines[6]->shard().list({}, 100);
-  std::erase_if(added, [&](const engine::ChunkId& id) { return std::ranges::count(others, id) > 0; });
-  ASSERT_EQ(added.size(), 1U);
-  for (const uint32_t position : {0U, 4U, 5U}) {
-    ASSERT_TRUE(world.sim.run(first.loop(), &erasure::FragmentClient::remove, &node().fragment_client(),
-                              control::fragment_of(added.front(), position), client::CallContext()));
-  }
-  restart();  // The holders forget the deletes.
-  for (const uint32_t position : {0U, 4U, 5U}) {
-    ASSERT_TRUE(world.sim.run(first.loop(), &CodedConversionTest::write_wrong, this,
-                              control::fragment_of(added.front(), position)));
-  }
-  world.sim.run_for(seconds(4));
-  EXPECT_EQ(world.sim.run(first.loop(), &CodedConversionTest::read_first_byte, this, etag).value_or(std::byte{2}),
-            std::byte{0});
-}
-
-TEST_F(CodedConversionTest, ObjectsThatMayBeReadWronglyStayInTheirPool) {
-  world.bucket_worker = object::BucketWorker::Options{};
-  restart();
-  const auto progress = world.sim.run(world.machines[0]->loop(), &CodedConversionTest::fill_and_convert, this);
-  ASSERT_TRUE(progress) << progress.error().to_string();
-  const object::ConversionProgress counts = progress->value_or(object::ConversionProgress());
-  EXPECT_EQ(counts.moved, 2U) << counts.obstacle;
-  EXPECT_EQ(counts.unreadable, 2U);
 }
 
 TEST_F(CodedCostTest, SetsAreUncheckedUntilStoredMismatchesAreRead) {
