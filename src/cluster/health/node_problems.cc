@@ -202,7 +202,7 @@ std::string danger_of_silent(const Survey& survey, const NodeSummary& node, cons
   if (is_awaited) {
     dangers.emplace_back(
         "a node that has started since can't rule out a rollback, so orphans and interrupted uploads keep their space, "
-        "no pool can be removed, and lifecycle rules wait for up to 6 hours");
+        "no pool can be removed, conversions wait, and lifecycle rules wait for up to 6 hours");
   }
   return fmt::to_string(fmt::join(dangers, "; "));
 }

@@ -41,6 +41,7 @@ std::string JournalMarks::encode() const {
   encode_marks(witnessed, *message.mutable_witnessed());
   encode_marks(voted_from, *message.mutable_voted_from());
   for (const Id128& device : rolled_back) message.add_rolled_back(control::id_bytes(device));
+  for (const Id128& witness : unheard) message.add_unheard(control::id_bytes(witness));
   return control::seal_message(kMarksSeal, kMarksVersion, message);
 }
 
@@ -54,6 +55,10 @@ Result<JournalMarks> JournalMarks::decode(std::string_view bytes) {
   for (const std::string& device : message.rolled_back()) {
     TRY(const Id128 id, control::parse_id(device, kMarksName));
     marks.rolled_back.insert(id);
+  }
+  for (const std::string& witness : message.unheard()) {
+    TRY(const Id128 id, control::parse_id(witness, kMarksName));
+    marks.unheard.insert(id);
   }
   return marks;
 }

@@ -148,11 +148,26 @@ void Witness::follow_map() {
   }
 }
 
+bool Witness::has_news_for(const Peer& peer) const {
+  return peer.told != marks_.own ||
+         (context_.node.map().format >= control::kScaleFormat && peer.told_unheard != unheard_);
+}
+
+bool Witness::peer_awaits_witness() const {
+  const auto is_other_member = [this](const Id128& id) {
+    const control::NodeEntry* node = context_.node.map().find_node(id);
+    return id != context_.id && node != nullptr && !node->removing;
+  };
+  return std::ranges::any_of(peers_, [&](const auto& peer) {
+    return std::ranges::any_of(peer.second.unheard, is_other_member) && is_other_member(peer.first);
+  });
+}
+
 void Witness::call_peers() {
   for (const control::NodeEntry& node : context_.node.map().nodes) {
     if (node.id == context_.id) continue;
     Peer& peer = peers_[node.id];
-    if (peer.calling || peer.told == marks_.own || context_.loop.now() < peer.next_call) continue;
+    if (peer.calling || !has_news_for(peer) || context_.loop.now() < peer.next_call) continue;
     peer.calling = true;
     scope_.spawn(&Witness::call, this, node, &peer);
   }
@@ -175,7 +190,7 @@ Task<void> Witness::call(control::NodeEntry node, Peer* peer) {
   Time last_exchange = context_.loop.now();
   while (done && interval <= kWitnessRound && co_await context_.loop.sleep(kWitnessRound, scope_.token())) {
     if (displaced_) break;
-    if (peer->told != marks_.own) {
+    if (has_news_for(*peer)) {
       done = co_await exchange(node.id, &channel);
       last_exchange = context_.loop.now();
     } else if (!channel.connected() || context_.loop.now() >= last_exchange + kMarksIdleTime) {
@@ -196,7 +211,8 @@ Task<Result<void>> Witness::exchange(Id128 node, srpc::Channel* channel) {
     CO_TRY(co_await channel->wait_attempt(connecting.token()));
   }
   follow_map();
-  const JournalMarks sent = marks_for(node);
+  JournalMarks sent = marks_for(node);
+  if (context_.node.map().format >= control::kScaleFormat) sent.unheard = unheard_;
   CO_TRY(Message request, co_await pack(sent));
   CO_TRY(Message reply,
          co_await channel->call<methods::Marks>(
@@ -205,6 +221,7 @@ Task<Result<void>> Witness::exchange(Id128 node, srpc::Channel* channel) {
   if (marks.node != node) co_return Error(Errc::unavailable, "a different node responds at its address");
   CO_TRY(co_await take(std::move(marks)));
   peers_[node].told = sent.own;
+  peers_[node].told_unheard = std::move(sent.unheard);
   co_return Result<void>();
 }
 
@@ -213,6 +230,7 @@ Task<Result<Witness::Message>> Witness::on_marks(srpc::CallContext& /*context*/,
   CO_TRY(JournalMarks marks, JournalMarks::decode(replica::take_small_or_data(request)));
   follow_map();
   JournalMarks reply = marks_for(marks.node);
+  peers_[marks.node].unheard = marks.unheard;
   // The network may have delayed it. Only a reply to this node's own call proves that the sender is in that run again.
   const auto has_ended = [this](const auto& item) { return ended_runs_.contains({item.first, item.second.run}); };
   if (std::ranges::any_of(marks.own, has_ended) || std::ranges::any_of(marks.voted_from, has_ended)) {
@@ -351,6 +369,7 @@ Task<void> Witness::update_gate() {
   for (const control::DeviceEntry& device : map.devices) {
     if (unheard_.contains(device.node)) gate.unheard_devices.insert(device.id);
   }
+  gate.peer_awaits_witness = peer_awaits_witness();
   if (!gate.closed && unheard_.size() + 1 < map.nodes.size()) note_votes_possible();
   if (std::exchange(gate_, gate) == gate) co_return;
   co_await context_.node.visit_hosts([&gate](replica::GroupHost& host) { host.peers()->set_gate(gate); });

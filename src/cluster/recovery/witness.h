@@ -73,6 +73,8 @@ class Witness {
   using Message = srpc::Message<srpc::None>;
   struct Peer {
     std::optional<MarksByDevice> told{};
+    std::set<Id128> told_unheard{};
+    std::set<Id128> unheard{};  // by that node
     Time next_call{};
     bool calling = false;
   };
@@ -83,6 +85,8 @@ class Witness {
   };
 
   Task<void> run();
+  bool has_news_for(const Peer& peer) const;
+  bool peer_awaits_witness() const;
   void call_peers();
   Task<void> call(control::NodeEntry node, Peer* peer);
   Task<Result<void>> exchange(Id128 node, srpc::Channel* channel);

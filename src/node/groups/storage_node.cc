@@ -41,6 +41,7 @@ object::LocalGroups groups_of(const replica::GroupHost& host) {
 
 bool has_unheard_witness(replica::GroupHost& host) {
   if (host.peers() == nullptr) return false;
+  if (host.peers()->gate().peer_awaits_witness) return true;
   return std::ranges::any_of(host.peers()->gate().unheard_devices, [&host](const Id128& id) {
     const control::DeviceEntry* device = host.map().find_device(id);
     return device != nullptr && !host.map().find_node(device->node)->removing;

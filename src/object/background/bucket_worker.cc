@@ -32,7 +32,6 @@ BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, Usa
       usage_(usage),
       local_groups_(std::move(options.local_groups)),
       may_lack_writes_(std::move(options.may_lack_writes)),
-      started_(core.loop.now()),
       splitter_(core, buckets, usage) {
   Scope& scope = core_.background;
   scope.spawn(&BucketWorker::repeat, this, &BucketWorker::delete_expired, kQueuePoll, kQueuePoll,
@@ -66,8 +65,13 @@ Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, cons
   }
 }
 
-bool BucketWorker::defers_expiry() const {
-  return may_lack_writes_ && core_.loop.now() < started_ + kLongestExpiryDeferral && may_lack_writes_();
+bool BucketWorker::defers_expiry() {
+  if (!may_lack_writes_ || !may_lack_writes_()) {
+    deferred_until_ = Time::never();
+    return false;
+  }
+  deferred_until_ = std::min(deferred_until_, core_.loop.now() + kLongestExpiryDeferral);
+  return core_.loop.now() < deferred_until_;
 }
 
 Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {

@@ -51,7 +51,7 @@ class BucketWorker {
   }
   Task<Result<void>> maintain_bucket(BucketRecord record);
   Task<void> send_events();
-  bool defers_expiry() const;
+  bool defers_expiry();
   CallContext context() const { return {.cancel = core_.background.token()}; }
 
   Core& core_;
@@ -60,7 +60,7 @@ class BucketWorker {
   UsageCounters& usage_;
   LocalGroups local_groups_;
   std::function<bool()> may_lack_writes_;
-  Time started_;
+  Time deferred_until_ = Time::never();           // never: expiry is not deferred
   std::map<engine::GroupId, uint64_t> restored_;  // after which loss
   IndexSplitter splitter_;
   std::optional<EventSender> sender_;

@@ -50,6 +50,7 @@ class ConversionTest : public ConfiguredTest {
 
   const std::string body = pattern(kChunkedBytes, 1);
   const std::string large = pattern(size_t{128} << 10, 2);
+  bool may_lack_writes = true;
   JanitorMetrics metrics{world.registry};
   Scope background{loop};
   Base base{.loop = loop, .client = world.client, .wall = world.wall, .background = background};
@@ -80,6 +81,18 @@ TEST_F(ConversionTest, EveryVersionOfASplitIndexMovesOnceAndStaysTheSame) {
   for (const ObjectName& name : names) EXPECT_EQ(read(name).value(), body);
   EXPECT_FALSE(run(&has_referenced_chunks, base, kSlowPool, client::CallContext()).value());
   EXPECT_TRUE(run(&has_referenced_chunks, base, kColdPool, client::CallContext()).value());
+}
+
+TEST_F(ConversionTest, NothingMovesWhileARollbackIsPossible) {
+  write("key", body);
+  store->start_worker({.may_lack_writes = [this] { return may_lack_writes; }});
+  convert("cold");
+  finish();
+  EXPECT_EQ(pools_in_use(), std::set{control::kDefaultPool});
+  EXPECT_TRUE(progress().obstacle.contains("absent node"));
+  may_lack_writes = false;
+  finish();
+  EXPECT_EQ(pools_in_use(), std::set{kColdPool});
 }
 
 TEST_F(ConversionTest, AWriteThatOutlastsTheConversionIsMovedToo) {

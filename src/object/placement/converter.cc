@@ -26,8 +26,14 @@ bool is_settled(const Result<uint64_t>& moved) {
 
 }  // namespace
 
-Converter::Converter(Core& core, ObjectStore& store, Buckets& buckets, DataMover& mover, LocalGroups local_groups)
-    : core_(core), store_(store), buckets_(buckets), mover_(mover), local_groups_(std::move(local_groups)) {
+Converter::Converter(Core& core, ObjectStore& store, Buckets& buckets, DataMover& mover, LocalGroups local_groups,
+                     std::function<bool()> may_lack_writes)
+    : core_(core),
+      store_(store),
+      buckets_(buckets),
+      mover_(mover),
+      local_groups_(std::move(local_groups)),
+      may_lack_writes_(std::move(may_lack_writes)) {
   core_.background.spawn(&Converter::run, this);
 }
 
@@ -181,6 +187,12 @@ Task<void> Converter::run_jobs(std::vector<Job>* jobs, bool in_order) {
 Task<void> Converter::take_jobs(std::vector<Job>* jobs, size_t* next, bool in_order) {
   while (*next < jobs->size() && !context().cancel.cancelled()) {
     Job& job = (*jobs)[(*next)++];
+    // A move frees chunks to which the absent node's index still refers.
+    if (may_lack_writes_ && may_lack_writes_()) {
+      job.moved =
+          Error(Errc::unavailable, "an absent node may have newer writes; start or remove it, as cairn health advises");
+      continue;
+    }
     job.moved = co_await mover_.move(job.name, job.version, context(job.bucket));
     if (job.moved.code() == Errc::corrupt)
       LOG(warn, "bucket {}: '{}' can't be read, and stays in its pool: {}", job.name, printable(job.version.key),

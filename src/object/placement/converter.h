@@ -4,6 +4,7 @@
 // since each swap is conditional.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -15,8 +16,9 @@ namespace cairn::object {
 
 class Converter {
  public:
-  // Runs in the core's background until that is closed.
-  Converter(Core& core, ObjectStore& store, Buckets& buckets, DataMover& mover, LocalGroups local_groups);
+  // Runs in the core's background until that is closed. `may_lack_writes`: see BucketWorker::Options.
+  Converter(Core& core, ObjectStore& store, Buckets& buckets, DataMover& mover, LocalGroups local_groups,
+            std::function<bool()> may_lack_writes);
 
  private:
   struct Job {
@@ -44,6 +46,7 @@ class Converter {
   Buckets& buckets_;
   DataMover& mover_;
   LocalGroups local_groups_;
+  std::function<bool()> may_lack_writes_;
   std::map<engine::GroupId, std::string> cursors_;  // among the records of single versions
 };
 

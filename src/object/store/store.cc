@@ -49,7 +49,7 @@ Store::~Store() = default;
 
 void Store::start_worker(BucketWorker::Options options) {
   core_.index_limits = options.index_limits;
-  converter_.emplace(core_, *this, buckets_, mover_, options.local_groups);
+  converter_.emplace(core_, *this, buckets_, mover_, options.local_groups, options.may_lack_writes);
   if (options.replication.remotes != nullptr) replication_->start(options.replication, options.local_groups);
   worker_.emplace(core_, *this, buckets_, usage_, std::move(options));
 }

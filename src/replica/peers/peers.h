@@ -46,6 +46,8 @@ struct FollowerReport {
 struct PeerGate {
   bool closed = false;  // with nobody, and they hold no elections
   std::set<Id128> unheard_devices{};
+  // Another node can't rule out its own rollback. That holds up no messages, only background deletes.
+  bool peer_awaits_witness = false;
 
   bool operator==(const PeerGate&) const = default;
 };
