@@ -4,6 +4,7 @@
 
 #include "backup/repository/pack_table.h"
 #include "backup/repository/repacker.h"
+#include "base/sha256_batch.h"
 
 namespace cairn::backup::repo {
 namespace {
@@ -125,14 +126,21 @@ Task<Result<void>> BackupWriter::submit(size_t in_flight) {
 
 Task<void> BackupWriter::compress(Batch* batch) {
   co_await bucket_.environment().executor.run([batch] {
+    std::vector<std::string_view> blocks;
+    for (const Edit& edit : batch->edits) {
+      if (!edit.data.empty()) blocks.emplace_back(edit.data);
+    }
+    const std::vector<Sha256> hashes = sha256_batch(blocks);
+    auto next_hash = hashes.begin();
     for (Edit& edit : batch->edits) {
       if (edit.data.empty()) continue;
-      const Sha256 hash = sha256(edit.data);
+      const Sha256& hash = *next_hash++;
       if (edit.old && edit.old->block && edit.old->block->hash == hash) {
         edit.entry.block = edit.old->block;
       } else {
         edit.changed = CompressedBlock::of(edit.data, hash);
       }
+      std::string().swap(edit.data);  // Otherwise the reactor would free it.
     }
   });
   batch->compressed.set();

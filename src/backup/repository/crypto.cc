@@ -119,7 +119,6 @@ std::optional<std::string> decode_block(const Sha256& key, const BlockRef& ref, 
     if (size != plain.size()) return std::nullopt;
     block = std::move(plain);
   }
-  if (sha256(*block) != ref.hash) return std::nullopt;
   return block;
 }
 

@@ -34,7 +34,7 @@ class MasterKey {
 std::string compress_block(std::string_view plain);
 // In place. `blocks` are the results of compress_block() for a whole pack. A key may be used only once.
 void encrypt_pack(const Sha256& key, std::span<std::string> blocks);
-// None unless the tag, the size and the hash are right.
+// None unless the tag and the size are right. The caller must check the hash.
 std::optional<std::string> decode_block(const Sha256& key, const BlockRef& ref, std::string_view stored);
 
 }  // namespace cairn::backup::repo

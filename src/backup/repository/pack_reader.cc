@@ -6,6 +6,7 @@
 
 #include "backup/repository/layout.h"
 #include "backup/repository/parallel.h"
+#include "base/sha256_batch.h"
 
 namespace cairn::backup::repo {
 namespace {
@@ -54,13 +55,22 @@ Task<Result<void>> PackReader::read_range(std::span<const Wanted> blocks) {
     if (!body) break;
     co_await bucket_.environment().executor.run([&] {
       const Sha256 key = bucket_.key().pack_key(name);
-      for (const auto& [ref, result] : blocks) {
-        if (result->has_value() || end_of(ref) - first.offset > body->size()) continue;
-        if (auto plain =
-                decode_block(key, ref, std::string_view(*body).substr(ref.offset - first.offset, ref.stored_bytes))) {
-          *result = std::move(*plain);
-          --left;
-        }
+      std::vector<const Wanted*> decoded;
+      std::vector<std::string> plains;
+      for (const Wanted& block : blocks) {
+        const BlockRef& ref = block.ref;
+        if (block.result->has_value() || end_of(ref) - first.offset > body->size()) continue;
+        auto plain =
+            decode_block(key, ref, std::string_view(*body).substr(ref.offset - first.offset, ref.stored_bytes));
+        if (!plain) continue;
+        decoded.push_back(&block);
+        plains.push_back(std::move(*plain));
+      }
+      const std::vector<Sha256> hashes = sha256_batch(std::vector<std::string_view>(plains.begin(), plains.end()));
+      for (size_t i = 0; i < decoded.size(); ++i) {
+        if (hashes[i] != decoded[i]->ref.hash) continue;
+        *decoded[i]->result = std::move(plains[i]);
+        --left;
       }
     });
   }

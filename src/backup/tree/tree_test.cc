@@ -130,6 +130,25 @@ TEST_F(BackupTree, BlocksAreCompressedAndReadInLargeRanges) {
   EXPECT_EQ(server_.calls(Operation::get), 2U);
 }
 
+TEST_F(BackupTree, EachBlockOfABatchHasItsOwnHashAndIsChecked) {
+  tuning_ = {};
+  restart();
+  Content content = random_content(30);
+  content[key_at(3)].second.clear();
+  content[key_at(7)].second = "short";
+  const OpenBackup backup = opened(back_up(content));
+  std::vector<BlockRef> refs;
+  for (const Entry& entry : must([&] { return scan_all(backup.tree.get(), {.with_data = true}); })) {
+    EXPECT_EQ(entry.data, content.at(entry.key).second);
+    if (!entry.block) continue;
+    EXPECT_EQ(entry.block->hash, sha256(entry.data));
+    refs.push_back(*entry.block);
+  }
+  ASSERT_EQ(refs.size(), 29U);
+  refs[20].hash = refs[21].hash;
+  EXPECT_EQ(code_of([&] { return backup.tree->read(refs); }), Errc::corrupt);
+}
+
 TEST_F(BackupTree, BadEditsFailTheBackup) {
   TreeWriter* tree = must([&] { return chain_->begin({}, false); }).tree;
   must([&] { return tree->put("b", "", ""); });
