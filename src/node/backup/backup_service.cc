@@ -1,7 +1,6 @@
 #include "node/backup/backup_service.h"
 
 #include <sched.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <optional>
@@ -11,6 +10,7 @@
 #include "backup/volumes/volume_backup.h"
 #include "node/cluster/agent.h"
 #include "node/volumes/volume_keeper.h"
+#include "reactor/background_thread.h"
 #include "reactor/offload_start.h"
 
 namespace cairn::node {
@@ -36,14 +36,12 @@ class BackgroundExecutor final : public backup::Executor {
   }
 
  private:
-  static constexpr int kNice = 10;
-
   void prepare_thread() const {
     thread_local bool prepared = false;  // cairn-allow(global): it describes the thread itself
     if (std::exchange(prepared, true)) return;
-    // On Linux both affect only this thread. It has inherited the CPUs of reactor 0, which may be pinned.
+    // The thread has inherited the CPUs of reactor 0, which may be pinned.
     (void)sched_setaffinity(0, sizeof cpus_, &cpus_);
-    (void)setpriority(PRIO_PROCESS, 0, std::max(getpriority(PRIO_PROCESS, 0), kNice));
+    make_background_thread();
   }
 
   const NodeContext& node_;

@@ -1,5 +1,6 @@
 #include "remote/curl/curl_transport.h"
 
+#include "reactor/background_thread.h"
 #include "reactor/offload.h"
 #include "reactor/sync.h"
 
@@ -25,7 +26,10 @@ Task<Result<HttpResponse>> CurlTransport::send(const HttpRequest& request, Cance
 
 Task<Result<void>> CurlTransport::compute(std::function<void()> work) {
   CO_TRY(OffloadPool* const hashers, threads_.hashers());
-  co_await offload(*hashers, reactor_, std::move(work));
+  co_await offload(*hashers, reactor_, [&work] {
+    make_background_thread();
+    work();
+  });
   co_return Result<void>{};
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "reactor/background_thread.h"
 #include "reactor/offload_start.h"
 
 namespace cairn::remote {
@@ -57,6 +58,7 @@ void TransferThread::submit(Transfer& transfer) {
 }
 
 void TransferThread::drive() {
+  make_background_thread();
   std::vector<Transfer*> active;
   while (!stopping_) {
     std::vector<Transfer*> submitted;
