@@ -163,6 +163,7 @@ Task<Result<void>> FileAccess::write_run(Run run, bool overwrites) {
   if (run.bytes > 0) {
     CO_TRY(mem::BufChain data, co_await client_.pool().alloc_chain(run.bytes, mem::Purpose::client, context_.cancel));
     for (size_t i = 0; i < run.blocks.size(); ++i) {
+      if (i > 0) co_await loop().yield();  // Clients share this reactor.
       const auto bytes = std::as_bytes(std::span(run.blocks[i].data));
       mem::copy_payload(client_.pool().copied(), data.slice(i * kBlockBytes, bytes.size()), bytes);
     }

@@ -338,6 +338,25 @@ TEST_F(VolumeBackupTest, AResumedRestoreFencesTheEarlierAttempt) {
   expect_published(model_);
 }
 
+TEST_F(VolumeBackupTest, ARestoreLimitsItsBytesInFlight) {
+  for (uint64_t offset = 0; offset < kChunk; offset += kBlockBytes) write(offset, 512);
+  OpenBackup backup = back_up("a");
+  // Without retries, only the first batch of writes is sent.
+  environment_.tuning.retry_timeout = {};
+  restart();
+  int writes = 0;
+  world_.client.set_fault_hook([&writes](Operation operation) {
+    if (operation != Operation::chunk_write) return Fault::none;
+    ++writes;
+    return Fault::refuse;
+  });
+  EXPECT_EQ(restore(backup), Errc::unavailable);
+  EXPECT_EQ(writes, 2);
+  refuse_writes_after(4);
+  ASSERT_EQ(restore(backup), Errc::ok);
+  expect_published(model_);
+}
+
 TEST_F(VolumeBackupTest, AStandbyAppliesOnlyTheDifferences) {
   write_every_chunk();
   OpenBackup first = back_up("a");

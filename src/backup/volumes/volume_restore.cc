@@ -18,8 +18,9 @@
 namespace cairn::backup {
 namespace {
 
-// Their memory is bounded by the cursor's batch.
 constexpr size_t kVolumeWritesInFlight = 16;
+// No further write starts beyond this, because a client's request may queue behind them all.
+constexpr size_t kVolumeBytesInFlight = size_t{2} << 20;
 
 // Invariant: the volume has the backup's content before `position_`, on stable storage.
 class VolumeRestore {
@@ -92,8 +93,11 @@ class VolumeRestore {
     // Writes that start together share a journal commit.
     for (size_t at = 0; at < runs.size();) {
       block::ParallelCalls writes(access_.environment.loop);
-      for (const size_t end = std::min(runs.size(), at + kVolumeWritesInFlight); at < end; ++at)
+      const size_t end = std::min(runs.size(), at + kVolumeWritesInFlight);
+      for (size_t bytes = 0; at < end && bytes < kVolumeBytesInFlight; ++at) {
+        if (!runs[at].is_removed()) bytes += runs[at].entries.size() * kBlockBytes;
         writes.start(call, runs[at]);
+      }
       CO_TRY(co_await writes.join());
     }
     position_ = runs.back().end();
@@ -116,6 +120,7 @@ class VolumeRestore {
       const size_t part = std::min(rest.size(), kBlockBytes);
       mem::copy_payload(access_.pool.copied(), rest.first(part), std::as_bytes(std::span(entry.data)).first(part));
       rest = rest.subspan(part);
+      if (!rest.empty()) co_await access_.environment.loop.yield();  // Clients share this reactor.
     }
     co_return co_await volume_->write(run.offset, std::move(buffer), context);
   }
