@@ -42,6 +42,8 @@ struct PullProgress {
   bool finished = false;
   std::string obstacle{};  // why it waits; it continues by itself
   PullLimits limits{};
+  uint64_t ambiguous = 0;  // keys whose current version is uncertain, because their versions arrived out of order
+  std::string first_ambiguous{};
   bool precedes_loss = false;  // the cluster has lost data since it finished
 };
 

@@ -114,7 +114,12 @@ class PullWatch {
       co_return Error(Errc::io_error, fmt::format("{} versions can't be pulled, such as {}", progress->failed,
                                                   progress->first_failure));
     CO_TRY(co_await restore_deferred_settings());
-    co_return wanted ? Outcome{fmt::format("{} versions from remote {}", progress->versions, pull_.remote)} : unwanted;
+    if (!wanted) co_return unwanted;
+    std::string message = fmt::format("{} versions from remote {}", progress->versions, pull_.remote);
+    if (progress->ambiguous > 0)
+      message += fmt::format("; check the current versions of {} keys that reached it out of order, such as '{}'",
+                             progress->ambiguous, progress->first_ambiguous);
+    co_return Outcome{std::move(message)};
   }
 
   // After poll() has returned an outcome. The pulls of other buckets may have taken much longer.

@@ -134,7 +134,7 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
     CO_TRY(co_await identify(&link_, key_, &version));
     if (version.origin) {
       if (version.origin->sequence != origin->version.sequence) continue;
-      if (latest == nullptr || version.origin->edits > latest->origin->edits) latest = &version;
+      if (latest == nullptr || version.origin->edits >= latest->origin->edits) latest = &version;
     } else {
       // A client wrote it at the remote, and a pull brought it here.
       if (unquoted_etag(version.entry.etag) != info->etag ||

@@ -36,6 +36,8 @@ std::string ReplicationJob::encode() const {
   message.set_obstacle(progress.obstacle);
   message.set_before_unix_ns(progress.limits.before_unix_ns);
   message.set_as_of_unix_ns(progress.limits.as_of_unix_ns);
+  message.set_ambiguous(progress.ambiguous);
+  message.set_first_ambiguous(progress.first_ambiguous);
   message.set_cursor(cursor);
   message.set_loss_epoch(loss_epoch);
   return seal(RecordType::replication_job, message);
@@ -54,7 +56,9 @@ Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
                          in.first_failure(),
                          in.finished(),
                          in.obstacle(),
-                         {in.before_unix_ns(), in.as_of_unix_ns()}},
+                         {in.before_unix_ns(), in.as_of_unix_ns()},
+                         in.ambiguous(),
+                         in.first_ambiguous()},
                         in.cursor(),
                         in.loss_epoch()};
 }

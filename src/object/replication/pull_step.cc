@@ -90,6 +90,7 @@ class PullStep {
       drop_versions_after(limit, key->versions);
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan_imports(key->versions)) {
+      if (planned.ambiguous) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
       const Result<void> pulled = co_await pull_version(key->key, &planned);
       if (pulled) {
@@ -150,6 +151,12 @@ class PullStep {
       CO_TRY(const mem::BufChain piece, co_await reader->next());
       if (piece.empty()) co_return Result<void>();
     }
+  }
+
+  void note_ambiguity(const std::string& key) {
+    LOG(warn, "bucket {}: the versions of '{}' reached the remote out of order; check which should be current",
+        link_.name(), printable(key));
+    if (job_.progress.ambiguous++ == 0) job_.progress.first_ambiguous = key;
   }
 
   void note_failure(const std::string& key, const std::string& why) {

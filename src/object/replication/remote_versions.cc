@@ -88,35 +88,38 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
     if (const auto known = known_identity(version)) later.insert(known->sequence);
   }
   std::map<uint64_t, PlannedImport, std::greater<>> history;
-  uint64_t rollback = 0;  // the sequence that an earlier pull may have given to one
+  uint64_t newest = 0;  // of the known sequences so far
+  bool older_arrived_last = false;
+  bool superseded_by_copy = false;
   for (const RemoteVersion& version : std::views::reverse(versions)) {
     const remote::ListEntry& entry = version.entry;
     const int64_t modified_unix_ns = seconds(entry.modified_unix_s).ns;
     if (const auto known = known_identity(version)) {
       later.erase(later.find(known->sequence));
+      older_arrived_last = known->sequence < newest;
+      if (known->sequence > newest) superseded_by_copy = false;
+      newest = std::max(newest, known->sequence);
       PlannedImport& planned = history[known->sequence];
       // No edit changes the data. Other data under the same identity must not displace the first, which may be locked.
       if (planned.entry == nullptr || (planned.entry->size == entry.size && planned.version.etag == known->etag)) {
-        // A client's CopyObject of an old version copies its origin too. A source would have sent the newest again.
-        if (planned.entry != nullptr && known->edits <= planned.version.edits && later.empty() &&
-            known->sequence < history.begin()->first) {
-          rollback = std::max(history.begin()->first + 1, static_cast<uint64_t>(modified_unix_ns));
-          if (&version == &versions.front()) history[rollback] = {&entry, {rollback, false, modified_unix_ns}};
-        } else if (known->edits >= planned.version.edits) {
+        // A mere repetition changes nothing. It may be a delayed upload, whose tags are outdated too.
+        if (planned.entry == nullptr || known->edits > planned.version.edits)
           planned = {&entry, *known, planned.first != nullptr ? planned.first : planned.entry};
-        }
         continue;
       }
     }
     // A delete marker, or an object that a client wrote at the remote. It belongs above all that arrived before it.
-    uint64_t sequence = history.empty() ? kLowestImportedSequence : std::max(history.begin()->first, rollback) + 1;
+    uint64_t sequence = history.empty() ? kLowestImportedSequence : history.begin()->first + 1;
     const auto next = later.lower_bound(sequence);
-    if (!later.empty() && (next == later.end() || *next == sequence)) {
-      // Only older versions follow, or there is no room. It was superseded, and must not become current.
+    const bool is_last = later.empty() || *later.rbegin() < newest;
+    older_arrived_last = false;
+    superseded_by_copy = !is_last && (next == later.end() || *next == sequence);
+    if (superseded_by_copy) {
+      // The newest version was sent again, as after a delayed marker, or there is no room. It must not become current.
       if (entry.is_delete_marker) continue;
       for (sequence = kLowestImportedSequence; history.contains(sequence) || later.contains(sequence);) ++sequence;
     } else if (const auto time = static_cast<uint64_t>(modified_unix_ns);
-               !entry.is_delete_marker && (later.empty() || time + kMaxRemoteVersions < *next)) {
+               !entry.is_delete_marker && (is_last || time + kMaxRemoteVersions < *next)) {
       // Not a marker: its time is that of its arrival, and would let it hide a version that was never sent.
       sequence = std::max(sequence, time);
     }
@@ -125,6 +128,7 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
   std::vector<PlannedImport> plan;
   plan.reserve(history.size());
   for (auto& [sequence, planned] : history) plan.push_back(std::move(planned));
+  if (!plan.empty()) plan.front().ambiguous = older_arrived_last || superseded_by_copy;
   return plan;
 }
 

@@ -48,6 +48,9 @@ struct PlannedImport {
   ImportedVersion version{};
   // The version's first copy, if `entry` is a later one.
   const remote::ListEntry* first = nullptr;
+  // Of the newest: another version may be meant to be current. A client's CopyObject copies the origin too, so it looks
+  // like a delayed upload.
+  bool ambiguous = false;
 
   // Any writer can claim an origin, so a later copy supplies the data only if the server's ETag shows it to be the
   // same.

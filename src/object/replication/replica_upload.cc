@@ -59,7 +59,7 @@ class ReplicaUpload final : private RangeChooser {
 
  private:
   // An upload may take hours, in which a new leader sends this version and later ones, and rechecks the key. This copy
-  // would then become current, and a pull would take it for a rollback.
+  // would then become current at the remote. The check only makes that rare, so a pull does not rely on it.
   Task<Result<void>> require_mark() {
     const Core& core = context_.core;
     CO_TRY(const auto stored, co_await core.client.kv_get(mark_.group, mark_.key, core.background_call()));

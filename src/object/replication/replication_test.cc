@@ -264,6 +264,7 @@ TEST_F(ReplicationTest, AttributesThatNoHeaderCarriesSurviveTheirDeletion) {
   EXPECT_FALSE(far.find("k")->headers.contains("x-amz-meta-name"));
   const std::string details = far.keys().front();
   far.lose(details);
+  EXPECT_TRUE(pull("d").first_failure.contains(details));
   ASSERT_TRUE(ask(&Replication::resync, "b"));
   drain();
   ASSERT_TRUE(far.put(details, "other", {}, server.now_unix_s()));
@@ -382,6 +383,22 @@ TEST_F(ReplicationTest, ARequestThatLandsLateIsCorrected) {
   loop.run_for(seconds(35));
   EXPECT_EQ(arrived("k"), (Lines{"1", "2", "1", "2"}));
   EXPECT_EQ(pull("c").versions, 2U);
+}
+
+TEST_F(ReplicationTest, APullKeepsTheSourcesOrderAndReportsALateUpload) {
+  replicate();
+  const VersionId old = write("k", "1");
+  write("k", "2");
+  drain();
+  const remote::FakeVersion first = far.objects.at("k").front();
+  edit({"k", old}, [](Attributes& attributes) { attributes.tags["t"] = "new"; });
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(far.put("k", first.body, {.headers = first.headers}, server.now_unix_s()));
+  const PullProgress progress = pull("c");
+  EXPECT_EQ(progress.ambiguous, 1U);
+  EXPECT_EQ(progress.first_ambiguous, "k");
+  EXPECT_EQ(contents("c"), contents("b"));
 }
 
 TEST_F(ReplicationTest, OnlyWhatTheRemoteLacksIsSentAgain) {
@@ -535,38 +552,6 @@ TEST_F(ReplicationTest, AReplicasDateNeitherPinsItNorExpiresOlderVersions) {
     EXPECT_EQ(versions().size(), left);
     world.wall.offset = kTestDay * 13;
   }
-}
-
-TEST(ReplicationPlan, OtherDataDoesNotDisplaceAVersion) {
-  std::vector<RemoteVersion> listed(2);
-  listed[0].origin = ImportedVersion{.sequence = 10, .edits = 1, .etag = "other"};
-  listed[1].origin = ImportedVersion{.sequence = 10, .etag = "first"};
-  const auto plan = plan_imports(listed);
-  ASSERT_EQ(plan.size(), 2U);
-  EXPECT_EQ(plan[1].version.sequence, 10U);
-  EXPECT_EQ(plan[1].entry, &listed[1].entry);
-}
-
-TEST(ReplicationPlan, MarkersGetTheirPlaceFromTheOrderOfArrival) {
-  using Sequences = std::vector<uint64_t>;
-  // 0 stands for a delete marker.
-  const auto plan = [](const Sequences& arrivals) {
-    std::vector<RemoteVersion> listed;
-    for (const uint64_t sequence : arrivals) {
-      listed.insert(listed.begin(), RemoteVersion{.entry = {.is_delete_marker = sequence == 0}});
-      if (sequence != 0) listed.front().origin = ImportedVersion{.sequence = sequence};
-    }
-    Sequences history;
-    for (const PlannedImport& each : plan_imports(listed)) history.push_back(each.version.sequence);
-    return history;
-  };
-  EXPECT_EQ(plan({10, 0, 20}), (Sequences{20, 11, 10}));
-  EXPECT_EQ(plan({20, 10, 0}), (Sequences{21, 20, 10}));
-  EXPECT_EQ(plan({10, 0, 20, 0, 20}), (Sequences{20, 11, 10}));
-  EXPECT_EQ(plan({10, 0, 10, 0}), (Sequences{11, 10}));
-  // A rollback by CopyObject, and a delete after it.
-  EXPECT_EQ(plan({10, 20, 10}), (Sequences{21, 20, 10}));
-  EXPECT_EQ(plan({10, 20, 10, 0}), (Sequences{22, 20, 10}));
 }
 
 }  // namespace

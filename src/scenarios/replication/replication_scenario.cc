@@ -40,6 +40,7 @@ class ReplicationScenario {
   void calm();
   void lose_replica();
   void forge_replicas();
+  void land_stale_uploads();
   void reach(Goal goal, std::string_view what);
   object::CallContext within() const { return {.deadline = world_.sim.now() + seconds(20)}; }
 
@@ -171,6 +172,18 @@ void ReplicationScenario::forge_replicas() {
     const auto forged = bucket.put(key, std::string(real.body.size(), '!'),
                                    {.headers = real.headers, .tags = real.tags}, server_.now_unix_s());
     ASSERT(forged.has_value());
+  }
+}
+
+// Each key's first upload lands again, after the last recheck.
+void ReplicationScenario::land_stale_uploads() {
+  remote::FakeBucket& bucket = server_.bucket(kRemote);
+  for (const std::string& key : bucket.keys("k")) {
+    const remote::FakeVersion old =
+        *std::ranges::find(bucket.objects.at(key), false, &remote::FakeVersion::is_delete_marker);
+    const auto landed =
+        bucket.put(key, old.body, {.headers = old.headers, .tags = {{"outdated", "yes"}}}, server_.now_unix_s());
+    ASSERT(landed.has_value());
   }
 }
 
@@ -306,6 +319,7 @@ RunOutcome ReplicationScenario::run() {
   // Rarely, because the audit is 90 seconds away.
   if (world_.input.seed % 128 == 102) lose_replica();
   if (world_.input.seed % 4 == 1) forge_replicas();
+  if (world_.input.seed % 4 == 3) land_stale_uploads();
   reach(&ReplicationScenario::start_pull, "the pull can't be started");
   if (world_.check.ok() && world_.rng.chance(1, 2)) {
     storm(1, false);

@@ -17,10 +17,15 @@ json bucket_replication_json(const object::ReplicationStatus& status) {
     failures.push_back({{"key", failure.key}, {"error", failure.error}});
   json pull;
   if (const auto& progress = status.pull) {
-    pull = {
-        {"remote", progress->remote},    {"versions", progress->versions},           {"bytes", progress->bytes},
-        {"failed", progress->failed},    {"first_failure", progress->first_failure}, {"finished", progress->finished},
-        {"obstacle", progress->obstacle}};
+    pull = {{"remote", progress->remote},
+            {"versions", progress->versions},
+            {"bytes", progress->bytes},
+            {"failed", progress->failed},
+            {"first_failure", progress->first_failure},
+            {"finished", progress->finished},
+            {"obstacle", progress->obstacle},
+            {"ambiguous", progress->ambiguous},
+            {"first_ambiguous", progress->first_ambiguous}};
   }
   return {{"bucket", status.bucket},
           {"configured", status.configured},

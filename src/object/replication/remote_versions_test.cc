@@ -1,0 +1,60 @@
+#include "object/replication/remote_versions.h"
+
+#include <gtest/gtest.h>
+
+namespace cairn::object {
+namespace {
+
+TEST(ReplicationPlan, OtherDataDoesNotDisplaceAVersion) {
+  std::vector<RemoteVersion> listed(2);
+  listed[0].origin = ImportedVersion{.sequence = 10, .edits = 1, .etag = "other"};
+  listed[1].origin = ImportedVersion{.sequence = 10, .etag = "first"};
+  const auto plan = plan_imports(listed);
+  ASSERT_EQ(plan.size(), 2U);
+  EXPECT_EQ(plan[1].version.sequence, 10U);
+  EXPECT_EQ(plan[1].entry, &listed[1].entry);
+}
+
+TEST(ReplicationPlan, AnEditDoesNotReplaceTheData) {
+  std::vector<RemoteVersion> listed(2);
+  listed[0].origin = ImportedVersion{.sequence = 10, .edits = 1};
+  listed[0].entry.etag = "other";
+  listed[1].origin = ImportedVersion{.sequence = 10};
+  const auto plan = plan_imports(listed);
+  ASSERT_EQ(plan.size(), 1U);
+  EXPECT_EQ(plan[0].entry, &listed[0].entry);
+  EXPECT_EQ(&plan[0].data(), &listed[1].entry);
+}
+
+TEST(ReplicationPlan, VersionsKeepTheSourcesOrderAndMarkersThatOfTheirArrival) {
+  const struct {
+    std::vector<uint64_t> arrivals;  // 0 stands for a delete marker
+    std::vector<uint64_t> history;
+    bool ambiguous;
+  } cases[] = {
+      {{10, 0, 20}, {20, 11, 10}, false},
+      {{20, 10, 0}, {21, 20, 10}, false},
+      {{10, 0, 20, 0, 20}, {20, 11, 10}, true},
+      {{10, 0, 10, 0}, {11, 10}, false},
+      {{10, 0, 10}, {10}, true},
+      {{10, 20, 10}, {20, 10}, true},
+      {{10, 20, 10, 20}, {20, 10}, false},
+      {{10, 20, 10, 0}, {21, 20, 10}, false},
+      {{10, 20, 0, 10}, {21, 20, 10}, true},
+  };
+  for (const auto& each : cases) {
+    SCOPED_TRACE(::testing::PrintToString(each.arrivals));
+    std::vector<RemoteVersion> listed;
+    for (const uint64_t sequence : each.arrivals) {
+      listed.insert(listed.begin(), RemoteVersion{.entry = {.is_delete_marker = sequence == 0}});
+      if (sequence != 0) listed.front().origin = ImportedVersion{.sequence = sequence};
+    }
+    const auto plan = plan_imports(listed);
+    ASSERT_EQ(plan.size(), each.history.size());
+    for (size_t i = 0; i < plan.size(); ++i) EXPECT_EQ(plan[i].version.sequence, each.history[i]);
+    EXPECT_EQ(plan.front().ambiguous, each.ambiguous);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::object
