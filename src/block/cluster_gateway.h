@@ -63,7 +63,7 @@ class ClusterGateway final : private VolumeHosts {
   // these volumes as a single node until now, and keeps its hosts.
   Task<void> start(Gateway own, Hosts hosts);
   // The process is about to stop: commands of hosts no longer wait for a cluster that is unavailable.
-  void hurry() { hurried_ = true; }
+  void hurry();
   Task<void> close();
 
   // Why hosts can't use this gateway now, with the cure.

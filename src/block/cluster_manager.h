@@ -47,6 +47,9 @@ class ClusterManager {
   void register_with(srpc::Server& server);
   // `volumes` is idle (VolumeManager::end_term), and outlives this.
   void start(VolumeManager& volumes);
+  // The process is about to stop, and first waits for its catalog changes. These wait for a silent gateway until it is
+  // fenced or the term ends, so from now on a manager that cannot fence resigns.
+  void prepare_stop() { stopping_ = true; }
   // Before the node's gateway leaves: the cleaner works under its lease.
   void stop_cleaning();
   Task<void> close();
@@ -134,6 +137,7 @@ class ClusterManager {
   std::optional<View> view_;
   Event* elected_ = nullptr;
   std::shared_ptr<Term> term_;  // calls in flight keep theirs
+  bool stopping_ = false;
   Event wake_;
   Event term_ended_;  // pulsed
   Scope scope_;

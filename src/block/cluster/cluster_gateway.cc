@@ -95,6 +95,11 @@ Task<void> ClusterGateway::start(Gateway own, Hosts hosts) {
   scope_.spawn(&ClusterGateway::follow_managers, this);
 }
 
+void ClusterGateway::hurry() {
+  hurried_ = true;
+  if (context_.manager != nullptr) context_.manager->prepare_stop();
+}
+
 Task<void> ClusterGateway::close() {
   if (context_.manager != nullptr) context_.manager->stop_cleaning();
   ending_ = closing_ = true;

@@ -136,6 +136,7 @@ Task<bool> ClusterManager::hold_term(ManagerRecord record) {
       // The gateways may be well, and unable to call this node.
       if (!may_yield || !context_.is_suspect()) count_silence(*term);
     }
+    if (stopping_ && (loop.now() - renewed_at > kManagerLease || context_.is_suspect())) break;
   }
   // In this order and without a wait: a pause that an ended member cuts short must find the manager resigned.
   term->scope.cancel();

@@ -106,6 +106,7 @@ void BackupScenario::strike_node(Duration length) {
     case 5:
       return volumes.stop(victim, Ending::power_loss);
     case 6:
+      if (rng_.chance(1, 2)) cluster_.isolate(node->machine);
       return volumes.stop(victim, Ending::stop);
     default:
       volumes.stop_all(Ending::power_loss);

@@ -34,6 +34,10 @@ class VolumeFailover : public ::testing::Test {
     }
     ASSERT_TRUE(world.wait_until_served(seconds(60)));
   }
+  static Task<void> create_at(VolumeNode* manager, bool* ended) {
+    (void)co_await manager->manager().create({.name = "w", .bytes = engine::kChunkBytes}, {});
+    *ended = true;
+  }
   // As a separate gateway would, on the client of a node.
   Result<uint16_t> take_number(uint8_t gateway) {
     ClusterMachine& machine = *world.cluster.machines.front();
@@ -56,6 +60,22 @@ TEST_F(VolumeFailover, NodesKeepDistinctNumbersAndTheFirstHasNumberOne) {
   ASSERT_TRUE(world.wait_until_served(seconds(60)));
   start_all();
   EXPECT_EQ(before, (std::vector{world.node(0)->number(), world.node(1)->number(), world.node(2)->number()}));
+}
+
+TEST_F(VolumeFailover, AnIsolatedManagerStopsWhileAChangeWaitsForTheGateways) {
+  const uint32_t number = world.manager().value();
+  VolumeNode* const node = world.node(number);
+  bool ended = false;
+  node->receive([&] { return create_at(node, &ended); });
+  world.cluster.sim.run_until([&] { return node->manager().catalog().volumes.contains("w"); }, seconds(10));
+  world.cluster.isolate(*world.cluster.machines[number]);
+  world.cluster.sim.run_for(seconds(1));
+  EXPECT_FALSE(ended);
+  world.stop(number, End::stop);
+  EXPECT_TRUE(ended);
+  world.heal();
+  start_all();
+  EXPECT_TRUE(world.call(number, VolumeWorld::write("w", 0, 7)));
 }
 
 TEST_F(VolumeFailover, VolatileRegistrationSurvivesRollingRestartsButNotALossOfAllNodes) {
