@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "admin/backup_listing.h"
-#include "admin/requests/input.h"
 #include "admin/routes/backups/members.h"
 
 namespace cairn::admin {
@@ -37,31 +36,43 @@ class ProtectionTally {
     if (state == "damaged") ++damaged_;
     // Every job also saves the configuration, whose fresh copy would hide the age of the data's.
     if (kind != "configuration") count_data(state, copy.snapshot_unix_ns);
-    if (summary_only_) return;
-    sources_.push_back({{"kind", kind},
-                        {"name", copy.source.name},
-                        {"state", state},
-                        {"remote", nullable_text(copy.remote)},
-                        {"schedules", copy.schedules},
-                        {"backup", nullable_text(copy.backup)},
-                        {"copy_unix_ns", nullable_time(copy.snapshot_unix_ns)},
-                        {"verified_unix_ns", nullable_time(copy.verified_unix_ns)},
-                        {"last_error", nullable_text(copy.last_error)}});
+    if (!summary_only_) rows_.push_back({copy.source.name + '\0' + std::string(kind), kind, state, copy});
   }
 
-  json report() && {
-    json report;
+  json report(Page page) && {
+    page.order(rows_, &Row::position);
+    json sources = json::array();
+    for (const auto& [position, kind, state, copy] : rows_) {
+      if (!page.take(copy.source.name, position)) continue;
+      sources.push_back({{"kind", kind},
+                         {"name", copy.source.name},
+                         {"state", state},
+                         {"remote", nullable_text(copy.remote)},
+                         {"schedules", copy.schedules},
+                         {"backup", nullable_text(copy.backup)},
+                         {"copy_unix_ns", nullable_time(copy.snapshot_unix_ns)},
+                         {"verified_unix_ns", nullable_time(copy.verified_unix_ns)},
+                         {"last_error", nullable_text(copy.last_error)}});
+    }
+    json report = page.answer("sources", std::move(sources));
     report["summary"] = {{"total", total_},
                          {"unprotected", unprotected_},
                          {"overdue", overdue_},
                          {"damaged", damaged_},
                          {"newest_copy_unix_ns", nullable_time(newest_unix_ns_)},
                          {"oldest_copy_unix_ns", nullable_time(oldest_unix_ns_)}};
-    if (!summary_only_) report["sources"] = std::move(sources_);
+    if (summary_only_) report.erase("sources");
     return report;
   }
 
  private:
+  struct Row {
+    std::string position;  // sources of different kinds may share a name
+    std::string_view kind;
+    std::string_view state;
+    backup::Protection copy;
+  };
+
   void count_data(std::string_view state, int64_t copy_unix_ns) {
     ++total_;
     if (state == "none" || state == "partial") ++unprotected_;
@@ -71,7 +82,7 @@ class ProtectionTally {
   }
 
   bool summary_only_;
-  json sources_ = json::array();
+  std::vector<Row> rows_;
   uint64_t total_ = 0;
   uint64_t unprotected_ = 0;
   uint64_t overdue_ = 0;
@@ -83,7 +94,7 @@ class ProtectionTally {
 }  // namespace
 
 json protection_report(std::span<const backup::Protection> sources, std::span<const object::ReplicationStatus> buckets,
-                       int64_t now_unix_ns, bool summary_only) {
+                       int64_t now_unix_ns, bool summary_only, Page page) {
   ProtectionTally tally(summary_only);
   for (const backup::Protection& source : sources)
     tally.add(source_kind_name(source.source.kind), protection_state(source), source);
@@ -94,22 +105,23 @@ json protection_report(std::span<const backup::Protection> sources, std::span<co
       copy.snapshot_unix_ns = bucket.oldest_pending_unix_ns != 0 ? bucket.oldest_pending_unix_ns : now_unix_ns;
     tally.add("bucket", protection_state(bucket, now_unix_ns), copy);
   }
-  return std::move(tally).report();
+  return std::move(tally).report(std::move(page));
 }
 
 std::vector<Route> ProtectionRoutes::routes() {
-  return {{"GET", "/v1/protection", kViewers, handler(&ProtectionRoutes::get_protection), Input::none, Trait::volumes}};
+  return {{"GET", "/v1/protection", kViewers, handler(&ProtectionRoutes::get_protection), Input::page, Trait::volumes}};
 }
 
 JsonTask ProtectionRoutes::get_protection(const Call& call) {
-  CO_TRY(const bool summary_only, flag_parameter(call.request, "summary"));
+  CO_TRY(Page page, Page::parse(call.request, {"summary"}, Page::OtherQuery::check));
+  CO_TRY(const bool summary_only, page.flag("summary"));
   CO_TRY(require_backups(backups_));
   CO_TRY(const auto sources, co_await backups_->protection(call.client_context()));
   std::vector<object::ReplicationStatus> buckets;
   if (object::Replication* const replication = objects_.replication()) {
     CO_TRY(buckets, co_await replication->statuses(call.within(kRemoteCallTimeout)));
   }
-  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only);
+  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only, std::move(page));
 }
 
 }  // namespace cairn::admin

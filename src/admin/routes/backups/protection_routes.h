@@ -4,6 +4,7 @@
 #include <span>
 #include <vector>
 
+#include "admin/requests/page.h"
 #include "admin/routing/route.h"
 #include "backup/backup_manager.h"
 #include "object/replication.h"
@@ -12,7 +13,7 @@ namespace cairn::admin {
 
 nlohmann::json protection_report(std::span<const backup::Protection> sources,
                                  std::span<const object::ReplicationStatus> buckets, int64_t now_unix_ns,
-                                 bool summary_only);
+                                 bool summary_only, Page page = {});
 
 class ProtectionRoutes final : public RouteGroup {
  public:

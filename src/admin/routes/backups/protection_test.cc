@@ -30,6 +30,22 @@ TEST(ProtectionReport, DoesNotLetTheConfigurationHideTheAgeOfData) {
       "newest_copy_unix_ns": 30, "oldest_copy_unix_ns": 10}})"));
 }
 
+TEST(ProtectionReport, PagesKeepNamesakesApartAndSummarizeEverything) {
+  const std::vector<backup::Protection> sources = {{.source = {.name = "b"}, .backup = "x", .damaged = true},
+                                                   {.source = {.name = "a"}, .backup = "y"}};
+  const std::vector<object::ReplicationStatus> buckets = {{.bucket = "a"}};
+  nlohmann::json cursor = "";
+  for (const char* state : {"none ", "ok ", "damaged "}) {
+    Request request;
+    request.query = "limit=1&cursor=" + cursor.get<std::string>();
+    const auto report = protection_report(sources, buckets, kProtectionNowUnixNs, false, Page::parse(request).value());
+    EXPECT_EQ(protection_states(report), state);
+    EXPECT_EQ(report.at("summary").at("total"), 3);
+    cursor = report.at("next_cursor");
+  }
+  EXPECT_TRUE(cursor.is_null());
+}
+
 TEST(ProtectionReport, CallsOnlyACompleteAndCurrentReplicaOk) {
   const std::vector<object::ReplicationStatus> buckets = {
       {.last_error = "unreadable"},
