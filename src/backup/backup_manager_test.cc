@@ -2,109 +2,13 @@
 
 #include <gtest/gtest.h>
 
-#include <array>
-
 #include "backup/jobs/fenced_store.h"
 #include "backup/jobs/job_run.h"
 #include "backup/repository/layout.h"
-#include "backup/testing/text_driver.h"
-#include "client/testing/memory_client.h"
-#include "control/pools.h"
-#include "mem/arena.h"
-#include "remote/registry.h"
-#include "remote/testing/fake_server.h"
-#include "replica/testing/test_loop.h"
+#include "backup/testing/manager_fixture.h"
 
 namespace cairn::backup {
 namespace {
-
-// Two managers on one system group. The calendar starts 1 s into a slot of 100 s.
-class BackupManagerTest : public ::testing::Test {
- protected:
-  using Fault = client::MemoryClient::Fault;
-  using Operation = client::MemoryClient::Operation;
-
-  void SetUp() override {
-    control::ClusterMap map = client_.map();
-    control::upgrade_format(map);
-    client_.set_map(map);
-    set_format(control::kScaleFormat);
-    server_.options().epoch_unix_s = 1'780'000'000;
-    server_.create_bucket("far");
-    remote::Registry remotes(client_);
-    const remote::Remote far{Id128{{9}}, remote::FakeServer::settings("far"), std::string(64, 'a')};
-    ASSERT_TRUE(loop_.run([&] { return remotes.create(far, {}); }));
-    volumes_.add("db", "one");
-    configuration_.items["configuration"].text = "users";
-    for (size_t i = 0; i < managers_.size(); ++i) {
-      managers_[i] = BackupManager::create({environment_, client_, factory_, [this, i] { return leader_ == i; }});
-      managers_[i]->start({{SourceKind::volume, &volumes_}}, nullptr);
-    }
-    repository_ = loop_.run([&] { return manager().open_repository("far", {.create = true}); }).value();
-  }
-  void TearDown() override {
-    for (const auto& one : managers_) loop_.run([&] { return one->stop(); });
-  }
-
-  void set_format(uint32_t format) {
-    control::ClusterMap map = client_.map();
-    map.format = format;
-    client_.set_map(map);
-  }
-  BackupManager& manager() { return *managers_[leader_]; }
-  template <typename T, typename... Parameters, typename... Arguments>
-  T call(Task<T> (BackupManager::*method)(Parameters...), Arguments... arguments) {
-    return loop_.run(method, &manager(), arguments..., client::CallContext());
-  }
-  template <typename Request>
-  Id128 submit(Request request) {
-    return call(&BackupManager::submit, JobRequest{.remote = "far", .what = request}).value().id;
-  }
-  Job wait(Id128 id) {
-    for (int i = 0; i < 1000; ++i) {
-      loop_.run_for(milliseconds(200));
-      if (auto job = call(&BackupManager::job, id); job && job->state >= JobState::standby) return *job;
-    }
-    ADD_FAILURE() << "the job does not end";
-    return {};
-  }
-  std::string back_up() {
-    const Job job = wait(submit(BackupRequest{.selection = {.volumes = {"db"}}}));
-    EXPECT_EQ(job.state, JobState::done) << job.error_message;
-    return job.items.at(0).backup;
-  }
-  static Schedule schedule(const std::string& remote) {
-    return {.name = "s", .selection = {.all = true}, .interval_seconds = 100, .keep = {2, 0, 0, 0}, .remote = remote};
-  }
-  size_t count_backups(const std::string& of) {
-    return loop_.run([&] { return repository_->list(of.substr(0, 16), 0); }).value().backups.size();
-  }
-  Protection protection() { return call(&BackupManager::protection).value().at(0); }
-  std::string alarms() {
-    (void)protection();
-    std::string codes;
-    for (const Alarm& alarm : manager().alarms()) codes += (codes.empty() ? "" : " ") + alarm.code;
-    return codes;
-  }
-  TextDriver::Item& db() { return volumes_.items.at("db"); }
-
-  replica::TestLoop loop_;
-  replica::TestWallClock wall_{loop_};
-  Registry metrics_;
-  mem::Arena arena_ = *mem::Arena::create(4 * kMiB);
-  mem::Pool pool_{loop_, metrics_, arena_.memory(), kMiB};
-  client::MemoryClient client_{loop_, pool_};
-  remote::FakeServer server_{loop_};
-  remote::FakeFactory factory_{server_, loop_};
-  InlineExecutor executor_{loop_};
-  Environment environment_{
-      loop_, wall_, loop_.rng(), executor_, {.pack_bytes = 128 * kKiB, .prune_grace = seconds(600)}};
-  TextDriver volumes_{loop_, wall_};
-  TextDriver configuration_{loop_, wall_};
-  size_t leader_ = 0;
-  std::array<std::unique_ptr<BackupManager>, 2> managers_;
-  std::unique_ptr<Repository> repository_;
-};
 
 TEST_F(BackupManagerTest, StoresNothingForRefusedRequests) {
   const auto before = client_.contents(client_.system_group());
@@ -203,6 +107,40 @@ TEST_F(BackupManagerTest, ARetryAfterALossAndAManualBackupKeepsTheIntactBackup) 
   EXPECT_EQ(db().held, held);
 }
 
+TEST_F(BackupManagerTest, ARetryUploadsNoSnapshotFromBeforeALoss) {
+  server_.options().reachable = false;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(200));
+  client_.recover(client_.system_group(), client_.contents(client_.system_group()));
+  db().snapshots.at(0).last_loss = client_.epoch();
+  server_.options().reachable = true;
+  leader_ = 1;
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(alarms(), "backup_failed no_offsite_copy");
+  EXPECT_TRUE(protection().last_error.contains("lost data since snapshot"));
+  EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, AGroupThatLacksARemovedSnapshotDisplacesNothing) {
+  volumes_.add("wal", "log");
+  Schedule grouped = schedule("far");
+  grouped.interval_seconds = 100'000;
+  grouped.group = grouped.paused = true;
+  grouped.keep.last = 1;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, grouped));
+  const Job complete = wait(call(&BackupManager::run_schedule, "s")->id);
+  server_.options().reachable = grouped.paused = false;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, grouped));
+  loop_.run_for(seconds(200));
+  volumes_.items.at("wal").snapshots.pop_back();
+  server_.options().reachable = true;
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(count_backups(complete.items.at(0).backup), 2u);
+}
+
 TEST_F(BackupManagerTest, RetentionKeepsTheLastCompleteGroup) {
   volumes_.add("wal", "log");
   Schedule grouped = schedule("far");
@@ -283,6 +221,9 @@ TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   loop_.run_for(seconds(310));
   EXPECT_EQ(alarms(), "backup_overdue");
   EXPECT_TRUE(protection().overdue);
+  ++paused.keep.last;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
+  EXPECT_EQ(alarms(), "backup_overdue");
 }
 
 TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {
@@ -458,6 +399,30 @@ TEST_F(BackupManagerTest, AnEmptiedBucketIsNoticedByAJobOrAfterAChangeOfTheRemot
     }
     EXPECT_EQ(alarms(), "backup_damaged");
   }
+}
+
+TEST_F(BackupManagerTest, ABackupFailsWhileAnObjectHidesTheChains) {
+  remote::FakeBucket& bucket = server_.bucket("far");
+  bucket.objects_hide_folders = true;
+  ASSERT_TRUE(bucket.put("cairn-backup/chains", "stray", {}, server_.now_unix_s()));
+  EXPECT_EQ(wait(submit(BackupRequest{.selection = {.all = true}})).error, Errc::corrupt);
+  EXPECT_EQ(alarms(), "backup_damaged");
+  bucket.lose("cairn-backup/chains");
+  back_up();
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, AnArchivedManifestHidesNoLossInAnotherChain) {
+  volumes_.add("web", "pages");
+  db().id = Id128{{1}};  // the chains are checked in the order of these
+  volumes_.items.at("web").id = Id128{{2}};
+  const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
+  const auto manifest = [&](size_t i) { return repo::BackupId::parse(job.items.at(i).backup)->manifest_name(); };
+  server_.bucket("far").find(manifest(0))->archived = true;
+  server_.bucket("far").lose(manifest(1));
+  leader_ = 1;
+  loop_.run_for(seconds(15));
+  EXPECT_TRUE(call(&BackupManager::protection)->at(1).damaged);
 }
 
 TEST_F(BackupManagerTest, ALostManifestIsNoticed) {

@@ -31,6 +31,7 @@ struct Snapshot {
   std::string identity{};
   int64_t created_unix_ns = 0;
   ResourceLabels labels{};
+  uint64_t last_loss = 0;  // the map epoch of its pool's last data loss; not stored in backups
 };
 
 // One complete backup, as its manifest describes it.

@@ -109,7 +109,7 @@ Task<Result<std::vector<Snapshot>>> FileDriver::snapshots(Source source, CancelT
     const SnapshotIdentity identity{one.number, one.created_unix_ns, loss};
     std::erase_if(labels[one.number],
                   [](const auto& label) { return label.first.starts_with(file::kHoldLabelPrefix); });
-    all.push_back({one.name, encode_value(identity), one.created_unix_ns, std::move(labels[one.number])});
+    all.push_back({one.name, encode_value(identity), one.created_unix_ns, std::move(labels[one.number]), loss});
   }
   co_return all;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backup/jobs/job_run.h"
+#include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
 #include "backup/schedules/snapshot_set.h"
 
@@ -20,6 +21,7 @@ class BackupJob {
   Task<Result<void>> run() {
     job_.items.clear();
     job_.staged = !job_.request.remote.empty();
+    if (!job_.automatic && job_.snapshot_epoch == 0) job_.snapshot_epoch = state_.context.client.epoch();
     CO_TRY(co_await run_.save());
     CO_TRY(co_await prepare_snapshots());
     if (job_.request.remote.empty()) {
@@ -31,6 +33,7 @@ class BackupJob {
       CO_TRY(co_await expire_groups());
       CO_TRY(co_await upload_configuration());
       co_await verify_due_sources();
+      CO_TRY(co_await check_chains_are_listed());
     }
     CO_TRY(snapshots_.status());
     if (!job_.snapshot_error.empty()) co_return Error(Errc::condition_failed, job_.snapshot_error);
@@ -50,11 +53,19 @@ class BackupJob {
     uint32_t group_size = 0;
   };
 
+  int64_t count_grouped_volumes() {
+    return std::ranges::count_if(snapshots_.members(), [this](const Member& member) {
+      return (request_.group || member.group != 0) && member.source.kind == SourceKind::volume;
+    });
+  }
+
   Task<Result<void>> prepare_snapshots() {
     job_.progress.phase = "taking snapshots";
     co_await snapshots_.select(request_.selection);
     if (job_.automatic || !request_.snapshot.empty()) {
+      const auto selected = count_grouped_volumes();
       co_await snapshots_.find(job_.snapshot, job_.schedule);
+      lacks_grouped_volume_ = count_grouped_volumes() < selected;
     } else if (job_.schedule.empty()) {
       co_await snapshots_.take(job_.snapshot, {{SnapshotSet::kManualLabel, job_.request.remote}}, request_.group);
     } else {
@@ -104,8 +115,8 @@ class BackupJob {
 
   // A part of a group must not displace the last complete one.
   Task<Result<void>> expire_groups() {
-    // A volume whose snapshot has failed is not among the members.
-    if (!request_.group && !job_.snapshot_error.empty()) co_return Result<void>();
+    // A volume whose snapshot has failed or was removed is not among the members.
+    if (lacks_grouped_volume_ || (!request_.group && !job_.snapshot_error.empty())) co_return Result<void>();
     const auto group_of = [this](const Member& member) { return request_.group ? size_t{1} : member.group; };
     std::set<size_t> failed;
     for (const Member& member : snapshots_.members()) {
@@ -171,6 +182,15 @@ class BackupJob {
     }
   }
 
+  // Uploads succeed even if a stray object hides the chains, but a new cluster could not find them.
+  Task<Result<void>> check_chains_are_listed() {
+    if (snapshots_.status().code() == Errc::unavailable) co_return Result<void>();
+    const auto chains = co_await repository_->list_chains();
+    if (chains.code() != Errc::corrupt) co_return Result<void>();
+    (void)co_await find_missing_backups(state_, run_.remote, /*packs=*/false, run_.token());
+    co_return chains.error();
+  }
+
   void report(const Member& member, const std::string& backup) {
     job_.items.push_back({.kind = job_item_kind(member.source.kind),
                           .name = member.source.name,
@@ -185,6 +205,7 @@ class BackupJob {
   const BackupRequest request_;
   SnapshotSet snapshots_;
   std::vector<GroupBackup> group_backups_;
+  bool lacks_grouped_volume_ = false;
   std::unique_ptr<Repository> repository_;
 };
 

@@ -105,8 +105,14 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
     Result<void> complete;
     if (chains && std::ranges::binary_search(*chains, id.chain)) {
       // Packs alone keep a chain listed.
-      CO_TRY(const BackupListing listing, co_await (*repository)->list(id.chain, 1));
-      if (!listing.backups.empty() && listing.backups.back().sequence >= id.sequence) {
+      const auto listing = co_await (*repository)->list(id.chain, 1);
+      // A manifest that is archived, or whose KMS key is disabled, must not end the checks of the other chains.
+      if (listing.code() == Errc::permission_denied || listing.code() == Errc::invalid_argument) {
+        status = listing.error();
+        continue;
+      }
+      if (!listing) co_return listing.error();
+      if (!listing->backups.empty() && listing->backups.back().sequence >= id.sequence) {
         if (packs) complete = co_await (*repository)->check_packs_of(backup);
         if (complete) continue;
         if (complete.code() != Errc::corrupt && complete.code() != Errc::not_found) {

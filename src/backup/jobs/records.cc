@@ -85,12 +85,12 @@ class ManagerRecordFields {
   }
   void one(ScheduleRecord& r) {
     all(r.schedule, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns, r.retries,
-        r.snapshot_error, r.backup_error);
+        r.snapshot_error, r.backup_error, r.slot_epoch);
   }
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);
-    all(r.snapshot, r.snapshot_error, r.configuration_backup);
+    all(r.snapshot, r.snapshot_error, r.configuration_backup, r.snapshot_epoch);
     all(r.source, r.cluster, r.applied, r.applying, r.applied_snapshot_unix_ns, r.applied_completed_unix_ns,
         r.replace_all, r.promoting, r.publishing, r.removing);
   }

@@ -22,6 +22,7 @@ struct ScheduleRecord {
   uint32_t retries = 0;  // of the last slot
   std::string snapshot_error{};
   std::string backup_error{};
+  uint64_t slot_epoch = 0;  // of the cluster map, at the first attempt of the last slot
 };
 
 struct JobRecord : Job {
@@ -46,6 +47,7 @@ struct JobRecord : Job {
   std::string snapshot{};
   std::string snapshot_error{};  // of the slot that queued the job
   std::string configuration_backup{};
+  uint64_t snapshot_epoch = 0;  // of the cluster map, before the snapshots were taken
 
   // Of a restore.
   Source source{};

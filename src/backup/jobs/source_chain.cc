@@ -157,6 +157,13 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
 }
 
 Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
+  // Once a loss is accepted, the backup would hold zeroes under a date before the loss, and displace intact ones.
+  if (!info.schedule.empty() && info.snapshot.last_loss > run_.job.snapshot_epoch) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("its pool may have lost data since snapshot {}; restore what you need, then take a "
+                                "new snapshot: cairn schedule run {}",
+                                info.snapshot.name, info.schedule));
+  }
   CO_TRY(Driver* const driver, state_.driver(info.source.kind));
   if (copy_.distrust_pending) {
     const uint64_t last = std::max(chain_->head() ? chain_->head()->sequence : 0, copy_.sequence_of(copy_.backup));

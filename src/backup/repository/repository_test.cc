@@ -154,6 +154,18 @@ TEST_F(BackupRepository, ReadersLookBehindOverwritesAndDeleteMarkers) {
   EXPECT_TRUE(restores(info));
 }
 
+TEST_F(BackupRepository, ReadersPassOverAnArchivedVersionAndDoNotCallItCorrupt) {
+  bucket_.enable_lock(10);
+  restart();
+  const BackupInfo info = back_up(random_content(1));
+  const std::string name = BackupId::parse(info.id)->manifest_name();
+  ASSERT_TRUE(bucket_.put(name, "overwritten", {}, server_.now_unix_s()));
+  bucket_.find(name)->archived = true;
+  EXPECT_TRUE(restores(info));
+  bucket_.objects.at(name).front().archived = true;
+  EXPECT_EQ(code_of([&] { return repository_->open_backup(info.id); }), Errc::permission_denied);
+}
+
 TEST_F(BackupRepository, APastViewIgnoresLaterRemovalsAndBackups) {
   bucket_.versioning = remote::Versioning::enabled;
   restart();

@@ -67,7 +67,8 @@ Task<Result<void>> Scheduler::update(Schedule schedule) {
   for (const std::string& name : old.selection.file_systems) std::erase(added.file_systems, name);
   CO_TRY(co_await check(schedule, added));
 
-  if (old.paused || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
+  const bool resumes = old.paused && !schedule.paused;
+  if (resumes || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
   if (old.remote != schedule.remote) {
     record->backup_error.clear();
     record->last_success_unix_ns = 0;
@@ -139,18 +140,21 @@ Task<void> Scheduler::run(Schedule schedule, int64_t slot_unix_ns) {
 Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_unix_ns) {
   CO_TRY(co_await state_.store.confirm());
   const std::string name = scheduled_snapshot_name(schedule.name, slot_unix_ns);
+  CO_TRY(ScheduleRecord * record, find(schedule.name));
+  const uint64_t epoch = record->last_slot_unix_ns == slot_unix_ns ? record->slot_epoch : state_.context.client.epoch();
   SnapshotSet snapshots(state_, state_.store.token());
   co_await snapshots.select(schedule.selection);
   co_await snapshots.take(name, {{SnapshotSet::kScheduleLabel, schedule.name}}, schedule.group);
   if (!state_.still_leads()) co_return FencedStore::not_leading();
   Result<void> status = snapshots.status();
 
-  CO_TRY(ScheduleRecord * record, find(schedule.name));
+  CO_TRY(record, find(schedule.name));
   if (record->schedule.remote != schedule.remote) co_return Error(Errc::cancelled);
   if (!schedule.remote.empty()) {
     JobRecord job = job_of_schedule(schedule);
     job.automatic = true;
     job.snapshot = name;
+    job.snapshot_epoch = epoch;
     if (!status) job.snapshot_error = job_error_text(status.error());
     CO_TRY(co_await queue_.add_scheduled(std::move(job)));
   }
@@ -160,6 +164,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
   CO_TRY(record, find(schedule.name));
   record->retries = record->last_slot_unix_ns == slot_unix_ns ? record->retries + 1 : 0;
   record->last_slot_unix_ns = slot_unix_ns;
+  record->slot_epoch = epoch;
   record->last_run_unix_ns = state_.now_unix_ns();
   record->snapshot_error = status ? "" : job_error_text(status.error());
   if (status && record->schedule.remote.empty()) record->last_success_unix_ns = record->last_run_unix_ns;

@@ -135,7 +135,7 @@ class VolumeDriver final : public Driver {
     std::vector<Snapshot> found;
     for (const block::SnapshotRecord* record : manager_.catalog().snapshots_of(source.id)) {
       const VolumeSnapshotIdentity identity{volume->layer.family, record->layer, record->created_unix_ns, last_loss};
-      found.push_back({record->name, identity.encode(), record->created_unix_ns, record->labels});
+      found.push_back({record->name, identity.encode(), record->created_unix_ns, record->labels, last_loss});
       std::erase_if(found.back().labels,
                     [](const auto& label) { return label.first.starts_with(block::kHoldLabelPrefix); });
     }

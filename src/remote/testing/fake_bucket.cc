@@ -131,6 +131,9 @@ ListPage FakeBucket::list(const ListOptions& options, bool versions) const {
   uint64_t after_sequence = parse_decimal(options.cursor.substr(0, space)).value_or(0);
   std::string after = options.cursor.empty() ? options.start_after : options.cursor.substr(space + 1);
   ListPage page;
+  const size_t folder_end = options.prefix.rfind('/');
+  if (objects_hide_folders && folder_end != std::string::npos && objects.contains(options.prefix.substr(0, folder_end)))
+    return page;
   for (auto it = objects.lower_bound(std::max(options.prefix, after));
        it != objects.end() && it->first.starts_with(options.prefix); ++it) {
     const auto& [key, history] = *it;

@@ -24,6 +24,7 @@ struct FakeVersion {
   bool legal_hold = false;
   uint64_t sequence = 0;        // orders the bucket's versions
   int64_t received_unix_s = 0;  // see ListEntry
+  bool archived = false;        // a GET is denied
 };
 
 struct FakeUpload {
@@ -40,6 +41,7 @@ struct FakeBucket {
   bool honors_conditions = true;  // of writes; false: they are ignored
   bool denies_get_versioning = false;
   bool denies_get_legal_hold = false;
+  bool objects_hide_folders = false;  // as in MinIO: an object "a" empties the listing of "a/"
 
   std::map<std::string, std::vector<FakeVersion>> objects{};  // oldest version first; never empty
   std::map<std::string, FakeUpload> uploads{};                // by id

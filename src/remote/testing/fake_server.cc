@@ -60,6 +60,7 @@ class FakeClient final : public S3Client {
   Task<Result<GetResult>> get(std::string key, GetOptions options, CancelToken cancel) override {
     const auto effect = [=](FakeTarget at) -> Result<GetResult> {
       TRY(const ObjectInfo info, at.info(options));
+      if ((*at.version(options.version_id))->archived) return Error(Errc::permission_denied, "InvalidObjectState");
       if ((options.offset != 0 || options.length != 0) && options.offset >= info.size) {
         return Error(Errc::invalid_argument, "the range starts beyond the object");
       }
