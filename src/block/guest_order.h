@@ -62,6 +62,8 @@ class GuestOrder {
   }
   // One attempt, which also finds out whether this daemon is superseded.
   Task<Result<void>> sync_offer(CancelToken cancel);
+  // A volume on a target goes only to the destination of a migration, since hosts may write behind a saved guest.
+  bool accepts_copy(bool is_destination) const;
   // Another daemon has asked for the offered volume, or has it. All calls fail from then on.
   bool is_superseded() const { return is_superseded_; }
   bool must_redeem(GuestTicket ticket) const {

@@ -102,6 +102,7 @@ class GuestSession {
   Time polls_fast_until_{};
   std::optional<Time> disconnected_at_;
   bool allows_migration_ = true;
+  bool is_incoming_ = false;
   bool may_be_late_ = false;  // The front end may have connected after the offer was opened.
   Scope scope_;
 };

@@ -16,7 +16,7 @@ struct ServeOptions {
   std::string qemu_version;
   bool read_only = false;
   bool incoming = false;
-  bool migratable = false;
+  bool no_migration = false;
   bool no_rdma = false;
   bool tls = false;
 };
@@ -32,7 +32,7 @@ Failure serve_volume(const Session& session, const Locate& locate, ServeOptions 
   if (!options.qemu_version.empty()) words.insert(words.end(), {"--qemu-version", options.qemu_version});
   if (options.read_only) words.emplace_back("--read-only");
   if (options.incoming) words.emplace_back("--incoming");
-  if (options.migratable) words.emplace_back("--migratable");
+  if (options.no_migration) words.emplace_back("--no-migration");
   if (options.no_rdma) words.emplace_back("--no-rdma");
   if (options.tls) words.emplace_back("--tls");
   if (session.json) words.emplace_back("--json");
@@ -62,8 +62,8 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
                    "print the options for this QEMU; default: the installed one")
       ->type_name("X.Y");
   serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
-  serve->add_flag("--migratable", options->migratable,
-                  "let QEMU migrate or save the guest, which must never suspend; implied by --incoming");
+  serve->add_flag("--no-migration", options->no_migration,
+                  "make QEMU refuse to migrate or save the guest; for guests that suspend");
   serve->add_flag("--incoming", options->incoming,
                   "wait for a guest that migrates here, while another daemon has the volume");
   serve->add_flag("--no-rdma", options->no_rdma, "use TCP, also if this machine has an RDMA device");

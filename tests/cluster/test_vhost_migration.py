@@ -19,7 +19,7 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def setUp(self):
         self.members = [self.enterContext(Member())]
         self.members[0].answer("volume", "create", "v", "16MiB", "--no-target")
-        self.first, self.source = self.serve("v", "--migratable")
+        self.first, self.source = self.serve("v")
         self.source.write(0, A)
         self.second = self.launch("v", "--incoming").wait_ready()
 
@@ -139,7 +139,7 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         attempts = []  # They wait for their refusals together.
         for how in ("loadvm", "while-disconnected", "interrupted-start", "new-process"):
             self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
-            daemon, guest = self.serve(how, "--migratable")
+            daemon, guest = self.serve(how)
             for data in (B, A):
                 guest.write(0, data)
             guest.stop()
@@ -172,7 +172,7 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         attempts = []  # They wait for their refusals together.
         for how in ("replaced", "saved-without-daemon", "restart-in-reset", "interrupted-start"):
             self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
-            daemon, guest = self.serve(how, "--migratable")
+            daemon, guest = self.serve(how)
             guest.write(0, A)
             if how == "replaced":
                 guest.disconnect()
@@ -233,6 +233,18 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         woken = self.attach(self.second)  # It was saved while suspended, so its rings are fresh.
         self.assertEqual(woken.status(WRITE, 0, B), IO_ERROR)
         self.assertEqual(self.copy_of(self.source, self.first).connect(plugs_in=True).read(0, PAGE), A)
+
+    def test_a_guest_that_was_saved_on_a_target_needs_an_incoming_daemon(self):
+        self.members[0].answer("volume", "create", "w", "1MiB")
+        daemon, guest = self.serve("w")
+        guest.write(0, A)
+        guest.stop()
+        guest.disconnect()
+        restored = self.copy_of(guest, daemon).connect(plugs_in=True)
+        self.assertEqual(restored.status(WRITE, 0, B), IO_ERROR)
+        restored.disconnect()
+        other = self.launch("w", "--incoming").wait_ready()
+        self.assertEqual(self.copy_of(guest, other).connect(plugs_in=True).read(0, PAGE), A)
 
     def test_a_restarted_daemon_follows_a_rename(self):
         for change in ("rename", "v", "old"), ("create", "v", "16MiB"):

@@ -190,18 +190,13 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         old.clear()
         old.connect(plugs_in=True).write(0, A)
 
-    def test_migration_needs_the_option_and_a_volume_without_a_target(self):
-        daemon, disk = self.serve("v", "--migratable")
-        daemon.wait_for_log("cairn target detach default v")
+    def test_migration_can_be_turned_off(self):
+        _, disk = self.serve("v", "--no-migration")
         self.assertFalse(disk.features & vhost.LOG_ALL)
         disk.write(0, A)
-        self.assert_refused(self.launch("v", "--incoming"), 1, "cairn target detach default v")
-        self.cairn("volume", "create", "w", "1MiB", "--no-target")
-        self.assertFalse(self.serve("w")[1].features & vhost.LOG_ALL)
 
     def test_a_guest_migrates_and_comes_back(self):
-        self.cairn("target", "detach", "default", "v")
-        first, source = self.serve("v", "--migratable")
+        first, source = self.serve("v")
         second = self.launch("v", "--incoming").wait_ready()
         for daemon, data in ((second, A), (first, B)):
             self.assertTrue(source.features & vhost.LOG_ALL)
@@ -217,7 +212,6 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
             source = copy
 
     def test_a_daemon_on_standby_follows_the_size(self):
-        self.cairn("target", "detach", "default", "v")
         daemon = self.launch("v", "--incoming").wait_ready()
         disk = self.attach(daemon, starts=False)  # A QEMU that awaits its guest has not started the disk.
         self.cairn("volume", "resize", "v", "32MiB")

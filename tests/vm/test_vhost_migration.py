@@ -157,8 +157,8 @@ class VhostGuestMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.initramfs = pathlib.Path(self.folder(), "initramfs")
         self.initramfs.write_bytes(make_initramfs())
         self.members = self.enterContext(Cluster(3)).nodes
-        self.members[0].answer("volume", "create", "v", "32MiB", "--no-target")
-        self.daemons = [self.launch("v", *options).wait_ready() for options in (["--migratable"], ["--incoming"])]
+        self.members[0].answer("volume", "create", "v", "32MiB")
+        self.daemons = [self.launch("v", *options).wait_ready() for options in ([], ["--incoming"])]
         self.source = self.start_qemu(self.daemons[0])
         self.source.await_pass()
         for story in (self.completed, self.cancelled_after_the_queues_have_stopped,

@@ -109,6 +109,10 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   co_return Result<void>{};
 }
 
+bool GuestOrder::accepts_copy(bool is_destination) const {
+  return record_.offer && (!record_.offer->is_on_target || (is_destination && record_.offer->source != own_.identity));
+}
+
 Task<Result<GuestTicket>> GuestOrder::redeem(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
   const Turn turn(claiming_);
@@ -161,13 +165,7 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   if (record.offer && !loaded.record.offer) {
     // An attachment after the load changes the offer's key, so the batch fails.
     CO_TRY(const auto target, co_await load_target_of(client_, own_.volume, {.cancel = cancel}));
-    if (target) {
-      LOG(warn,
-          "a migrated or saved copy of this guest will be refused, since hosts of target '{}' can write to the volume: "
-          "detach it, and resume the guest first",
-          *target);
-      record.offer.reset();
-    }
+    record.offer->is_on_target = target.has_value();
   }
   record.writer_generation = own_.generation;
   CO_TRY(co_await store_guest_record(client_, own_.volume, std::move(loaded), record, {.cancel = cancel}));

@@ -11,14 +11,14 @@
 
 namespace cairn::block {
 
-// Invariant: while it exists, no request has started since the guest `from` stopped its queues, and the volume is
-// on no target.
+// Invariant: while it exists, no request has started since the guest `from` stopped its queues.
 struct HandoverOffer {
   GuestTicket from{};
-  GuestTicket to{};      // the provisional ticket of a migrated copy of that guest
-  Id128 source{};        // the daemon that has made the offer
-  Id128 successor{};     // the daemon that asks for the volume; zero: none
-  bool is_open = false;  // The source's front end has exited, so a new guest may ask for the volume too.
+  GuestTicket to{};           // the provisional ticket of a migrated copy of that guest
+  Id128 source{};             // the daemon that has made the offer
+  Id128 successor{};          // the daemon that asks for the volume; zero: none
+  bool is_open = false;       // The source's front end has exited, so a new guest may ask for the volume too.
+  bool is_on_target = false;  // Its hosts may have written since. A destination clears it.
 };
 
 struct GuestRecord {

@@ -31,7 +31,8 @@ Error not_handed_over() {
   return {
       Errc::permission_denied,
       "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
-      "rolled back or attached to a target, another guest or daemon has it, or the source's daemon was down: quit this "
+      "rolled back or on a target meanwhile, another guest or daemon has it, or the source's daemon was down: quit "
+      "this "
       "QEMU, then resume the source's guest if there is one, or else stop the other daemon and boot the guest again"};
 }
 
@@ -67,6 +68,7 @@ Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToke
   CO_TRY(co_await lock_.take(1, cancel));
   const Turn turn(lock_);
   info_ = std::move(info);
+  is_incoming_ = incoming;
   Result<bool> standby = co_await begins_on_standby(incoming, cancel);
   while (is_outage(standby.code())) {
     CO_TRY(co_await context_.loop.sleep(kSlowHandoverPoll, cancel));
@@ -150,6 +152,8 @@ Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel)
   const bool is_open = record.offer && record.offer->is_open && !may_be_late_ && ticket == GuestTicket::pending();
   if (is_open || record.is_offered_to(ticket)) {
     record.offer->successor = own_.identity;
+    // This is a migration's destination, which the daemon would not know after a restart.
+    if (ticket.is_migrated() && record.offer->source != own_.identity) record.offer->is_on_target = false;
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
   } else if (ticket.is_migrated()) {
     co_return no_matching_offer();
@@ -170,7 +174,7 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
   if (guest->ticket == GuestTicket::pending()) CO_TRY(guest->replace_ticket(guests.issue()));
   if (guest->ticket.is_migrated()) {
     CO_TRY(co_await guests.sync_offer(cancel));
-    if (!guests.is_offered_to(guest->ticket)) co_return no_matching_offer();
+    if (!guests.is_offered_to(guest->ticket) || !guests.accepts_copy(is_incoming_)) co_return no_matching_offer();
   }
   if (guests.must_redeem(guest->ticket)) {
     const GuestTicket shown = guest->ticket;

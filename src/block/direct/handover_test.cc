@@ -127,7 +127,8 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
   EXPECT_TRUE(redeem(kCopy));
 }
 
-TEST_F(Handover, AVolumeOnATargetIsNotOffered) {
+TEST_F(Handover, AVolumeOnATargetGoesOnlyToADestination) {
+  EXPECT_TRUE(order_->accepts_copy(false));
   ASSERT_EQ(claim(source_), Errc::ok);
   ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
   ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
@@ -135,8 +136,11 @@ TEST_F(Handover, AVolumeOnATargetIsNotOffered) {
   ASSERT_EQ(sync(), Errc::ok);
   ASSERT_TRUE(world_.run(&VolumeManager::remove_target, std::string("t")));
   ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_FALSE(redeem(kCopy));
-  EXPECT_TRUE(order_->is_current(source_));
+  EXPECT_FALSE(order_->accepts_copy(true));
+  open_next_daemon();
+  EXPECT_FALSE(order_->accepts_copy(false));
+  EXPECT_TRUE(order_->accepts_copy(true));
+  EXPECT_TRUE(redeem(kCopy));
 }
 
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {

@@ -73,14 +73,8 @@ Task<Result<Id128>> RemoteVolume::find(std::string name, std::optional<Id128> in
   co_return select(record);
 }
 
-Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, bool migratable, CancelToken cancel) {
+Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, CancelToken cancel) {
   Reactor& reactor = context_.reactor;
-  std::optional<std::string> target;
-  if (migratable && !own.read_only) {
-    auto found = co_await block::load_target_of(cluster_.client(), own.volume, {.cancel = cancel});
-    if (!found) co_return std::move(found).error().with_context(kCatalogUnreadable);
-    target = *std::move(found);
-  }
   session_.emplace(
       block::DirectSession::Context{.loop = reactor,
                                     .registry = context_.registry,
@@ -92,16 +86,6 @@ Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, bo
                                     .fetch_map = [this](CancelToken token) { return cluster_.fetch_map(token); }},
       std::move(own));
   CO_TRY(co_await session_->open(found_, incoming, cancel));
-  if (!migratable || target) session_->forbid_migration();
-  if (target) {
-    const std::string problem = fmt::format(
-        "the guest can't migrate, since hosts of target '{0}' can write to the volume: run 'cairn target detach {0} "
-        "{1}', and start this daemon again",
-        *target, found_.name);
-    // A daemon that has the volume goes on, since its guest may be running.
-    if (session_->is_on_standby()) co_return Error(Errc::condition_failed, problem);
-    LOG(warn, "{}", problem);
-  }
   cluster_.watch_links();
   background_.spawn(&announce_lost_data, &reactor, &cluster_.client(), background_.token());
   co_return Result<void>{};

@@ -19,7 +19,7 @@ class RemoteVolume {
   Task<Result<void>> connect(std::vector<std::string> nodes, CancelToken cancel);
   // Prefers `in_use` if that volume still exists, under any name.
   Task<Result<Id128>> find(std::string name, std::optional<Id128> in_use, CancelToken cancel);
-  Task<Result<void>> open(block::DirectClient own, bool incoming, bool migratable, CancelToken cancel);
+  Task<Result<void>> open(block::DirectClient own, bool incoming, CancelToken cancel);
   block::GuestSession& session() { return *session_; }
   // Also after a failure. No request is left.
   Task<void> close();

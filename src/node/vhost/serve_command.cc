@@ -39,7 +39,7 @@ struct ServeOptions {
   bool tls = false;
   bool read_only = false;
   bool incoming = false;
-  bool migratable = false;
+  bool no_migration = false;
   bool no_rdma = false;
   bool json = false;
 };
@@ -81,7 +81,9 @@ class VolumeDaemon {
         vhost::has_owner_exited(socket_.lock_file()) ? std::nullopt : socket_.last_volume(options_.volume);
     CO_TRY(own.volume, co_await remote_.find(options_.volume, in_use, stop));
     CO_TRY(own.identity, socket_.identity(own.volume));
-    co_return co_await remote_.open(std::move(own), options_.incoming, options_.migratable || options_.incoming, stop);
+    CO_TRY(co_await remote_.open(std::move(own), options_.incoming, stop));
+    if (options_.no_migration) remote_.session().forbid_migration();
+    co_return Result<void>{};
   }
 
   Task<Result<void>> serve() {
@@ -184,10 +186,11 @@ int run_serve_command(int argc, const char* const* argv) {
       ->type_name("X.Y");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.read_only, "refuse all changes");
-  app.add_flag("--migratable", options.migratable,
-               "let QEMU migrate or save the guest, which must never suspend; implied by --incoming");
+  app.add_flag("--no-migration", options.no_migration,
+               "make QEMU refuse to migrate or save the guest; for guests that suspend");
   app.add_flag("--incoming", options.incoming,
-               "wait for a guest that migrates here, while another daemon has the volume");
+               "wait for a guest that migrates here, while another daemon has the volume")
+      ->excludes("--no-migration");
   app.add_flag("--no-rdma", options.no_rdma, "use TCP, also if this machine has an RDMA device");
   app.add_flag("--json", options.json, "print and log JSON");
   try {
