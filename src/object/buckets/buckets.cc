@@ -138,12 +138,18 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
   using Verdict = Emptiness::Verdict;
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(const auto listed, co_await find(name, context));
+    // A note beside an entry is about an earlier bucket of this name, and stays until that loss is accepted.
+    std::optional<std::string> earlier_loss;
+    if (listed && repair_.loss_of(listed->record.id) != 0) {
+      CO_TRY(earlier_loss, co_await core_.client.kv_get(core_.client.system_group(),
+                                                        std::string(keys::kLostBuckets) + name, core_.call(context)));
+    }
     CO_TRY(auto found, co_await find_whole(name, context));
     if (!found) {
       forget(name);
       // Only its name had outlived the loss of its group.
       if (!listed || repair_.loss_of(listed->record.id) == 0) co_return no_bucket();
-      CO_TRY(co_await accept_lost_bucket(core_, name, core_.call(context)));
+      if (!earlier_loss) CO_TRY(co_await accept_lost_bucket(core_, name, core_.call(context)));
       co_return Result<void>{};
     }
     const Ref ref = ref_of(found->record);
@@ -188,7 +194,8 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     forget(name);
     CO_TRY(co_await drop_entry(name, std::move(found->bytes), context));
     // Somebody who looked it up in between took it for lost.
-    if (repair_.loss_of(ref.id) != 0) (void)co_await accept_lost_bucket(core_, name, core_.call(context));
+    if (!earlier_loss && repair_.loss_of(ref.id) != 0)
+      (void)co_await accept_lost_bucket(core_, name, core_.call(context));
     co_await core_.settle();
     co_return Result<void>{};
   }

@@ -134,6 +134,15 @@ TEST_F(LostState, ABucketThatMayHaveLockedObjectsKeepsItsName) {
   world.client.set_leaderless({});
 }
 
+TEST_F(LostState, RemovingANewBucketKeepsTheNoteOfALostOneWithItsName) {
+  add_scratch_pool();
+  for (const engine::GroupId group : scratch) world.client.recover(group, {});
+  ASSERT_TRUE(run(&Store::add_bucket, store.get(), BucketInfo{.name = "tmp", .pool = "scratch"}, BucketConfig{},
+                  CallContext{}));
+  ASSERT_TRUE(run(&Store::remove_bucket, store.get(), std::string("tmp"), CallContext{}));
+  EXPECT_TRUE(world.client.contents(system).contains(std::string(keys::kLostBuckets) + "tmp"));
+}
+
 TEST_F(LostState, LifecycleGoesOnBeforeAndBehindAnUnavailableRange) {
   fill(40);
   for (size_t i = 0; i < 40; ++i) upload_parts(key_of(i));
