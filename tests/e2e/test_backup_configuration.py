@@ -3,6 +3,7 @@
 
 import base64
 import hashlib
+import os
 import pathlib
 import sys
 import unittest
@@ -88,6 +89,27 @@ class RestoreOfEverything(unittest.TestCase):
         self.assertFalse(new.ok("GET", "/v1/buckets/photos/replication")["configured"])
         schedule = AdminApi(new.node, token).ok("GET", "/v1/schedules/daily")
         self.assertEqual((schedule["paused"], schedule["labels"]), (True, {"app": "none"}))
+
+        new.ok("POST", "/v1/file-systems/home/revoke", {"network": "127.9.0.0/16"})
+        self.assertEqual(self.restore(new)["exports", "home"], "skipped")
+        self.assertNotIn("127.9.0.0/16", settings(new)[2])
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for the periodic check")
+    def test_a_new_replication_rule_is_backed_up_automatically(self):
+        old = self.old
+        old.ok("POST", "/v1/buckets", {"name": "photos"})
+        old.node.s3().put("photos", "cat", b"purr")
+        self.run_job(old, "/v1/backups", {"remote": "backups"})
+        self.add_remote(old, "replicas")
+        old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
+        eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
+        eventually(lambda: len(old.ok("GET", "/v1/backups?remote=backups")["backups"]) > 1, "a second backup")
+        self.assertEqual(old.node.stop(), 0)
+
+        new = self.start()
+        self.add_remote(new, "backups", key="a" * 64)
+        self.assertEqual(self.restore(new)["objects", "photos"], "done")
+        self.assertEqual(new.node.s3().get("photos", "cat").body, b"purr")
 
     @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
     def test_an_smb_acl_still_means_the_same_user(self):

@@ -19,6 +19,7 @@ enum class Section : char {
   file_system = 'f',
   rolled_back = 'g',
   schedule = 'h',
+  replica = 'i',
   access_key = 'k',
   lost_bucket = 'l',
   smb = 'm',
@@ -26,11 +27,13 @@ enum class Section : char {
   token = 'o',
   pool = 'p',
   remote = 'r',
+  share_name = 's',
   target = 't',
   user = 'u',
   volume = 'v',
   webhook = 'w',
   offsite_copy = 'x',
+  smb_account_name = 'y',
 };
 
 // By name.

@@ -139,6 +139,7 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
     const BackupInfo& best = *source.best;
     chosen[key] = {best.id, best.source.name, best.snapshot.created_unix_ns};
     chosen[key].chain = best.chain;
+    chosen[key].newest_unix_ns = source.newest->snapshot.created_unix_ns;
     if (source.newest->snapshot.created_unix_ns - best.snapshot.created_unix_ns > kMaxGroupFallback.ns)
       chosen[key].much_newer = source.newest->id;
     if (used.lacks_members(best)) {

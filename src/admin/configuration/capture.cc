@@ -8,6 +8,7 @@
 
 #include "admin/configuration/backup_settings.h"
 #include "admin/configuration/records.h"
+#include "admin/configuration/replica_moves.h"
 #include "backup/backup_manager.h"
 #include "backup/jobs/records.h"
 #include "base/hex.h"
@@ -44,6 +45,10 @@ class Capture {
     if (services_.backups != nullptr) CO_TRY(co_await save_schedules());
     CO_TRY(const auto remotes, co_await save_remotes());
     CO_TRY(co_await save_copies(remotes));
+    if (!archive_[Section::bucket].empty()) {
+      CO_TRY(co_await load_previous());
+      CO_TRY(co_await save_replicas(services_, previous_[Section::replica], archive_));
+    }
     for (auto accounts = kAccountSections.rbegin(); accounts != kAccountSections.rend(); ++accounts) {
       CO_TRY(archive_[accounts->section], co_await scan(accounts->prefix));
     }
@@ -133,8 +138,8 @@ class Capture {
   Task<Result<void>> save_lost_buckets() {
     CO_TRY(const Records notes, co_await scan(object::keys::kLostBuckets));
     for (const auto& [name, note] : notes) {
-      if (!archive_[Section::bucket].contains(name))
-        CO_TRY(co_await keep_previous(Section::bucket, name, SavedBucket()));
+      const bool unused = !archive_[Section::bucket].contains(name);
+      if (unused) CO_TRY(co_await keep_previous(Section::bucket, name, SavedBucket()));
       CO_TRY(co_await load_previous());
       const Section section = previous_[Section::lost_bucket].contains(name) ? Section::lost_bucket : Section::bucket;
       auto lost = decode_saved<SavedBucket>(previous_[section][name]);
@@ -145,7 +150,9 @@ class Capture {
           !remote.empty() && remote == replication_remote(*lost))
         continue;
       lost->freshness = Freshness::earlier;
-      archive_[Section::lost_bucket][name] = encode_saved(*lost);
+      // The new bucket is gone too. If it has replicas, it may have been lost rather than deleted.
+      const bool replaces = unused && replication_remote(current).empty();
+      archive_[replaces ? Section::bucket : Section::lost_bucket][name] = encode_saved(*lost);
     }
     co_return Result<void>();
   }
@@ -187,6 +194,8 @@ class Capture {
     CO_TRY(smb::Shares all, co_await smb::ShareCatalog(*services_.files, services_.call()).read());
     if (all.sid_cluster.is_zero()) all.sid_cluster = client_.map().cluster;
     if (all.revision > 0) archive_[Section::smb]["shares"] = smb::encode_shares(all);
+    for (const smb::Share& share : all.shares) archive_[Section::share_name][share.name] = "share";
+    for (const smb::Account& account : all.accounts) archive_[Section::smb_account_name][account.user] = "account";
     co_return Result<void>();
   }
 
@@ -232,7 +241,8 @@ class Capture {
       }
     }
     for (const backup::CopyRecord& copy : copies)
-      archive_[Section::offsite_copy][chains[copy.remote_id] + "/" + copy.source.id.to_string()] = copy.chain;
+      archive_[Section::offsite_copy][chains[copy.remote_id] + "/" + copy.source.id.to_string()] =
+          encode_saved(copy.snapshot_unix_ns);
     co_return Result<void>();
   }
 
@@ -274,7 +284,8 @@ std::string replication_remote(const SavedBucket& bucket) {
   return config ? config->replication.remote : "";
 }
 
-Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, backup::TreeReader* saved) {
+Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, backup::TreeReader* saved,
+                                                            std::set<Id128>& moving) {
   Archive archive;
   if (saved != nullptr) {
     CO_TRY(archive, co_await read_archive(*saved));
@@ -288,7 +299,17 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
     const auto config = object::decode_bucket_config(bucket.config);
     if (!config || config->replication.remote.empty()) continue;
     const std::string& remote = config->replication.remote;
-    all.insert(to_hex(sha256(file::encode(bucket.id, config->object_lock, remote, archive[Section::remote][remote]))));
+    const std::string place =
+        to_hex(sha256(file::encode(bucket.id, config->object_lock, remote, archive[Section::remote][remote])));
+    all.insert(place);
+    // The end of a move needs a backup too, or restores would go on failing.
+    auto replica =
+        decode_saved<SavedReplica>(archive[Section::replica][bucket.id.to_string()]).value_or(SavedReplica());
+    if (!replica.earlier_urls.empty()) moving.insert(bucket.id);
+    bool complete = saved != nullptr && replica.earlier_urls.empty();
+    if (saved == nullptr && moving.contains(bucket.id))
+      complete = co_await is_move_complete(services, name, bucket, replica);
+    if (complete) all.insert("complete " + place);
     co_await services.clock.yield();
   }
   if (all.empty()) co_return all;

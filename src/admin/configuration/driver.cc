@@ -40,7 +40,7 @@ class ConfigurationDriver final : public backup::Driver {
     co_return backup::Captured{.size_bytes = bytes};
   }
   Task<Result<std::set<std::string>>> pull_prerequisites(backup::TreeReader* saved, CancelToken cancel) override {
-    return configuration::list_pull_prerequisites({context_, cancel}, saved);
+    return configuration::list_pull_prerequisites({context_, cancel}, saved, moving_buckets_);
   }
 
   Task<Result<void>> restore(backup::Restore, backup::Work) override { co_return refusal(); }
@@ -56,6 +56,7 @@ class ConfigurationDriver final : public backup::Driver {
 
   const backup::Environment environment_;
   const Api::Context context_;
+  std::set<Id128> moving_buckets_;
 };
 
 }  // namespace

@@ -49,7 +49,7 @@ struct NamedSection {
   Section section;
   const char* kind;
 };
-inline constexpr std::array<NamedSection, 11> kNamedSections{{
+inline constexpr std::array<NamedSection, 13> kNamedSections{{
     {Section::user, "user"},
     {Section::access_key, "access_key"},
     {Section::encryption_key, "encryption_key"},
@@ -58,6 +58,8 @@ inline constexpr std::array<NamedSection, 11> kNamedSections{{
     {Section::remote, "remote"},
     {Section::schedule, "schedule"},
     {Section::target, "target"},
+    {Section::share_name, "share"},
+    {Section::smb_account_name, "smb_account"},
     {Section::bucket, "bucket"},
     {Section::volume, "volume"},
     {Section::file_system, "file_system"},
@@ -87,6 +89,15 @@ struct SavedBucket {
   auto fields(this auto& self) {
     return std::tie(self.id, self.pool, self.freshness, self.user, self.creator, self.config);
   }
+};
+
+// Where a bucket's replicas are.
+struct SavedReplica {
+  std::string url{};
+  std::vector<std::string> earlier_urls{};  // that may have versions which `url` still lacks
+  int64_t scanned_unix_ns = 0;              // by then, all of those were marked as pending; 0: not yet
+
+  auto fields(this auto& self) { return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns); }
 };
 
 struct SavedExport {

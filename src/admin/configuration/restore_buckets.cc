@@ -3,6 +3,7 @@
 // Replication rules come back disabled, because the original may still write to their remote. Lifecycle rules wait for
 // the pull: they would misjudge a key of which only some versions have arrived.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -30,6 +31,22 @@ std::string bucket_warnings(const RestoreRun& run, const SavedBucket& saved, con
   for (const std::string& name : run.services.objects.storage_classes()) missing.erase(name);
   for (const std::string& name : missing) warn("its lifecycle rules need a pool with storage class " + name);
   return text;
+}
+
+Result<void> report_other_replicas(RestoreRun& run, const std::string& name, Id128 id, bool replicated) {
+  const std::string& record = run.archive[Section::replica][id.to_string()];
+  if (record.empty()) return {};
+  TRY(auto replica, decode_saved<SavedReplica>(record));
+  if (!replicated) replica.earlier_urls.push_back(replica.url);
+  if (replica.earlier_urls.empty()) return {};
+  const std::string message = fmt::format(
+      "{}; for the missing objects, register {} as a remote, and run 'cairn replication pull {} --remote NAME'",
+      replicated ? "its move to " + replica.url + " was unfinished" : "replication had been disabled",
+      fmt::join(replica.earlier_urls, " and "), name);
+  const bool fails = replicated && !run.job.request.configuration_only;
+  run.report.add({"replica", name}, fails ? Result<Outcome>(Error(Errc::condition_failed, message))
+                                          : Result<Outcome>(Outcome::skip(message)));
+  return {};
 }
 
 Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, const std::string& record) {
@@ -70,6 +87,7 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
     CO_TRY(co_await objects.add_bucket(std::move(info), std::move(config), run.services.object_call()));
     CO_TRY(current, co_await objects.find_bucket(name, run.services.object_call()));
   }
+  CO_TRY(report_other_replicas(run, name, saved.id, replicated));
   if (current) pull.id = (*current)->id;
   if (replicated) run.pulls.push_back(std::move(pull));
   co_return done;

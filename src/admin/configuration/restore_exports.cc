@@ -11,6 +11,9 @@
 namespace cairn::admin::configuration {
 namespace {
 
+// From then on, a missing export has been revoked, and no later restore may add it.
+constexpr const char* kExportsRestoredLabel = "cairn/exports-restored";
+
 // A client must not get the rights of a wider network while its own export is still missing.
 std::vector<SavedExport> narrowest_first(std::vector<SavedExport> exports) {
   std::ranges::sort(exports, std::greater(), [](const SavedExport& rule) {
@@ -23,18 +26,28 @@ Task<Result<Outcome>> add_exports(RestoreRun& run, const std::string& name, cons
   if (saved.freshness == Freshness::unknown)
     co_return Outcome::skip("the file system was unavailable during the backup; export it with 'cairn fs allow'");
   const Outcome done{saved.freshness == Freshness::earlier ? "from an earlier backup, since it was unavailable" : ""};
-  if (run.is_dry()) co_return done;
+  if (id.is_zero()) co_return done;  // only planned
   file::Catalog catalog(*run.services.files);
   CO_TRY(const file::FileSystem current, co_await catalog.find(name, run.services.call()));
   if (current.id != id) co_return Outcome::skip("another file system has this name now");
+  const bool repeated = current.labels.contains(kExportsRestoredLabel);
   for (const SavedExport& rule : narrowest_first(saved.exports)) {
     if (std::ranges::count(current.config.exports, rule.network, &file::Export::network) > 0) continue;
+    if (repeated)
+      co_return Outcome::skip("an earlier restore has added them, so missing ones such as " + rule.network +
+                              " count as revoked; see 'cairn fs allow'");
+    if (run.is_dry()) continue;
     const file::op::SetExport change{.network = rule.network,
                                      .read_only = rule.read_only,
                                      .root_squash = rule.root_squash,
                                      .privileged_ports = rule.privileged_ports};
     CO_TRY(co_await catalog.set_export(name, change, run.services.call(), rule.server_groups));
   }
+  const auto mark = [](ResourceLabels labels) -> Result<ResourceLabels> {
+    labels[kExportsRestoredLabel] = "true";
+    return labels;
+  };
+  if (!repeated && !run.is_dry()) CO_TRY(co_await catalog.set_labels(name, mark, run.services.call()));
   co_return done;
 }
 

@@ -72,6 +72,22 @@ Error lost_copy_error() {
           "remove it, and restore again"};
 }
 
+void report_vanished_backup(RestoreRun& run, const std::string& name, Id128 source, const ChosenBackup& chosen) {
+  const Records& copies = run.archive[Section::offsite_copy];
+  const auto copy = copies.find(run.archive_chain + "/" + source.to_string());
+  if (copy == copies.end()) return;
+  const int64_t expected_ns = decode_saved<int64_t>(copy->second).value_or(0);
+  const int64_t before_ns = run.job.request.before_unix_ns;
+  if (chosen.id.empty() || expected_ns <= chosen.newest_unix_ns || (before_ns != 0 && expected_ns > before_ns)) return;
+  const std::string message = fmt::format(
+      "the remote no longer has its backup of {}, so it gets the older data of {}; another remote may have the newer "
+      "one",
+      date_text(expected_ns), date_text(chosen.snapshot_unix_ns));
+  // Retention thins out the past, but never removes the newest backup.
+  run.report.add({"backup", name}, before_ns != 0 ? Result<Outcome>(Outcome::skip(message))
+                                                  : Result<Outcome>(Error(Errc::not_found, message)));
+}
+
 // A driver's part of the checkpoint.
 class DriverCell final : public backup::StateCell {
  public:
@@ -220,7 +236,9 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
       const Result<Outcome> outcome = co_await source.run(chosen, failures >= kMaxTransientFailures);
       failures = is_transient(outcome.code()) ? failures + 1 : 0;
       CO_TRY(co_await run.finish({item_kind(kind), name, chosen.id}, outcome));
-      if (!outcome || outcome->skipped || chosen.much_newer.empty()) continue;
+      if (!outcome || outcome->skipped) continue;
+      report_vanished_backup(run, name, saved.id, chosen);
+      if (chosen.much_newer.empty()) continue;
       run.report.add(
           {"backup", chosen.much_newer},
           Error(Errc::condition_failed, fmt::format("its group is incomplete, so '{}' gets the much older data of {}; "

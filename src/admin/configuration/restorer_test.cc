@@ -65,6 +65,11 @@ struct TestSite {
     const Id128 id = Id128::random(world.loop.rng());
     CO_TRY(const auto taken, co_await driver->snapshot({source}, "s" + id.to_string(), {}, {}));
     CO_TRY(const backup::Upload begun, co_await chain->begin(taken.at(0), false));
+    if (!planted.empty()) {
+      CO_TRY(co_await write_archive(planted, *begun.tree));
+      planted.clear();
+      co_return co_await chain->commit({.source = source, .snapshot = taken.at(0)});
+    }
     backup::Work work{id, &progress};
     backup::OpenBackup previous;
     if (source.kind == SourceKind::configuration && !begun.base && !last_configuration.empty()) {
@@ -136,6 +141,7 @@ struct TestSite {
   std::map<Id128, backup::MemoryCell> chain_cells;
   std::map<std::string, std::string> chains;  // by the source's name
   std::string last_configuration;
+  Archive planted;  // the content of the next backup, for what this site cannot create
   backup::Progress progress;
   Id128 job;
   ExpiringCell checkpoint;
@@ -279,7 +285,11 @@ TEST_F(ClusterRestoreTest, ADamagedBackupStopsNoOtherAndLeavesNoCopy) {
   EXPECT_EQ(new_.catalog().volumes.size(), 1U);
 }
 
-TEST_F(ClusterRestoreTest, AVanishedChainFailsTheRestore) {
+TEST_F(ClusterRestoreTest, VanishedBackupsFailTheRestore) {
+  const std::string chain = "cairn-backup/chains/" + old_.chains.at("a");
+  const auto older = bucket_.keys(chain);
+  const int64_t newer_unix_ns = old_.world.wall.unix_ns();
+  old_.back_up(*old_.volumes);
   const remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite"), std::string(64, 'a')};
   remote::Registry remotes(old_.world.client);
   backup::FencedStore store(old_.environment, old_.world.client);
@@ -291,11 +301,19 @@ TEST_F(ClusterRestoreTest, AVanishedChainFailsTheRestore) {
                                   .source = source,
                                   .chain = old_.chains.at(source.name),
                                   .backup = "any",
-                                  .url = far.settings.url};
+                                  .url = far.settings.url,
+                                  .snapshot_unix_ns = newer_unix_ns};
     ASSERT_TRUE(old_.world.loop.run([&] { return store.write({backup::FencedStore::put(copy)}); }));
   }
   old_.back_up(*old_.settings);
-  for (const std::string& key : bucket_.keys("cairn-backup/chains/" + old_.chains.at("a"))) bucket_.lose(key);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  for (const std::string& key : bucket_.keys(chain)) {
+    if (std::ranges::count(older, key) == 0) bucket_.lose(key);
+  }
+  EXPECT_EQ(new_.restore({.dry_run = true}).code(), Errc::not_found);
+  EXPECT_EQ(new_.state("volume", "a"), "planned");
+  EXPECT_EQ(new_.state("backup", "a"), "failed");
+  for (const std::string& key : bucket_.keys(chain)) bucket_.lose(key);
   EXPECT_EQ(new_.restore().code(), Errc::not_found);
   EXPECT_EQ(new_.state("volume", "a"), "failed");
   EXPECT_EQ(new_.content("b"), 'b');
@@ -383,14 +401,19 @@ TEST_F(ClusterRestoreTest, ALostBucketWithReplicasOutranksANewOneWithItsName) {
   ASSERT_TRUE(new_.restore({.dry_run = true}));
   EXPECT_EQ(new_.state("lost_bucket", name), "planned");
   EXPECT_EQ(new_.state("objects", name), "planned");
+  ASSERT_TRUE(old_.objects(&object::Store::remove_bucket, name));
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("lost_bucket", name), "absent");
+  EXPECT_EQ(new_.state("objects", name), "planned");
 }
 
 TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   auto& loop = old_.world.loop;
   const auto is_saved = [&] {
     const auto saved = loop.run([&] { return old_.repository->open_backup(old_.last_configuration); });
-    return loop.run([&] { return old_.settings->pull_prerequisites(saved->tree.get(), {}); }).value() ==
-           loop.run([&] { return old_.settings->pull_prerequisites(nullptr, {}); }).value();
+    const auto has = loop.run([&] { return old_.settings->pull_prerequisites(saved->tree.get(), {}); }).value();
+    return std::ranges::includes(has, loop.run([&] { return old_.settings->pull_prerequisites(nullptr, {}); }).value());
   };
   remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite")};
   remote::Registry remotes(old_.world.client);
@@ -404,6 +427,21 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   far.settings.url += "/moved";
   ASSERT_TRUE(loop.run([&] { return remotes.update(far, {}); }));
   EXPECT_FALSE(is_saved());
+
+  // No rule sends the existing objects to the new place yet.
+  for (int i = 0; i < 2; ++i) old_.back_up(*old_.settings);
+  EXPECT_TRUE(is_saved());
+  EXPECT_EQ(new_.restore({.dry_run = true}).code(), Errc::condition_failed);
+  EXPECT_EQ(new_.state("replica", "docs"), "failed");
+  const auto cover = [](object::BucketInfo& /*info*/, object::BucketConfig& config) {
+    config.replication.rules.at(0).enabled = config.replication.scans_all = true;
+    return Result<void>();
+  };
+  ASSERT_TRUE(loop.run([&] { return old_.store.update_bucket("docs", cover, {}); }));
+  EXPECT_FALSE(is_saved());
+  old_.back_up(*old_.settings);
+  EXPECT_TRUE(is_saved());
+  EXPECT_TRUE(new_.restore({.dry_run = true}));
 }
 
 TEST_F(ClusterRestoreTest, WhatARecoveryTookIsNotTakenForDeleted) {
@@ -421,6 +459,17 @@ TEST_F(ClusterRestoreTest, WhatARecoveryTookIsNotTakenForDeleted) {
   EXPECT_EQ(new_.content("b"), 'b');
   EXPECT_EQ(new_.state("token", "ci"), "skipped");
   EXPECT_EQ(new_.state("access_key", "ALICEKEY"), "absent");
+}
+
+TEST_F(ClusterRestoreTest, AShareThatARecoveryTookIsReported) {
+  old_.planted[Section::share_name]["home"] = "share";
+  old_.back_up(*old_.settings);
+  const auto lagging = old_.records();
+  old_.world.client.recover(old_.world.client.system_group(), lagging);
+  old_.world.loop.run_for(seconds(60));
+  old_.back_up(*old_.settings);
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("share", "home"), "skipped");
 }
 
 TEST_F(ClusterRestoreTest, AVolumeThatLosesDataDuringTheJobFailsUntilItIsRemoved) {

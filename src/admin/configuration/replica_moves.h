@@ -1,0 +1,18 @@
+// Follows a bucket's replicas from one URL to another. Until all have arrived, a pull from the new one is incomplete.
+#pragma once
+
+#include <string>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/services.h"
+
+namespace cairn::admin::configuration {
+
+// Fills Section::replica, from the archive's buckets and remotes and from that section of the previous backup.
+Task<Result<void>> save_replicas(const Services& services, Records previous, Archive& archive);
+
+// Whether the bucket's remote has all versions that predate the rules. False if that is unknown. Updates
+// SavedReplica::scanned_unix_ns.
+Task<bool> is_move_complete(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica);
+
+}  // namespace cairn::admin::configuration
