@@ -20,6 +20,8 @@ constexpr size_t kSlowDiskRunsPerFlush = 256;
 constexpr size_t kStoreWriteBytes = 32 * 1024;
 // 32 MiB of a new index in each checkpoint, so that writers who need the journal don't wait long for it.
 constexpr int kConversionWrites = 1024;
+// A replay reads at most about this many times the dirty pages that fit in memory, and one more.
+constexpr uint64_t kWriteBacksPerCheckpoint = 3;
 constexpr int kStoreTries = 8;
 constexpr int kUnreadableTries = 32;  // half a second apart, when they come by themselves
 
@@ -92,7 +94,9 @@ Task<Result<void>> Checkpointer::run() {
   if (journal_.fenced()) co_return *journal_.fenced();
   running_ = true;
   const Time started = state_.context.loop.now();
-  const Cut cut = begin();
+  const Cut cut = make_cut();
+  state_.image.begin();
+  begin_write_back(cut);
   auto result = co_await write_all(cut);
   state_.pace.end();
   if (result) {
@@ -111,7 +115,31 @@ Task<Result<void>> Checkpointer::run() {
   co_return result;
 }
 
-Checkpointer::Cut Checkpointer::begin() {
+// A replay writes all its pages back again, which takes a hard disk too long.
+bool Checkpointer::can_defer_maps() const {
+  return !state_.context.device.is_slow() &&
+         journal_.first_unapplied() - journal_.tail() < kWriteBacksPerCheckpoint * state_.dirty.memory_bytes();
+}
+
+Task<Result<void>> Checkpointer::write_back() {
+  ASSERT(!running_);
+  if (state_.damage) co_return *state_.damage;
+  if (journal_.fenced()) co_return *journal_.fenced();
+  const Cut cut = make_cut();
+  begin_write_back(cut);
+  const auto result = co_await write_pages(cut);
+  state_.pace.end();
+  if (result) {
+    state_.dirty.end_flush();
+    written_back_ = cut.tail;
+  } else {
+    state_.dirty.abort_flush();
+  }
+  listener_.on_checkpoint(result.has_value());
+  co_return result;
+}
+
+Checkpointer::Cut Checkpointer::make_cut() {
   state_.damaged.prune();
   state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
   Cut cut{.tail = journal_.first_unapplied(),
@@ -125,11 +153,13 @@ Checkpointer::Cut Checkpointer::begin() {
     cut.applied.emplace_back(group, LogMark{.index = log.applied, .term = log.applied_term});
     if (!log.state.empty()) cut.states.emplace_back(group, log.state);
   }
-  state_.image.begin();
-  state_.dirty.begin_flush();
-  state_.pace.begin(journal_.room(journal_.reserve()), grant(cut.tail - journal_.tail()),
-                    state_.dirty.flush_layer().size());
   return cut;
+}
+
+void Checkpointer::begin_write_back(const Cut& cut) {
+  const uint64_t gain = cut.tail - std::max(journal_.tail(), written_back_);
+  state_.dirty.begin_flush();
+  state_.pace.begin(journal_.room(journal_.reserve()), grant(gain), state_.dirty.flush_layer().size());
 }
 
 // What writers may take of the journal while this checkpoint frees `gain` bytes: as much, so that the next one is of
@@ -142,12 +172,15 @@ uint64_t Checkpointer::grant(uint64_t gain) const {
   return std::min(std::max(gain, least), std::max(memory, journal_.capacity() / 8));
 }
 
+Task<Result<void>> Checkpointer::write_pages(const Cut& cut) {
+  if (state_.dirty.flush_layer().size() == 0) co_return Result<void>{};
+  CO_TRY(co_await write_superblock(state_.superblock.tail, state_.superblock.checkpoint, false));
+  CO_TRY(co_await note_effective(cut));
+  co_return co_await write_home();
+}
+
 Task<Result<void>> Checkpointer::write_all(const Cut& cut) {
-  if (state_.dirty.flush_layer().size() > 0) {
-    CO_TRY(co_await write_superblock(state_.superblock.tail, state_.superblock.checkpoint, false));
-    CO_TRY(co_await note_effective(cut));
-    CO_TRY(co_await write_home());
-  }
+  CO_TRY(co_await write_pages(cut));
   CO_TRY(co_await write_maps(cut));
   co_return co_await write_superblock(cut.tail, cut.checkpoint, false);
 }

@@ -21,6 +21,8 @@
 // units of entries that it can't be sure were durable. The superblock makes it sure, so that it never looks at a unit
 // that was overwritten meanwhile.
 //
+// write_back() takes only steps 2, 3 and 6, to free memory. The device then looks as after a crash before step 4.
+//
 // A failed write or flush fences the shard; a failure of the store leaves the pages dirty for the next try. So
 // does a device that can't read the journal, where a page may have its only copy: a controller that is reset answers
 // again after some seconds. Only then is the page given up, so that one bad sector doesn't stop the shard for good.
@@ -62,6 +64,10 @@ class Checkpointer {
   // One at a time.
   Task<Result<void>> run();
   bool running() const { return running_; }
+  // Writes the dirty pages back, and leaves the maps and the journal to a later checkpoint. Not beside run().
+  Task<Result<void>> write_back();
+  // Whether a replay would stay short if write_back() took the place of a checkpoint now.
+  bool can_defer_maps() const;
   // An entry has gone to the journal; see write_back_credit.h.
   void on_entry_written(const Record& record);
   // The last one has the effects and the marks of everything that is applied. The marks count by themselves: an entry
@@ -92,9 +98,11 @@ class Checkpointer {
   };
 
   Task<Result<void>> write_superblock_locked(Lsn tail, uint64_t checkpoint, bool clean);
-  Cut begin();
+  Cut make_cut();
+  void begin_write_back(const Cut& cut);
   uint64_t grant(uint64_t gain) const;
   Task<Result<void>> write_all(const Cut& cut);
+  Task<Result<void>> write_pages(const Cut& cut);
   Task<Result<void>> write_home();
   using Pages = boost::container::small_vector<DirtyLayer::Arrival*, 4>;  // neighbours, mostly none
   struct Home {
@@ -123,6 +131,7 @@ class Checkpointer {
   Semaphore superblock_lock_{state_.context.loop, 1};
   WriteBackCredit credit_;
   Home* home_ = nullptr;  // while pages are being written back
+  Lsn written_back_{};    // the cut of the last write_back()
   bool running_ = false;
   bool left_word_ = false;
   int unreadable_in_a_row_ = 0;  // checkpoints that failed because the journal could not be read

@@ -14,8 +14,8 @@ class BudgetShare final : private MemoryBudget::Member {
  public:
   class Listener {
    public:
-    virtual void want_checkpoint() = 0;
-    // Whether a checkpoint has been requested or is running.
+    virtual void want_write_back() = 0;
+    // Whether a checkpoint or a write-back has been requested or is running.
     virtual bool has_checkpoint_pending() const = 0;
 
    protected:
@@ -34,7 +34,7 @@ class BudgetShare final : private MemoryBudget::Member {
  private:
   DirtyUsage dirty_usage() const override;
   uint64_t extent_bytes() const override { return state_.extent.length; }
-  void want_checkpoint() override { listener_.want_checkpoint(); }
+  void want_checkpoint() override { listener_.want_write_back(); }
   uint64_t shed_dirty(uint64_t bytes) override;
   bool evict_cached(uint64_t bytes) override { return state_.cache.evict(bytes); }
   void set_cache_limit(uint64_t bytes) override { state_.cache.set_limit(bytes); }

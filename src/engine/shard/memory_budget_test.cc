@@ -60,6 +60,17 @@ TEST_F(MemoryBudgetTest, ABusyShardUsesWhatTheOthersLeave) {
   EXPECT_EQ(sum("engine_checkpoints_total"), 0u);
 }
 
+TEST_F(MemoryBudgetTest, FreeingMemoryDoesNotSaveTheMapsEachTime) {
+  test::Rig& rig = add_shard();
+  for (uint32_t number = 0; number < 90; ++number) write_small(rig, number);
+  rig.loop.run_for(milliseconds(100));
+  EXPECT_LT(sum("engine_dirty_bytes"), kMiB);
+  EXPECT_EQ(sum("engine_checkpoints_total"), 0u);
+  for (uint32_t number = 90; number < 200; ++number) write_small(rig, number);
+  rig.loop.run_for(milliseconds(100));
+  EXPECT_EQ(sum("engine_checkpoints_total"), 1u);
+}
+
 TEST_F(MemoryBudgetTest, CachesFollowShardsThatOpenAndClose) {
   const auto data = test::pattern(3 * kMiB, 2);
   const auto fill_cache = [&data](test::Rig& rig) {

@@ -70,6 +70,31 @@ void ShardImpl::want_checkpoint() {
   checkpoint_wanted_.set();
 }
 
+void ShardImpl::want_write_back() {
+  if (!checkpointer_.can_defer_maps()) {
+    want_checkpoint();
+    return;
+  }
+  is_write_back_due_ = true;
+  checkpoint_wanted_.set();
+}
+
+Task<void> ShardImpl::write_back() {
+  const uint64_t corrupt_before = state_.metrics.corrupt_pages.value();
+  const auto written = co_await checkpointer_.write_back();
+  is_write_back_due_ = false;
+  const bool has_lost_pages = state_.metrics.corrupt_pages.value() > corrupt_before;
+  if (has_lost_pages) repair_lost_pages();
+  // A checkpoint records lost pages, and retries after a failure.
+  if ((has_lost_pages || !written) && !closing_ && health()) want_checkpoint();
+}
+
+void ShardImpl::repair_lost_pages() {
+  for (const DamagedChunk& chunk : state_.damaged.list(SIZE_MAX)) {
+    for (const uint32_t page : chunk.pages) scrubber_.look_after(chunk.chunk, page);
+  }
+}
+
 void ShardImpl::note_change() {
   if (!interval_timer_.armed() && !closing_) {
     state_.context.loop.arm_in(interval_timer_, state_.options.checkpoint_interval);
@@ -105,6 +130,10 @@ Task<void> ShardImpl::checkpoint_loop() {
       co_await checkpointer_.leave_word();
       continue;
     }
+    if (checkpoints_wanted_ <= checkpoints_begun_ && is_write_back_due_) {
+      co_await write_back();
+      continue;
+    }
     if (checkpoints_wanted_ <= checkpoints_begun_ && gatherer_.has_work()) {
       if (state_.context.loop.now() < gatherer_.paused_until() && !is_space_low()) {
         Deadline pause(state_.context.loop, gatherer_.paused_until());
@@ -124,16 +153,13 @@ Task<void> ShardImpl::checkpoint_loop() {
       continue;
     }
     ++checkpoints_begun_;
+    is_write_back_due_ = false;
     state_.context.loop.disarm(interval_timer_);
     const uint64_t corrupt_before = state_.metrics.corrupt_pages.value();
     defragmenter_.on_checkpoint_begin();
     last_checkpoint_ = co_await checkpointer_.run();
     // It may have found small writes that the journal has lost.
-    if (state_.metrics.corrupt_pages.value() > corrupt_before) {
-      for (const DamagedChunk& chunk : state_.damaged.list(SIZE_MAX)) {
-        for (const uint32_t page : chunk.pages) scrubber_.look_after(chunk.chunk, page);
-      }
-    }
+    if (state_.metrics.corrupt_pages.value() > corrupt_before) repair_lost_pages();
     co_await state_.slots.trim();
     checkpoints_done_ = checkpoints_begun_;
     checkpoint_done_.set();

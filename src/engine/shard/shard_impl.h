@@ -128,7 +128,8 @@ class ShardImpl final : public Shard,
   void on_damage_listed() override { note_change(); }
   void on_scrub_request_changed() override { note_change(); }
   void want_checkpoint() override;
-  bool has_checkpoint_pending() const override { return checkpoints_wanted_ > checkpoints_done_; }
+  void want_write_back() override;
+  bool has_checkpoint_pending() const override { return is_write_back_due_ || checkpoints_wanted_ > checkpoints_done_; }
   void on_checkpoint(bool succeeded) override;
   void on_checkpoint_progress() override { admission_.changed(); }
   bool is_checkpoint_urgent() const override;
@@ -155,6 +156,8 @@ class ShardImpl final : public Shard,
   bool checkpoint_frees_something() const;
   bool is_space_low() const;
   Task<void> checkpoint_loop();
+  Task<void> write_back();
+  void repair_lost_pages();
 
   ShardState state_;
   Journal journal_;
@@ -176,6 +179,7 @@ class ShardImpl final : public Shard,
   uint64_t checkpoints_wanted_ = 0;
   uint64_t checkpoints_begun_ = 0;
   uint64_t checkpoints_done_ = 0;
+  bool is_write_back_due_ = false;  // or in progress
   size_t checkpoint_waiters_ = 0;
   Result<void> last_checkpoint_;
   Event checkpoint_wanted_;
