@@ -32,6 +32,23 @@ uint32_t survivable_failures(std::vector<uint32_t> domains, size_t needed) {
   return failures;
 }
 
+// Learners are promoted as each catches up, so 1 + 1 + 1 voters pass through 2 + 1 + 1 on their way to 2 + 2 + 1.
+// `in_sync`: the domains of the working ones among `voters`.
+uint32_t failures_during_promotions(std::vector<uint32_t> in_sync, size_t voters, std::vector<uint32_t> learners) {
+  // The costliest domains come first. A lost learner costs half a vote, since it adds only half a vote to the quorum.
+  const auto rank = [&in_sync, learners](uint32_t domain) {
+    return std::pair(2 * std::ranges::count(in_sync, domain) + std::ranges::count(learners, domain), domain);
+  };
+  std::ranges::sort(learners, std::greater(), rank);
+  uint32_t fewest = survivable_failures(in_sync, voters / 2 + 1);
+  for (const uint32_t domain : learners) {
+    in_sync.push_back(domain);
+    ++voters;
+    fewest = std::min(fewest, survivable_failures(in_sync, voters / 2 + 1));
+  }
+  return fewest;
+}
+
 uint32_t failures_of_members(const control::Topology& topology, const GroupCondition& group,
                              control::FailureDomain domain) {
   const auto domains_of = [&](auto counts) {
@@ -48,17 +65,19 @@ uint32_t failures_of_members(const control::Topology& topology, const GroupCondi
   };
   const std::vector<uint32_t>& earlier = group.earlier_voters;
   const auto has_voted = [&](const ReplicaCondition& one) { return std::ranges::count(earlier, one.member) > 0; };
-  std::vector<uint32_t> with_learners;
+  std::vector<uint32_t> in_sync;
+  std::vector<uint32_t> learners;
   size_t members = 0;
   for (const ReplicaCondition& replica : group.replicas) {
     if (!replica.votes && (replica.absent || replica.leaving)) continue;
     ++members;
     if (!replica.wiped && (!replica.votes || replica.in_sync))
-      with_learners.push_back(physical_domain_of(topology, domain, replica));
+      (replica.votes ? in_sync : learners).push_back(physical_domain_of(topology, domain, replica));
   }
+  const size_t voters = members - learners.size();
   // At any moment the leader may drop the leaving members, or promote a learner in the domain of another voter.
   return std::min(
-      {survivable_failures(std::move(with_learners), members / 2 + 1),
+      {failures_during_promotions(std::move(in_sync), voters, std::move(learners)),
        earlier.empty() ? UINT32_MAX : survivable_failures(domains_of(has_voted), earlier.size() / 2 + 1),
        quorum_survives([](const ReplicaCondition& one) { return one.votes; }),
        quorum_survives([](const ReplicaCondition& one) { return one.votes && !one.leaving; }),

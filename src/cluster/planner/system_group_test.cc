@@ -70,6 +70,16 @@ TEST_F(SystemGroupTest, HasOneReplicaOnEachNodeUntilThereAreEnoughDevices) {
   EXPECT_EQ(model_.map.rule_of(control::kSystemGroup).replicas, 3U);
 }
 
+TEST_F(SystemGroupTest, NoNodeMayFailWhileOneMayGetTwoOfFourVotes) {
+  join(1);
+  join(1);
+  model_.copies_finish = false;
+  model_.add_device(1);
+  model_.settle();
+  ASSERT_EQ(entry().replicas.size(), 5U);
+  EXPECT_EQ(failures_of("default"), 0U);
+}
+
 TEST_F(SystemGroupTest, ADrainGivesNoNodeAThirdVote) {
   join(2);
   join(1);
