@@ -53,6 +53,7 @@ Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, cons
   std::map<engine::GroupId, Errc> last;
   for (Time next = core_.next_tick(first); co_await core_.loop.sleep_until(next, context().cancel);
        next = core_.next_tick(period)) {
+    (void)defers_expiry();  // A deferral must also end while this reactor leads no group.
     for (const engine::GroupId group : led_groups(core_.client, local_groups_)) {
       if (!core_.client.is_near(group)) continue;
       const Result<void> done = co_await (this->*step)(group);

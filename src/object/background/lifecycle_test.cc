@@ -202,6 +202,19 @@ TEST_F(LifecycleTest, AnObjectIsGoneAtItsTimeOfDeletionUnlessItWasReplaced) {
   EXPECT_EQ(records(keys::kExpiries), 0U);
 }
 
+TEST_F(LifecycleTest, ADeferralAlsoEndsWhileNoGroupIsLed) {
+  write("key", "x", {.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 10});
+  const auto is_outage = [this, start = loop.now()] {
+    return loop.now() < start + seconds(20) || loop.now() > start + kTestDay / 4;
+  };
+  const auto groups = [this, is_outage] {
+    return is_outage() ? world.client.all_groups() : std::vector<engine::GroupId>();
+  };
+  store->start_worker({.local_groups = groups, .may_lack_writes = is_outage});
+  loop.run_for(kTestDay / 4 + seconds(200));
+  EXPECT_EQ(records(keys::kExpiries), 1U);
+}
+
 TEST_F(LifecycleTest, ExpiryWaitsForALimitedTimeWhileWritesMayBeMissing) {
   write("by-rule", "x");
   write("by-time", "x", {.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 10});
