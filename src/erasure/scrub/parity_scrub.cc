@@ -68,7 +68,11 @@ void ParityScrub::follow_scrubs() {
       is_due |= was_interrupted;
       check.may_be_pending = !checked && !is_due;
     }
-    if (is_due && !check.after) check.after.emplace();
+    // A stripe that stays unreadable must not keep those before it from their next check.
+    if (is_due && (std::exchange(check.is_repeat, false) || !check.after)) {
+      check.after.emplace();
+      check.repeat_after.reset();
+    }
     places.emplace(shard, place);
     if (check.after || check.starts_over || check.may_be_pending) unchecked.insert(shard);
     if (scrub.asked) check.retry_at = client_.loop().now() + milliseconds(1);
@@ -146,7 +150,13 @@ Task<void> ParityScrub::run() {
       check.is_requested = false;
       check.failures = 0;
     }
-    if (!check.after) check.is_requested = false;
+    if (check.after) continue;
+    check.is_requested = false;
+    if (check.repeat_after && !check.starts_over) {
+      check.after = std::exchange(check.repeat_after, std::nullopt);
+      check.is_repeat = true;
+      check.retry_at = client_.loop().now() + kParityPostponement;
+    }
   }
 }
 
@@ -198,8 +208,14 @@ Task<void> ParityScrub::check_by_reading(engine::GroupId group, engine::ChunkId 
   }
   const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[group.value].position);
   const Result<bool> matches = co_await repair_.verify(fragment, scope_.token());
-  if (matches.code() == Errc::busy || matches.code() == Errc::timed_out || matches.code() == Errc::unavailable)
+  if (matches.code() == Errc::busy || matches.code() == Errc::timed_out || matches.code() == Errc::unavailable) {
     note_incomplete(group, matches.error());
+    if (Check& check = checks_.at(group); !check.repeat_after) {
+      check.repeat_after = check.after;
+      LOG(warn, "group {}: can't check the parity of stripe {}, and will retry an hour after the others: {}",
+          group.value, stripe.to_string(), matches.error().to_string());
+    }
+  }
   // A corrupt stripe is reported by those who hold its other fragments.
   if (matches.value_or(true)) co_return;
   mismatches_.add();

@@ -55,6 +55,8 @@ class ParityScrub {
     bool starts_over = false;
     uint32_t failures = 0;  // in a row
     Time retry_at{};
+    std::optional<engine::ChunkId> repeat_after{};  // precedes the first stripe that could not be read
+    bool is_repeat = false;
   };
 
   // Invariant: only this adds or removes checks, and never removes the one that is running.

@@ -216,6 +216,22 @@ TEST_F(CodedMismatchTest, ADegradedReadAvoidsWrongParity) {
   EXPECT_EQ(last_byte().code(), Errc::corrupt);
 }
 
+TEST_F(CodedMismatchTest, AStripeThatCannotBeReadKeepsItsCheckPending) {
+  write(kStripes, erasure::position_bit(6));
+  world.sim.run_for(seconds(2));
+  remove(4);
+  remove(5);
+  world.machines[3]->stop(ClusterMachine::End::stop);
+  world.machines[6]->shard().start_scrub();
+  world.sim.run_for(seconds(20));
+  ASSERT_EQ(mismatches(), 0U);
+  world.start();
+  world.sim.run_for(seconds(2));
+  world.machines[6]->stop(ClusterMachine::End::stop);  // A restart ends the hour's wait.
+  world.start();
+  EXPECT_TRUE(world.wait_until([&] { return mismatches() > 0; }, seconds(20)));
+}
+
 TEST_F(CodedMismatchTest, WrongDataIsCorrectedOrRefused) {
   write(kStripes, erasure::position_bit(3));
   const std::byte right = last_byte().value() ^ std::byte{1};
