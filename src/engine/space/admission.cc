@@ -142,7 +142,8 @@ void Admission::serve(Lane lane) {
     } else if (waiter.outcome == Outcome::no_units) {
       waiter.answer = too_late(waiter.outcome);
     } else {
-      if (checkpoint_helps(waiter.outcome)) listener_.want_checkpoint();
+      // A write-back that holds writers back serves them again as it advances.
+      if (checkpoint_helps(waiter.outcome) && state_.pace.held_back() == 0) listener_.want_checkpoint();
       return;
     }
     waiter.answered.set();
