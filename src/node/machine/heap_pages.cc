@@ -4,6 +4,7 @@
 #include <jemalloc/jemalloc.h>
 #include <sys/mman.h>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -16,13 +17,10 @@ namespace {
 
 // An arena grows by ever larger mappings, so a small heap has none of this size, and takes no more memory than it uses.
 constexpr size_t kLargeMappingBytes = size_t{4} << 20;
-constexpr size_t kHeapHugePageBytes = size_t{2} << 20;
 
 struct HugePageHooks : extent_hooks_t {
   explicit HugePageHooks(extent_hooks_t* its_defaults) : extent_hooks_t(*its_defaults), defaults(its_defaults) {
     alloc = &allocate;
-    purge_forced = &purge_whole_pages;
-    purge_lazy = nullptr;
   }
 
   static void* allocate(extent_hooks_t* hooks, void* address, size_t bytes, size_t alignment, bool* zero, bool* commit,
@@ -33,17 +31,6 @@ struct HugePageHooks : extent_hooks_t {
     return mapped;
   }
 
-  // Releasing part of a huge page would split it. Returning true tells jemalloc that the range is not all zeroes.
-  static bool purge_whole_pages(extent_hooks_t* /*hooks*/, void* extent, size_t /*extent_bytes*/, size_t offset,
-                                size_t bytes, unsigned /*arena*/) {
-    std::byte* begin = static_cast<std::byte*>(extent) + offset;
-    const size_t head = -reinterpret_cast<uintptr_t>(begin) % kHeapHugePageBytes;
-    if (bytes >= head + kHeapHugePageBytes) {
-      (void)madvise(begin + head, (bytes - head) / kHeapHugePageBytes * kHeapHugePageBytes, MADV_DONTNEED);
-    }
-    return true;
-  }
-
   extent_hooks_t* defaults;
 };
 
@@ -51,9 +38,48 @@ bool read_allocator_value(const std::string& name, void* value, size_t size) {
   return mallctl(name.c_str(), value, &size, nullptr, 0) == 0;
 }
 
+// `kind` is one of jemalloc's page counters. 0 if it was built without statistics.
+size_t arena_bytes(unsigned arena, const char* kind) {
+  size_t pages = 0;
+  size_t page_bytes = 0;
+  (void)read_allocator_value("arenas.page", &page_bytes, sizeof(page_bytes));
+  (void)read_allocator_value(fmt::format("stats.arenas.{}.{}", arena, kind), &pages, sizeof(pages));
+  return pages * page_bytes;
+}
+
+// Returning a free range to the kernel splits its huge page, so a large heap keeps a little free memory instead.
+bool keeps_free_memory(size_t used_bytes, size_t free_bytes) {
+  return used_bytes >= size_t{32} << 20 && free_bytes <= used_bytes / 2 && free_bytes <= size_t{64} << 20;
+}
+
+void set_purging(unsigned arena, bool is_on) {
+  ssize_t decay_ms = -1;
+  if (is_on) (void)read_allocator_value("opt.dirty_decay_ms", &decay_ms, sizeof(decay_ms));
+  (void)mallctl(fmt::format("arena.{}.dirty_decay_ms", arena).c_str(), nullptr, nullptr, &decay_ms, sizeof(decay_ms));
+  // The background thread may be asleep until the arena frees more.
+  if (is_on) (void)mallctl(fmt::format("arena.{}.purge", arena).c_str(), nullptr, nullptr, nullptr, 0);
+}
+
 }  // namespace
 
-void use_huge_pages_for_large_heap() {
+void HeapPages::watch(const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  while (!stopped_.wait_for(lock, stop, std::chrono::seconds(2), [&stop] { return stop.stop_requested(); })) {
+    uint64_t epoch = 1;
+    (void)mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch));  // refreshes the statistics
+    for (auto& [arena, is_keeping] : is_keeping_) {
+      const bool keeps = keeps_free_memory(arena_bytes(arena, "pactive"), arena_bytes(arena, "pdirty"));
+      if (keeps != is_keeping) set_purging(arena, !keeps);
+      is_keeping = keeps;
+    }
+  }
+}
+
+void HeapPages::start() {
+  if (&mallctl != nullptr) watcher_ = std::jthread([this](const std::stop_token& stop) { watch(stop); });
+}
+
+void HeapPages::add_this_thread() {
   unsigned arena = 0;
   if (&mallctl == nullptr || !read_allocator_value("thread.arena", &arena, sizeof(arena))) return;
   const std::string name = fmt::format("arena.{}.extent_hooks", arena);
@@ -63,6 +89,8 @@ void use_huge_pages_for_large_heap() {
   static HugePageHooks huge_page_hooks(hooks);
   hooks = &huge_page_hooks;
   (void)mallctl(name.c_str(), nullptr, nullptr, static_cast<void*>(&hooks), sizeof(void*));
+  const std::scoped_lock lock(mutex_);
+  is_keeping_.try_emplace(arena, false);
 }
 
 }  // namespace cairn::node

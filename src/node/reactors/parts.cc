@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "node/machine/heap_pages.h"
 #include "reactor/scope.h"
 
 namespace cairn::node {
@@ -59,12 +58,13 @@ Parts::~Parts() {
 }
 
 void Parts::start_threads() {
+  heap_pages_.start();
   for (const auto& part : parts_) {
     const NumaPlacement::Visit near(numa_, part->index());
     part->worker().start(fmt::format("cairn-{}", part->index()));
-    part->reactor().post_from_any_thread([pool = &part->pool()] {
+    part->reactor().post_from_any_thread([this, pool = &part->pool()] {
       pool->bind_to_this_thread();
-      use_huge_pages_for_large_heap();
+      heap_pages_.add_this_thread();
     });
   }
 }

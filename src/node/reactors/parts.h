@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "node/groups/group_mover.h"
+#include "node/machine/heap_pages.h"
 #include "node/machine/numa_placement.h"
 #include "node/reactors/part.h"
 #include "srpc/reactor_placement.h"
@@ -72,6 +73,7 @@ class Parts final : public Reactors {
   explicit Parts(NumaPlacement numa) : numa_(std::move(numa)) {}
 
   const NumaPlacement numa_;
+  HeapPages heap_pages_;
   std::optional<srpc::inproc::Hub> hub_;
   std::optional<srpc::ReactorPlacement> placement_;
   std::vector<std::unique_ptr<Part>> parts_;
