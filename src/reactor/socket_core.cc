@@ -83,7 +83,9 @@ void SocketCore::Side::arm() {
   }
   in_ring_ = true;
   core_.reactor_.ring().submit(this, [this](io_uring_sqe& sqe) {
-    if (multishot_) {
+    // io_uring adds POLLRDHUP to every poll, so after a half-close each new one completes at once. A multishot poll
+    // reports that only once, and then waits for a change.
+    if (multishot_ || ended_) {
       io_uring_prep_poll_multishot(&sqe, core_.fd(), static_cast<unsigned>(events_));
     } else {
       io_uring_prep_poll_add(&sqe, core_.fd(), static_cast<unsigned>(events_));

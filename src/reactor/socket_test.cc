@@ -101,6 +101,27 @@ Task<void> echo_and_half_close(Reactor* reactor) {
 
 TEST_P(SocketTest, EchoesUntilTheHalfClose) { reactor->run_task(&echo_and_half_close, reactor.get()); }
 
+Task<void> send_whole_text(Socket* socket, const std::string* text) {
+  EXPECT_TRUE(co_await socket->send_all(bytes_of(*text)));
+}
+
+Task<void> send_to_half_closed_peer(Reactor* reactor, const Registry* registry) {
+  auto pair = *co_await connect_pair(reactor);
+  pair.client.shutdown_send();
+  const std::string text(size_t{16} << 20, 'x');
+  Scope scope(*reactor);
+  scope.spawn(&send_whole_text, &pair.server, &text);
+  const uint64_t before = counter(*registry, "reactor_io_uring_enters_total");
+  (void)co_await reactor->sleep(milliseconds(50));
+  EXPECT_LT(counter(*registry, "reactor_io_uring_enters_total") - before, 100U);
+  EXPECT_TRUE(*co_await recv_text(&pair.client, text.size()) == text);
+  co_await scope.join();
+}
+
+TEST_P(SocketTest, ABlockedSendToAHalfClosedPeerDoesNotSpin) {
+  reactor->run_task(&send_to_half_closed_peer, reactor.get(), &registry);
+}
+
 Task<void> peek_and_vectors(Reactor* reactor) {
   auto pair = *co_await connect_pair(reactor);
   std::string a = "first ", b, c = "third";

@@ -52,12 +52,14 @@ void SocketPoll::Side::on_event(RingOp& op, int32_t result, uint32_t flags) {
   SocketPoll& owner = side.owner_;
   if ((flags & IORING_CQE_F_MORE) == 0) side.polling_ = false;
   if (owner.events_ == nullptr) return owner.free_if_done();
-  if (side.multishot_) {
+  if (&side == &owner.in_) {
     // It may have ended because the completion queue was full, or have been removed and wanted again meanwhile.
     if (!side.polling_ && side.wanted_) side.arm();
     // Also when nobody wants it now: what is said of the end isn't said again.
     owner.events_->on_poll_in(result > 0 && (result & (POLLRDHUP | POLLHUP | POLLERR)) != 0);
-  } else if (side.wanted_ && !side.polling_) {
+  } else if (side.wanted_) {
+    // io_uring adds POLLRDHUP to every poll, so after a half-close each new one-shot poll would complete at once.
+    if (result > 0 && (result & POLLRDHUP) != 0) side.multishot_ = true;
     side.wanted_ = false;
     owner.events_->on_poll_out();
   }

@@ -8,6 +8,8 @@
 #include <memory>
 #include <utility>
 
+#include "base/fd.h"
+
 namespace cairn::srpc::stream {
 namespace {
 
@@ -74,6 +76,49 @@ TEST_F(SocketPollTest, LivesUntilTheRingHasLetGo) {
   const int before = events;
   reactor->run_task(&pass_rounds, this);
   EXPECT_EQ(events, before);
+}
+
+// Keeps the socket's send buffer full.
+struct SaturatingSender final : SocketPoll::Events {
+  void on_poll_in(bool /*hung_up*/) override {}
+  void on_poll_out() override {
+    ++events;
+    const std::array<char, 4096> bytes{};
+    while (::send(fd.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) > 0) ++sends;
+    poll->arm_out();
+  }
+
+  Fd fd;
+  SocketPoll* poll = nullptr;
+  int events = 0;
+  int sends = 0;
+};
+
+Task<void> saturate_half_closed_peer(Reactor* reactor) {
+  std::array<int, 2> fds{};
+  EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds.data()), 0);
+  const Fd peer(fds[0]);
+  EXPECT_EQ(::shutdown(peer.get(), SHUT_WR), 0);
+  SaturatingSender sender;
+  sender.fd = Fd(fds[1]);
+  sender.poll = SocketPoll::make(*reactor, sender.fd.get(), sender);
+  sender.on_poll_out();
+  (void)co_await reactor->sleep(milliseconds(20));
+  EXPECT_LT(sender.events, 10);
+
+  std::array<char, 4096> bytes{};
+  while (::recv(peer.get(), bytes.data(), bytes.size(), 0) > 0) sender.sends = 0;
+  for (int i = 0; i < 5000 && sender.sends == 0; ++i) (void)co_await reactor->sleep(milliseconds(1));
+  EXPECT_GT(sender.sends, 0);
+  sender.poll->let_go();
+}
+
+TEST(SocketPollHalfCloseTest, AHalfClosedPeerDoesNotKeepWakingABlockedSender) {
+  SeededRng rng(1);
+  Registry registry;
+  const auto reactor =
+      *Reactor::create({.mode = Mode::economy, .wake_cost = microseconds(30), .rng = rng, .registry = registry});
+  reactor->run_task(&saturate_half_closed_peer, reactor.get());
 }
 
 }  // namespace
