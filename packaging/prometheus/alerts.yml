@@ -147,6 +147,13 @@ groups:
         annotations:
           summary: "{{ $value }} corrupt pages on device {{ $labels.device }} of {{ $labels.instance }} are not repaired."
           description: "'cairn check scrub --status' on that node names the chunks."
+      - alert: CairnScrubOverdue
+        expr: max by (instance, device) (engine_scrub_overdue_seconds{job="cairn"}) > 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub of device {{ $labels.device }} of {{ $labels.instance }} is more than a day late."
+          description: "Run 'cairn check scrub' on that node at a quiet time, or raise engine.scrub_interval."
       - alert: CairnCheckpointsFailing
         expr: sum by (instance, device) (increase(engine_checkpoint_failures_total{job="cairn"}[5m])) > 0
         for: 10m

@@ -32,6 +32,17 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
 
+  - name: a scrub that is a day late fires
+    interval: 1m
+    input_series:
+      - {series: 'engine_scrub_overdue_seconds{job="cairn", instance="a", device="late"}', values: 90000x10}
+      - {series: 'engine_scrub_overdue_seconds{job="cairn", instance="a", device="d"}', values: 3600x10}
+    promql_expr_test:
+      - expr: count by (alertname, device) (ALERTS{alertstate="firing", device!=""})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="CairnScrubOverdue", device="late"}', value: 1}
+
   - name: a node that stays away fires, and a restart does not
     interval: 1m
     input_series:

@@ -26,9 +26,11 @@ uint32_t digest_of_pages(uint16_t pages, Checksum checksum_of) {
 
 void ScrubBatch::add(ChunkId chunk) {
   ASSERT(!sealed_);
+  const bool is_damaged = state_.damaged.has_pages_of(chunk);
   for (uint32_t index = 0; index < kUnitsPerChunk; ++index) {
     for (const UnitSlot& place : places_of(state_, chunk, index)) {
       const uint16_t pages = pages_at_home(state_, place);
+      if (!is_damaged && state_.space.is_shared(place.unit) && verified_.contains(place.unit, pages)) continue;
       entries_.push_back({.unit = place.unit,
                           .digest = digest_of_pages(pages, [&](uint32_t page) { return place.crc[page]; }),
                           .chunk = static_cast<uint32_t>(chunks_.size()),
@@ -114,6 +116,7 @@ bool ScrubBatch::verify(const Planned& entry, std::span<const std::byte> bytes) 
     return crc32c(bytes.subspan(size_t{page} * kPageBytes, kPageBytes));
   };
   if (digest_of_pages(entry.pages, checksum_of) != entry.digest) return false;
+  if (state_.space.is_shared(entry.unit)) verified_.add(entry.unit, entry.pages);
   if (last_change_of(chunk.id) == chunk.last_change) state_.signatures.add(chunk.id, entry.index, entry.pages, bytes);
   return true;
 }

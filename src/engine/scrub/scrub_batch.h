@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/scrub/verified_units.h"
 #include "engine/shard/shard_state.h"
 #include "reactor/cancel.h"
 #include "reactor/task.h"
@@ -29,10 +30,11 @@ class ScrubBatch {
     std::set<std::pair<ChunkId, uint32_t>> suspects;  // by the unit's number in its chunk
   };
 
-  explicit ScrubBatch(ShardState& state) : state_(state) {}
+  ScrubBatch(ShardState& state, VerifiedUnits& verified) : state_(state), verified_(verified) {}
 
-  // The chunk's map is loaded.
+  // The chunk's map is loaded. Shared units that an earlier batch has verified are left out.
   void add(ChunkId chunk);
+  bool has_units() const { return !entries_.empty(); }
   uint64_t memory_bytes() const { return entries_.size() * sizeof(Planned) + chunks_.size() * sizeof(ChunkVersion); }
   // After the last add().
   void seal();
@@ -69,6 +71,7 @@ class ScrubBatch {
   bool verify(const Planned& entry, std::span<const std::byte> bytes);
 
   ShardState& state_;
+  VerifiedUnits& verified_;
   std::vector<ChunkVersion> chunks_;
   std::vector<Planned> entries_;
   std::map<ChunkId, std::set<std::pair<ChunkId, uint32_t>>> clones_;  // by source, with their shifts

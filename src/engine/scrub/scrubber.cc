@@ -27,6 +27,9 @@ constexpr int64_t kTimeSavesPerInterval = 1024;
 constexpr size_t kMostToMend = 4096;
 constexpr size_t kMaxLateClones = 16384;
 constexpr Duration kRepairRetryPause = seconds(1);
+// The pause between two checkpoints for repairs: at least this long, and this multiple of the first one's duration.
+constexpr Duration kRepairSavePause = seconds(1);
+constexpr int64_t kRepairSaveRestFactor = 9;
 constexpr Duration kMapLoadRetryPause = milliseconds(100);
 constexpr uint32_t kMaxMapLoadRetries = 50;
 // More than a checkpoint takes to give up an unreadable page.
@@ -49,7 +52,8 @@ Scrubber::Scrubber(ShardState& state, Journal& journal, Listener& listener)
       listener_(listener),
       mender_(state, journal, listener),
       wake_(state.context.loop),
-      pace_(state, [&listener] { return listener.has_client_io(); }) {}
+      pace_(state, [&listener] { return listener.has_client_io(); }),
+      verified_(state.layout.unit_count) {}
 
 void Scrubber::start_now() {
   if ((asked_ && !resume_at_) || state_.damage) return;
@@ -98,6 +102,8 @@ void Scrubber::count_time() {
   // A pass over nothing takes no time; else all that is written later would be overdue at once.
   if (state_.space.used() == 0) state_.scrub.elapsed = {};
   const Duration interval = state_.options.scrub_interval;
+  const Duration overdue = interval.ns > 0 ? std::max(state_.scrub.elapsed - interval, Duration{}) : Duration{};
+  state_.metrics.scrub_overdue_seconds.set(static_cast<int64_t>(overdue.seconds()));
   if (state_.space.used() == 0 || interval.ns <= 0) return;
   // The wait for the next batch can be longer than the node's uptime, so it is progress that must be saved.
   unsaved_time_ = unsaved_time_ + passed;
@@ -123,7 +129,10 @@ Task<void> Scrubber::run(CancelToken token) {
   if (state_.scrub.is_requested && !std::exchange(asked_, true)) resume_at_ = counted_ + kScrubResumeDelay;
   while (!token.cancelled() && !state_.damage) {
     count_time();
-    if (std::exchange(state_.has_new_damage, false)) listener_.on_damage_listed();
+    if (std::exchange(state_.has_new_damage, false)) {
+      has_findings_ = true;
+      listener_.on_damage_listed();
+    }
     if (counted_ >= retry_at_) {
       to_mend_.merge(std::exchange(postponed_, {}));
       failed_.clear();
@@ -135,6 +144,9 @@ Task<void> Scrubber::run(CancelToken token) {
     } else if (!state_.suspects.empty()) {
       pace_.end_turn();
       co_await check_suspect(token);
+    } else if (counted_ >= save_repairs_at_) {
+      pace_.end_turn();
+      co_await save_repairs();
     } else if (const auto at = due(); at && *at <= counted_) {
       co_await step(token);
     } else {
@@ -156,7 +168,8 @@ Task<void> Scrubber::wait(CancelToken token) {
   save_if_due();
   const Duration interval = state_.options.scrub_interval;
   const Time latest = counted_ + (interval.ns > 0 ? std::clamp(interval, milliseconds(1), kLongestWait) : kLongestWait);
-  Deadline deadline(state_.context.loop, std::min({due().value_or(latest), latest, retry_at_}), token);
+  Deadline deadline(state_.context.loop, std::min({due().value_or(latest), latest, retry_at_, save_repairs_at_}),
+                    token);
   wake_.reset();
   (void)co_await wake_.wait(deadline.token());
 }
@@ -171,10 +184,12 @@ Task<void> Scrubber::step(CancelToken token) {
       pace_.end_turn();
       const uint64_t ending = begun_;
       co_await state_.signatures.finish_pass(token);
+      if (std::exchange(has_findings_, false)) co_await checkpoint_with_retries(token);
       if (begun_ == ending) finish_pass();
       co_return;
     }
-    batch_.emplace(state_);
+    if (batch_pass_ != begun_) verified_ = VerifiedUnits(state_.layout.unit_count);
+    batch_.emplace(state_, verified_);
     batch_end_ = mark.after;
     batch_pass_ = begun_;
   }
@@ -228,6 +243,18 @@ Task<void> Scrubber::check_journal(CancelToken token) {
   state_.metrics.corrupt_pages.add();
   LOG(error, "shard {}: {} does not match its checksum; a checkpoint will replace it", state_.extent.shard, rot);
   // The pass skips small writes until they are written back, and so would miss one that the journal has lost.
+  co_await checkpoint_with_retries(token);
+}
+
+Task<void> Scrubber::save_repairs() {
+  save_repairs_at_ = Time::never();
+  const Time began = state_.context.loop.now();
+  (void)co_await listener_.checkpoint();  // The shard reports a failure, and retries.
+  const Time now = state_.context.loop.now();
+  next_repair_save_ = now + std::max(kRepairSavePause, (now - began) * kRepairSaveRestFactor);
+}
+
+Task<void> Scrubber::checkpoint_with_retries(CancelToken token) {
   for (int tries = 0; tries < kCheckpointTries && !token.cancelled(); ++tries) {
     if ((co_await listener_.checkpoint()).code() != Errc::io_error) break;
     (void)co_await state_.context.loop.sleep(kCheckpointPause, token);
@@ -255,6 +282,7 @@ Task<bool> Scrubber::load_map(ChunkId chunk, CancelToken token) {
 }
 
 Task<void> Scrubber::fill_batch(CancelToken token) {
+  const bool is_slow = state_.context.device.is_slow();
   uint32_t maps = 0;
   for (; maps < kMapsPerStep && !batch_->is_sealed() && !token.cancelled(); ++maps) {
     const auto next = state_.chunks.next_after(batch_end_);
@@ -267,9 +295,10 @@ Task<void> Scrubber::fill_batch(CancelToken token) {
     const bool in_use = state_.slots.has(batch_end_);
     if (co_await load_map(batch_end_, token)) batch_->add(batch_end_);
     if (!in_use) state_.slots.done_with(batch_end_);
-    if (!state_.context.device.is_slow() || batch_->memory_bytes() >= batch_memory_limit(state_.layout)) batch_->seal();
+    if ((!is_slow && batch_->has_units()) || batch_->memory_bytes() >= batch_memory_limit(state_.layout))
+      batch_->seal();
   }
-  if (state_.context.device.is_slow()) pace_.end_step(maps);
+  if (is_slow || maps > 1) pace_.end_step(maps);
 }
 
 Task<void> Scrubber::verify_batch(CancelToken token) {
@@ -345,6 +374,7 @@ Task<void> Scrubber::mend_one(CancelToken token) {
     co_return;
   }
   const Time began = state_.context.loop.now();
+  const uint64_t repaired_before = state_.metrics.repaired_pages.value();
   if (co_await mender_.mend(chunk, index, token) == 0) {
     state_.damaged.forget_unit(chunk, index);
   } else if (failed_.size() < kMostToMend) {
@@ -353,6 +383,10 @@ Task<void> Scrubber::mend_one(CancelToken token) {
     const Time earliest = began + kRepairRetryPause;
     retry_at_ = (retry_at_ == Time::never() ? earliest : std::max(retry_at_, earliest)) +
                 (state_.context.loop.now() - began) * 2;
+  }
+  if (state_.metrics.repaired_pages.value() > repaired_before) {
+    has_findings_ = true;
+    save_repairs_at_ = next_repair_save_;
   }
   state_.damaged.prune();
   state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));

@@ -3,7 +3,7 @@
 // bit.
 //
 // A pass first looks at superblock and journal (JournalCheck). Then it takes the chunks in the order of their ids, in
-// batches, and reads each batch in disk order. On a fast device a batch is one chunk. The pass is spread over
+// batches, and reads each batch in disk order. On a fast device a batch reads one chunk. The pass is spread over
 // ShardOptions::scrub_interval, and after a restart it resumes with the batch that it was in (ScrubMark).
 //
 //   run ──▶ due? ──▶ next batch ──▶ a few units ──▶ all match ──▶ rest (ScrubPace), go on
@@ -72,6 +72,8 @@ class Scrubber {
   Task<void> check_suspect(CancelToken token);
   Task<void> check_late_clone(CancelToken token);
   Task<void> mend_one(CancelToken token);
+  Task<void> checkpoint_with_retries(CancelToken token);
+  Task<void> save_repairs();
   void finish_pass();
 
   ShardState& state_;
@@ -80,6 +82,7 @@ class Scrubber {
   Mender mender_;
   Event wake_;
   ScrubPace pace_;
+  VerifiedUnits verified_;  // in pass batch_pass_
   // It has the chunks after state_.scrub.after, up to batch_end_, and is obsolete unless batch_pass_ == begun_.
   std::optional<ScrubBatch> batch_;
   ChunkId batch_end_;
@@ -89,6 +92,10 @@ class Scrubber {
   Time counted_;  // up to here state_.scrub.elapsed counts
   Time save_due_;
   Duration unsaved_time_{};  // counted since elapsed time last set state_.scrub_moved
+  // Repairs and the list of corrupt pages have no journal entry, so only a checkpoint makes them durable.
+  bool has_findings_ = false;  // since the last pass ended
+  Time save_repairs_at_ = Time::never();
+  Time next_repair_save_;  // the earliest time for it
   bool is_started_ = false;
   uint32_t load_retries_ = 0;  // since the last map that the store has returned
   bool asked_ = false;

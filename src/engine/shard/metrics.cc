@@ -52,6 +52,9 @@ ShardMetrics::ShardMetrics(Registry& registry, Id128 device, uint32_t shard)
       scrubbed_bytes(labelled(registry, device, shard)
                          .counter("engine_scrubbed_bytes_total", "Bytes read and verified by the scrub")),
       scrub_passes(labelled(registry, device, shard).counter("engine_scrub_passes_total", "Completed scrub passes")),
+      scrub_overdue_seconds(
+          labelled(registry, device, shard)
+              .gauge("engine_scrub_overdue_seconds", "Time by which the current scrub pass exceeds its interval")),
       cut_entries(labelled(registry, device, shard)
                       .counter("engine_cut_entries_total",
                                "Incomplete entries truncated from the journal's end during crash recovery")),

@@ -27,6 +27,7 @@ struct ShardMetrics {
   Counter& repaired_pages;
   Counter& scrubbed_bytes;
   Counter& scrub_passes;
+  Gauge& scrub_overdue_seconds;
   Counter& cut_entries;  // at opening, from the journal's end
   Counter& discarded_bytes;
   Counter& admission_waits;

@@ -167,6 +167,16 @@ TEST_F(CorruptVersionTest, AnIdleShardSavesWhatAReadHasFound) {
   EXPECT_TRUE(lists_only(5));
 }
 
+TEST_F(CorruptVersionTest, TheRepairAfterAReadSurvivesACrash) {
+  copies.chunks[version(5)] = content;
+  ASSERT_TRUE(rig.read(version(5)));
+  rig.loop.run_for(seconds(1));
+  rig.crash();
+  copies.chunks.clear();
+  rig.open();
+  EXPECT_EQ(rig.read(version(5)), content);
+}
+
 TEST_F(CorruptVersionTest, ThePageStaysListedWhileTheScrubReadsIt) {
   ASSERT_FALSE(rig.read(version(5)));
   rig.device->fault = [this](const IoRequest&) {
@@ -282,14 +292,9 @@ TEST_F(ShardScrubTest, RepairsInAFreshPlace) {
   EXPECT_TRUE(std::ranges::equal(unit_at(place), spoiled)) << "the old place was written to";
   EXPECT_NE(place_of(bytes), place);
 
-  // A crash before the next checkpoint finds the old place, one after it the new one.
-  const int asked = copies.asked;
-  rig.crash();
-  rig.open();
-  EXPECT_EQ(rig.read(chunk_id(1)).value(), bytes);
-  EXPECT_GT(copies.asked, asked);
+  // A repair is durable when its pass ends, even right after another one.
+  rig.device->rot(place_of(std::span(bytes).subspan(kUnitBytes)));
   scrub();
-  ASSERT_TRUE(rig.checkpoint());
   rig.crash();
   rig.options.shard.repair = nullptr;
   rig.open();
