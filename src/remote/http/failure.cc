@@ -26,6 +26,8 @@ constexpr Cause kClockSkew{Errc::unauthenticated, "the clocks of this machine an
 constexpr Cause kWrongRegion{Errc::unavailable, "the bucket has another region or endpoint",
                              "correct the remote's region and URL"};
 constexpr Cause kFull{Errc::no_space, "the remote is full or over its quota", "free space there, or raise the quota"};
+constexpr Cause kCapped{Errc::unavailable, "the account has reached its cap on downloads or requests",
+                        "raise the cap there"};
 constexpr Cause kLocked{Errc::permission_denied, "object lock protects the version", "wait until its retention ends"};
 constexpr Cause kArchived{Errc::permission_denied, "the object is in an archive storage class",
                           "restore it on the server first"};
@@ -67,9 +69,10 @@ constexpr FailureRule kFailureRules[] = {
     {0, "InvalidRegion", "", &kWrongRegion},
     {0, "QuotaExceeded", "", &kFull},
     {0, "XMinioAdminBucketQuotaExceeded", "", &kFull},
-    {403, "", "quota is reached", &kFull},  // Garage
-    {403, "", "cap exceeded", &kFull},      // B2
-    {400, "", "worm protected", &kLocked},  // MinIO
+    {403, "", "quota is reached", &kFull},      // Garage
+    {403, "", "storage cap exceeded", &kFull},  // B2
+    {403, "", "cap exceeded", &kCapped},        // B2
+    {400, "", "worm protected", &kLocked},      // MinIO
     {403, "", "object lock", &kLocked},
     {403, "InvalidObjectState", "", &kArchived},
     {0, "BadDigest", "", &kDamaged},

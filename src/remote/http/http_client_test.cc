@@ -113,6 +113,8 @@ TEST_F(HttpClient, ErrorsNameTheirCauseAndOnlyTransientOnesAreRetried) {
       {s3_error(403, "RequestTimeTooSkewed"), Errc::unauthenticated, "NTP", 1},
       {s3_error(403, "AccessDenied"), Errc::permission_denied, "permissions", 1},
       {s3_error(403, "AccessDenied", "<Message>Object quota is reached</Message>"), Errc::no_space, "full", 1},
+      {s3_error(403, "AccessDenied", "<Message>storage cap exceeded</Message>"), Errc::no_space, "full", 1},
+      {s3_error(403, "AccessDenied", "<Message>(Class B) cap exceeded</Message>"), Errc::unavailable, "downloads", 1},
       {s3_error(507, "XMinioStorageFull"), Errc::no_space, "full", 1},
       {s3_error(400, "InvalidRequest", "<Message>WORM protected</Message>"), Errc::permission_denied, "lock", 1},
       {s3_error(400, "KMS.DisabledException"), Errc::permission_denied, "KMS.DisabledException", 1},
@@ -233,6 +235,24 @@ TEST_F(HttpClient, ListsVersionsWithEncodedKeys) {
   // The same page again would make the caller loop forever.
   EXPECT_EQ(call(&S3Client::list_versions, ListOptions{.cursor = page.cursor}).code(), Errc::protocol_error);
   EXPECT_THAT(url(), EndsWith("key-marker=p%2Fa%20%2B&max-keys=1000&prefix=p%2F&version-id-marker=1&versions="));
+}
+
+TEST_F(HttpClient, GroupedDeleteMarkersAreMergedByTime) {
+  // A digit is an entry's id and its tenth of a second. Even ones are markers.
+  for (const auto& [listed, expected] : {std::pair{"42531", "54321"}, {"53142", "54321"}, {"1234", "1234"}}) {
+    std::string body = "<ListVersionsResult><IsTruncated>false</IsTruncated>";
+    for (const char id : std::string_view(listed)) {
+      body += fmt::format(
+          "<{0}><Key>p/k</Key><VersionId>{1}</VersionId><Size>1</Size>"
+          "<LastModified>2013-05-24T00:00:00.{1}00Z</LastModified></{0}>",
+          id % 2 == 0 ? "DeleteMarker" : "Version", id);
+    }
+    respond({xml(body + "</ListVersionsResult>")});
+    const ListPage page = call(&S3Client::list_versions, ListOptions{}).value();
+    std::string order;
+    for (const ListEntry& entry : page.entries) order += entry.version_id;
+    EXPECT_EQ(order, expected);
+  }
 }
 
 TEST_F(HttpClient, ADoubtfulListingIsNeverComplete) {

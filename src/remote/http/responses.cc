@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 #include <pugixml.hpp>
@@ -84,11 +86,31 @@ Result<ListEntry> parse_entry(pugi::xml_node node, bool versions, const KeyDecod
   return entry;
 }
 
-// Delete markers may be listed apart from the versions.
-void insert_in_order(std::vector<ListEntry>& entries, ListEntry entry) {
-  const auto position = std::ranges::upper_bound(entries, entry, [](const ListEntry& a, const ListEntry& b) {
+// B2 lists all delete markers apart from the versions. A page in the order of the history may look the same.
+bool may_be_grouped(pugi::xml_node result) {
+  size_t runs = 0;
+  std::string_view last;
+  for (const pugi::xml_node node : result.children()) {
+    if (!text_of(node, "CairnReceived").empty()) return false;
+    const std::string_view name = node.name();
+    if ((name == "Version" || name == "DeleteMarker") && std::exchange(last, name) != name) ++runs;
+  }
+  return runs == 2;
+}
+
+// Entries of one kind keep the server's order, and `unix_ns` merges the two kinds. `times` has that of each entry.
+void insert_in_order(std::vector<ListEntry>& entries, std::vector<int64_t>& times, ListEntry entry, int64_t unix_ns) {
+  auto position = std::ranges::upper_bound(entries, entry, [](const ListEntry& a, const ListEntry& b) {
     return std::tie(a.key, b.is_latest) < std::tie(b.key, a.is_latest);
   });
+  auto time = times.begin() + (position - entries.begin());
+  for (; position != entries.begin(); --position, --time) {
+    const ListEntry& above = *(position - 1);
+    if (above.key != entry.key || above.is_latest || above.is_delete_marker == entry.is_delete_marker ||
+        *(time - 1) >= unix_ns)
+      break;
+  }
+  times.insert(time, unix_ns);
   entries.insert(position, std::move(entry));
 }
 
@@ -152,12 +174,15 @@ Result<ListPage> parse_listing(std::string_view body, bool versions, std::string
   TRY(const auto result, load_root(document, body, versions ? "ListVersionsResult" : "ListBucketResult"));
   const KeyDecoder keys{text_of(result, "EncodingType") == "url", root, options.prefix};
   ListPage page;
+  const bool merges = versions && may_be_grouped(result);
+  std::vector<int64_t> times;
   for (const pugi::xml_node node : result.children()) {
     const std::string_view name = node.name();
     if (name == "Contents" || name == "Version" || name == "DeleteMarker") {
       TRY(ListEntry entry, parse_entry(node, versions, keys));
+      const int64_t unix_ns = merges ? parse_iso8601(text_of(node, "LastModified")).value_or(0) : 0;
       // An empty key is the folder object that a web console makes for the remote's prefix.
-      if (!entry.key.empty()) insert_in_order(page.entries, std::move(entry));
+      if (!entry.key.empty()) insert_in_order(page.entries, times, std::move(entry), unix_ns);
     } else if (name == "CommonPrefixes") {
       TRY(page.common_prefixes.emplace_back(), keys.relative(text_of(node, "Prefix")));
     }
