@@ -35,7 +35,10 @@ struct ReplicationRequest {
 std::string replication_backlog_text(const json& status) {
   std::string text = fmt::format("{}{} pending, {} failed", is_set(status, "truncated") ? "at least " : "",
                                  number_of(status, "pending"), number_of(status, "failed"));
-  if (is_set(status, "scanning")) text += fmt::format("; scanning, {} versions so far", number_of(status, "scanned"));
+  if (is_set(status, "scanning")) {
+    const auto scanned = number_of(status, "scanned");
+    text += scanned > 0 ? fmt::format("; scanning, {} versions so far", scanned) : "; scanning";
+  }
   return text;
 }
 

@@ -1,6 +1,7 @@
 #include "object/replication/key_sender.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "object/keys.h"
 #include "object/replication/nested_keys.h"
@@ -115,6 +116,7 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
     CO_TRY(co_await require_listed(&link_, key_));
   CO_TRY(const bool is_there, co_await (info.delete_marker ? has_marker(&info) : update_copies(&info, &origin)));
   if (!is_there) CO_TRY(co_await upload(&info, rule, std::move(origin)));
+  CO_TRY(co_await require_visible(&info));
   CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
   if (!newest) co_return Result<void>();
   const bool may_be_hidden =
@@ -129,6 +131,7 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
   const bool keeps_ids = std::ranges::any_of(listed_->versions, has_id);
   const RemoteVersion* latest = nullptr;  // the copy that a pull would take
   bool has_original = false;
+  bool retention_differs = false;  // at `latest`
   for (RemoteVersion& version : listed_->versions) {
     if (version.entry.is_delete_marker || version.entry.size != info->size || (keeps_ids && !has_id(version))) continue;
     CO_TRY(co_await identify(&link_, key_, &version));
@@ -142,15 +145,24 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
         continue;
       has_original = true;
     }
-    CO_TRY(co_await update_tags_and_locks(info, version.entry.version_id));
+    CO_TRY(co_await update_tags(info, version.entry.version_id));
+    CO_TRY(const bool same, co_await update_locks(info, key_, version.entry.version_id));
+    if (latest == &version)
+      retention_differs = !same && (version.had_object_lock || info->attributes.retention.mode != LockMode::none);
   }
   if (latest == nullptr) co_return has_original;
   origin->version.edits = std::max(origin->version.edits, latest->origin->edits + 1);
+  VersionOrigin with_retention = *origin;
+  with_retention.record_retention(*info);
+  if (retention_differs || latest->digest == with_retention.digest) *origin = std::move(with_retention);
   if (latest->digest != origin->digest) co_return false;
   // A pull ignores the locks of a copy from before the bucket had object lock.
   const bool is_locked = info->attributes.legal_hold == true || info->attributes.retention.mode != LockMode::none;
   if (is_locked && origin->object_lock && !latest->had_object_lock) co_return false;
-  if (latest->has_separate_details) CO_TRY(co_await repair_remote_details(&link_, origin));
+  if (latest->has_separate_details) {
+    CO_TRY(co_await repair_remote_details(&link_, origin));
+    CO_TRY(co_await update_locks(info, origin->details_key(), ""));
+  }
   co_return true;
 }
 
@@ -169,7 +181,45 @@ Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {
   co_return top.entry.is_delete_marker || seconds(top.entry.modified_unix_s).ns > marker->modified_unix_ns;
 }
 
-Task<Result<void>> KeySender::update_tags_and_locks(const ObjectInfo* info, std::string remote_version) {
+// Another Cairn puts a version in its old place, so no new copy gets it above a marker that only the remote has.
+Task<Result<void>> KeySender::require_visible(const ObjectInfo* info) {
+  if (info->delete_marker || !listed_ || listed_->versions.empty()) co_return Result<void>();
+  const remote::ListEntry top = listed_->versions.front().entry;
+  const VersionId id = parse_version(top.version_id).value_or(kNullVersion);
+  if (!top.is_delete_marker || id == kNullVersion || id < imported_sequence(*info)) co_return Result<void>();
+  const Result<ObjectInfo> current = co_await context_.store.head(link_.name(), key_, link_.call);
+  if (!current && current.code() != Errc::not_found) co_return current.error();
+  if (!current || current->version != info->version) co_return Result<void>();
+  co_return Error(Errc::unsupported,
+                  "the delete marker " + top.version_id +
+                      " hides it at the remote; delete that marker there, or write the object again");
+}
+
+// Clients may have used the remote while the marker waited. It has no origin there, so a pull could not reorder it.
+Task<Result<bool>> KeySender::would_hide_later_write(const ObjectInfo* marker) {
+  if (context_.core.wall.unix_ns() - marker->modified_unix_ns < seconds(1).ns) co_return false;
+  if (!before_markers_) {
+    CO_TRY(before_markers_, co_await list_remote_key(&link_, key_));
+  }
+  const auto is_later = [&](const RemoteVersion& version) {
+    return !version.entry.is_delete_marker &&
+           std::cmp_greater(seconds(version.entry.modified_unix_s).ns, marker->sequence) &&
+           parse_version(version.entry.version_id).value_or(kNullVersion) == kNullVersion;
+  };
+  std::vector<RemoteVersion>& versions = before_markers_->versions;
+  if (std::ranges::none_of(versions, is_later)) co_return false;
+  for (RemoteVersion& version : versions) {
+    CO_TRY(co_await identify(&link_, key_, &version));
+    // The version that was current is needed to recognize a rewrite of it.
+    if (!version.entry.is_delete_marker && !is_later(version)) break;
+  }
+  CO_TRY(co_await detect_rewrites(&context_, &link_, &*before_markers_));
+  co_return std::ranges::any_of(versions, [&](const RemoteVersion& version) {
+    return is_later(version) && version.identified && !version.origin;
+  });
+}
+
+Task<Result<void>> KeySender::update_tags(const ObjectInfo* info, std::string remote_version) {
   remote::S3Client& client = *link_.client;
   const CancelToken cancel = link_.call.cancel;
   const Attributes& attributes = info->attributes;
@@ -177,19 +227,37 @@ Task<Result<void>> KeySender::update_tags_and_locks(const ObjectInfo* info, std:
   const Result<remote::Tags> old_tags = co_await client.get_tags(key_, remote_version, cancel);
   if (!old_tags && old_tags.code() != Errc::unsupported) co_return old_tags.error();
   if (old_tags.value_or(remote::Tags()) != tags) CO_TRY(co_await client.put_tags(key_, remote_version, tags, cancel));
+  co_return Result<void>();
+}
+
+Task<Result<bool>> KeySender::update_locks(const ObjectInfo* info, std::string key, std::string remote_version) {
+  remote::S3Client& client = *link_.client;
+  const CancelToken cancel = link_.call.cancel;
+  const Attributes& attributes = info->attributes;
   if (attributes.legal_hold)
-    CO_TRY(co_await client.put_legal_hold(key_, remote_version, *attributes.legal_hold, cancel));
-  std::optional<remote::Retention> wanted = retention_of_replica(attributes, context_.core.wall.unix_ns());
-  if (!wanted) co_return Result<void>();
-  CO_TRY(const auto old, co_await client.get_retention(key_, remote_version, cancel));
+    CO_TRY(co_await client.put_legal_hold(key, remote_version, *attributes.legal_hold, cancel));
+  const std::optional<remote::Retention> wanted = retention_of_replica(attributes, context_.core.wall.unix_ns());
+  if (!wanted && !link_.bucket->config.object_lock) co_return true;
+  const auto read = co_await client.get_retention(key, remote_version, cancel);
+  // A remote without object lock refuses the request.
+  if (!read && (wanted || !is_lasting_failure(read.error()))) co_return read.error();
+  const remote::Retention old = read.value_or(std::nullopt).value_or(remote::Retention());
+  const bool in_force = old.until_unix_s > context_.core.wall.unix_ns() / seconds(1).ns;
+  if (!wanted) co_return !in_force;
   // A retention there is only extended. A shorter one or another mode would need the right to bypass it.
-  if (old && old->until_unix_s >= wanted->until_unix_s) co_return Result<void>();
-  if (old && old->until_unix_s > context_.core.wall.unix_ns() / seconds(1).ns) wanted->mode = old->mode;
-  co_return co_await client.put_retention(key_, remote_version, *wanted, cancel);
+  if (old.until_unix_s >= wanted->until_unix_s) co_return old == *wanted;
+  const remote::Retention extended{in_force ? old.mode : wanted->mode, wanted->until_unix_s};
+  CO_TRY(co_await client.put_retention(key, remote_version, extended, cancel));
+  co_return extended == *wanted;
 }
 
 Task<Result<void>> KeySender::upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin) {
-  if (!info->delete_marker) CO_TRY(co_await require_no_nested_keys(&link_, key_));
+  if (info->delete_marker) {
+    CO_TRY(const bool is_outdated, co_await would_hide_later_write(info));
+    if (is_outdated) co_return Result<void>();
+  } else {
+    CO_TRY(co_await require_no_nested_keys(&link_, key_));
+  }
   CO_TRY(const remote::WriteResult written,
          co_await upload_replica(&context_, &link_, rule, info, std::move(origin), {group_, mark_key_}));
   // The response names no id for a null version.

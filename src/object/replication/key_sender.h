@@ -37,7 +37,11 @@ class KeySender {
   // These two return whether the remote needs no new copy.
   Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);
   Task<Result<bool>> has_marker(const ObjectInfo* marker);
-  Task<Result<void>> update_tags_and_locks(const ObjectInfo* info, std::string remote_version);
+  Task<Result<void>> update_tags(const ObjectInfo* info, std::string remote_version);
+  // Returns whether the remote's object now has the version's retention.
+  Task<Result<bool>> update_locks(const ObjectInfo* info, std::string key, std::string remote_version);
+  Task<Result<void>> require_visible(const ObjectInfo* info);
+  Task<Result<bool>> would_hide_later_write(const ObjectInfo* marker);
   Task<Result<void>> upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin);
   // The newest version that is replicated, or is to be.
   Task<Result<std::optional<ObjectInfo>>> newest_replicated();
@@ -49,9 +53,10 @@ class KeySender {
   const ReplicationLink& link_;
   const engine::GroupId group_;
   const std::string key_;
-  std::optional<RemoteKey> listed_;  // may lack the copies that this sender has made
-  std::string mark_key_;             // of the mark at hand
-  bool needs_recheck_ = false;       // for the mark at hand
+  std::optional<RemoteKey> listed_;          // may lack the copies that this sender has made
+  std::optional<RemoteKey> before_markers_;  // listed once for all delayed markers
+  std::string mark_key_;                     // of the mark at hand
+  bool needs_recheck_ = false;               // for the mark at hand
 };
 
 // Replaces the mark, or erases it, unless it has changed.

@@ -22,7 +22,9 @@ struct ReplicationMark {
   int64_t unix_ns = 0;     // when it was set
   bool may_exist = false;  // at the remote, so the sender looks first
   std::string error{};     // of the last attempt
-  uint64_t revision = 0;   // of the configuration under which it failed; any other is a reason to retry
+  // Of the configuration under which it failed; any other is a reason to retry. A pending mark has the number of the
+  // scan that set it, or 0.
+  uint64_t revision = 0;
 
   std::string encode() const;
   static Result<ReplicationMark> decode(std::string_view bytes);

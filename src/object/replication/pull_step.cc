@@ -86,16 +86,19 @@ class PullStep {
     std::erase_if(key->versions,
                   [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
     reject_future_dates(*key);
+    CO_TRY(const bool compared_all, co_await detect_rewrites(&context_, &link_, key));
+    if (!compared_all) note_ambiguity(key->key);
     if (const int64_t limit = job_.progress.limits.before_unix_ns; limit != 0)
       drop_versions_after(limit, key->versions);
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan_imports(key->versions)) {
-      if (planned.ambiguous) note_ambiguity(key->key);
+      if (planned.ambiguous && compared_all) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
       const Result<void> pulled = co_await pull_version(key->key, &planned);
       if (pulled) {
         ++job_.progress.versions;
         job_.progress.bytes += planned.entry->size;
+        if (planned.overtaken && planned.ambiguous) CO_TRY(co_await send_again(key->key, planned.version.sequence));
       } else if (is_lasting_failure(pulled.error())) {
         note_failure(key->key, describe_failure(pulled.error()));
       } else {
@@ -103,6 +106,16 @@ class PullStep {
       }
     }
     co_return Result<void>();
+  }
+
+  // Makes the version current at the remote too.
+  Task<Result<void>> send_again(std::string key, uint64_t sequence) {
+    const auto mark = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* record) {
+      if (record != nullptr && record->replication.state == ReplicationState::completed &&
+          replication_rule_for(ref.config(), key, *record) != nullptr)
+        mark_pending(commit, ref.id, key, *record, {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true});
+    };
+    co_return co_await context_.objects.edit_marks(link_.name(), key, sequence, mark, link_.call);
   }
 
   // A version from the future would stay current above all that arrived after it.
@@ -154,7 +167,9 @@ class PullStep {
   }
 
   void note_ambiguity(const std::string& key) {
-    LOG(warn, "bucket {}: the versions of '{}' reached the remote out of order; check which should be current",
+    LOG(warn,
+        "bucket {}: the versions of '{}' reached the remote out of order, or can't be compared; "
+        "check which should be current",
         link_.name(), printable(key));
     if (job_.progress.ambiguous++ == 0) job_.progress.first_ambiguous = key;
   }

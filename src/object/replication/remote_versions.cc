@@ -6,10 +6,35 @@
 #include <map>
 #include <ranges>
 #include <set>
+#include <string_view>
 #include <utility>
 
 namespace cairn::object {
 namespace {
+
+// From here on, a sequence is the time of its version's creation. Lower ones stand for versions from before versioning.
+constexpr uint64_t kLowestTimedSequence = uint64_t{INT64_MAX} / 100;
+
+// Swift's POST changes a version's time.
+int64_t creation_unix_ns(const ImportedVersion& version) {
+  if (version.sequence < kLowestTimedSequence) return version.modified_unix_ns;
+  return std::min(version.modified_unix_ns, static_cast<int64_t>(version.sequence));
+}
+
+Task<Result<bool>> have_same_data(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                  const remote::ListEntry* one, const remote::ListEntry* other) {
+  const uint64_t window = std::min(one->size, context->options.buffer_bytes / 8);
+  BufferShare share(*context);
+  CO_TRY(co_await share.take(2 * window));
+  for (remote::GetOptions range{.length = window}; range.offset < one->size; range.offset += window) {
+    range.version_id = one->version_id;
+    CO_TRY(const remote::GetResult expected, co_await link->client->get(key, range, link->call.cancel));
+    range.version_id = other->version_id;
+    CO_TRY(const remote::GetResult got, co_await link->client->get(key, range, link->call.cancel));
+    if (got.body != expected.body) co_return false;
+  }
+  co_return true;
+}
 
 // By its origin, or by the id that another Cairn has given it.
 std::optional<ImportedVersion> known_identity(const RemoteVersion& version) {
@@ -55,6 +80,23 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
   co_return Result<void>();
 }
 
+Task<Result<bool>> detect_rewrites(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key) {
+  bool compared_all = true;
+  std::map<uint64_t, const remote::ListEntry*> first_copies;
+  for (RemoteVersion& version : std::views::reverse(key->versions)) {
+    if (!version.origin) continue;
+    const remote::ListEntry* const first = first_copies.emplace(version.origin->sequence, &version.entry).first->second;
+    if (first->etag == version.entry.etag || first->size != version.entry.size) continue;
+    // Encryption or other parts give the same data another ETag.
+    const Result<bool> same = co_await have_same_data(context, link, key->key, first, &version.entry);
+    if (!same && same.code() != Errc::not_found && !is_lasting_failure(same.error())) co_return same;
+    compared_all &= same.has_value();
+    version.rewritten = !same.value_or(true);
+    if (version.rewritten) version.origin.reset();
+  }
+  co_return compared_all;
+}
+
 Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext* context, std::string bucket,
                                                              std::string key, ImportedVersion version,
                                                              CallContext call) {
@@ -70,7 +112,10 @@ void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions) 
   std::deque<RemoteVersion> kept;
   std::set<uint64_t> sequences;
   for (RemoteVersion& version : std::views::reverse(versions)) {
-    if (version.origin && version.origin->modified_unix_ns > unix_ns) continue;
+    // A copy with later edits may be the only one.
+    if (version.origin && version.origin->modified_unix_ns > unix_ns &&
+        (creation_unix_ns(*version.origin) > unix_ns || sequences.contains(version.origin->sequence)))
+      continue;
     const bool is_first_copy = version.origin && sequences.insert(version.origin->sequence).second;
     const bool arrived_later = version.entry.modified_unix_s > unix_ns / seconds(1).ns;
     if (arrived_later && !is_first_copy) continue;
@@ -84,8 +129,16 @@ void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions) 
 
 std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versions) {
   std::multiset<uint64_t> later;  // the known sequences that arrived after the version at hand
+  struct Copy {
+    uint32_t edits;
+    std::string_view etag;
+  };
+  std::map<uint64_t, Copy> last_copies;
   for (const RemoteVersion& version : versions) {
-    if (const auto known = known_identity(version)) later.insert(known->sequence);
+    const auto known = known_identity(version);
+    if (!known) continue;
+    later.insert(known->sequence);
+    last_copies.emplace(known->sequence, Copy{known->edits, version.entry.etag});
   }
   std::map<uint64_t, PlannedImport, std::greater<>> history;
   uint64_t newest = 0;  // of the known sequences so far
@@ -105,6 +158,7 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
         // A mere repetition changes nothing. It may be a delayed upload, whose tags are outdated too.
         if (planned.entry == nullptr || known->edits > planned.version.edits)
           planned = {&entry, *known, planned.first != nullptr ? planned.first : planned.entry};
+        planned.last = &entry;
         continue;
       }
     }
@@ -113,22 +167,36 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
     const auto next = later.lower_bound(sequence);
     const bool is_last = later.empty() || *later.rbegin() < newest;
     older_arrived_last = false;
-    superseded_by_copy = !is_last && (next == later.end() || *next == sequence);
+    const auto time = static_cast<uint64_t>(modified_unix_ns);
+    // A version or edit that was pending during an outage arrives after what clients have written meanwhile.
+    const auto delayed = later.upper_bound(std::max(newest, kLowestTimedSequence));
+    const bool precedes_backlog =
+        (delayed != later.end() && *delayed < time) ||
+        (later.contains(newest) && last_copies.at(newest).edits > history.at(newest).version.edits);
+    bool overtaken = !entry.is_delete_marker && precedes_backlog;
+    if (const uint64_t own = std::max(sequence, time); overtaken && later.contains(own)) {
+      // It has been pulled and sent again.
+      if (last_copies.at(own).etag == entry.etag) continue;
+      overtaken = false;
+    }
+    superseded_by_copy = !overtaken && !is_last && (next == later.end() || *next == sequence);
     if (superseded_by_copy) {
       // The newest version was sent again, as after a delayed marker, or there is no room. It must not become current.
       if (entry.is_delete_marker) continue;
       for (sequence = kLowestImportedSequence; history.contains(sequence) || later.contains(sequence);) ++sequence;
-    } else if (const auto time = static_cast<uint64_t>(modified_unix_ns);
-               !entry.is_delete_marker && (is_last || time + kMaxRemoteVersions < *next)) {
+    } else if (!entry.is_delete_marker && (overtaken || is_last || time + kMaxRemoteVersions < *next)) {
       // Not a marker: its time is that of its arrival, and would let it hide a version that was never sent.
       sequence = std::max(sequence, time);
     }
-    history[sequence] = {&entry, {sequence, entry.version_id == "null", modified_unix_ns}};
+    history[sequence] = {.entry = &entry,
+                         .version = {sequence, entry.version_id == "null", modified_unix_ns},
+                         .rewritten = version.rewritten,
+                         .overtaken = overtaken};
   }
   std::vector<PlannedImport> plan;
   plan.reserve(history.size());
   for (auto& [sequence, planned] : history) plan.push_back(std::move(planned));
-  if (!plan.empty()) plan.front().ambiguous = older_arrived_last || superseded_by_copy;
+  if (!plan.empty()) plan.front().ambiguous = older_arrived_last || superseded_by_copy || plan.front().overtaken;
   return plan;
 }
 

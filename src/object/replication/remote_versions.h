@@ -22,6 +22,7 @@ struct RemoteVersion {
   std::string digest{};
   bool has_separate_details = false;
   bool had_object_lock = false;
+  bool rewritten = false;  // see detect_rewrites()
 };
 
 struct RemoteKey {
@@ -34,6 +35,9 @@ struct RemoteKey {
 
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
+// Clients such as s3fs keep the metadata when they change an object. An identified copy whose data differs from the
+// first copy's loses its origin. Returns whether all copies could be compared.
+Task<Result<bool>> detect_rewrites(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key);
 
 // The bucket's record of a version that the remote has.
 Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext* context, std::string bucket,
@@ -51,6 +55,9 @@ struct PlannedImport {
   // Of the newest: another version may be meant to be current. A client's CopyObject copies the origin too, so it looks
   // like a delayed upload.
   bool ambiguous = false;
+  bool rewritten = false;                   // the origin that it carries is another version's
+  bool overtaken = false;                   // a client wrote it at the remote, and an older version arrived afterwards
+  const remote::ListEntry* last = nullptr;  // the copy that is least likely to be archived
 
   // Any writer can claim an origin, so a later copy supplies the data only if the server's ETag shows it to be the
   // same.

@@ -26,6 +26,26 @@ TEST(ReplicationPlan, AnEditDoesNotReplaceTheData) {
   EXPECT_EQ(&plan[0].data(), &listed[1].entry);
 }
 
+TEST(ReplicationPlan, ADateKeepsAVersionWhoseOnlyCopyWasEditedLater) {
+  constexpr int64_t kMade = seconds(1'800'000'000).ns;
+  std::vector<RemoteVersion> listed(1);
+  listed[0].origin = ImportedVersion{.sequence = kMade, .modified_unix_ns = kMade + 2, .edits = 1};
+  drop_versions_after(kMade + 1, listed);
+  EXPECT_EQ(listed.size(), 1U);
+  drop_versions_after(kMade - 1, listed);
+  EXPECT_TRUE(listed.empty());
+}
+
+TEST(ReplicationPlan, ADelayedEditDoesNotHideAClientsWrite) {
+  std::vector<RemoteVersion> listed(3);
+  listed[0].origin = ImportedVersion{.sequence = 10, .edits = 1};
+  listed[2].origin = ImportedVersion{.sequence = 10};
+  const PlannedImport current = plan_imports(listed).at(0);
+  EXPECT_EQ(current.entry, &listed[1].entry);
+  listed.insert(listed.begin(), RemoteVersion{.origin = current.version});
+  EXPECT_EQ(plan_imports(listed).size(), 2U);
+}
+
 TEST(ReplicationPlan, VersionsKeepTheSourcesOrderAndMarkersThatOfTheirArrival) {
   const struct {
     std::vector<uint64_t> arrivals;  // 0 stands for a delete marker

@@ -60,13 +60,20 @@ class ReplicaDownload {
         link_(link),
         key_(std::move(key)),
         entry_(*planned.entry),
-        data_(planned.data()),
+        planned_(planned),
+        data_(&planned.data()),
         version_(planned.version) {}
 
   Task<Result<void>> run() {
     BufferShare share(context_);
     CO_TRY(co_await share.take(window_bytes()));
-    CO_TRY(co_await fetch());
+    Result<void> fetched = co_await fetch();
+    // A lifecycle rule may have archived the noncurrent copies.
+    if (!fetched && is_lasting_failure(fetched.error()) && planned_.last != nullptr && planned_.last != data_) {
+      data_ = planned_.last;
+      fetched = co_await fetch();
+    }
+    CO_TRY(fetched);
     CO_TRY(co_await read_attributes());
     if (details_.part_sizes.empty()) co_return co_await store_whole();
     CO_TRY(co_await abort_earlier_uploads());
@@ -87,7 +94,7 @@ class ReplicaDownload {
   // Moves the window to the position.
   Task<Result<void>> fetch() {
     std::string().swap(window_.body);
-    const remote::GetOptions range{.version_id = data_.version_id, .offset = position_, .length = window_bytes()};
+    const remote::GetOptions range{.version_id = data_->version_id, .offset = position_, .length = window_bytes()};
     Result<remote::GetResult> got = co_await link_.client->get(key_, range, link_.call.cancel);
     // A short outage must not cost all the bytes so far.
     for (int64_t attempt = 1; attempt < kPulledRangeAttempts && position_ > 0 && got.code() == Errc::unavailable;
@@ -108,10 +115,10 @@ class ReplicaDownload {
 
   Task<Result<void>> read_attributes() {
     remote::ObjectInfo latest = window_.info;
-    if (&data_ != &entry_) {
+    if (data_ != &entry_) {
       CO_TRY(latest, co_await link_.client->head(key_, {.version_id = entry_.version_id}, link_.call.cancel));
     }
-    std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, latest);
+    std::optional<VersionOrigin> origin = planned_.rewritten ? std::nullopt : VersionOrigin::of_replica(key_, latest);
     if (origin) {
       CO_TRY(co_await read_details(&*origin));
       version_.etag = origin->version.etag;
@@ -126,7 +133,8 @@ class ReplicaDownload {
     const Result<remote::Tags> tags = co_await link_.client->get_tags(key_, entry_.version_id, link_.call.cancel);
     if (!tags && tags.code() != Errc::unsupported) co_return tags.error();
     if (tags) details_.attributes.tags = Tags(tags->begin(), tags->end());
-    co_return co_await read_locks(origin && origin->object_lock);
+    if (origin && !origin->object_lock) co_return Result<void>();
+    co_return co_await read_locks(origin.has_value());
   }
 
   Task<Result<void>> read_details(VersionOrigin* origin) {
@@ -188,12 +196,13 @@ class ReplicaDownload {
       details_.attributes.legal_hold = hold->second == "ON";
     } else {
       // Servers also omit the header if the key may not read it.
-      CO_TRY(const bool held, co_await link_.client->get_legal_hold(key_, data_.version_id, link_.call.cancel));
+      CO_TRY(const bool held, co_await link_.client->get_legal_hold(key_, data_->version_id, link_.call.cancel));
       if (held) details_.attributes.legal_hold = true;
     }
-    CO_TRY(const auto retention, co_await link_.client->get_retention(key_, data_.version_id, link_.call.cancel));
+    if (details_.has_retention) co_return Result<void>();
+    CO_TRY(const auto retention, co_await link_.client->get_retention(key_, entry_.version_id, link_.call.cancel));
     if (const auto mode = headers.find("x-amz-object-lock-mode");
-        !retention && mode != headers.end() && !mode->second.empty())
+        !retention && data_ == &entry_ && mode != headers.end() && !mode->second.empty())
       co_return Error(Errc::unsupported, "the remote does not return its retention");
     if (retention) {
       details_.attributes.retention = {
@@ -273,7 +282,8 @@ class ReplicaDownload {
   const ReplicationLink& link_;
   const std::string key_;
   const remote::ListEntry& entry_;
-  const remote::ListEntry& data_;
+  const PlannedImport& planned_;
+  const remote::ListEntry* data_;
   ImportedVersion version_;
   VersionDetails details_;
   EncryptionChoice encryption_;

@@ -42,7 +42,8 @@ class ReplicaUpload final : private RangeChooser {
       co_return co_await client_.remove(info_.key, {.headers = identity}, cancel_);
     }
     remote::PutOptions options = options_for(*rule);
-    CO_TRY(co_await add_metadata(&options.headers, std::move(origin)));
+    if (origin.object_lock) CO_TRY(co_await apply_default_retention(&options, &origin));
+    CO_TRY(co_await add_metadata(&options, std::move(origin)));
     const std::vector<uint64_t> sizes = part_sizes();
     if (sizes.empty()) {
       options.headers.merge(identity);
@@ -90,7 +91,23 @@ class ReplicaUpload final : private RangeChooser {
     return options;
   }
 
-  Task<Result<void>> add_metadata(remote::Headers* headers, VersionOrigin origin) {
+  // A request's own retention replaces the bucket's default. On MinIO, so does a legal hold.
+  Task<Result<void>> apply_default_retention(remote::PutOptions* options, VersionOrigin* origin) {
+    if (!link_.lock) {
+      CO_TRY(link_.lock, co_await client_.lock_configuration(cancel_));
+    }
+    const remote::LockConfiguration lock = link_.lock.value_or(remote::LockConfiguration());
+    remote::Retention longer{lock.default_mode,
+                             context_.core.wall.unix_ns() / seconds(1).ns + int64_t{lock.default_days} * 86'400};
+    std::optional<remote::Retention>& own = options->retention;
+    if (lock.default_days == 0 || (own && own->until_unix_s >= longer.until_unix_s)) co_return Result<void>();
+    origin->record_retention(info_);
+    if (own && own->mode == remote::LockMode::compliance) longer.mode = own->mode;
+    if (own || info_.attributes.legal_hold == true) own = longer;
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> add_metadata(remote::PutOptions* options, VersionOrigin origin) {
     const auto size_of = [](std::string_view name, std::string_view value) {
       return kUserMetadataPrefix.size() + name.size() + value.size();
     };
@@ -98,13 +115,15 @@ class ReplicaUpload final : private RangeChooser {
     for (const auto& [name, value] : info_.attributes.user_metadata) bytes += size_of(name, value);
     if (bytes > kReplicaMetadataBytes) {
       const std::string details = std::exchange(origin.details, {});
-      CO_TRY(co_await client_.put(origin.details_key(), remote::Body(details), {}, cancel_));
+      remote::PutOptions locks{.retention = options->retention};
+      if (info_.attributes.legal_hold == true) locks.headers.emplace("x-amz-object-lock-legal-hold", "ON");
+      CO_TRY(co_await client_.put(origin.details_key(), remote::Body(details), std::move(locks), cancel_));
     }
     bytes = 0;
     const auto add = [&](std::string_view name, std::string_view value) {
       if (!fits_http_header(name, value) || (bytes > 0 && bytes + size_of(name, value) > kReplicaMetadataBytes)) return;
       bytes += size_of(name, value);
-      headers->emplace(std::string(kUserMetadataPrefix).append(name), value);
+      options->headers.emplace(std::string(kUserMetadataPrefix).append(name), value);
     };
     // First, so that a user's entry of this name can't take its place.
     add(kOriginMetadata, origin.to_header());

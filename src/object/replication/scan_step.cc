@@ -29,7 +29,9 @@ Task<void> mark_scanned_key(ScanPage* page, size_t first) {
     const bool is_existing =
         record->replication.state == ReplicationState::none || record->modified_unix_ns <= page->job.started_unix_ns;
     if (ref.config().replication.scans_all || (rule->existing_objects == true && is_existing))
-      mark_pending(commit, ref.id, key, *record, {.unix_ns = page->context.core.wall.unix_ns(), .may_exist = true});
+      mark_pending(
+          commit, ref.id, key, *record,
+          {.unix_ns = page->context.core.wall.unix_ns(), .may_exist = true, .revision = ref.config().replication.scan});
   };
   for (size_t i = first; page->outcome && i < page->versions.size() && page->versions[i].key == key; ++i) {
     Result<void> marked = co_await page->context.objects.edit_marks(page->job.bucket_name, key,

@@ -24,11 +24,12 @@ std::string digest_of_details(std::string_view details) {
   return {reinterpret_cast<const char*>(hash.data()), kDetailsDigestBytes};
 }
 
-std::string encode_details(const ObjectInfo& info) {
+std::string encode_details(const ObjectInfo& info, bool with_retention) {
   Attributes attributes = info.attributes;
   attributes.tags.clear();
-  attributes.retention = {};
-  attributes.legal_hold.reset();
+  if (!with_retention) attributes.retention = {};
+  // A legal hold is never recorded, so the field's presence says that the retention is.
+  attributes.legal_hold = with_retention ? std::optional(false) : std::nullopt;
   attributes.storage_class.clear();
   proto::VersionDetails message;
   set_attributes(*message.mutable_attributes(), attributes);
@@ -77,7 +78,7 @@ VersionOrigin VersionOrigin::of(const ObjectInfo& info, bool object_lock) {
                        .storage_class = info.attributes.storage_class,
                        .encryption = info.encryption,
                        .object_lock = object_lock,
-                       .details = encode_details(info)};
+                       .details = encode_details(info, false)};
   origin.encryption.wrapped_key.clear();
   origin.digest = digest_of_details(origin.details);
   return origin;
@@ -94,6 +95,11 @@ std::optional<VersionOrigin> VersionOrigin::of_replica(std::string_view key, con
   // A version with parts is always sent in parts, so it has no MD5 there.
   if (!md5.empty() && origin->version.etag.size() >= kMd5HexDigits && origin->version.etag != md5) return std::nullopt;
   return *std::move(origin);
+}
+
+void VersionOrigin::record_retention(const ObjectInfo& info) {
+  details = encode_details(info, true);
+  digest = digest_of_details(details);
 }
 
 std::string VersionOrigin::to_header() const {
@@ -127,6 +133,7 @@ Result<VersionDetails> VersionOrigin::parse_details() const {
     return damaged();
   VersionDetails out;
   TRY(out.attributes, get_attributes(in.attributes()));
+  out.has_retention = std::exchange(out.attributes.legal_hold, std::nullopt).has_value();
   if (in.has_checksum()) out.checksum = {in.checksum().algorithm(), in.checksum().value(), in.checksum().full_object()};
   uint64_t total = 0;
   for (int i = 0; i < in.part_sizes_size(); ++i) {

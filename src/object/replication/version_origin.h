@@ -1,6 +1,6 @@
 // VersionOrigin: what a replica carries of the version that it copies, beyond what S3 can say. It is one entry of the
 // replica's user metadata, so any server keeps it, and a pull restores the version from it. Tags and locks are not part
-// of it, because S3 can change those in place.
+// of it, because S3 can change those in place. The exception is a retention that differs from the replica's.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,7 @@ struct VersionDetails {
   Attributes attributes{};
   std::optional<Checksum> checksum{};
   std::vector<uint64_t> part_sizes{};
+  bool has_retention = false;  // that of `attributes` applies, even if it is none
 };
 
 struct VersionOrigin {
@@ -42,6 +43,7 @@ struct VersionOrigin {
   static VersionOrigin of(const ObjectInfo& info, bool object_lock);
   // None: the object is no replica. That includes one which a client has written with a replica's metadata.
   static std::optional<VersionOrigin> of_replica(std::string_view key, const remote::ObjectInfo& object);
+  void record_retention(const ObjectInfo& info);
   std::string to_header() const;
   std::string details_key() const;
   // Errors: corrupt.

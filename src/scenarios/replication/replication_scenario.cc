@@ -18,6 +18,9 @@
 namespace cairn::scenarios {
 namespace {
 
+// In the form of a multipart upload's, because the fake's ETags are no MD5.
+constexpr std::string_view kRewrittenEtag = "rewritten-1";
+
 class ReplicationScenario {
  public:
   explicit ReplicationScenario(const RunInput& input) : world_(input, draw_shape(input)) {}
@@ -172,6 +175,7 @@ void ReplicationScenario::forge_replicas() {
     const auto forged = bucket.put(key, std::string(real.body.size(), '!'),
                                    {.headers = real.headers, .tags = real.tags}, server_.now_unix_s());
     ASSERT(forged.has_value());
+    bucket.find(key)->etag = kRewrittenEtag;
   }
 }
 
@@ -284,11 +288,19 @@ Task<Result<void>> ReplicationScenario::check_pulled(ClusterMachine* machine, co
     content += object::pack_small_data(machine->pool(), piece);
     more = !piece.empty();
   }
+  // The pull adds a rewritten copy as a new version.
+  const remote::FakeVersion* const current = server_.bucket(kRemote).find(version->key);
+  object::ObjectInfo expected = *version;
+  if (current != nullptr && current->etag == kRewrittenEtag) {
+    expected.latest = false;
+    CO_TRY(const object::ObjectInfo pulled, co_await store.head(kPulled, version->key, within()));
+    world_.check.that(pulled.etag == kRewrittenEtag, "the pull has dropped the rewrite of {}", version->key);
+  }
   const auto fields = [](const object::ObjectInfo& info) {
     return std::tie(info.etag, info.modified_unix_ns, info.latest, info.encryption.mode, info.attributes.tags,
                     info.attributes.user_metadata);
   };
-  world_.check.that(fields(reader->info()) == fields(*version) &&
+  world_.check.that(fields(reader->info()) == fields(expected) &&
                         content == ReplicationWorkload::content_of(version->etag, version->size),
                     "object {} of key {} differs after the pull", version->etag, version->key);
   world_.coverage.hit("replication.parts", reader->info().parts.size());

@@ -1,0 +1,247 @@
+#include "object/replication/replication_test_fixture.h"
+
+namespace cairn::object {
+namespace {
+
+TEST_F(ReplicationTest, APullDropsNoLegalHold) {
+  replicate();
+  write("k", "from before object lock");
+  drain();
+  enable_object_lock();
+  edit("k", [](Attributes& attributes) { attributes.legal_hold = true; });
+  drain();
+  far.denies_get_legal_hold = true;
+  EXPECT_TRUE(pull("c").first_failure.contains("s3:GetObjectLegalHold"));
+  far.denies_get_legal_hold = false;
+  EXPECT_EQ(pull("c").first_failure, "");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullStartsOverAfterALocalLoss) {
+  replicate();
+  ASSERT_TRUE(must_put("k", pattern(kChunkedBytes, 1)));
+  write("slow", std::string(1000, 'x'));
+  drain();
+  ASSERT_TRUE(erase({"slow", wait(&Store::head, "slow").value().version}));
+  server.options().bytes_per_s = 250;
+  ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
+  loop.run_for(seconds(3));
+  const engine::GroupId group = world.client.group_of_chunk(world.client.chunks().at(0));
+  world.client.lose_chunks({group});
+  server.options().bytes_per_s = 0;
+  loop.run_for(seconds(6));
+  EXPECT_EQ(read("k").code(), Errc::ok);
+  EXPECT_EQ(status().pull.value().versions, 2U);
+  EXPECT_FALSE(status().pull.value().precedes_loss);
+  world.client.lose_chunks({group});
+  EXPECT_TRUE(status().pull.value().precedes_loss);
+}
+
+TEST_F(ReplicationTest, ForgedOriginsAndDatesDisplaceNothing) {
+  replicate();
+  write("k", "good");
+  drain();
+  const int64_t now = server.now_unix_s();
+  const remote::FakeVersion good = *far.find("k");
+  ASSERT_TRUE(far.put("k", "evil", {.headers = good.headers}, now));
+  far.find("k")->etag = "rewritten-1";
+  const VersionId first = wait(&Store::head, "k").value().version;
+  EXPECT_EQ(pull("c").versions, 2U);
+  pull("b");
+  EXPECT_EQ(read("k").value(), "evil");
+  EXPECT_EQ(read({"k", first}).value(), "good");
+  EXPECT_EQ(contents("c"), contents("b"));
+  VersionOrigin pinned = VersionOrigin::of(wait(&Store::head, "k").value(), false);
+  pinned.version.sequence = INT64_MAX;
+  ASSERT_TRUE(far.put("k", "evil", {.headers = {{"x-amz-meta-cairn-origin", pinned.to_header()}}}, now));
+  far.find("k")->received_unix_s = now + 2;
+  EXPECT_EQ(pull("d", {.as_of_unix_ns = seconds(now + 1).ns}).versions, 2U);
+  write("k", "newer");
+  drain();
+  ASSERT_TRUE(far.remove("k", {}, now + 200'000));
+  EXPECT_TRUE(pull("b").first_failure.contains("a day ahead"));
+  EXPECT_EQ(read("k").value(), "newer");
+}
+
+TEST_F(ReplicationTest, ACopyWithAnotherEtagIsOneVersionAndReplacesAnArchivedOne) {
+  replicate();
+  write("k", "x");
+  drain();
+  edit("k", [](Attributes& attributes) { attributes.owner = "alice"; });
+  drain();
+  far.find("k")->etag = "encrypted";
+  EXPECT_EQ(pull("c").versions, 1U);
+  far.objects.at("k").front().archived = true;
+  EXPECT_EQ(pull("d").ambiguous, 1U);
+  EXPECT_EQ(contents("d"), contents("b"));
+}
+
+TEST_F(ReplicationTest, ABacklogDoesNotHideWhatClientsWroteAtTheRemote) {
+  replicate();
+  server.options().reachable = false;
+  for (const char* key : {"k", "deleted"}) write(key, "before");
+  hide("deleted");
+  loop.run_for(seconds(3));
+  for (const char* key : {"k", "deleted"}) {
+    ASSERT_TRUE(far.put(key, "during", {}, server.now_unix_s()));
+    far.find(key)->etag = "parts-1";
+  }
+  server.options().reachable = true;
+  drain();
+  EXPECT_EQ(pull("b").ambiguous, 2U);
+  drain();
+  for (const char* key : {"k", "deleted"}) {
+    EXPECT_EQ(read(key).value_or(""), "during");
+    EXPECT_EQ(arrived(key), (Lines{"during", "before", "during"}));
+  }
+}
+
+TEST_F(ReplicationTest, ADefaultRetentionProtectsEveryReplicaAndIsNotPulled) {
+  far.enable_lock(30, remote::LockMode::governance);
+  enable_object_lock();
+  replicate();
+  const auto in_days = [now = server.now_unix_s()](int64_t days) { return seconds(now + days * 86'400).ns; };
+  write("none", "x");
+  write("later", "x");
+  write("short", "x", {.retention = {LockMode::governance, in_days(1)}});
+  write("wordy", "x",
+        {.user_metadata = {{"long", std::string(3000, 'm')}}, .retention = {LockMode::compliance, in_days(40)}});
+  drain();
+  const auto locked_until = [&](const std::string& key) {
+    return seconds(far.find(key)->retention.value().until_unix_s).ns;
+  };
+  EXPECT_GT(locked_until("short"), in_days(29));
+  EXPECT_EQ(locked_until(far.keys().front()), in_days(40));
+  for (const char* key : {"later", "wordy"})
+    edit(key, [&](Attributes& attributes) { attributes.retention = {LockMode::compliance, in_days(50)}; });
+  drain();
+  EXPECT_EQ(locked_until(far.keys().front()), in_days(50));
+  EXPECT_EQ(far.find("later")->retention.value().mode, remote::LockMode::compliance);
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_EQ(far.last_sequence, 6U);  // four versions, the attributes of "wordy", and "later" again
+  pull("c");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullReplacesLostData) {
+  const std::string body = pattern(kChunkedBytes, 1);
+  ASSERT_TRUE(must_put("null", body));
+  replicate({{.enabled = true, .existing_objects = true}});
+  ASSERT_TRUE(must_put("k", body));
+  drain();
+  const Lines before = contents("b");
+  for (const auto& chunk : world.client.chunks()) world.client.damage(chunk);
+  ASSERT_EQ(read("k").code(), Errc::corrupt);
+  ASSERT_EQ(pull("b").first_failure, "");
+  reap_for(seconds(30));
+  EXPECT_EQ(contents("b"), before);
+  EXPECT_EQ(world.client.chunks().size(), 2U);
+}
+
+TEST_F(ReplicationTest, APullKeepsTheSourcesOrderAndReportsALateUpload) {
+  replicate();
+  const VersionId old = write("k", "1");
+  write("k", "2");
+  drain();
+  const remote::FakeVersion first = far.objects.at("k").front();
+  edit({"k", old}, [](Attributes& attributes) { attributes.tags["t"] = "new"; });
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(far.put("k", first.body, {.headers = first.headers}, server.now_unix_s()));
+  const PullProgress progress = pull("c");
+  EXPECT_EQ(progress.ambiguous, 1U);
+  EXPECT_EQ(progress.first_ambiguous, "k");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullRestoresEveryVersionAndMayBeRepeated) {
+  write("old", "null version");
+  enable_object_lock();
+  replicate({{.enabled = true, .delete_markers = true, .existing_objects = true}});
+  ASSERT_TRUE(must_put("empty", ""));
+  write("gone", "x");
+  hide("gone");
+  write("locked", "x",
+        {.tags = {{"a", "b"}}, .retention = {LockMode::compliance, seconds(2'000'000'000).ns}, .legal_hold = true});
+  write("wordy", "x", {.user_metadata = {{"long", std::string(3000, 'm')}}, .link = {Link::Kind::symlink, "c/o"}});
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.encryption.mode = EncryptionMode::managed; }));
+  ASSERT_TRUE(must_put("large", pattern(300'000, 1)));
+  ASSERT_TRUE(wait(&Store::complete_upload, "parts", upload_parts("parts"),
+                   ObjectStore::Completion{.parts = {{.number = 1, .etag = "e"}}, .etag = "e-1"}));
+  drain();
+  write("old", "newer");
+  edit({"old", kNullVersion}, [](Attributes& attributes) { attributes.owner = "alice"; });
+  drain();
+  EXPECT_EQ(far.find("old")->body, "newer");
+  EXPECT_EQ(far.find("large")->headers.at("x-amz-server-side-encryption"), "AES256");
+  server.options().short_pages = true;
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(pull("c").first_failure, "");
+    EXPECT_EQ(contents("c"), contents("b"));
+  }
+}
+
+TEST_F(ReplicationTest, APullTakesObjectsThatClientsWroteThereAndRefusesCorruptOnes) {
+  for (const char* key : {"bad", "good"}) {
+    ASSERT_TRUE(far.put(key, "abc", {.headers = {{"x-amz-meta-a", "b"}}}, server.now_unix_s()));
+    far.find(key)->etag = "\"900150983cd24fb0d6963f7d28e17f72\"";
+  }
+  far.corrupt("bad", 1);
+  EXPECT_EQ(pull("b").first_failure, "'bad': its data at the remote does not match its ETag");
+  EXPECT_EQ(read("bad").code(), Errc::not_found);
+  EXPECT_EQ(read("good").value(), "abc");
+  EXPECT_EQ(wait(&Store::head, "good").value().attributes.user_metadata, (Tags{{"a", "b"}}));
+}
+
+TEST_F(ReplicationTest, APullStopsAtItsDates) {
+  replicate();
+  write("k", "good");
+  drain();
+  server.options().reachable = false;
+  write("delayed", "x");
+  loop.run_for(seconds(2));
+  const Lines then = contents("b");
+  const int64_t date = world.wall.unix_ns();
+  loop.run_for(seconds(2));
+  server.options().reachable = true;
+  write("k", "encrypted");
+  hide("delayed");
+  drain();
+  pull("c", {.before_unix_ns = date});
+  EXPECT_EQ(contents("c"), then);
+  EXPECT_EQ(pull("d", {.as_of_unix_ns = date}).versions, 1U);
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  const Replication::Rules rules{"far", "", {{.enabled = true}}, true};
+  EXPECT_EQ(ask(&Replication::configure, "c", rules).code(), Errc::condition_failed);
+  pull("c");
+  EXPECT_TRUE(ask(&Replication::configure, "c", rules));
+}
+
+TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(far.put(std::to_string(i), "abc", {}, server.now_unix_s()));
+    far.find(std::to_string(i))->etag = "900150983cd24fb0d6963f7d28e17f72";
+  }
+  server.options().short_pages = true;
+  EXPECT_EQ(pull("b").versions, 300U);
+}
+
+TEST_F(ReplicationTest, NoQuotaLimitsAPull) {
+  replicate();
+  write("k", "12");
+  ASSERT_TRUE(wait(&Store::complete_upload, "parts", upload_parts("parts"),
+                   ObjectStore::Completion{.parts = {{.number = 1, .etag = "e"}}, .etag = "e-1"}));
+  drain();
+  ASSERT_TRUE(
+      run(&Directory::add_user, &store->directory(), User{.name = "ann", .quota = {.bytes = 1}}, CallContext{}));
+  const BucketConfig config{.quota = {.bytes = 1}, .container_headers = {{"x-container-meta-quota-bytes", "1"}}};
+  ASSERT_TRUE(run(&Store::add_bucket, store.get(), BucketInfo{.name = "c", .user = "ann"}, config, CallContext{}));
+  EXPECT_EQ(pull("c").versions, 2U);
+  EXPECT_EQ(
+      run(&Store::check_quota, store.get(), std::string("c"), std::string("new"), uint64_t{1}, CallContext{}).code(),
+      Errc::no_space);
+}
+
+}  // namespace
+}  // namespace cairn::object
