@@ -6,6 +6,7 @@
 #include "backup/jobs/job_run.h"
 #include "backup/repository/layout.h"
 #include "backup/testing/manager_fixture.h"
+#include "file/codec.h"
 
 namespace cairn::backup {
 namespace {
@@ -122,6 +123,30 @@ TEST_F(BackupManagerTest, ARetryUploadsNoSnapshotFromBeforeALoss) {
   EXPECT_TRUE(protection().last_error.contains("lost data since snapshot"));
   EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
   EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupManagerTest, RetentionKeepsTheLastBackupFromBeforeALoss) {
+  Schedule paused = schedule("far");
+  paused.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id).items.at(0).backup; };
+  run();
+  const std::string intact = run();
+  volumes_.identity_suffix = file::encode(uint64_t{7});
+  for (int i = 0; i < 3; ++i) run();
+  EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(intact); }));
+  EXPECT_EQ(count_backups(intact), 3u);
+  EXPECT_EQ(wait(submit(PruneRequest{intact})).state, JobState::done);
+}
+
+TEST_F(BackupManagerTest, AJobNoticesALossWhileASourceWaits) {
+  volumes_.add("web", "pages");
+  volumes_.delay = seconds(10);
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
+  loop_.run_for(seconds(5));
+  volumes_.items.at("web").snapshots.at(0).last_loss = client_.epoch() + 1;
+  loop_.run_for(seconds(40));
+  EXPECT_TRUE(alarms().contains("no_offsite_copy"));
 }
 
 TEST_F(BackupManagerTest, AGroupThatLacksARemovedSnapshotDisplacesNothing) {
@@ -490,6 +515,10 @@ TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
   const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
   EXPECT_EQ(volumes_.largest_group, 2u);
   EXPECT_EQ(loop_.run([&] { return repository_->open_backup(job.items.at(0).backup); })->info.group_size, 2u);
+  for (const bool group : {false, true}) {
+    const JobItem part = wait(submit(BackupRequest{.selection = {.volumes = {"db"}}, .group = group})).items.at(0);
+    EXPECT_EQ(loop_.run([&] { return repository_->open_backup(part.backup); })->info.group_size, 2u);
+  }
   db().broken = true;
   const JobItem alone = wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1);
   ASSERT_EQ(alone.state, "done");

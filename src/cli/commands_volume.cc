@@ -238,8 +238,10 @@ Outcome accept_volume_loss(Session& session, const std::string& name) {
       return fmt::format("volume {} has no loss to accept; if its reads fail, see cairn health\n",
                          text_of(answer, "name"));
     }
-    return fmt::format("the lost ranges of volume {} now read as zeroes; check its file system\n",
-                       text_of(answer, "name"));
+    return fmt::format(
+        "the lost ranges of volume {} now read as zeroes; check its file system\n"
+        "Schedules keep its last backup from before the loss, if any; see cairn backup list\n",
+        text_of(answer, "name"));
   });
 }
 

@@ -21,6 +21,7 @@ struct SnapshotIdentity {
   int64_t created_unix_ns = 0;
   uint64_t last_loss = 0;  // of the pool; a loss can change a snapshot's content
 
+  // last_loss_of_backup() reads the last field.
   auto fields(this auto& self) { return std::tie(self.number, self.created_unix_ns, self.last_loss); }
   static SnapshotIdentity of(const Snapshot& snapshot) {
     return decode_value<SnapshotIdentity>(snapshot.identity).value_or(SnapshotIdentity());

@@ -94,13 +94,16 @@ class BackupJob {
       }
       BackupInfo info;
       const uint32_t together = in_group(member) ? group_sizes.at(member.snapshot.created_unix_ns) : 0;
+      // A schedule's own group is complete even if it overlaps another.
+      const uint32_t left_out = request_.group && !job_.schedule.empty() ? 0 : member.left_out;
       // Separate snapshots are stored as incomplete groups, so that no restore takes them for consistent.
-      const uint32_t group_size = in_group(member) ? std::max(together, wanted_sizes[member.group]) : 0;
+      const uint32_t group_size = in_group(member) ? std::max(together, wanted_sizes[member.group]) + left_out : 0;
       if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
       const bool waits = in_group(member) && !job_.schedule.empty();
       const size_t index = job_.items.size();
       co_await upload(member, info, waits ? Expiry::none : Expiry::all);
-      if (waits && member.status) group_backups_.push_back({index, info.snapshot.created_unix_ns, info.group_size});
+      const uint32_t selected = info.group_size - std::min(left_out, info.group_size);
+      if (waits && member.status) group_backups_.push_back({index, info.snapshot.created_unix_ns, selected});
       if (member.status && together < group_size)
         job_.items.back().message = "not all volumes of its group have a snapshot of this instant";
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);

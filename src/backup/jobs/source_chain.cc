@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/configuration_watch.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/schedules/calendar.h"
@@ -165,6 +166,13 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
                                 info.snapshot.name, info.schedule));
   }
   CO_TRY(Driver* const driver, state_.driver(info.source.kind));
+  if (info.source.kind != SourceKind::configuration) {
+    // The job may have listed the snapshot hours ago, and the backup would pass for one from before the loss.
+    CO_TRY(const auto current, co_await driver->snapshots(info.source, run_.token()));
+    const auto found = std::ranges::find(current, info.snapshot.name, &Snapshot::name);
+    if (found != current.end() && found->last_loss > info.snapshot.last_loss)
+      co_return Error(Errc::unavailable, "its pool has lost data during the job; see cairn health, then back up again");
+  }
   if (copy_.distrust_pending) {
     const uint64_t last = std::max(chain_->head() ? chain_->head()->sequence : 0, copy_.sequence_of(copy_.backup));
     CO_TRY(co_await chain_->distrust());
@@ -236,6 +244,8 @@ Task<Result<std::vector<std::string>>> SourceChain::expired_backups() {
   for (size_t i = 0; i < own.size(); ++i) {
     if (kept[i] || own[i].id == copy_.backup || own[i].locked_until_unix_ns > now || in_use.contains(own[i].id))
       continue;
+    // It may be the last intact one, so only a user removes it.
+    if (i > 0 && last_loss_of_backup(own[i]) < last_loss_of_backup(own[i - 1])) continue;
     expired.push_back(own[i].id);
   }
   co_return expired;

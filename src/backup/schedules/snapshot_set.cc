@@ -19,6 +19,7 @@ bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const
 }
 
 Task<void> SnapshotSet::select(Selection selection) {
+  std::vector<Source> unselected;
   for (const SourceKind kind : {SourceKind::volume, SourceKind::file_system}) {
     const auto& names = kind == SourceKind::volume ? selection.volumes : selection.file_systems;
     if (names.empty() && selection.labels.empty() && !selection.all) continue;
@@ -31,7 +32,11 @@ Task<void> SnapshotSet::select(Selection selection) {
     std::set<std::string> missing(names.begin(), names.end());
     for (Source& source : *sources) {
       missing.erase(source.name);
-      if (selects_source(selection, source)) members_.push_back({.source = std::move(source)});
+      if (selects_source(selection, source)) {
+        members_.push_back({.source = std::move(source)});
+      } else if (kind == SourceKind::volume) {
+        unselected.push_back(std::move(source));
+      }
     }
     for (const std::string& name : missing) {
       members_.push_back({.source = {.kind = kind, .name = name},
@@ -39,19 +44,23 @@ Task<void> SnapshotSet::select(Selection selection) {
     }
   }
   labels_match_nothing_ = members_.empty() && !selection.labels.empty() && !selection.all;
-  find_groups();
+  find_groups(unselected);
 }
 
 // A restore takes each volume's newest backup, so every job must keep the groups of all schedules together.
-void SnapshotSet::find_groups() {
+void SnapshotSet::find_groups(const std::vector<Source>& unselected) {
   size_t number = 0;
   for (const auto& [name, record] : state_.schedules) {
     if (!record.schedule.group) continue;
     ++number;
+    const Selection& grouped = record.schedule.selection;
+    const auto left_out =
+        std::ranges::count_if(unselected, [&](const Source& one) { return selects_source(grouped, one); });
     std::set<size_t> overlapping;
     for (Member& member : members_) {
-      if (member.source.kind == SourceKind::volume && selects_source(record.schedule.selection, member.source))
-        overlapping.insert(std::exchange(member.group, number));
+      if (member.source.kind != SourceKind::volume || !selects_source(grouped, member.source)) continue;
+      member.left_out = std::max(member.left_out, static_cast<uint32_t>(left_out));
+      overlapping.insert(std::exchange(member.group, number));
     }
     for (Member& member : members_) {
       if (member.group != 0 && overlapping.contains(member.group)) member.group = number;

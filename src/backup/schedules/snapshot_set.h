@@ -18,6 +18,7 @@ class SnapshotSet {
     Snapshot snapshot{};
     Result<void> status{};  // later steps skip a member that has failed
     size_t group = 0;       // the same for volumes that a schedule snapshots together; 0: none
+    uint32_t left_out = 0;  // volumes of its group that the selection lacks
   };
 
   SnapshotSet(ManagerState& state, CancelToken cancel) : state_(state), cancel_(cancel) {}
@@ -36,7 +37,7 @@ class SnapshotSet {
   Result<void> status() const;
 
  private:
-  void find_groups();
+  void find_groups(const std::vector<Source>& unselected);
   Task<void> drop_late_volumes(std::string name, ResourceLabels labels);
   Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
   Task<Result<void>> prune_source(const Member& member, std::string schedule);

@@ -43,7 +43,7 @@ struct TextDriver final : Driver {
       Item& item = items.at(source.name);
       if (item.broken) co_return Error(Errc::io_error, "its device has failed");
       if (std::ranges::count(item.snapshots, name, &Snapshot::name) == 0) {
-        item.snapshots.push_back({name, std::to_string(frozen.size()), wall.unix_ns(), labels});
+        item.snapshots.push_back({name, std::to_string(frozen.size()) + identity_suffix, wall.unix_ns(), labels});
         frozen[item.snapshots.back().identity] = item.text;
       }
       taken.push_back(*std::ranges::find(item.snapshots, name, &Snapshot::name));
@@ -102,6 +102,7 @@ struct TextDriver final : Driver {
   std::map<std::string, std::string> frozen;  // by snapshot identity
   std::map<Id128, std::string> staged;        // by job
   SourceKind kind = SourceKind::volume;
+  std::string identity_suffix;
   Duration delay;
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;

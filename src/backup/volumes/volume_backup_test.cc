@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_format.h"
 #include "block/edit_steps.h"
@@ -292,6 +293,9 @@ TEST_F(VolumeBackupTest, AnAcceptedLossInvalidatesTheBase) {
   ASSERT_TRUE(world_.run(&Manager::accept_loss, "v"));
   model_.sectors.clear();
   back_up("b");
+  const BackupInfo info{.snapshot = snapshot("b")};
+  EXPECT_NE(info.snapshot.last_loss, 0u);
+  EXPECT_EQ(last_loss_of_backup(info), info.snapshot.last_loss);
 }
 
 TEST_F(VolumeBackupTest, HoldsProtectSnapshotsForEachRemote) {

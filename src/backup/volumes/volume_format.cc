@@ -44,6 +44,7 @@ Result<VolumeAttributes> VolumeAttributes::of(const BackupInfo& backup) {
   return out;
 }
 
+// last_loss_of_backup() reads the last field.
 std::string VolumeSnapshotIdentity::encode() const {
   return file::encode(kVolumeFormatVersion, family, layer, created_unix_ns, last_loss);
 }

@@ -1,0 +1,19 @@
+// Tells the backups from before a data loss from the later ones, which may hold zeroes in place of the lost data.
+#pragma once
+
+#include <cstdint>
+
+#include "backup/types.h"
+#include "file/codec.h"
+
+namespace cairn::backup {
+
+// Snapshot::last_loss at the upload. The identity of a volume's or file system's snapshot ends with it.
+inline uint64_t last_loss_of_backup(const BackupInfo& info) {
+  const std::string_view identity = info.snapshot.identity;
+  uint64_t epoch = 0;
+  if (info.source.kind == SourceKind::configuration || identity.size() < sizeof(epoch)) return 0;
+  return file::decode(identity.substr(identity.size() - sizeof(epoch)), epoch) ? epoch : 0;
+}
+
+}  // namespace cairn::backup
