@@ -14,6 +14,7 @@ from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.node import Node  # noqa: E402
 
+RESTORE = ("backup", "restore", "--all", "--remote", "backups")
 LIFECYCLE = (b"<LifecycleConfiguration><Rule><ID>yearly</ID><Filter></Filter><Status>Enabled</Status>"
              b"<Expiration><Days>365</Days></Expiration></Rule></LifecycleConfiguration>")
 
@@ -52,6 +53,10 @@ class RestoreOfEverything(unittest.TestCase):
     def restore(self, api, **options):
         return self.run_job(api, "/v1/remotes/backups/restore", options)
 
+    def wait_for_replica(self):
+        eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
+        eventually(lambda: not self.old.ok("GET", "/v1/buckets/photos/replication")["scanning"], "the scan ends")
+
     def test_settings_and_objects(self):
         old = self.old
         alice = old.ok("POST", "/v1/users", {"name": "alice"})
@@ -69,7 +74,7 @@ class RestoreOfEverything(unittest.TestCase):
         old.ok("POST", "/v1/buckets/photos/quota", {"bytes": 2})  # It must not stop the pull.
         self.add_remote(old, "replicas")
         old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
-        eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
+        self.wait_for_replica()
 
         def settings(api):
             return ([api.ok("GET", f"/v1/{name}") for name in ("targets", "webhooks", "tokens")],
@@ -102,14 +107,31 @@ class RestoreOfEverything(unittest.TestCase):
         self.run_job(old, "/v1/backups", {"remote": "backups"})
         self.add_remote(old, "replicas")
         old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
-        eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
+        self.wait_for_replica()
         eventually(lambda: len(old.ok("GET", "/v1/backups?remote=backups")["backups"]) > 1, "a second backup")
-        self.assertEqual(old.node.stop(), 0)
 
         new = self.start()
         self.add_remote(new, "backups", key="a" * 64)
+        eventually(lambda: new.node.cli(*RESTORE, "--dry-run").returncode == 0,
+                   "a backup shows the end of the scan")
+        self.assertEqual(old.node.stop(), 0)
         self.assertEqual(self.restore(new)["objects", "photos"], "done")
         self.assertEqual(new.node.s3().get("photos", "cat").body, b"purr")
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for a scan")
+    def test_a_restore_fails_if_all_replicas_are_gone(self):
+        old, far = self.old, self.far.node.s3()
+        old.ok("POST", "/v1/buckets", {"name": "photos"})
+        old.node.s3().put("photos", "cat", b"purr")
+        self.add_remote(old, "replicas")
+        old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
+        self.wait_for_replica()
+        new = self.replace(old)
+        for key, version, _ in far.versions("replicas"):
+            far.ok("DELETE", "replicas", key, query=[("versionId", version)])
+        result = new.node.cli(*RESTORE)
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn("the bucket had objects", result.stdout + result.stderr)
 
     @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
     def test_an_smb_acl_still_means_the_same_user(self):

@@ -9,6 +9,8 @@
 #include <set>
 #include <tuple>
 
+#include "backup/jobs/backup_loss.h"
+
 namespace cairn::admin::configuration {
 namespace {
 
@@ -116,7 +118,9 @@ std::string date_text(int64_t unix_ns) {
 
 ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
   std::ranges::sort(backups, std::greater(), [](const BackupInfo& info) {
-    return std::tie(info.snapshot.created_unix_ns, info.completed_unix_ns, info.sequence, info.chain);
+    // Of two backups of one snapshot, that from before a loss wins.
+    return std::tuple(info.snapshot.created_unix_ns, UINT64_MAX - backup::last_loss_of_backup(info),
+                      info.completed_unix_ns, info.sequence, std::string_view(info.chain));
   });
   GroupCensus available;
   for (const BackupInfo& info : backups) available.add(info);
@@ -124,10 +128,13 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
     const BackupInfo* newest;
     const BackupInfo* best;
     bool saw_complete_group = false;
+    const BackupInfo* before_loss = nullptr;
   };
   std::map<SourceKey, Candidates> sources;
   for (const BackupInfo& info : backups) {
     Candidates& source = sources.try_emplace({info.source.kind, info.source.id}, &info, &info).first->second;
+    if (source.before_loss == nullptr && backup::last_loss_of_backup(info) < backup::last_loss_of_backup(*source.best))
+      source.before_loss = &info;
     if (source.saw_complete_group) continue;
     source.saw_complete_group = !info.group.empty() && !available.lacks_members(info);
     if (available.makes_up_for(info, *source.best)) source.best = &info;
@@ -146,6 +153,11 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
       chosen[key].warning = fmt::format("not all volumes of group '{}' are restored to this instant", best.group);
     } else if (source.best != source.newest) {
       chosen[key].warning = fmt::format("backup {} is newer, but its group is incomplete", source.newest->id);
+    }
+    if (source.before_loss != nullptr && source.before_loss > source.best) {
+      std::string& warning = chosen[key].warning;
+      warning += fmt::format("{}its pool had lost data, and backup {} is the last from before that",
+                             warning.empty() ? "" : "; ", source.before_loss->id);
     }
   }
   return chosen;

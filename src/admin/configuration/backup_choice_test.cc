@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "file/codec.h"
+
 namespace cairn::admin::configuration {
 namespace {
 
@@ -27,6 +29,15 @@ TEST(BackupChoiceTest, TheNewestSnapshotWins) {
 
 TEST(BackupChoiceTest, ACompleteGroupWinsOverANewerIncompleteOne) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2, 2)}), "a1! b1 ");
+}
+
+TEST(BackupChoiceTest, AnUploadAfterALossIsFlaggedAndReplacesNoIntactOne) {
+  auto later = volume_backup('a', 2);
+  later.id = "zeroes";
+  later.completed_unix_ns = 9;
+  later.snapshot.identity = file::encode(uint64_t{7});
+  EXPECT_EQ(chosen_of({later, volume_backup('a', 2)}), "a2 ");
+  EXPECT_EQ(chosen_of({later, volume_backup('a', 1)}), "zeroes! ");
 }
 
 TEST(BackupChoiceTest, AFallbackOfDaysIsFlagged) {

@@ -302,13 +302,17 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
     const std::string place =
         to_hex(sha256(file::encode(bucket.id, config->object_lock, remote, archive[Section::remote][remote])));
     all.insert(place);
-    // The end of a move needs a backup too, or restores would go on failing.
+    // The end of a move or scan needs a backup too, or restores would go on failing.
     auto replica =
         decode_saved<SavedReplica>(archive[Section::replica][bucket.id.to_string()]).value_or(SavedReplica());
-    if (!replica.earlier_urls.empty()) moving.insert(bucket.id);
+    if (!replica.earlier_urls.empty() || replica.scanning) moving.insert(bucket.id);
+    if (saved == nullptr) replica.scanning = true;
     bool complete = saved != nullptr && replica.earlier_urls.empty();
-    if (saved == nullptr && moving.contains(bucket.id))
+    if (saved == nullptr && moving.contains(bucket.id)) {
       complete = co_await is_move_complete(services, name, bucket, replica);
+      co_await read_replica_state(services, name, bucket, replica);
+    }
+    if (!replica.scanning) all.insert("scanned " + place);
     if (complete) all.insert("complete " + place);
     co_await services.clock.yield();
   }

@@ -14,7 +14,8 @@ namespace cairn::admin::configuration {
 Task<Result<Archive>> capture_archive(Services services, backup::TreeReader& previous, int64_t previous_unix_ns);
 
 // See Driver::pull_prerequisites(). Of the cluster's buckets, only the available ones count.
-// `moving` collects the buckets whose replicas a backup shows as moving. Only their progress is read, which is slow.
+// `moving` collects the buckets whose replicas a backup shows as incomplete. Only their progress is read, which is
+// slow.
 Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, backup::TreeReader* saved,
                                                             std::set<Id128>& moving);
 

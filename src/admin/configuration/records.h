@@ -96,8 +96,12 @@ struct SavedReplica {
   std::string url{};
   std::vector<std::string> earlier_urls{};  // that may have versions which `url` still lacks
   int64_t scanned_unix_ns = 0;              // by then, all of those were marked as pending; 0: not yet
+  bool scanning = false;                    // existing versions were still being sent
+  bool has_versions = false;                // that the rules cover; false if that is unknown
 
-  auto fields(this auto& self) { return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns); }
+  auto fields(this auto& self) {
+    return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns, self.scanning, self.has_versions);
+  }
 };
 
 struct SavedExport {

@@ -10,6 +10,20 @@
 
 namespace cairn::admin::configuration {
 
+Task<void> read_replica_state(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica) {
+  object::Replication* const replication = services.objects.replication();
+  if (replication == nullptr || bucket.freshness != Freshness::current) co_return;
+  const auto status = co_await replication->status(name, services.object_call(bucket.id));
+  if (!status || !status->configured) co_return;
+  replica.scanning = status->scanning;
+  const auto first = co_await services.objects.list_versions(name, {.max_keys = 100}, services.object_call(bucket.id));
+  if (!first) co_return;
+  replica.has_versions = std::ranges::any_of(first->objects, [](const object::ObjectInfo& info) {
+    const object::ReplicationState state = info.replication.state;
+    return !info.delete_marker && state != object::ReplicationState::none && state != object::ReplicationState::replica;
+  });
+}
+
 Task<bool> is_move_complete(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica) {
   object::Replication* const replication = services.objects.replication();
   const auto config = object::decode_bucket_config(bucket.config);
@@ -41,7 +55,11 @@ Task<Result<void>> save_replicas(const Services& services, Records previous, Arc
           replica.url = remote.settings.url;
           replica.scanned_unix_ns = 0;
           std::erase(replica.earlier_urls, replica.url);
+          const auto config = object::decode_bucket_config(bucket.config);
+          replica.scanning =
+              config && std::ranges::any_of(config->replication.rules, &object::ReplicationRule::enabled);
         }
+        co_await read_replica_state(services, name, bucket, replica);
       }
       if (!replica.earlier_urls.empty()) {
         const bool complete = co_await is_move_complete(services, name, bucket, replica);

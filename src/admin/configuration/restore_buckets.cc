@@ -33,16 +33,22 @@ std::string bucket_warnings(const RestoreRun& run, const SavedBucket& saved, con
   return text;
 }
 
-Result<void> report_other_replicas(RestoreRun& run, const std::string& name, Id128 id, bool replicated) {
+Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bool replicated) {
+  const std::string& name = pull.bucket;
   const std::string& record = run.archive[Section::replica][id.to_string()];
   if (record.empty()) return {};
   TRY(auto replica, decode_saved<SavedReplica>(record));
   if (!replicated) replica.earlier_urls.push_back(replica.url);
-  if (replica.earlier_urls.empty()) return {};
-  const std::string message = fmt::format(
-      "{}; for the missing objects, register {} as a remote, and run 'cairn replication pull {} --remote NAME'",
-      replicated ? "its move to " + replica.url + " was unfinished" : "replication had been disabled",
-      fmt::join(replica.earlier_urls, " and "), name);
+  pull.expects_versions = replica.has_versions;
+  if (replica.earlier_urls.empty() && !replica.scanning) return {};
+  std::string message =
+      "its existing objects were still being sent at the time of the backup, so some may be missing; check the bucket, "
+      "then cancel the job";
+  if (!replica.earlier_urls.empty())
+    message = fmt::format(
+        "{}; for the missing objects, register {} as a remote, and run 'cairn replication pull {} --remote NAME'",
+        replicated ? "its move to " + replica.url + " was unfinished" : "replication had been disabled",
+        fmt::join(replica.earlier_urls, " and "), name);
   const bool fails = replicated && !run.job.request.configuration_only;
   run.report.add({"replica", name}, fails ? Result<Outcome>(Error(Errc::condition_failed, message))
                                           : Result<Outcome>(Outcome::skip(message)));
@@ -87,7 +93,7 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
     CO_TRY(co_await objects.add_bucket(std::move(info), std::move(config), run.services.object_call()));
     CO_TRY(current, co_await objects.find_bucket(name, run.services.object_call()));
   }
-  CO_TRY(report_other_replicas(run, name, saved.id, replicated));
+  CO_TRY(check_saved_replica(run, pull, saved.id, replicated));
   if (current) pull.id = (*current)->id;
   if (replicated) run.pulls.push_back(std::move(pull));
   co_return done;
@@ -131,6 +137,10 @@ class PullWatch {
     if (wanted && progress->failed > 0)
       co_return Error(Errc::io_error, fmt::format("{} versions can't be pulled, such as {}", progress->failed,
                                                   progress->first_failure));
+    if (wanted && progress->versions == 0 && pull_.expects_versions)
+      co_return Error(Errc::not_found, fmt::format("the bucket had objects, but remote {0} has none for that date; if "
+                                                   "they have moved, run 'cairn replication pull {1} --remote NAME'",
+                                                   pull_.remote, pull_.bucket));
     CO_TRY(co_await restore_deferred_settings());
     if (!wanted) co_return unwanted;
     std::string message = fmt::format("{} versions from remote {}", progress->versions, pull_.remote);

@@ -24,6 +24,7 @@ struct BucketPull {
   Id128 id{};
   std::string remote{};
   std::vector<object::LifecycleRule> lifecycle{};
+  bool expects_versions = false;
 };
 
 class RestoreRun {

@@ -13,6 +13,7 @@
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_backup.h"
 #include "base/hex.h"
+#include "object/replication.h"
 #include "object/store.h"
 #include "remote/registry.h"
 #include "remote/testing/fake_server.h"
@@ -442,6 +443,13 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   old_.back_up(*old_.settings);
   EXPECT_TRUE(is_saved());
   EXPECT_TRUE(new_.restore({.dry_run = true}));
+
+  // No worker runs, so the scan does not end.
+  ASSERT_TRUE(loop.run([&] { return old_.store.replication()->resync("docs", {}); }));
+  old_.back_up(*old_.settings);
+  EXPECT_TRUE(is_saved());
+  EXPECT_EQ(new_.restore({.dry_run = true}).code(), Errc::condition_failed);
+  EXPECT_EQ(new_.state("replica", "docs"), "failed");
 }
 
 TEST_F(ClusterRestoreTest, WhatARecoveryTookIsNotTakenForDeleted) {
