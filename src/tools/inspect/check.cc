@@ -51,6 +51,7 @@ class ShardCheck {
   Task<Result<void>> read_inline_pages(engine::Lsn first, uint32_t count);
   void claim_units();
   void claim(const engine::Chunk& chunk, Place place);
+  void skip_rewritten_pages();
   void share_units();
   bool agree(const Place& one, const Place& other);
   Task<Result<void>> read_units();
@@ -169,13 +170,19 @@ Task<Result<void>> ShardCheck::look_at_journal() {
 void ShardCheck::claim(const engine::Chunk& chunk, Place place) {
   const UnitSlot& slot = chunk.slots[place.first_page / kPagesPerUnit];
   place.crc = slot.crc;
-  for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-    const auto bit = static_cast<uint16_t>(1u << page);
-    if (rewritten_.contains({place.chunk, place.first_page + page})) {
-      place.present = static_cast<uint16_t>(place.present & ~bit);
+  places_.push_back(place);
+}
+
+// Also in units that only the journal knows, since a write-back needs no checkpoint.
+void ShardCheck::skip_rewritten_pages() {
+  for (Place& place : places_) {
+    for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
+      const auto bit = static_cast<uint16_t>(1u << page);
+      if (rewritten_.contains({place.chunk, place.first_page + page})) {
+        place.present = static_cast<uint16_t>(place.present & ~bit);
+      }
     }
   }
-  places_.push_back(place);
 }
 
 void ShardCheck::claim_units() {
@@ -283,6 +290,7 @@ Task<Result<ShardReport>> ShardCheck::run() {
   compare_with_store();
   CO_TRY(co_await look_at_journal());
   claim_units();
+  skip_rewritten_pages();
   share_units();
   CO_TRY(co_await read_units());
   co_return std::move(report_);

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "engine/maps/chunk_record.h"
 #include "engine/testing/rig.h"
 
@@ -60,6 +62,23 @@ TEST_F(CheckTest, ClonesInTheJournalAreNoDamage) {
   const ShardReport report = check();
   EXPECT_TRUE(report.good()) << (report.problems.empty() ? "" : report.problems.front());
   rig.open();
+}
+
+TEST_F(CheckTest, AWriteBackWithoutACheckpointIsNoDamage) {
+  rig.reopen();
+  const auto large = pattern(4 * kUnitBytes, 4);
+  const auto small = pattern(kPageBytes, 5);
+  ASSERT_TRUE(rig.write(chunk_id(4), 0, large));
+  ASSERT_TRUE(rig.write(chunk_id(4), 0, small));
+  rig.crash();
+  const std::span<const std::byte> first = std::span(large).first(kPageBytes);
+  std::span<std::byte> rest(*rig.contents);
+  while (!rest.empty() && !std::ranges::equal(rest.first(kPageBytes), first)) rest = rest.subspan(kPageBytes);
+  ASSERT_FALSE(rest.empty());
+  std::ranges::copy(small, rest.begin());
+  EXPECT_TRUE(check().good());
+  rest[kPageBytes] ^= std::byte{1};
+  EXPECT_EQ(check().bad_pages, 1u);
 }
 
 TEST_F(CheckTest, AUnitGivenToTwoStrangersIsDamage) {
