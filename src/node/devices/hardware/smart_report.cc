@@ -18,9 +18,11 @@ using SmartState = admin::SmartStatus::State;
 
 // Set with --nocheck. The default, 2, also means that the disk could not be opened.
 constexpr int64_t kSmartctlStandby = 3;
-// Bit 3: the disk reports a failure. Bit 4: a pre-failure attribute is at its threshold. Higher bits are history.
+// Bit 3: the disk reports a failure. Bit 4: a pre-failure attribute is at its threshold. Bits 5 and 6 are history.
 constexpr int64_t kSmartctlFailingBits = 0x18;
 constexpr int64_t kSmartctlCommandFailedBit = 0x04;
+// For ATA, smartctl leaves out failures that precede a successful extended self-test.
+constexpr int64_t kSmartctlSelfTestBit = 0x80;
 constexpr int64_t kWornPercent = 90;
 // Sound disks remap a few sectors in their life.
 constexpr int64_t kManyRemappedSectors = 50;
@@ -176,6 +178,27 @@ void read_nvme_report(SmartField report, admin::SmartStatus& smart) {
   smart.wear_percent = health["percentage_used"].number();
 }
 
+bool has_failed_self_test(SmartField report, std::string_view protocol) {
+  if (report["ata_smart_data"]["self_test"]["status"]["passed"].is(false)) return true;
+  if (protocol == "ATA") return (report["smartctl"]["exit_status"].number().value_or(0) & kSmartctlSelfTestBit) != 0;
+  std::vector<std::pair<SmartField, SmartField>> tests;  // type and result, newest first
+  for (const SmartField test : report["nvme_self_test_log"]["table"].items())
+    tests.emplace_back(test["self_test_code"], test["self_test_result"]);
+  constexpr int kScsiLogEntries = 20;
+  for (int index = 0; index < kScsiLogEntries; ++index) {
+    const SmartField test = report[fmt::format("scsi_self_test_{}", index).c_str()];
+    tests.emplace_back(test["code"], test["result"]);
+  }
+  for (const auto& [type, result] : tests) {
+    // Lower results are aborted tests.
+    const int64_t value = result["value"].number().value_or(-1);
+    if (value >= (protocol == "SCSI" ? 3 : 5) && value <= 7) return true;
+    const bool is_extended = type["value"].number() == 2 || type["value"].number() == 6;
+    if (value == 0 && is_extended) break;
+  }
+  return false;
+}
+
 // By the qualifier of the additional sense code 0x0b, WARNING.
 SmartState state_of_scsi_warning(int64_t qualifier) {
   if (qualifier == 0x01 || (qualifier >= 0x0a && qualifier <= 0x0d)) return SmartState::hot;
@@ -229,8 +252,11 @@ std::vector<std::string> smartctl_arguments(const SysfsDisk& disk) {
   // Some SSDs report standby while they serve requests.
   const char* nocheck = disk.rotational ? "--nocheck=standby,3" : "--nocheck=never";
   // Detecting the type of a SATA disk could spin it up.
-  return {"--json",           nocheck,     "--info",      "--health",
-          "--attributes",     "--log=ssd", "--log=error", disk.vendor == "ATA" ? "--device=sat" : "--device=auto",
+  return {"--json",           nocheck,
+          "--info",           "--health",
+          "--attributes",     "--log=ssd",
+          "--log=error",      "--log=selftest",
+          "--capabilities",   disk.vendor == "ATA" ? "--device=sat" : "--device=auto",
           "/dev/" + disk.name};
 }
 
@@ -272,6 +298,7 @@ void apply_smart_report(std::string_view output, admin::DeviceHardware& hardware
   if (protocol == "ATA") read_ata_report(report, smart);
   if (protocol == "SCSI") read_scsi_report(report, smart);
   if (protocol == "NVMe") read_nvme_report(report, smart);
+  if (has_failed_self_test(report, protocol)) add_finding(smart, SmartState::warning, "it has failed a self-test");
   if (const int64_t wear = smart.wear_percent.value_or(0); wear >= kWornPercent)
     add_finding(smart, SmartState::warning, fmt::format("{} % of its rated endurance is used", wear));
   if (hardware.smart.state >= SmartState::warning && smart.state < hardware.smart.state &&
