@@ -9,7 +9,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import suite, vhost  # noqa: E402
-from cairntest.cluster import Member  # noqa: E402
+from cairntest.cluster import Member, eventually  # noqa: E402
 from cairntest.vhost import IO_ERROR, OK, PAGE, READ, WRITE  # noqa: E402
 
 A, B = b"a" * PAGE, b"b" * PAGE
@@ -234,17 +234,43 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.assertEqual(woken.status(WRITE, 0, B), IO_ERROR)
         self.assertEqual(self.copy_of(self.source, self.first).connect(plugs_in=True).read(0, PAGE), A)
 
-    def test_a_guest_that_was_saved_on_a_target_needs_an_incoming_daemon(self):
+    def test_a_guest_that_was_saved_on_a_target_is_refused(self):
+        attempts = []  # They wait for their refusals together.
+        for how in ("same-daemon", "other-daemon", "reboot", "power-loss"):
+            self.members[0].answer("volume", "create", how, "1MiB")
+            daemon, guest = self.serve(how, "--incoming")
+            guest.write(0, A)
+            guest.stop()
+            daemon.wait_for_log("is offered")
+            if how == "power-loss":
+                daemon.kill()
+            guest.disconnect()
+            if how == "reboot":
+                daemon.stop()
+            if how == "other-daemon":
+                daemon.wait_for_log("may take the volume")
+                daemon = self.launch(how, "--incoming").wait_ready()
+            elif how != "same-daemon":
+                pathlib.Path(daemon.path + ".lock").rename(daemon.path + ".old")  # a new identity, as after a reboot
+                daemon.start()
+            restored = self.copy_of(guest, daemon).connect(plugs_in=True)
+            attempts.append((how, restored, restored.submit(WRITE, 0, B)))
+        for how, restored, head in attempts:
+            self.assertEqual(restored.wait(head)[0], IO_ERROR, how)
+
+    def test_a_paused_guest_on_a_target_resumes_after_its_source_has_quit(self):
         self.members[0].answer("volume", "create", "w", "1MiB")
         daemon, guest = self.serve("w")
         guest.write(0, A)
         guest.stop()
+        daemon.wait_for_log("is offered")
+        copy = self.copy_of(guest, self.launch("w", "--incoming").wait_ready()).connect(plugs_in=True, starts=False)
+        for mib in (2, 3):  # The second size proves that a whole poll has followed the connection.
+            self.members[0].answer("volume", "resize", "w", f"{mib}MiB")
+            eventually(lambda size=mib << 20: copy.geometry()[0] == size, "the new size")
         guest.disconnect()
-        restored = self.copy_of(guest, daemon).connect(plugs_in=True)
-        self.assertEqual(restored.status(WRITE, 0, B), IO_ERROR)
-        restored.disconnect()
-        other = self.launch("w", "--incoming").wait_ready()
-        self.assertEqual(self.copy_of(guest, other).connect(plugs_in=True).read(0, PAGE), A)
+        daemon.wait_for_log("may take the volume")
+        self.assertEqual(copy.start().read(0, PAGE), A)
 
     def test_a_restarted_daemon_follows_a_rename(self):
         for change in ("rename", "v", "old"), ("create", "v", "16MiB"):

@@ -77,6 +77,7 @@ Error GuestOrder::replaced_error() {
 void GuestOrder::offer(GuestTicket from, GuestTicket to, uint32_t layer) {
   ASSERT(can_offer(from) && to.is_migrated());
   is_offered_ = true;
+  is_offer_abandoned_ = false;
   unstored_offer_ = {.from = from, .to = to, .source = own_.identity};
   // A volume that joins another family can get a lower number.
   offered_layer_ = std::max(layer, record_.voided_in_layer());
@@ -109,9 +110,7 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   co_return Result<void>{};
 }
 
-bool GuestOrder::accepts_copy(bool is_destination) const {
-  return record_.offer && (!record_.offer->is_on_target || (is_destination && record_.offer->source != own_.identity));
-}
+bool GuestOrder::accepts_copy() const { return record_.offer && !record_.offer->is_on_target; }
 
 Task<Result<GuestTicket>> GuestOrder::redeem(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
@@ -162,11 +161,14 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   if (record.last < record_.last) record = record_;
   (*edit)(record);
   if (record.last < lowest) record = {.last = lowest, .offer_serial = record.offer_serial};
-  if (record.offer && !loaded.record.offer) {
+  if (record.offer && (!loaded.record.offer || loaded.record.offer->from != record.offer->from)) {
     // An attachment after the load changes the offer's key, so the batch fails.
     CO_TRY(const auto target, co_await load_target_of(client_, own_.volume, {.cancel = cancel}));
     record.offer->is_on_target = target.has_value();
   }
+  // Another daemon would not notice when the source's front end leaves.
+  if (record.offer && record.offer->is_on_target && (is_offer_abandoned_ || record.offer->source != own_.identity))
+    record.offer->is_abandoned = true;
   record.writer_generation = own_.generation;
   CO_TRY(co_await store_guest_record(client_, own_.volume, std::move(loaded), record, {.cancel = cancel}));
   record_ = record;

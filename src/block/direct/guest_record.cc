@@ -39,7 +39,8 @@ struct StoredOffer {
   Id128 source;
   Id128 successor;
   Le32 is_open;
-  Le32 is_on_target;
+  Le16 is_on_target;
+  Le16 is_abandoned;
 };
 static_assert(sizeof(StoredGuest) == 32 && sizeof(StoredOffer) == 80);
 
@@ -89,7 +90,8 @@ Task<Result<LoadedGuestRecord>> load_guest_record(client::Client& client, Id128 
                     offer.source,
                     offer.successor,
                     offer.is_open != 0,
-                    offer.is_on_target != 0};
+                    offer.is_on_target != 0,
+                    offer.is_abandoned != 0};
     co_return loaded;
   }
   CO_TRY(const auto again, co_await client.kv_get(group, handover_key(volume), context));
@@ -105,11 +107,11 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
                                                    uint64_t{after.last_has_no_ticket}}));
   if (after.offer_serial != 0) {
     const HandoverOffer offer = after.offer.value_or(HandoverOffer());
-    replace_guest_value(
-        batch, handover_key(volume), before.offer_value,
-        seal_guest_value(StoredOffer{after.offer_serial, after.writer_generation, offer.from.generation,
-                                     offer.from.sequence, offer.to.sequence, offer.source, offer.successor,
-                                     uint32_t{offer.is_open}, uint32_t{offer.is_on_target}}));
+    replace_guest_value(batch, handover_key(volume), before.offer_value,
+                        seal_guest_value(StoredOffer{after.offer_serial, after.writer_generation, offer.from.generation,
+                                                     offer.from.sequence, offer.to.sequence, offer.source,
+                                                     offer.successor, uint32_t{offer.is_open},
+                                                     uint16_t{offer.is_on_target}, uint16_t{offer.is_abandoned}}));
   }
   if (batch.mutations.empty()) co_return Result<void>{};
   co_return co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);

@@ -19,6 +19,7 @@ struct HandoverOffer {
   Id128 successor{};          // the daemon that asks for the volume; zero: none
   bool is_open = false;       // The source's front end has exited, so a new guest may ask for the volume too.
   bool is_on_target = false;  // Its hosts may have written since. A destination clears it.
+  bool is_abandoned = false;  // Only on a target: the source's front end has left, so a later copy is a restore.
 };
 
 struct GuestRecord {

@@ -1,5 +1,6 @@
 #include "block/guest_session.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -68,7 +69,6 @@ Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToke
   CO_TRY(co_await lock_.take(1, cancel));
   const Turn turn(lock_);
   info_ = std::move(info);
-  is_incoming_ = incoming;
   Result<bool> standby = co_await begins_on_standby(incoming, cancel);
   while (is_outage(standby.code())) {
     CO_TRY(co_await context_.loop.sleep(kSlowHandoverPoll, cancel));
@@ -146,14 +146,16 @@ Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
 }
 
 Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel) {
-  CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
+  CO_TRY(const auto loaded, co_await observe_offer(cancel));
   GuestRecord record = loaded.record;
-  note_offer(record);
   const bool is_open = record.offer && record.offer->is_open && !may_be_late_ && ticket == GuestTicket::pending();
   if (is_open || record.is_offered_to(ticket)) {
     record.offer->successor = own_.identity;
-    // This is a migration's destination, which the daemon would not know after a restart.
-    if (ticket.is_migrated() && record.offer->source != own_.identity) record.offer->is_on_target = false;
+    if (ticket.is_migrated() && record.offer->is_on_target) {
+      CO_TRY(co_await check_is_migration(record.offer->source, cancel));
+      // Stored, since the daemon would not know it after a restart.
+      record.offer->is_on_target = false;
+    }
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
   } else if (ticket.is_migrated()) {
     co_return no_matching_offer();
@@ -174,7 +176,7 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
   if (guest->ticket == GuestTicket::pending()) CO_TRY(guest->replace_ticket(guests.issue()));
   if (guest->ticket.is_migrated()) {
     CO_TRY(co_await guests.sync_offer(cancel));
-    if (!guests.is_offered_to(guest->ticket) || !guests.accepts_copy(is_incoming_)) co_return no_matching_offer();
+    if (!guests.is_offered_to(guest->ticket) || !guests.accepts_copy()) co_return no_matching_offer();
   }
   if (guests.must_redeem(guest->ticket)) {
     const GuestTicket shown = guest->ticket;
@@ -199,6 +201,10 @@ void GuestSession::offer(GuestTicket from, GuestTicket to) {
 void GuestSession::on_connect() {
   disconnected_at_.reset();
   may_be_late_ = true;
+  ++connection_count_;
+  source_seen_ = SourceState::gone;
+  // A migration can take less time than a poll.
+  if (!session_) may_be_offered_.set();
   if (session_) order().set_offer_open(false);
 }
 
@@ -209,6 +215,8 @@ void GuestSession::on_disconnect(bool has_started_disk) {
   if (!has_started_disk && !session_->has_ended() && can_offer(order().last())) {
     offer(order().last(), GuestTicket::migrated(static_cast<uint32_t>(context_.loop.rng().next())));
   }
+  order().abandon_offer();
+  may_be_offered_.set();
 }
 
 Task<bool> GuestSession::release_if_superseded() {
@@ -236,15 +244,30 @@ Task<Result<void>> GuestSession::refresh_info(CancelToken cancel) {
          co_await load_volume_record(context_.client, own_.volume, info_.name, soon.token()));
   info_.name = record.name;
   info_.bytes = record.bytes;
-  if (may_be_late_) {
-    CO_TRY(const auto loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = soon.token()}));
-    note_offer(loaded.record);
+  if (connection_count_ > 0 && source_seen_ != SourceState::running) {
+    if (auto loaded = co_await observe_offer(soon.token()); !loaded) co_return std::move(loaded).error();
   }
   co_return Result<void>{};
 }
 
-void GuestSession::note_offer(const GuestRecord& record) {
-  if (!record.offer || !record.offer->is_open) may_be_late_ = false;
+Task<Result<LoadedGuestRecord>> GuestSession::observe_offer(CancelToken cancel) {
+  const uint64_t connection = connection_count_;
+  CO_TRY(LoadedGuestRecord loaded, co_await load_guest_record(context_.client, own_.volume, {.cancel = cancel}));
+  if (connection != connection_count_) co_return loaded;
+  const std::optional<HandoverOffer>& stored = loaded.record.offer;
+  if (!stored || !stored->is_open) may_be_late_ = false;
+  if (!stored || !stored->is_abandoned)
+    source_seen_ = std::max(source_seen_, stored ? SourceState::stopped : SourceState::running);
+  co_return loaded;
+}
+
+Task<Result<void>> GuestSession::check_is_migration(Id128 source, CancelToken cancel) {
+  if (source == own_.identity || source_seen_ == SourceState::gone) co_return no_matching_offer();
+  if (source_seen_ == SourceState::running) co_return Result<void>{};
+  // A reboot changes the identity, and can end the source before it has marked its offer as abandoned.
+  CO_TRY(const auto last, co_await load_last_writer(context_.client, own_.volume, {.cancel = cancel}));
+  if (!last || (last->host == own_.host && last->socket == own_.socket)) co_return no_matching_offer();
+  co_return Result<void>{};
 }
 
 Task<void> GuestSession::watch_offers() {

@@ -128,7 +128,7 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
 }
 
 TEST_F(Handover, AVolumeOnATargetGoesOnlyToADestination) {
-  EXPECT_TRUE(order_->accepts_copy(false));
+  EXPECT_TRUE(order_->accepts_copy());
   ASSERT_EQ(claim(source_), Errc::ok);
   ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
   ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
@@ -136,11 +136,26 @@ TEST_F(Handover, AVolumeOnATargetGoesOnlyToADestination) {
   ASSERT_EQ(sync(), Errc::ok);
   ASSERT_TRUE(world_.run(&VolumeManager::remove_target, std::string("t")));
   ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_FALSE(order_->accepts_copy(true));
+  EXPECT_FALSE(order_->accepts_copy());
+  EXPECT_FALSE(load().record.offer->is_abandoned);
   open_next_daemon();
-  EXPECT_FALSE(order_->accepts_copy(false));
-  EXPECT_TRUE(order_->accepts_copy(true));
+  EXPECT_FALSE(order_->accepts_copy());
+  EXPECT_TRUE(load().record.offer->is_abandoned);
   EXPECT_TRUE(redeem(kCopy));
+}
+
+TEST_F(Handover, AnOfferThatReplacesAnAbandonedOneChecksTheTargetsAgain) {
+  ASSERT_EQ(claim(source_), Errc::ok);
+  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
+  ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
+  offer(source_);
+  order_->abandon_offer();
+  ASSERT_EQ(sync(), Errc::ok);
+  EXPECT_TRUE(load().record.offer->is_abandoned);
+  offer(order_->issue());
+  ASSERT_EQ(sync(), Errc::ok);
+  EXPECT_FALSE(order_->accepts_copy());
+  EXPECT_FALSE(load().record.offer->is_abandoned);
 }
 
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
