@@ -134,6 +134,9 @@ Task<Result<void>> Checkpointer::write_back() {
     written_back_ = cut.tail;
   } else {
     state_.dirty.abort_flush();
+    state_.metrics.checkpoint_failures.add();
+    LOG(warn, "shard {}: write-back failed; the data stays in the journal: {}", state_.extent.shard,
+        result.error().to_string());
   }
   listener_.on_checkpoint(result.has_value());
   co_return result;
