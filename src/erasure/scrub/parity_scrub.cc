@@ -23,6 +23,18 @@ constexpr Duration kParityPostponement = seconds(3600);
 // A scheduled check works for a tenth of the time, and a requested one for half of it.
 constexpr int64_t kScheduledRestFactor = 9;
 constexpr Duration kLongestParityRest = seconds(2);
+// The retry time of a check that waits for a data position to return.
+constexpr Time kWhenDataReturns = Time::never();
+
+// Otherwise a check uses other parity in place of a data position, and says nothing about that position.
+bool has_all_data_positions(FragmentClient& client, engine::GroupId group) {
+  const control::ClusterMap& map = client.map();
+  return std::ranges::all_of(control::set_of(map, group), [&](engine::GroupId other) {
+    const control::GroupEntry& entry = map.groups[other.value];
+    return entry.position >= map.code_of(entry.pool).data ||
+           (!entry.rebuilding && !client.fails_probes(owner_of(map, other)));
+  });
+}
 
 }  // namespace
 
@@ -73,6 +85,8 @@ void ParityScrub::follow_scrubs() {
       check.after.emplace();
       check.repeat_after.reset();
     }
+    if (check.retry_at == kWhenDataReturns && (is_due || has_all_data_positions(client_, group.id())))
+      check.retry_at = {};
     places.emplace(shard, place);
     if (check.after || check.starts_over || check.may_be_pending) unchecked.insert(shard);
     if (scrub.asked) check.retry_at = client_.loop().now() + milliseconds(1);
@@ -155,8 +169,11 @@ Task<void> ParityScrub::run() {
     if (check.repeat_after && !check.starts_over) {
       check.after = std::exchange(check.repeat_after, std::nullopt);
       check.is_repeat = true;
-      check.retry_at = client_.loop().now() + kParityPostponement;
+      check.retry_at =
+          has_all_data_positions(client_, group) ? client_.loop().now() + kParityPostponement : kWhenDataReturns;
     }
+    if (std::ranges::none_of(checks_, [](const auto& entry) { return entry.second.after.has_value(); }))
+      incomplete_reason_.clear();
   }
 }
 
@@ -167,6 +184,10 @@ Task<Result<void>> ParityScrub::check_page(engine::GroupId group, Check* check) 
                                methods::kMaxSignedStripes, {.cancel = scope_.token()}));
   const bool uses_signatures = host_.map().format >= control::kScaleFormat && check->failures < kSignatureAttempts;
   SignatureCheck found{.unproven = stripes};
+  const auto repeat_if_degraded = [&] {
+    if (!check->repeat_after && !has_all_data_positions(client_, group)) check->repeat_after = check->after;
+  };
+  if (!stripes.empty()) repeat_if_degraded();
   if (uses_signatures && !stripes.empty()) {
     CO_TRY(found, co_await check_signatures(&client_, group, stripes, engine::IfUnsigned::skip, scope_.token()));
   }
@@ -180,6 +201,7 @@ Task<Result<void>> ParityScrub::check_page(engine::GroupId group, Check* check) 
     if (!can_decode(group)) co_return Error(Errc::unavailable, "too few positions respond");
     const Time reading_began = client_.loop().now();
     co_await check_by_reading(group, stripe, uses_signatures);
+    repeat_if_degraded();
     check->after = stripe;
     co_await rest(check, reading_began);
   }

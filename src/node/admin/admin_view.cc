@@ -276,9 +276,11 @@ Task<admin::ScrubReport> AdminView::advance_scrub(bool start, bool is_shown) {
   std::set<Id128> owed;
   co_await node_.parts.visit([&](Part& part) {
     if (request.is_pending) request.find_owed_devices(part.storage(), owed);
-    const bool started = request.is_pending && start_owed_scrubs(part.storage(), request.wanted_passes);
-    if (start || started) part.storage().parity_scrub().request();
-    started_any |= started;
+    started_any |= request.is_pending && start_owed_scrubs(part.storage(), request.wanted_passes);
+  });
+  co_await node_.parts.visit([&](Part& part) {
+    // The parity of a returning device's data is on other devices, which any reactor may have.
+    if (started_any) part.storage().parity_scrub().request();
     add_scrub_status(part.storage(), report, shards);
   });
   // At the end of a pass, this marks repairs of metadata as reported to the operator.

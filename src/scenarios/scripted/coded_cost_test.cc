@@ -142,6 +142,16 @@ TEST_F(CodedCostTest, APendingParityCheckSurvivesARestart) {
   EXPECT_TRUE(world.wait_until([&] { return mismatches() == 1; }, seconds(20)));
 }
 
+TEST_F(CodedCostTest, AParityCheckIsRepeatedWhenADataPositionReturns) {
+  write(kStripes, erasure::position_bit(0));
+  world.sim.run_for(seconds(2));
+  world.machines[0]->stop(ClusterMachine::End::stop);
+  scrub(1);
+  ASSERT_EQ(mismatches(), 0U);
+  world.machines[0]->start();
+  EXPECT_TRUE(world.wait_until([&] { return mismatches() > 0; }, seconds(60)));
+}
+
 TEST_F(CodedCostTest, ARequestedParityCheckStaysRequestedAfterARestart) {
   world.sim.run_for(seconds(2));
   for (const size_t number : {3U, 4U, 5U}) world.machines[number]->stop(ClusterMachine::End::stop);
