@@ -3,6 +3,7 @@
 #include "cluster/sets/set_conditions.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace cairn::cluster {
@@ -189,8 +190,16 @@ std::vector<GroupCondition> assess(const Survey& survey) {
 }
 
 bool is_outage(const Survey& survey, const std::vector<GroupCondition>& groups) {
-  const auto away = static_cast<size_t>(std::ranges::count_if(
-      survey.map.nodes, [&](const control::NodeEntry& node) { return !node.removing && !survey.is_up(node.id); }));
+  // The return of a node without replicas would save no rebuild, so it does not count.
+  std::set<Id128> holders;
+  for (const GroupCondition& group : groups) {
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (replica.absent) holders.insert(replica.node);
+    }
+  }
+  const auto away = static_cast<size_t>(std::ranges::count_if(survey.map.nodes, [&](const control::NodeEntry& node) {
+    return !node.removing && !survey.is_up(node.id) && holders.contains(node.id);
+  }));
   if (away < 2) return false;
   // A pool with fewer replicas than the default pool is expected to lose its quorum sooner.
   const auto lacks_quorum = [&](const GroupCondition& group) {

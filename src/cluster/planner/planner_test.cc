@@ -112,6 +112,16 @@ TEST(Planner, RebuildsNothingDuringAnOutage) {
   EXPECT_EQ(model.copies, 0U);
 }
 
+TEST(Planner, ADeadNodeWithoutReplicasIsNoPartOfAnOutage) {
+  ModelCluster model = cluster_of(5);
+  for (const uint32_t node : {4, 3}) {
+    model.down[nth(node)] = kAnHour;
+    model.settle();
+    for (const GroupCondition& group : assess(model.survey()))
+      EXPECT_EQ(std::ranges::count(group.replicas, nth(node), &ReplicaCondition::node), 0);
+  }
+}
+
 TEST(Planner, RebuildsGroupsWithTheFewestCopiesFirst) {
   ModelCluster model = cluster_of(7, 256, 5);
   model.copies_finish = false;
