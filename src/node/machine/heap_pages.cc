@@ -21,6 +21,7 @@ constexpr size_t kLargeMappingBytes = size_t{4} << 20;
 struct HugePageHooks : extent_hooks_t {
   explicit HugePageHooks(extent_hooks_t* its_defaults) : extent_hooks_t(*its_defaults), defaults(its_defaults) {
     alloc = &allocate;
+    merge = &allow_merge;
   }
 
   static void* allocate(extent_hooks_t* hooks, void* address, size_t bytes, size_t alignment, bool* zero, bool* commit,
@@ -29,6 +30,13 @@ struct HugePageHooks : extent_hooks_t {
     void* mapped = next->alloc(next, address, bytes, alignment, zero, commit, arena);
     if (mapped != nullptr && bytes >= kLargeMappingBytes) (void)madvise(mapped, bytes, MADV_HUGEPAGE);
     return mapped;
+  }
+
+  // jemalloc calls this with the arena locked. Its default hook sets up the cache of a thread that has only freed
+  // memory so far, which takes that lock again. Adjacent mappings need no work to merge, and false means success.
+  static bool allow_merge(extent_hooks_t* /*hooks*/, void* /*first*/, size_t /*first_bytes*/, void* /*second*/,
+                          size_t /*second_bytes*/, bool /*committed*/, unsigned /*arena*/) {
+    return false;
   }
 
   extent_hooks_t* defaults;
