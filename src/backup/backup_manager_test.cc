@@ -132,7 +132,7 @@ TEST_F(BackupManagerTest, RetentionKeepsTheLastBackupFromBeforeALoss) {
   const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id).items.at(0).backup; };
   run();
   const std::string intact = run();
-  volumes_.identity_suffix = file::encode(uint64_t{7});
+  db().identity_suffix = file::encode(uint64_t{7});
   for (int i = 0; i < 3; ++i) run();
   EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(intact); }));
   EXPECT_EQ(count_backups(intact), 3u);

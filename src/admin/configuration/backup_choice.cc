@@ -154,6 +154,10 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
     } else if (source.best != source.newest) {
       chosen[key].warning = fmt::format("backup {} is newer, but its group is incomplete", source.newest->id);
     }
+    if (best.snapshot.labels.contains(backup::kUploadedAfterLossLabel)) {
+      std::string& warning = chosen[key].warning;
+      warning.append(warning.empty() ? "" : "; ").append(backup::kUploadedAfterLossWarning);
+    }
     if (source.before_loss != nullptr && source.before_loss > source.best) {
       std::string& warning = chosen[key].warning;
       warning += fmt::format("{}its pool had lost data, and backup {} is the last from before that",

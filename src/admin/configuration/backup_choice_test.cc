@@ -38,6 +38,8 @@ TEST(BackupChoiceTest, AnUploadAfterALossIsFlaggedAndReplacesNoIntactOne) {
   later.snapshot.identity = file::encode(uint64_t{7});
   EXPECT_EQ(chosen_of({later, volume_backup('a', 2)}), "a2 ");
   EXPECT_EQ(chosen_of({later, volume_backup('a', 1)}), "zeroes! ");
+  later.snapshot.labels["cairn/uploaded-after-loss"] = "true";
+  EXPECT_EQ(chosen_of({later}), "zeroes! ");
 }
 
 TEST(BackupChoiceTest, AFallbackOfDaysIsFlagged) {

@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <ranges>
 #include <set>
 #include <utility>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
@@ -29,6 +31,7 @@ class BackupJob {
     } else {
       job_.progress.phase = "connecting to remote " + job_.request.remote;
       CO_TRY(repository_, co_await run_.connect(run_.token()));
+      run_.groups_before_loss = co_await find_groups_before_loss();
       CO_TRY(co_await upload_sources());
       CO_TRY(co_await expire_groups());
       CO_TRY(co_await upload_configuration());
@@ -77,6 +80,28 @@ class BackupJob {
     co_return Result<void>();
   }
 
+  // A group may span pools, and its members in the other pools show no sign of the loss.
+  Task<std::optional<std::set<std::string>>> find_groups_before_loss() {
+    std::set<std::string> groups;
+    if (job_.schedule.empty()) co_return groups;
+    for (const Member& member : snapshots_.members()) {
+      if (member.source.kind != SourceKind::volume) continue;
+      uint64_t later_loss = last_loss_of_backup({.source = member.source, .snapshot = member.snapshot});
+      if (member.status && later_loss == 0) continue;
+      const auto copy = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
+      if (copy == state_.copies.end() || copy->second.chain.empty()) continue;
+      const auto listing = co_await repository_->list(copy->second.chain, 0);
+      if (listing.code() == Errc::not_found) continue;
+      if (!listing) co_return std::nullopt;
+      for (const BackupInfo& info : std::views::reverse(listing->backups)) {
+        if (info.schedule != job_.schedule) continue;
+        if (last_loss_of_backup(info) < later_loss) groups.insert(info.group);
+        later_loss = last_loss_of_backup(info);
+      }
+    }
+    co_return groups;
+  }
+
   Task<Result<void>> upload_sources() {
     const auto in_group = [this](const Member& member) {
       return (request_.group || member.group != 0) && member.status && member.source.kind == SourceKind::volume;
@@ -104,8 +129,11 @@ class BackupJob {
       co_await upload(member, info, waits ? Expiry::none : Expiry::all);
       const uint32_t selected = info.group_size - std::min(left_out, info.group_size);
       if (waits && member.status) group_backups_.push_back({index, info.snapshot.created_unix_ns, selected});
-      if (member.status && together < group_size)
-        job_.items.back().message = "not all volumes of its group have a snapshot of this instant";
+      if (member.status && together < group_size) {
+        std::string& message = job_.items.back().message;
+        message.append(message.empty() ? "" : "; ")
+            .append("not all volumes of its group have a snapshot of this instant");
+      }
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       if (member.status.code() != Errc::unavailable) continue;
       // If the remote is down, each further source would wait for its own timeout.
@@ -165,10 +193,14 @@ class BackupJob {
     info.source = member.source;
     info.snapshot = member.snapshot;
     info.schedule = job_.schedule;
+    const bool may_precede_loss =
+        job_.schedule.empty() && member.snapshot.last_loss > (request_.snapshot.empty() ? job_.snapshot_epoch : 0);
+    if (may_precede_loss) info.snapshot.labels[kUploadedAfterLossLabel] = "true";
     job_.progress.phase = "backing up " + source_title(member.source);
     SourceChain chain(run_, *repository_, member.source);
     member.status = co_await chain.back_up(info, request_.full, expiry);
     report(member, info.id);
+    if (member.status && may_precede_loss) job_.items.back().message = kUploadedAfterLossWarning;
   }
 
   Task<void> verify_due_sources() {

@@ -8,6 +8,11 @@
 
 namespace cairn::backup {
 
+// In a backup's copy of the snapshot's labels. Losses have no date, so an existing snapshot may be older than one.
+inline constexpr const char* kUploadedAfterLossLabel = "cairn/uploaded-after-loss";
+inline constexpr const char* kUploadedAfterLossWarning =
+    "its pool lost data before the upload; if the snapshot is older than that loss, the backup may lack data";
+
 // Snapshot::last_loss at the upload. The identity of a volume's or file system's snapshot ends with it.
 inline uint64_t last_loss_of_backup(const BackupInfo& info) {
   const std::string_view identity = info.snapshot.identity;

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +37,8 @@ class JobRun {
   bool has_connected = false;
   bool unreachable = false;  // every connect() has failed
   Progress counted;          // the part of the progress that the metrics have
+  // The groups that have a member's last backup from before a loss. None: unknown, so retention keeps all groups.
+  std::optional<std::set<std::string>> groups_before_loss;
 
  private:
   NamedLocks& slots_;

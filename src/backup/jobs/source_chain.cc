@@ -246,6 +246,8 @@ Task<Result<std::vector<std::string>>> SourceChain::expired_backups() {
       continue;
     // It may be the last intact one, so only a user removes it.
     if (i > 0 && last_loss_of_backup(own[i]) < last_loss_of_backup(own[i - 1])) continue;
+    if (!own[i].group.empty() && (!run_.groups_before_loss || run_.groups_before_loss->contains(own[i].group)))
+      continue;
     expired.push_back(own[i].id);
   }
   co_return expired;

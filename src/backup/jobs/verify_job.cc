@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "backup/files/file_backup.h"
+#include "backup/files/format.h"
 #include "backup/jobs/job_run.h"
 #include "backup/volumes/volume_backup.h"
+#include "backup/volumes/volume_format.h"
 
 namespace cairn::backup {
 namespace {
@@ -21,6 +23,8 @@ Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std
   CO_TRY(OpenBackup backup, co_await repository.open_backup(id));
   const Source& source = backup.info.source;
   run.job.progress.phase = "verifying " + source_title(source);
+  if (source.kind == SourceKind::volume) CO_TRY(VolumeAttributes::of(backup.info));
+  if (source.kind == SourceKind::file_system) CO_TRY(files::decode_value<files::SavedSettings>(backup.info.attributes));
   CO_TRY(const Verification found, co_await repository.verify(id));
   if (found.damaged == 0) co_return Result<void>();
   std::string first;

@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "backup/driver.h"
+#include "backup/files/format.h"
+#include "backup/volumes/volume_format.h"
 
 namespace cairn::backup {
 
@@ -21,6 +23,7 @@ struct TextDriver final : Driver {
     std::vector<Snapshot> snapshots{};
     std::set<std::string> held{};  // by the only remote
     bool broken = false;
+    std::string identity_suffix{};
   };
 
   TextDriver(Loop& on, const WallClock& clock) : loop(on), wall(clock) {}
@@ -43,7 +46,7 @@ struct TextDriver final : Driver {
       Item& item = items.at(source.name);
       if (item.broken) co_return Error(Errc::io_error, "its device has failed");
       if (std::ranges::count(item.snapshots, name, &Snapshot::name) == 0) {
-        item.snapshots.push_back({name, std::to_string(frozen.size()) + identity_suffix, wall.unix_ns(), labels});
+        item.snapshots.push_back({name, std::to_string(frozen.size()) + item.identity_suffix, wall.unix_ns(), labels});
         frozen[item.snapshots.back().identity] = item.text;
       }
       taken.push_back(*std::ranges::find(item.snapshots, name, &Snapshot::name));
@@ -65,7 +68,9 @@ struct TextDriver final : Driver {
   Task<Result<Captured>> capture(Source /*source*/, Snapshot snapshot, Upload upload, Work work) override {
     CO_TRY(co_await loop.sleep(delay, work.cancel));
     CO_TRY(co_await upload.tree->put("text", "", frozen.at(snapshot.identity)));
-    co_return Captured();
+    if (omits_attributes) co_return Captured();
+    co_return Captured{.attributes = kind == SourceKind::volume ? VolumeAttributes{.bytes = kMiB}.encode()
+                                                                : files::encode_value(files::SavedSettings())};
   }
   Task<Result<std::set<std::string>>> pull_prerequisites(TreeReader* saved, CancelToken /*cancel*/) override {
     if (saved == nullptr) co_return std::set{items.at("configuration").text};
@@ -102,10 +107,10 @@ struct TextDriver final : Driver {
   std::map<std::string, std::string> frozen;  // by snapshot identity
   std::map<Id128, std::string> staged;        // by job
   SourceKind kind = SourceKind::volume;
-  std::string identity_suffix;
   Duration delay;
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;
+  bool omits_attributes = false;
   size_t largest_group = 0;
 };
 
