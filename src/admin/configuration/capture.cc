@@ -305,7 +305,7 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
     // The end of a move or scan needs a backup too, or restores would go on failing.
     auto replica =
         decode_saved<SavedReplica>(archive[Section::replica][bucket.id.to_string()]).value_or(SavedReplica());
-    if (!replica.earlier_urls.empty() || replica.scanning) moving.insert(bucket.id);
+    if (!replica.earlier_urls.empty() || replica.scanning || !replica.failed_key.empty()) moving.insert(bucket.id);
     if (saved == nullptr) replica.scanning = true;
     bool complete = saved != nullptr && replica.earlier_urls.empty();
     if (saved == nullptr && moving.contains(bucket.id)) {
@@ -313,6 +313,7 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
       co_await read_replica_state(services, name, bucket, replica);
     }
     if (!replica.scanning) all.insert("scanned " + place);
+    if (!replica.scanning && replica.failed_key.empty()) all.insert("sent " + place);
     if (complete) all.insert("complete " + place);
     co_await services.clock.yield();
   }

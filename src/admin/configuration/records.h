@@ -98,9 +98,11 @@ struct SavedReplica {
   int64_t scanned_unix_ns = 0;              // by then, all of those were marked as pending; 0: not yet
   bool scanning = false;                    // existing versions were still being sent
   bool has_versions = false;                // that the rules cover; false if that is unknown
+  std::string failed_key{};                 // of a version that could not be sent
 
   auto fields(this auto& self) {
-    return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns, self.scanning, self.has_versions);
+    return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns, self.scanning, self.has_versions,
+                    self.failed_key);
   }
 };
 

@@ -16,6 +16,7 @@ Task<void> read_replica_state(const Services& services, std::string name, SavedB
   const auto status = co_await replication->status(name, services.object_call(bucket.id));
   if (!status || !status->configured) co_return;
   replica.scanning = status->scanning;
+  replica.failed_key = status->failures.empty() ? "" : status->failures.front().key;
   const auto first = co_await services.objects.list_versions(name, {.max_keys = 100}, services.object_call(bucket.id));
   if (!first) co_return;
   replica.has_versions = std::ranges::any_of(first->objects, [](const object::ObjectInfo& info) {

@@ -11,7 +11,7 @@ namespace cairn::admin::configuration {
 // Fills Section::replica, from the archive's buckets and remotes and from that section of the previous backup.
 Task<Result<void>> save_replicas(const Services& services, Records previous, Archive& archive);
 
-// Updates SavedReplica::scanning and has_versions, as far as the bucket is available.
+// Updates SavedReplica::scanning, failed_key and has_versions, as far as the bucket is available.
 Task<void> read_replica_state(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica);
 
 // Whether the bucket's remote has all versions that predate the rules. False if that is unknown. Updates

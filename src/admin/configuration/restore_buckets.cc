@@ -40,15 +40,24 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
   TRY(auto replica, decode_saved<SavedReplica>(record));
   if (!replicated) replica.earlier_urls.push_back(replica.url);
   pull.expects_versions = replica.has_versions;
-  if (replica.earlier_urls.empty() && !replica.scanning) return {};
+  if (replica.earlier_urls.empty() && !replica.scanning && replica.failed_key.empty()) return {};
   std::string message =
       "its existing objects were still being sent at the time of the backup, so some may be missing; check the bucket, "
       "then cancel the job";
-  if (!replica.earlier_urls.empty())
+  if (replicated && !replica.scanning && !replica.failed_key.empty()) {
+    message = fmt::format(
+        "some versions had failed to replicate at the time of the backup, such as one of '{}'; check the bucket, then "
+        "cancel the job",
+        replica.failed_key);
+    if (!replica.earlier_urls.empty())
+      message += fmt::format("; what was replicated before its move can be pulled from {}",
+                             fmt::join(replica.earlier_urls, " and "));
+  } else if (!replica.earlier_urls.empty()) {
     message = fmt::format(
         "{}; for the missing objects, register {} as a remote, and run 'cairn replication pull {} --remote NAME'",
         replicated ? "its move to " + replica.url + " was unfinished" : "replication had been disabled",
         fmt::join(replica.earlier_urls, " and "), name);
+  }
   const bool fails = replicated && !run.job.request.configuration_only;
   run.report.add({"replica", name}, fails ? Result<Outcome>(Error(Errc::condition_failed, message))
                                           : Result<Outcome>(Outcome::skip(message)));

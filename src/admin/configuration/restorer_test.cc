@@ -13,7 +13,9 @@
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_backup.h"
 #include "base/hex.h"
+#include "object/keys.h"
 #include "object/replication.h"
+#include "object/replication/marks.h"
 #include "object/store.h"
 #include "remote/registry.h"
 #include "remote/testing/fake_server.h"
@@ -443,6 +445,24 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   old_.back_up(*old_.settings);
   EXPECT_TRUE(is_saved());
   EXPECT_TRUE(new_.restore({.dry_run = true}));
+
+  // A failed mark counts only with the configuration's revision, so there is one for each.
+  const Id128 id = loop.run([&] { return old_.store.find_bucket("docs", {}); }).value()->id;
+  for (const bool failed : {true, false}) {
+    object::Commit commit;
+    for (uint64_t revision = 0; revision < 8; ++revision) {
+      const std::string key = object::keys::replication_mark(object::keys::kFailedMarks, id, "a//b", revision + 1);
+      failed ? commit.put(key, object::ReplicationMark{.revision = revision}.encode()) : commit.erase(key);
+    }
+    auto& client = old_.world.client;
+    ASSERT_TRUE(loop.run(
+        [&] { return commit.run(client, client.group_of_key(id), mem::Purpose::internal, loop.now() + seconds(5)); }));
+    EXPECT_EQ(is_saved(), failed);
+    old_.back_up(*old_.settings);
+    EXPECT_TRUE(is_saved());
+    EXPECT_EQ(new_.restore({.dry_run = true}).has_value(), !failed);
+    EXPECT_EQ(std::ranges::any_of(new_.items, [](const auto& item) { return item.message.contains("a//b"); }), failed);
+  }
 
   // No worker runs, so the scan does not end.
   ASSERT_TRUE(loop.run([&] { return old_.store.replication()->resync("docs", {}); }));
