@@ -148,7 +148,9 @@ std::expected<std::string, Failure> send_replication_request(Session& session, c
   if (answer && request.wait) answer = follow_replication(session, path, request.route == "/pull", *answer);
   auto printed = show(session, answer, &render_replication_status);
   if (printed && !session.json && request.method != Method::get && request.route.empty())
-    *printed += "A restore uses the old settings until the next backup. Start one: cairn schedule run NAME\n";
+    *printed += request.method == Method::post
+                    ? "A restore uses these settings once the configuration is backed up; see cairn backup status\n"
+                    : "A restore uses the old settings until the next backup. Start one: cairn schedule run NAME\n";
   return printed;
 }
 

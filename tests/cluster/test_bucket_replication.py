@@ -186,6 +186,8 @@ class ToAnyServer:
         self.assertEqual(self.node.cli("replication", "pull", "empty", "--remote", "far").returncode, 1)
         self.command("enable", "--remote", "far", "--wait")
         self.assertEqual(self.far.get("copy", "new/key").body, b"data")
+        printed = self.node.cli("replication", "enable", BUCKET, "--remote", "far").stdout
+        self.assertIn("once the configuration is backed up", printed)
 
 
 class ToCairn(ToAnyServer, unittest.TestCase):

@@ -234,7 +234,8 @@ Task<Result<bool>> KeySender::update_locks(const ObjectInfo* info, std::string k
   remote::S3Client& client = *link_.client;
   const CancelToken cancel = link_.call.cancel;
   const Attributes& attributes = info->attributes;
-  if (attributes.legal_hold)
+  // Separate attributes keep their hold, because another version may share them.
+  if (attributes.legal_hold && (*attributes.legal_hold || key == key_))
     CO_TRY(co_await client.put_legal_hold(key, remote_version, *attributes.legal_hold, cancel));
   const std::optional<remote::Retention> wanted = retention_of_replica(attributes, context_.core.wall.unix_ns());
   if (!wanted && !link_.bucket->config.object_lock) co_return true;

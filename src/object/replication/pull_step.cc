@@ -1,6 +1,10 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
+#include <ranges>
+#include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -17,6 +21,15 @@ constexpr uint32_t kPulledPerStep = 256;
 // So that progress is stored and shown also among large objects.
 constexpr uint64_t kPulledBytesPerStep = uint64_t{1} << 30;
 constexpr size_t kKeysPulledAtOnce = 16;
+
+struct ComparedRange final : RangeChooser {
+  Result<ByteRange> choose(const ObjectInfo& now) override {
+    if (now.size < range.offset + range.length) return Error(Errc::not_found, "version");
+    return range;
+  }
+
+  ByteRange range;
+};
 
 class PullStep {
  public:
@@ -86,7 +99,9 @@ class PullStep {
     std::erase_if(key->versions,
                   [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
     reject_future_dates(*key);
-    CO_TRY(const bool compared_all, co_await detect_rewrites(&context_, &link_, key));
+    CO_TRY(const bool first_copies_match, co_await check_first_copies(key));
+    CO_TRY(bool compared_all, co_await detect_rewrites(&context_, &link_, key));
+    compared_all &= first_copies_match;
     if (!compared_all) note_ambiguity(key->key);
     if (const int64_t limit = job_.progress.limits.before_unix_ns; limit != 0)
       drop_versions_after(limit, key->versions);
@@ -106,6 +121,63 @@ class PullStep {
       }
     }
     co_return Result<void>();
+  }
+
+  // Once a version's first copy has expired, only the bucket's own data shows that a client has edited the next.
+  // Returns false if one differs or can't be compared.
+  Task<Result<bool>> check_first_copies(RemoteKey* key) {
+    bool all_match = true;
+    if (key->key.size() > keys::kMaxObjectKey) co_return all_match;
+    std::set<uint64_t> checked;
+    for (RemoteVersion& version : std::views::reverse(key->versions)) {
+      if (!version.origin || checked.contains(version.origin->sequence)) continue;
+      const Result<bool> edited = co_await differs_from_local(key->key, &version.entry, *version.origin);
+      if (!edited && edited.code() != Errc::not_found && !is_lasting_failure(edited.error())) co_return edited;
+      all_match &= !edited.value_or(true);
+      version.rewritten = edited.value_or(false);
+      if (version.rewritten) {
+        version.origin.reset();
+      } else {
+        checked.insert(version.origin->sequence);
+      }
+    }
+    co_return all_match;
+  }
+
+  Task<Result<bool>> differs_from_local(std::string key, const remote::ListEntry* copy, ImportedVersion origin) {
+    if (unquoted_etag(copy->etag) == origin.etag || copy->version_id == format_version(origin.sequence))
+      co_return false;
+    CO_TRY(const auto known, co_await find_local_version(&context_, link_.name(), key, origin, link_.call));
+    if (!known || known->delete_marker || known->encryption.mode == EncryptionMode::customer) co_return false;
+    const uint64_t window = std::min(copy->size, context_.options.buffer_bytes / 4);
+    BufferShare share(context_);
+    CO_TRY(co_await share.take(window));
+    for (remote::GetOptions range{.version_id = copy->version_id, .length = window}; range.offset < copy->size;
+         range.offset += window) {
+      CO_TRY(const remote::GetResult got, co_await link_.client->get(key, range, link_.call.cancel));
+      const Result<bool> differs = co_await differs_at({key, known->version()}, range.offset, got.body);
+      // The repair of lost data verifies the copy against its ETag.
+      if (differs.code() == Errc::corrupt) co_return false;
+      if (differs.value_or(true)) co_return differs;
+    }
+    co_return false;
+  }
+
+  // Opens the version for each range, so that a slow remote holds none of the buffers that clients need.
+  Task<Result<bool>> differs_at(ObjectName name, uint64_t offset, std::string_view expected) {
+    ComparedRange chooser;
+    chooser.range = {offset, expected.size()};
+    CO_TRY(const auto reader, co_await context_.store.open(link_.name(), std::move(name), &chooser, link_.call));
+    bool differs = false;
+    while (!expected.empty()) {
+      CO_TRY(const mem::BufChain piece, co_await reader->next());
+      ASSERT(!piece.empty());
+      piece.for_each([&](std::span<const std::byte> bytes) {
+        differs |= !expected.starts_with(std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
+        expected.remove_prefix(bytes.size());
+      });
+    }
+    co_return differs;
   }
 
   // Makes the version current at the remote too.

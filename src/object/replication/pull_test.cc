@@ -23,6 +23,7 @@ TEST_F(ReplicationTest, APullStartsOverAfterALocalLoss) {
   write("slow", std::string(1000, 'x'));
   drain();
   ASSERT_TRUE(erase({"slow", wait(&Store::head, "slow").value().version}));
+  far.find("k")->etag = wait(&Store::head, "k").value().etag;  // so that only "slow" is downloaded
   server.options().bytes_per_s = 250;
   ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
   loop.run_for(seconds(3));
@@ -74,6 +75,23 @@ TEST_F(ReplicationTest, ACopyWithAnotherEtagIsOneVersionAndReplacesAnArchivedOne
   far.objects.at("k").front().archived = true;
   EXPECT_EQ(pull("d").ambiguous, 1U);
   EXPECT_EQ(contents("d"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullFindsAnEditWhoseFirstCopyHasExpired) {
+  replicate();
+  const VersionId first = write("k", "old");
+  drain();
+  EXPECT_EQ(pull("b").ambiguous, 0U);
+  const remote::Headers headers = far.find("k")->headers;
+  far.lose("k");
+  ASSERT_TRUE(far.put("k", "new", {.headers = headers}, server.now_unix_s()));
+  far.find("k")->etag = "rewritten-1";
+  EXPECT_EQ(pull("b").ambiguous, 1U);
+  EXPECT_EQ(read("k").value(), "new");
+  EXPECT_EQ(read({"k", first}).value(), "old");
+  const Lines once = contents("b");
+  pull("b");
+  EXPECT_EQ(contents("b"), once);
 }
 
 TEST_F(ReplicationTest, ABacklogDoesNotHideWhatClientsWroteAtTheRemote) {

@@ -148,6 +148,30 @@ TEST_F(ReplicationTest, TheObjectsOfTwoBucketsDoNotMix) {
   EXPECT_EQ(ask(&Replication::start_pull, "b", "far", PullLimits()).code(), Errc::condition_failed);
 }
 
+TEST_F(ReplicationTest, NoOtherBucketInheritsDeletedObjects) {
+  replicate({{.enabled = true, .existing_objects = true}});
+  const VersionId version = write("k", "x");
+  drain();
+  ASSERT_TRUE(erase({"k", version}));
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), std::string("c"), std::string(), CallContext{}));
+  EXPECT_EQ(ask(&Replication::allow, "c", "far").code(), Errc::condition_failed);
+  EXPECT_TRUE(ask(&Replication::allow, "b", "far"));
+}
+
+TEST_F(ReplicationTest, SeparateAttributesKeepTheirLegalHold) {
+  enable_object_lock();
+  replicate();
+  write("k", "x", {.user_metadata = {{"long", std::string(3000, 'm')}}});
+  drain();
+  for (const bool held : {true, false}) {
+    edit("k", [&](Attributes& attributes) { attributes.legal_hold = held; });
+    drain();
+    EXPECT_EQ(far.find("k")->legal_hold, held);
+    EXPECT_TRUE(far.find(far.keys().front())->legal_hold);
+  }
+}
+
 TEST_F(ReplicationTest, TheMatchingRuleWithTheHighestPriorityDecides) {
   write("a/old", "x");
   replicate({{.enabled = true, .priority = 1, .prefix = "a/", .delete_markers = true},

@@ -49,7 +49,7 @@ remote::Location location_of_remote(const std::vector<remote::Remote>& remotes, 
 }
 
 // A remote keeps a bucket's replicas after its assignment has ended. Its first versions tell whose they are.
-Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, const ReplicationLink* link) {
+Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, const ReplicationLink* link, bool pulled) {
   constexpr size_t kSamples = 8;
   const CallContext call{link->call.deadline, link->call.cancel};
   CO_TRY(remote::ListPage page, co_await link->client->list_versions({}, call.cancel));
@@ -59,11 +59,16 @@ Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, cons
   });
   page.entries.resize(std::min(page.entries.size(), kSamples));
   CO_TRY(const std::vector<BucketInfo> buckets, co_await context->store.list_buckets(call));
+  std::string foreign_key;
   for (const remote::ListEntry& entry : page.entries) {
     RemoteVersion version{.entry = entry};
     if (!co_await identify(link, entry.key, &version) || !version.origin) continue;
     CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry.key, *version.origin, call));
-    if (own) break;
+    if (own) co_return Result<void>();
+    // A bucket that has been replicated before may have deleted the version since.
+    if (link->bucket->config.replication.scan == 0 ||
+        version.origin->modified_unix_ns < link->bucket->info.created_unix_ns)
+      foreign_key = entry.key;
     for (const BucketInfo& other : buckets) {
       const auto found = co_await find_local_version(context, other.name, entry.key, *version.origin, call);
       if (!found || !found->has_value()) continue;
@@ -72,7 +77,12 @@ Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, cons
                                   link->remote, other.name));
     }
   }
-  co_return Result<void>();
+  if (pulled || foreign_key.empty()) co_return Result<void>();
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("remote '{}' has replicas that this bucket lacks, such as '{}', and a restore would add them; "
+                  "register one with another bucket or prefix, or run 'cairn replication pull' if they belong here",
+                  link->remote, foreign_key));
 }
 
 }  // namespace
@@ -236,8 +246,10 @@ Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::strin
   if (bucket->config.replication.allowed_remote != remote)
     CO_TRY(co_await require_unshared(link.name(), remote, context));
   Result<void> fits = co_await require_remote_versioning(&link);
-  if (fits && bucket->config.replication.allowed_remote != remote)
-    fits = co_await require_no_foreign_replicas(&context_, &link);
+  if (fits && bucket->config.replication.allowed_remote != remote) {
+    CO_TRY(const auto pull, co_await pull_of(link.name(), context));
+    fits = co_await require_no_foreign_replicas(&context_, &link, pull && pull->remote == remote);
+  }
   if (fits && bucket->config.object_lock) {
     const auto lock = co_await link.client->lock_configuration(context.cancel);
     if (!lock) fits = lock.error();
