@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 // Tests and sanitizer builds don't link jemalloc.
 #pragma weak mallctl
@@ -90,6 +91,9 @@ void HeapPages::start() {
 void HeapPages::add_this_thread() {
   unsigned arena = 0;
   if (&mallctl == nullptr || !read_allocator_value("thread.arena", &arena, sizeof(arena))) return;
+  const char* mode = "";
+  (void)read_allocator_value("opt.thp", static_cast<void*>(&mode), sizeof(void*));
+  if (std::string_view(mode) == "never") return;
   const std::string name = fmt::format("arena.{}.extent_hooks", arena);
   extent_hooks_t* hooks = nullptr;
   if (!read_allocator_value(name, static_cast<void*>(&hooks), sizeof(void*))) return;
