@@ -79,14 +79,15 @@ def workload_cases(ctx: lib.Context, cairn: Cairn, released: Cairn | None, other
                     for name, unit, key in COUNTS + (WRITE_COUNTS if op == "write" else ()) if key in counts]
 
 
-def pause_cases(cairn: Cairn, ceph: Ceph) -> list[Case]:
+def pause_cases(cairn: Cairn, ceph: Ceph | None) -> list[Case]:
     cases = []
     for silently, how in ((False, "is killed"), (True, "falls silent")):
         ours = [cairn.pauses(number, silently) for number in range(3)]
-        theirs = ceph.pauses(0, silently)
+        theirs = ceph.pauses(0, silently) if ceph else None
         for leads, role in ((True, "leader"), (False, "follower")):
             cases.append(case(f"pause in writes, a {role} {how}", "s", "lower", [max(one[leads] for one in ours)],
-                              [theirs[leads]], Ceph.NAME, "ours: the worst of the three nodes"))
+                              [theirs[leads]] if theirs else None, Ceph.NAME if theirs else "",
+                              "ours: the worst of the three nodes"))
     return cases
 
 
@@ -154,7 +155,7 @@ def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: di
     if has_ceph(ctx):
         ceph = Ceph(ctx, stack.enter_context(fast_devices(3, SMALL_CEPH_DEVICE_MIB)), stack, SMALL_SPAN_MIB)
     cases += workload_cases(ctx, cairn, released, {Ceph.NAME: ceph.run} if ceph else {}, ("write", MIB, 8))
-    if ceph:
+    if not ctx.quick:
         cases += pause_cases(cairn, ceph)
     at_rest, copying = cairn.while_a_node_joins(spare)
     if copying:
