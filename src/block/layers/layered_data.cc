@@ -80,6 +80,12 @@ Task<Result<LayeredData::Found>> LayeredData::find(uint32_t chunk, Extent range,
     if (found.place == layers_.size()) break;
     if (found.place == kLayersAskedInTurn && before == kUnknown)
       found.place = co_await skip_absent(chunk, found.place, context);
+    // A leader takes each layer in which a read misses for a volume (replica::UsageMeter), unless the read is empty.
+    if (found.place > 0 && before == kUnknown && range.length > 0 && layers_.front().id.window()) {
+      Place nearest = kUnknown;
+      CO_TRY(co_await probe(chunk, found.place, &nearest, context));
+      if (nearest == kUnknown) continue;
+    }
     auto data = co_await client_.chunk_read(layers_[found.place].id.chunk(chunk), range.offset, range.length, context);
     if (data) {
       found.data = *std::move(data);

@@ -166,6 +166,24 @@ TEST_F(NarrowVolumes, ClonesSurviveWideningAndNeedNoOtherGroup) {
   EXPECT_TRUE(world_.manager->may_have_lost(record("c")));
 }
 
+TEST_F(NarrowVolumes, AReadProbesSnapshotsBeforeItAsksOneForData) {
+  ASSERT_TRUE(create("v", 1));
+  ASSERT_TRUE(world_.write("v", 0, sector_));
+  for (const char* name : {"a", "b", "c"}) {
+    ASSERT_TRUE(world_.write("v", kChunk, sector_));
+    ASSERT_TRUE(world_.run(&VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string(name)));
+  }
+  const auto calls_to_read = [&](uint64_t offset, const std::string& expected) {
+    constexpr auto kRead = client::MemoryClient::Operation::chunk_read;
+    const uint64_t before = world_.client.calls(kRead);
+    EXPECT_EQ(*world_.read("v", offset, 512), expected);
+    return world_.client.calls(kRead) - before;
+  };
+  EXPECT_EQ(calls_to_read(0, sector_), 5U);  // its own layer, three probes, the data
+  EXPECT_EQ(calls_to_read(0, sector_), 2U);
+  EXPECT_EQ(calls_to_read(2 * kChunk, std::string(512, '\0')), 4U);
+}
+
 TEST_F(NarrowVolumes, TheGroupsOfADeletedOneAreReused) {
   std::set<uint32_t> group_counts;
   for (int round = 0; round < 4; ++round) {
