@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
@@ -37,6 +38,19 @@ void keep_main_windows(std::vector<control::WindowUsage>& windows) {
   std::ranges::sort(windows, {}, &control::WindowUsage::window);
 }
 
+// A counter has a weight above so many bits of its layer's hash.
+constexpr int kLayerHashBits = 24;
+
+// The Space-Saving algorithm: a layer without a counter takes over the smallest one, with its weight. So the weights
+// are exact while the counters suffice, and else too high by at most their mean.
+void add_layer_weight(std::span<uint64_t> counters, uint64_t layer, uint64_t weight) {
+  constexpr uint64_t kHashMask = (uint64_t{1} << kLayerHashBits) - 1;
+  const uint64_t hash = layer * 0x9e3779b97f4a7c15 >> (64 - kLayerHashBits);
+  auto counter = std::ranges::find_if(counters, [hash](uint64_t one) { return (one & kHashMask) == hash; });
+  if (counter == counters.end()) counter = std::ranges::min_element(counters);
+  *counter = ((*counter & ~kHashMask) + (weight << kLayerHashBits)) | hash;
+}
+
 }  // namespace
 
 void UsageMeter::count(const engine::ChunkId& chunk, uint64_t cost, uint64_t weight) {
@@ -47,7 +61,7 @@ void UsageMeter::count(const engine::ChunkId& chunk, uint64_t cost, uint64_t wei
   counts.cost += cost;
   const auto id = control::VersionedChunk::of(chunk);
   const uint64_t layer = uint64_t{id.family} + uint32_t{id.version};
-  counts.layers[layer * 0x9e3779b97f4a7c15 >> 61] += weight;
+  if (weight > 0) add_layer_weight(counts.layers, layer, weight);
 }
 
 void UsageMeter::sample(const Subject& subject, uint64_t stored_bytes, Time now) {
@@ -71,7 +85,8 @@ void UsageMeter::fold(Time now) {
   for (auto& [window, counts] : windows_) {
     const double rate = static_cast<double>(std::exchange(counts.cost, 0)) / period_s;
     counts.load += weight * (rate - counts.load);
-    const auto layers = std::exchange(counts.layers, {});
+    auto layers = std::exchange(counts.layers, {});
+    for (uint64_t& counter : layers) counter >>= kLayerHashBits;
     const auto all = static_cast<double>(std::accumulate(layers.begin(), layers.end(), uint64_t{0}));
     if (all == 0) continue;
     const double shared = 1 - static_cast<double>(std::ranges::max(layers)) / all;

@@ -87,6 +87,29 @@ TEST_F(UsageMeterTest, ReadingClonesShareAWindowAndIdleClonesOfABusyReaderDoNot)
   EXPECT_LT(usage.windows[1].shared_load, usage.windows[1].load / 8);
 }
 
+TEST_F(UsageMeterTest, ThreeClonesShareAWindowWhateverTheirLayerNumbers) {
+  for (uint32_t third = 4; third < 100; ++third) {
+    subject_.term = engine::Term(third);
+    sample();
+    for (int i = 0; i < 100; ++i) {
+      for (const uint32_t clone : {2U, 3U, third}) meter_.count_write(chunk(1, clone), 4096);
+    }
+    const control::GroupUsage usage = sample();
+    ASSERT_EQ(usage.windows.size(), 1U);
+    EXPECT_NEAR(static_cast<double>(usage.windows[0].shared_load), 60, 1) << third;
+  }
+}
+
+TEST_F(UsageMeterTest, ASearchThroughSnapshotsCountsAsOneVolume) {
+  for (uint32_t i = 0; i < 100; ++i) {
+    for (uint32_t layer = 1; layer < 20; ++layer) meter_.count_read(chunk(1, layer), 0, true);
+    read_below(1, 20, 1 + i % 19);
+  }
+  const control::GroupUsage usage = sample();
+  ASSERT_EQ(usage.windows.size(), 1U);
+  EXPECT_LT(usage.windows[0].shared_load, usage.windows[0].load / 8);
+}
+
 TEST_F(UsageMeterTest, TheSummaryKeepsTheLargestAndTheBusiestWindows) {
   for (uint32_t window = 0; window < 90; ++window) chunks_.insert(chunk(window));
   for (uint32_t number = 0; number < 10; ++number) chunks_.insert(chunk(65'535, 1, number));
