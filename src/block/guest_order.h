@@ -52,8 +52,7 @@ class GuestOrder {
   // A guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
   // `layer` is the number of the volume's layer now. It reveals a rollback that precedes the commit.
   void offer(GuestTicket from, GuestTicket to, uint32_t layer);
-  // The next sync_offer() stores these two.
-  void abandon_offer() { is_offer_abandoned_ = true; }
+  // The next sync_offer() stores it.
   void set_offer_open(bool is_open) { is_offer_open_ = is_open; }
   GuestTicket last() const { return record_.last; }
   bool is_offered() const { return is_offered_; }
@@ -63,8 +62,6 @@ class GuestOrder {
   }
   // One attempt, which also finds out whether this daemon is superseded.
   Task<Result<void>> sync_offer(CancelToken cancel);
-  // A volume on a target goes only to the destination of a migration, since hosts may write behind a saved guest.
-  bool accepts_copy() const;
   // Another daemon has asked for the offered volume, or has it. All calls fail from then on.
   bool is_superseded() const { return is_superseded_; }
   bool must_redeem(GuestTicket ticket) const {
@@ -88,9 +85,9 @@ class GuestOrder {
   GuestTicket issued_;
   bool is_offered_ = false;
   bool is_offer_open_ = false;
-  bool is_offer_abandoned_ = false;
   bool is_superseded_ = false;
   std::optional<HandoverOffer> unstored_offer_;
+  std::optional<uint64_t> sent_serial_;  // of the last attempt to store it
   uint32_t offered_layer_ = 0;
   Semaphore claiming_;
 };

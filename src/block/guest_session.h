@@ -80,9 +80,6 @@ class GuestSession {
   void on_disconnect(bool has_started_disk);
 
  private:
-  // The most that this daemon has seen of the source's guest since its own front end has connected.
-  enum class SourceState : uint8_t { gone, stopped, running };
-
   GuestOrder& order() const { return *session_->guests(); }
   Task<Result<bool>> begins_on_standby(bool incoming, CancelToken cancel);
   Task<Result<void>> join(bool waits_for_slot, CancelToken cancel);
@@ -93,10 +90,8 @@ class GuestSession {
   Task<bool> release_if_superseded();
   Task<void> release();
   Task<Result<void>> refresh_info(CancelToken cancel);
-  // Loads the record, and updates may_be_late_ and source_seen_.
+  // Loads the record, and updates may_be_late_.
   Task<Result<LoadedGuestRecord>> observe_offer(CancelToken cancel);
-  // Errors: condition_failed (the copy may be a restored guest), and those of the client.
-  Task<Result<void>> check_is_migration(Id128 source, CancelToken cancel);
   Task<void> watch_offers();
 
   const DirectSession::Context context_;
@@ -109,7 +104,6 @@ class GuestSession {
   std::optional<Time> disconnected_at_;
   bool allows_migration_ = true;
   uint64_t connection_count_ = 0;
-  SourceState source_seen_ = SourceState::gone;
   bool may_be_late_ = false;  // The front end may have connected after the offer was opened.
   Scope scope_;
 };

@@ -8,7 +8,7 @@ import struct
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import suite, vhost  # noqa: E402
+from cairntest import nvme, suite, vhost  # noqa: E402
 from cairntest.cluster import Member, eventually  # noqa: E402
 from cairntest.vhost import IO_ERROR, OK, PAGE, READ, WRITE  # noqa: E402
 
@@ -18,7 +18,7 @@ A, B = b"a" * PAGE, b"b" * PAGE
 class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def setUp(self):
         self.members = [self.enterContext(Member())]
-        self.members[0].answer("volume", "create", "v", "16MiB", "--no-target")
+        self.members[0].answer("volume", "create", "v", "16MiB")
         self.first, self.source = self.serve("v")
         self.source.write(0, A)
         self.second = self.launch("v", "--incoming").wait_ready()
@@ -138,7 +138,7 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_a_saved_guest_is_restored_only_once(self):
         attempts = []  # They wait for their refusals together.
         for how in ("loadvm", "while-disconnected", "interrupted-start", "new-process"):
-            self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
+            self.members[0].answer("volume", "create", how, "1MiB")
             daemon, guest = self.serve(how)
             for data in (B, A):
                 guest.write(0, data)
@@ -171,7 +171,7 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_an_outdated_copy_with_idle_rings_is_refused(self):
         attempts = []  # They wait for their refusals together.
         for how in ("replaced", "saved-without-daemon", "restart-in-reset", "interrupted-start"):
-            self.members[0].answer("volume", "create", how, "1MiB", "--no-target")
+            self.members[0].answer("volume", "create", how, "1MiB")
             daemon, guest = self.serve(how)
             guest.write(0, A)
             if how == "replaced":
@@ -234,42 +234,46 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.assertEqual(woken.status(WRITE, 0, B), IO_ERROR)
         self.assertEqual(self.copy_of(self.source, self.first).connect(plugs_in=True).read(0, PAGE), A)
 
-    def test_a_guest_that_was_saved_on_a_target_is_refused(self):
-        attempts = []  # They wait for their refusals together.
-        for how in ("same-daemon", "other-daemon", "reboot", "power-loss"):
-            self.members[0].answer("volume", "create", how, "1MiB")
-            daemon, guest = self.serve(how, "--incoming")
-            guest.write(0, A)
-            guest.stop()
-            daemon.wait_for_log("is offered")
-            if how == "power-loss":
-                daemon.kill()
-            guest.disconnect()
-            if how == "reboot":
-                daemon.stop()
-            if how == "other-daemon":
-                daemon.wait_for_log("may take the volume")
-                daemon = self.launch(how, "--incoming").wait_ready()
-            elif how != "same-daemon":
-                pathlib.Path(daemon.path + ".lock").rename(daemon.path + ".old")  # a new identity, as after a reboot
-                daemon.start()
-            restored = self.copy_of(guest, daemon).connect(plugs_in=True)
-            attempts.append((how, restored, restored.submit(WRITE, 0, B)))
-        for how, restored, head in attempts:
-            self.assertEqual(restored.wait(head)[0], IO_ERROR, how)
+    def stop_source(self):
+        self.source.stop()
+        self.first.wait_for_log("is offered")
 
-    def test_a_paused_guest_on_a_target_resumes_after_its_source_has_quit(self):
-        self.members[0].answer("volume", "create", "w", "1MiB")
-        daemon, guest = self.serve("w")
-        guest.write(0, A)
-        guest.stop()
-        daemon.wait_for_log("is offered")
-        copy = self.copy_of(guest, self.launch("w", "--incoming").wait_ready()).connect(plugs_in=True, starts=False)
-        for mib in (2, 3):  # The second size proves that a whole poll has followed the connection.
-            self.members[0].answer("volume", "resize", "w", f"{mib}MiB")
-            eventually(lambda size=mib << 20: copy.geometry()[0] == size, "the new size")
-        guest.disconnect()
-        daemon.wait_for_log("may take the volume")
+    def write_as_host(self, data):
+        node = self.members[0]
+        with nvme.Host(node.endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1) as host:
+            host.write(0, data)
+        eventually(lambda: "a host has changed volume" in node.log(), "the offer is voided")
+
+    def test_a_saved_guest_is_refused_after_a_host_has_written(self):
+        self.stop_source()
+        self.source.disconnect()
+        self.write_as_host(B)
+        copies = [self.copy_of(self.source, daemon).connect(plugs_in=True) for daemon in (self.first, self.second)]
+        for copy, head in [(copy, copy.submit(WRITE, 0, A)) for copy in copies]:
+            self.assertEqual(copy.wait(head)[0], IO_ERROR)
+            copy.disconnect()
+        self.assertEqual(self.attach(self.first).read(0, PAGE), B)
+
+    def test_a_paused_guest_goes_on_after_a_host_has_written(self):
+        self.stop_source()
+        self.write_as_host(B)
+        self.assertEqual(self.source.start().read(0, PAGE), B)
+
+    def test_a_saved_guest_is_restored_if_no_host_has_written(self):
+        guest = self.source
+        for daemon in self.first, self.second:
+            guest.stop()
+            guest.disconnect()
+            guest = self.copy_of(guest, daemon).connect(plugs_in=True)
+            self.assertEqual(guest.read(0, PAGE), A)
+
+    def test_a_paused_guest_migrates_twice(self):
+        self.stop_source()
+        paused = self.copy_of(self.source, self.second).connect(plugs_in=True, starts=False)
+        self.source.disconnect()
+        self.first.wait_for_log("may take the volume")
+        copy = self.copy_of(paused, self.launch("v", "--incoming").wait_ready()).connect(plugs_in=True, starts=False)
+        paused.disconnect()
         self.assertEqual(copy.start().read(0, PAGE), A)
 
     def test_a_restarted_daemon_follows_a_rename(self):

@@ -191,6 +191,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         old.connect(plugs_in=True).write(0, A)
 
     def test_migration_can_be_turned_off(self):
+        self.assertFalse(self.serve("v", "--no-migration", "--read-only")[1].features & vhost.LOG_ALL)
         _, disk = self.serve("v", "--no-migration")
         self.assertFalse(disk.features & vhost.LOG_ALL)
         disk.write(0, A)

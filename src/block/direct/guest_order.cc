@@ -77,7 +77,7 @@ Error GuestOrder::replaced_error() {
 void GuestOrder::offer(GuestTicket from, GuestTicket to, uint32_t layer) {
   ASSERT(can_offer(from) && to.is_migrated());
   is_offered_ = true;
-  is_offer_abandoned_ = false;
+  sent_serial_.reset();
   unstored_offer_ = {.from = from, .to = to, .source = own_.identity};
   // A volume that joins another family can get a lower number.
   offered_layer_ = std::max(layer, record_.voided_in_layer());
@@ -94,8 +94,10 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
     // A guest that has not used the volume claims it in the same commit.
     if (record.last < added->from) record = {.last = added->from, .offer_serial = record.offer_serial};
     if (record.offer || record.last != added->from || record.voided_in_layer() > layer) return;
+    // An attempt with an unknown outcome may have stored the offer, and it has been voided since.
+    if (sent_serial_ && record.offer_serial != *sent_serial_ && record.offer_serial + 1 != *sent_serial_) return;
     record.offer = added;
-    ++record.offer_serial;
+    sent_serial_ = ++record.offer_serial;
   };
   const bool was_open = record_.offer && record_.offer->is_open;
   CO_TRY(co_await try_update(&add, cancel));
@@ -109,8 +111,6 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
   is_offered_ = record_.offer.has_value();
   co_return Result<void>{};
 }
-
-bool GuestOrder::accepts_copy() const { return record_.offer && !record_.offer->is_on_target; }
 
 Task<Result<GuestTicket>> GuestOrder::redeem(GuestTicket ticket, CancelToken cancel) {
   CO_TRY(co_await claiming_.take(1, cancel));
@@ -161,14 +161,6 @@ Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) 
   if (record.last < record_.last) record = record_;
   (*edit)(record);
   if (record.last < lowest) record = {.last = lowest, .offer_serial = record.offer_serial};
-  if (record.offer && (!loaded.record.offer || loaded.record.offer->from != record.offer->from)) {
-    // An attachment after the load changes the offer's key, so the batch fails.
-    CO_TRY(const auto target, co_await load_target_of(client_, own_.volume, {.cancel = cancel}));
-    record.offer->is_on_target = target.has_value();
-  }
-  // Another daemon would not notice when the source's front end leaves.
-  if (record.offer && record.offer->is_on_target && (is_offer_abandoned_ || record.offer->source != own_.identity))
-    record.offer->is_abandoned = true;
   record.writer_generation = own_.generation;
   CO_TRY(co_await store_guest_record(client_, own_.volume, std::move(loaded), record, {.cancel = cancel}));
   record_ = record;

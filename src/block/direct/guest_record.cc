@@ -5,11 +5,10 @@
 #include <utility>
 
 #include "base/endian.h"
-#include "block/catalog/records.h"
+#include "base/log.h"
 #include "block/direct/last_writer.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
-#include "kv/prefix_store.h"
 
 namespace cairn::block {
 namespace {
@@ -38,9 +37,7 @@ struct StoredOffer {
   Le64 to_sequence;  // 0: withdrawn
   Id128 source;
   Id128 successor;
-  Le32 is_open;
-  Le16 is_on_target;
-  Le16 is_abandoned;
+  Le64 is_open;
 };
 static_assert(sizeof(StoredGuest) == 32 && sizeof(StoredOffer) == 80);
 
@@ -89,9 +86,7 @@ Task<Result<LoadedGuestRecord>> load_guest_record(client::Client& client, Id128 
                     {0, offer.to_sequence},
                     offer.source,
                     offer.successor,
-                    offer.is_open != 0,
-                    offer.is_on_target != 0,
-                    offer.is_abandoned != 0};
+                    offer.is_open != 0};
     co_return loaded;
   }
   CO_TRY(const auto again, co_await client.kv_get(group, handover_key(volume), context));
@@ -110,8 +105,7 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
     replace_guest_value(batch, handover_key(volume), before.offer_value,
                         seal_guest_value(StoredOffer{after.offer_serial, after.writer_generation, offer.from.generation,
                                                      offer.from.sequence, offer.to.sequence, offer.source,
-                                                     offer.successor, uint32_t{offer.is_open},
-                                                     uint16_t{offer.is_on_target}, uint16_t{offer.is_abandoned}}));
+                                                     offer.successor, uint64_t{offer.is_open}}));
   }
   if (batch.mutations.empty()) co_return Result<void>{};
   co_return co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
@@ -124,20 +118,22 @@ kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce) {
   return {handover_key(volume), seal_guest_value(withdrawn)};
 }
 
-Task<Result<std::optional<std::string>>> load_target_of(client::Client& client, Id128 volume,
-                                                        client::CallContext context) {
-  const std::string prefix = TargetRecord().key();
-  for (kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
-    CO_TRY(const auto page, co_await client.kv_scan(client.system_group(), range, context));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(const TargetRecord target, TargetRecord::decode(item.value));
-      for (const auto& [number, member] : target.members) {
-        if (member == volume) co_return std::optional(target.name);
-      }
-    }
-    if (!page.more || page.items.empty()) co_return std::optional<std::string>();
-    range.begin = page.items.back().key + '\0';
-  }
+Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, uint64_t seen, bool voids_unseen,
+                                         client::CallContext context) {
+  if (client.map().format < control::kScaleFormat) co_return uint64_t{0};
+  CO_TRY(const auto value, co_await client.kv_get(client.system_group(), handover_key(volume), context));
+  if (!value) co_return uint64_t{0};
+  CO_TRY(const auto offer, unseal_guest_value<StoredOffer>(*value));
+  if (offer.to_sequence == 0) co_return uint64_t{0};
+  const uint64_t serial = offer.serial;
+  if (serial != seen && (!voids_unseen || !offer.successor.is_zero())) co_return serial;
+  StoredOffer withdrawn{};
+  withdrawn.serial = serial + 1;
+  kv::Batch batch;
+  replace_guest_value(batch, handover_key(volume), value, seal_guest_value(withdrawn));
+  CO_TRY(co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context));
+  LOG(info, "a host has changed volume {}, so a guest that was saved from it can't be restored", volume.to_string());
+  co_return uint64_t{0};
 }
 
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

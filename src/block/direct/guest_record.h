@@ -14,12 +14,10 @@ namespace cairn::block {
 // Invariant: while it exists, no request has started since the guest `from` stopped its queues.
 struct HandoverOffer {
   GuestTicket from{};
-  GuestTicket to{};           // the provisional ticket of a migrated copy of that guest
-  Id128 source{};             // the daemon that has made the offer
-  Id128 successor{};          // the daemon that asks for the volume; zero: none
-  bool is_open = false;       // The source's front end has exited, so a new guest may ask for the volume too.
-  bool is_on_target = false;  // Its hosts may have written since. A destination clears it.
-  bool is_abandoned = false;  // Only on a target: the source's front end has left, so a later copy is a restore.
+  GuestTicket to{};      // the provisional ticket of a migrated copy of that guest
+  Id128 source{};        // the daemon that has made the offer
+  Id128 successor{};     // the daemon that asks for the volume; zero: none
+  bool is_open = false;  // The source's front end has exited, so a new guest may ask for the volume too.
 };
 
 struct GuestRecord {
@@ -57,9 +55,10 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
 // on. Unless that is new, `nonce` is random.
 kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce = 0);
 
-// The name of a target that has the volume. Its hosts can write without a ticket. Errors: those of the client.
-Task<Result<std::optional<std::string>>> load_target_of(client::Client& client, Id128 volume,
-                                                        client::CallContext context);
+// Voids the stored offer if it has the serial number `seen`, or if `voids_unseen` and no successor asks for it yet.
+// Returns the serial number of an offer that stays, or 0. Errors: those of store_guest_record().
+Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, uint64_t seen, bool voids_unseen,
+                                         client::CallContext context);
 
 // For the manager: whether the last writer hands the volume over to `writer`, and so needs no time to return.
 Task<Result<bool>> is_successor(client::Client& client, DirectClient writer, std::optional<DirectClient> last_writer,

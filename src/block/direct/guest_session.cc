@@ -1,6 +1,5 @@
 #include "block/guest_session.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -32,9 +31,9 @@ Error not_handed_over() {
   return {
       Errc::permission_denied,
       "the volume was not handed over to this guest, because its memory is from an outdated snapshot, the volume was "
-      "rolled back or on a target meanwhile, another guest or daemon has it, or the source's daemon was down: quit "
-      "this "
-      "QEMU, then resume the source's guest if there is one, or else stop the other daemon and boot the guest again"};
+      "rolled back, attached to a target or changed by a host, another guest or daemon has it, or the source's daemon "
+      "was down: quit this QEMU, then resume the source's guest if there is one, or else stop the other daemon and "
+      "boot the guest again"};
 }
 
 }  // namespace
@@ -151,11 +150,6 @@ Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel)
   const bool is_open = record.offer && record.offer->is_open && !may_be_late_ && ticket == GuestTicket::pending();
   if (is_open || record.is_offered_to(ticket)) {
     record.offer->successor = own_.identity;
-    if (ticket.is_migrated() && record.offer->is_on_target) {
-      CO_TRY(co_await check_is_migration(record.offer->source, cancel));
-      // Stored, since the daemon would not know it after a restart.
-      record.offer->is_on_target = false;
-    }
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
   } else if (ticket.is_migrated()) {
     co_return no_matching_offer();
@@ -176,7 +170,7 @@ Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
   if (guest->ticket == GuestTicket::pending()) CO_TRY(guest->replace_ticket(guests.issue()));
   if (guest->ticket.is_migrated()) {
     CO_TRY(co_await guests.sync_offer(cancel));
-    if (!guests.is_offered_to(guest->ticket) || !guests.accepts_copy()) co_return no_matching_offer();
+    if (!guests.is_offered_to(guest->ticket)) co_return no_matching_offer();
   }
   if (guests.must_redeem(guest->ticket)) {
     const GuestTicket shown = guest->ticket;
@@ -202,7 +196,6 @@ void GuestSession::on_connect() {
   disconnected_at_.reset();
   may_be_late_ = true;
   ++connection_count_;
-  source_seen_ = SourceState::gone;
   // A migration can take less time than a poll.
   if (!session_) may_be_offered_.set();
   if (session_) order().set_offer_open(false);
@@ -215,8 +208,6 @@ void GuestSession::on_disconnect(bool has_started_disk) {
   if (!has_started_disk && !session_->has_ended() && can_offer(order().last())) {
     offer(order().last(), GuestTicket::migrated(static_cast<uint32_t>(context_.loop.rng().next())));
   }
-  order().abandon_offer();
-  may_be_offered_.set();
 }
 
 Task<bool> GuestSession::release_if_superseded() {
@@ -244,7 +235,7 @@ Task<Result<void>> GuestSession::refresh_info(CancelToken cancel) {
          co_await load_volume_record(context_.client, own_.volume, info_.name, soon.token()));
   info_.name = record.name;
   info_.bytes = record.bytes;
-  if (connection_count_ > 0 && source_seen_ != SourceState::running) {
+  if (may_be_late_) {
     if (auto loaded = co_await observe_offer(soon.token()); !loaded) co_return std::move(loaded).error();
   }
   co_return Result<void>{};
@@ -256,18 +247,7 @@ Task<Result<LoadedGuestRecord>> GuestSession::observe_offer(CancelToken cancel) 
   if (connection != connection_count_) co_return loaded;
   const std::optional<HandoverOffer>& stored = loaded.record.offer;
   if (!stored || !stored->is_open) may_be_late_ = false;
-  if (!stored || !stored->is_abandoned)
-    source_seen_ = std::max(source_seen_, stored ? SourceState::stopped : SourceState::running);
   co_return loaded;
-}
-
-Task<Result<void>> GuestSession::check_is_migration(Id128 source, CancelToken cancel) {
-  if (source == own_.identity || source_seen_ == SourceState::gone) co_return no_matching_offer();
-  if (source_seen_ == SourceState::running) co_return Result<void>{};
-  // A reboot changes the identity, and can end the source before it has marked its offer as abandoned.
-  CO_TRY(const auto last, co_await load_last_writer(context_.client, own_.volume, {.cancel = cancel}));
-  if (!last || (last->host == own_.host && last->socket == own_.socket)) co_return no_matching_offer();
-  co_return Result<void>{};
 }
 
 Task<void> GuestSession::watch_offers() {

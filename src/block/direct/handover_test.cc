@@ -22,7 +22,6 @@ class Handover : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(world_.create("v", 1 << 20));
     volume_ = world_.volume("v")->info().id;
-    ASSERT_TRUE(world_.run(&VolumeManager::detach, std::string("default"), std::string("v")));
     set_format(control::kScaleFormat);
     open_next_daemon();
     source_ = order_->issue();
@@ -127,37 +126,6 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
   EXPECT_TRUE(redeem(kCopy));
 }
 
-TEST_F(Handover, AVolumeOnATargetGoesOnlyToADestination) {
-  EXPECT_TRUE(order_->accepts_copy());
-  ASSERT_EQ(claim(source_), Errc::ok);
-  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
-  ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
-  offer(source_);
-  ASSERT_EQ(sync(), Errc::ok);
-  ASSERT_TRUE(world_.run(&VolumeManager::remove_target, std::string("t")));
-  ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_FALSE(order_->accepts_copy());
-  EXPECT_FALSE(load().record.offer->is_abandoned);
-  open_next_daemon();
-  EXPECT_FALSE(order_->accepts_copy());
-  EXPECT_TRUE(load().record.offer->is_abandoned);
-  EXPECT_TRUE(redeem(kCopy));
-}
-
-TEST_F(Handover, AnOfferThatReplacesAnAbandonedOneChecksTheTargetsAgain) {
-  ASSERT_EQ(claim(source_), Errc::ok);
-  ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("t"), TargetSettings{}));
-  ASSERT_TRUE(world_.run(&VolumeManager::attach, std::string("t"), std::string("v"), Attachment{}));
-  offer(source_);
-  order_->abandon_offer();
-  ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_TRUE(load().record.offer->is_abandoned);
-  offer(order_->issue());
-  ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_FALSE(order_->accepts_copy());
-  EXPECT_FALSE(load().record.offer->is_abandoned);
-}
-
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
   open_next_daemon();
   const GuestTicket unclaimed = *redeem(kCopy);
@@ -207,6 +175,100 @@ TEST_F(Handover, OnlyTheSuccessorIsSparedTheWait) {
   EXPECT_EQ(admit(next_daemon()), Errc::busy);
   EXPECT_EQ(claim(source_), Errc::permission_denied);
   EXPECT_TRUE(order_->is_superseded());
+}
+
+class HandoverWithHosts : public Handover {
+ protected:
+  using Call = client::MemoryClient::Operation;
+  using Fault = client::MemoryClient::Fault;
+
+  HandoverWithHosts() {
+    world_.stop();
+    world_.voider = &voider_;
+    world_.start();
+  }
+  void TearDown() override { close(); }
+
+  void close() { world_.loop.run(&OfferVoider::close, &voider_); }
+  void write_for(int duration_s) {
+    for (int i = 0; i < duration_s; ++i) {
+      ASSERT_TRUE(world_.write("v", 0, std::string(4096, 'h')));
+      world_.loop.run_for(seconds(1));
+    }
+  }
+  void fail(Call call, Fault fault) {
+    world_.client.set_fault_hook([=](Call made) { return made == call ? fault : Fault::none; });
+  }
+  void stop_guest() {
+    offer(source_);
+    ASSERT_EQ(sync(), Errc::ok);
+  }
+
+  OfferVoider voider_{world_.loop, world_.client};
+};
+
+TEST_F(HandoverWithHosts, AWriteVoidsTheOfferButAPausedGuestGoesOn) {
+  for (const bool daemon_notices : {true, false}) {
+    write_for(1);
+    if (daemon_notices) {
+      ASSERT_EQ(sync(), Errc::ok);
+    }
+    EXPECT_FALSE(load().record.offer);
+    ASSERT_EQ(claim(source_), Errc::ok);
+    stop_guest();
+    ASSERT_TRUE(world_.read("v", 0, 4096));
+    world_.loop.run_for(seconds(20));
+    EXPECT_TRUE(load().record.offer);
+  }
+}
+
+TEST_F(HandoverWithHosts, SteadyWritesVoidOnlyAnOfferThatLasts) {
+  write_for(3);
+  for (int migration = 0; migration < 4; ++migration) {
+    ASSERT_EQ(claim(source_), Errc::ok);
+    stop_guest();
+    write_for(4);
+    EXPECT_TRUE(load().record.offer);
+  }
+  world_.loop.run_for(seconds(10));
+  EXPECT_FALSE(load().record.offer);
+}
+
+TEST_F(HandoverWithHosts, VoidingIsRetried) {
+  fail(Call::kv_batch, Fault::refuse);
+  write_for(1);
+  EXPECT_TRUE(load().record.offer);
+  fail(Call::kv_batch, Fault::none);
+  world_.loop.run_for(seconds(1));
+  EXPECT_FALSE(load().record.offer);
+}
+
+TEST_F(HandoverWithHosts, AVoidedOfferIsNotStoredAgain) {
+  ASSERT_EQ(claim(source_), Errc::ok);
+  offer(source_);
+  fail(Call::kv_batch, Fault::lose_reply);
+  ASSERT_EQ(sync(), Errc::closed);
+  fail(Call::kv_batch, Fault::none);
+  write_for(1);
+  ASSERT_EQ(sync(), Errc::ok);
+  EXPECT_FALSE(load().record.offer);
+}
+
+TEST_F(HandoverWithHosts, AGatewayThatStopsChecksOnceMore) {
+  ASSERT_EQ(claim(source_), Errc::ok);
+  write_for(1);
+  stop_guest();
+  write_for(1);
+  close();
+  EXPECT_FALSE(load().record.offer);
+}
+
+TEST_F(HandoverWithHosts, AGatewayStopsDuringAnOutage) {
+  fail(Call::kv_batch, Fault::refuse);
+  write_for(1);
+  close();
+  fail(Call::kv_batch, Fault::none);
+  EXPECT_TRUE(load().record.offer);
 }
 
 }  // namespace

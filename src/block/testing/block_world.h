@@ -38,7 +38,7 @@ class BlockWorld final : private VolumeHosts, private CatalogKeeper {
   Result<void> try_to_start() {
     const auto order = std::make_shared<WriteOrder>();
     for (auto& host : hosts)
-      host = std::make_unique<VolumeHost>(StoredVolume::Context{loop, client, pool, *this, nullptr, order});
+      host = std::make_unique<VolumeHost>(StoredVolume::Context{loop, client, pool, *this, nullptr, order, {}, voider});
     manager = std::make_unique<VolumeManager>(
         VolumeManager::Context{loop, client, pool, wall, *this, {.number = 1}, surveyor});
     return run(&VolumeManager::start);
@@ -106,6 +106,7 @@ class BlockWorld final : private VolumeHosts, private CatalogKeeper {
   std::array<std::unique_ptr<VolumeHost>, 2> hosts;
   std::unique_ptr<VolumeManager> manager;
   PoolSurveyor* surveyor = nullptr;  // for the next start()
+  OfferVoider* voider = nullptr;     // likewise
 
  private:
   Task<Result<void>> on_all(Step step) override {

@@ -133,12 +133,13 @@ Result<void> StoredVolume::check(Range range, uint64_t most) const {
   return {};
 }
 
-Result<void> StoredVolume::check_change(Range range, uint64_t most) const {
+Result<void> StoredVolume::begin_change(Range range, uint64_t most) {
   TRY(check(range, most));
   if (info_.read_only) return Error(Errc::permission_denied, "the volume is read-only");
   if (frozen_) {
     return Error(Errc::unavailable, "a removal or rollback of the volume has an unknown outcome: try again");
   }
+  if (!offer_state_->has_changed && context_.voider != nullptr) context_.voider->note_change(info_.id, offer_state_);
   return {};
 }
 
@@ -267,7 +268,7 @@ Task<Result<void>> StoredVolume::write(uint64_t offset, mem::BufChain data, Call
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(commit_to(context));
   Range left{offset, data.size()};
-  CO_TRY(check_change(left, kMaxTransfer));
+  CO_TRY(begin_change(left, kMaxTransfer));
   Result<void> written;
   while (left.length > 0 && written) {
     const auto [chunk, extent] = first_piece(left);
@@ -306,7 +307,7 @@ Task<Result<void>> StoredVolume::compare_and_write(uint64_t offset, mem::BufChai
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(commit_to(context));
   const Range range{offset, data.size()};
-  CO_TRY(check_change(range, kMaxTransfer));
+  CO_TRY(begin_change(range, kMaxTransfer));
   if (expected.size() != data.size())
     co_return Error(Errc::invalid_argument, "the compare data and the write data differ in length");
   if (data.empty()) {
@@ -378,7 +379,7 @@ Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(commit_to(context));
-  CO_TRY(check_change(range, UINT64_MAX));
+  CO_TRY(begin_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return zero_piece(piece, context); }, context);
   if (!done) co_return co_await answer(std::move(done).error(), &pass);
@@ -402,7 +403,7 @@ Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(commit_to(context));
-  CO_TRY(check_change(range, UINT64_MAX));
+  CO_TRY(begin_change(range, UINT64_MAX));
   auto done =
       co_await for_each_piece(range, [this, context](Piece piece) { return discard_piece(piece, context); }, context);
   if (!done) co_return co_await answer(std::move(done).error(), &pass);
@@ -450,7 +451,7 @@ Task<Result<void>> StoredVolume::clone_from(Volume* source, Range range, CallCon
   if (before != std::pair(reservations_, other->reservations_)) co_return reservations_changed();
   if (revocations_ != revocations && !removed_) co_return access_changed();
   CO_TRY(commit_to(context));
-  CO_TRY(check_change(range, UINT64_MAX));
+  CO_TRY(begin_change(range, UINT64_MAX));
   CO_TRY(other->check(range, UINT64_MAX));
   const uint64_t first = range.offset / kChunkBytes;
   const size_t chunks = range.length == 0 ? 0 : (range.end() - 1) / kChunkBytes - first + 1;

@@ -10,6 +10,7 @@
 #include "block/activity.h"
 #include "block/gateways/doubts.h"
 #include "block/layers/layered_data.h"
+#include "block/offer_voider.h"
 #include "block/volume.h"
 #include "block/volumes/gate.h"
 #include "block/volumes/throttle.h"
@@ -43,6 +44,7 @@ class StoredVolume final : public Volume {
     Doubts* doubts = nullptr;                                            // null: there are none, the node is here
     std::shared_ptr<WriteOrder> order = std::make_shared<WriteOrder>();  // of all reactors that serve hosts
     Id128 node{};                                                        // zero: this process stores no data
+    OfferVoider* voider = nullptr;                                       // null: changes void no offers
     std::shared_ptr<LayeredData::Shared> shared = std::make_shared<LayeredData::Shared>();
     std::shared_ptr<replica::PageLatches> latches = std::make_shared<replica::PageLatches>(loop);
     std::shared_ptr<WriteOrder::RecentWrites> recent_writes = std::make_shared<WriteOrder::RecentWrites>(loop);
@@ -135,7 +137,8 @@ class StoredVolume final : public Volume {
   // The answer to a change that failed so.
   Task<Result<void>> answer(Error error, Gate::Pass* pass);
   Result<void> check(Range range, uint64_t most) const;
-  Result<void> check_change(Range range, uint64_t most) const;
+  // Checks the change, and reports it to the OfferVoider.
+  Result<void> begin_change(Range range, uint64_t most);
   // Of what is present in the range.
   template <typename F>
   Task<Result<void>> for_each_piece(Range range, F what, CallContext context);
@@ -163,6 +166,7 @@ class StoredVolume final : public Volume {
   Throttle throttle_;
   // Most volumes aren't used on most reactors.
   std::unique_ptr<Activity> activity_;
+  std::shared_ptr<OfferVoider::State> offer_state_ = std::make_shared<OfferVoider::State>();
   uint64_t revocations_ = 0;
   bool removed_ = false;
   bool frozen_ = false;

@@ -19,7 +19,9 @@ void signal_event(const Fd& event) {
 }  // namespace
 
 Device::Device(const Context& context)
-    : reactor_(context.reactor), disk_(context.pool, context.volume, context.guests, fault_) {
+    : reactor_(context.reactor),
+      disk_(context.pool, context.volume, context.guests, fault_),
+      allows_migration_(context.allows_migration) {
   reactor_.add_poller(*this);
 }
 
@@ -27,7 +29,7 @@ Device::~Device() { reactor_.remove_poller(*this); }
 
 uint64_t Device::offered_features() const {
   return disk_.features() | kFeatureIndirect | kFeatureEventIndex | kFeatureVersion1 | kFeatureProtocol |
-         (disk_.can_migrate() ? kFeatureLogAll : 0);
+         (allows_migration_ && disk_.can_migrate() ? kFeatureLogAll : 0);
 }
 
 Device::Queue& Device::queue_at(uint32_t index) {

@@ -30,6 +30,7 @@ class Device final : private Poller {
     // One of the two is null.
     block::HeldVolume* volume = nullptr;    // any guest is served
     block::GuestSession* guests = nullptr;  // only the current guest is served
+    bool allows_migration = true;
   };
   explicit Device(const Context& context);
   Device(const Device&) = delete;
@@ -108,6 +109,7 @@ class Device final : private Poller {
   Reactor& reactor_;
   BusFault fault_;
   Disk disk_;
+  const bool allows_migration_;
   uint64_t features_ = 0;
   std::shared_ptr<const GuestMemory> memory_ = std::make_shared<GuestMemory>();
   std::optional<InflightLog> inflight_;

@@ -49,7 +49,9 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
       volume_client_(client_, {worker_.reactor(), registry_, pool_, to_node_, shared.gateway}, shared.map, keys(),
                      shared.retire_name),
       doubts_(worker_.reactor(), shared.join_again),
-      volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_, shared.volume_front.write_order}),
+      voider_(worker_.reactor(), client_),
+      volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_, shared.volume_front.write_order, Id128{},
+                &voider_}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, zero_copy_, registry_, volumes_, *rng_) {
   if (index > 0) return;
   links_.emplace(
@@ -124,6 +126,7 @@ Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
 
 Task<Result<void>> GatewayPart::close() {
   volumes_.close();
+  co_await voider_.close();
   co_await background_.close();
   if (links_) co_await links_->close();
   co_await volume_client_.close();

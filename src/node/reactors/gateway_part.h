@@ -115,6 +115,7 @@ class GatewayPart final : private block::CatalogKeeper {
   client::SrpcClient client_;
   block::LeasedClient volume_client_;
   block::Doubts doubts_;
+  block::OfferVoider voider_;
   block::VolumeHost volumes_;
   VolumeFront volume_front_;
   std::optional<cluster::ClientWatch> links_;  // on the first reactor

@@ -99,7 +99,8 @@ class VolumeDaemon {
     const vhost::Device::Context device{.reactor = reactor_,
                                         .pool = pool_,
                                         .volume = options_.read_only ? &session.volume() : nullptr,
-                                        .guests = options_.read_only ? nullptr : &session};
+                                        .guests = options_.read_only ? nullptr : &session,
+                                        .allows_migration = !options_.no_migration};
     vhost::Server server(device, listener, socket_.lock_file());
     co_await until_signal_.join();
     // QEMU 7.2 gives up for good if it reconnects during the drain, and is then reset.

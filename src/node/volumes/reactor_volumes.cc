@@ -12,13 +12,16 @@ ReactorVolumes::ReactorVolumes(Part& part, const Part::Shared& shared, VolumeFro
           part.storage().client(),
           {reactor_, part.registry(), part.pool(), part.storage().connectors(), shared.life, &part.storage().groups()},
           shared.map, &part.keys(), [&control](Id128 name) { control.retire_name(name); }),
-      host_({reactor_, client_, part.pool(), *this, nullptr, fronts.write_order, shared.directory.identity().node_id}),
+      voider_(reactor_, client_),
+      host_({reactor_, client_, part.pool(), *this, nullptr, fronts.write_order, shared.directory.identity().node_id,
+             &voider_}),
       front_(fronts, part.index(), reactor_, part.pool(), part.zero_copy(), part.registry(), host_, part.rng()) {
   fronts.nvmf.set_reactor(part.index(), reactor_);
 }
 
 Task<void> ReactorVolumes::close() {
   host_.close();
+  co_await voider_.close();
   co_await client_.close();
 }
 

@@ -38,6 +38,7 @@ class ReactorVolumes final : private block::CatalogKeeper {
   Reactor& reactor_;
   VolumeControl& control_;
   block::LeasedClient client_;
+  block::OfferVoider voider_;
   block::VolumeHost host_;
   VolumeFront front_;
 };

@@ -86,16 +86,13 @@ Result<Id128> WriterScenario::create_volume() {
   SimLoop& loop = world_.machines.front()->loop();
   if (single_) {
     TRY(sim_.run(loop, &block::VolumeManager::create, &single_->manager(),
-                 block::VolumeManager::NewVolume{.name = "v", .bytes = engine::kChunkBytes, .target = std::nullopt},
-                 client::CallContext{}));
+                 block::VolumeManager::NewVolume{.name = "v", .bytes = engine::kChunkBytes}, client::CallContext{}));
     return single_->manager().catalog().volumes.at("v").id;
   }
   VolumeNode& first = *members_.front();
   if (!world_.wait_until([&] { return first.serves(); }, seconds(30))) return Error(Errc::unavailable);
   TRY(sim_.run(loop, &VolumeNode::admin, &first, world_.rng.chance(1, 2) ? "create v" : "create v 1"));
-  const Id128 id = first.volume("v")->info().id;
-  TRY(sim_.run(loop, &VolumeNode::admin, &first, "detach v"));
-  return id;
+  return first.volume("v")->info().id;
 }
 
 void WriterScenario::disturb_nodes() {

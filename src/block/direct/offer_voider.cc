@@ -1,0 +1,56 @@
+#include "block/offer_voider.h"
+
+#include <utility>
+
+#include "block/direct/guest_record.h"
+#include "reactor/deadline.h"
+
+namespace cairn::block {
+namespace {
+
+// The offer of a live migration is redeemed in less time.
+constexpr Duration kOfferCheckInterval = seconds(5);
+constexpr Duration kOfferCheckRetryPause = milliseconds(250);
+constexpr Duration kLastOfferCheckTime = seconds(1);
+
+}  // namespace
+
+void OfferVoider::note_change(Id128 volume, const std::shared_ptr<State>& state) {
+  state->has_changed = true;
+  if (!std::exchange(state->is_watched, true)) scope_.spawn(&OfferVoider::watch, this, volume, state);
+}
+
+Task<void> OfferVoider::watch(Id128 volume, std::shared_ptr<State> state) {
+  Loop& loop = scope_.loop();
+  uint64_t seen = 0;
+  bool is_first_or_last = true;
+  while (state->has_changed || seen != 0) {
+    const bool has_changed = std::exchange(state->has_changed, false);
+    seen = co_await check(volume, seen, has_changed && is_first_or_last);
+    if (!has_changed) seen = 0;  // This offer is newer than all changes.
+    Deadline next(loop, loop.now() + kOfferCheckInterval);
+    const Result<void> closing = co_await closing_.wait(next.token());
+    is_first_or_last = closing.code() == Errc::ok;
+  }
+  state->is_watched = false;
+}
+
+Task<uint64_t> OfferVoider::check(Id128 volume, uint64_t seen, bool voids_unseen) {
+  const CancelToken cancel = scope_.token();
+  while (!cancel.cancelled()) {
+    const auto left = co_await void_stored_offer(client_, volume, seen, voids_unseen, {.cancel = cancel});
+    if (left) co_return *left;
+    (void)co_await scope_.loop().sleep(kOfferCheckRetryPause, cancel);
+  }
+  co_return uint64_t{0};
+}
+
+Task<void> OfferVoider::close() {
+  closing_.set();
+  Loop& loop = scope_.loop();
+  const Time until = loop.now() + kLastOfferCheckTime;
+  while (scope_.running() > 0 && loop.now() < until) (void)co_await loop.sleep(milliseconds(1));
+  co_await scope_.close();
+}
+
+}  // namespace cairn::block
