@@ -18,12 +18,31 @@
 namespace cairn::admin::configuration {
 namespace {
 
+// What the saved rules did not send.
+std::vector<std::string_view> omitted_by_rules(object::ReplicationConfig config) {
+  using Rule = object::ReplicationRule;
+  if (config.rules.empty()) return {};
+  std::erase_if(config.rules, [](const Rule& rule) { return !rule.enabled; });
+  if (config.rules.empty()) return {"changes since the saved cluster's rules were disabled"};
+  const auto all = [&](auto holds) { return std::ranges::all_of(config.rules, holds); };
+  std::vector<std::string_view> omitted;
+  if (all([](const Rule& rule) { return !rule.prefix.value_or("").empty() || !rule.tags.empty(); }))
+    omitted.emplace_back("objects outside the rules' filters");
+  if (!config.scans_all && !all([](const Rule& rule) { return rule.existing_objects == true; }))
+    omitted.emplace_back("objects older than the rules");
+  if (!all([](const Rule& rule) { return rule.named_key_objects == true; })) omitted.emplace_back("SSE-KMS objects");
+  if (!all(&Rule::delete_markers)) omitted.emplace_back("delete markers");
+  return omitted;
+}
+
 std::string bucket_warnings(const RestoreRun& run, const SavedBucket& saved, const object::BucketConfig& config) {
   std::string text;
   const auto warn = [&](std::string_view warning) { text.append(text.empty() ? "" : "; ").append(warning); };
   if (saved.freshness == Freshness::earlier) warn("from an earlier backup, since it was unavailable");
   warn(config.replication.rules.empty() ? "without objects, since it was not replicated"
                                         : "its replication rules are disabled; see 'cairn replication enable'");
+  if (const auto omitted = omitted_by_rules(config.replication); !omitted.empty())
+    warn(fmt::format("it was only partly replicated, and may lack {}", fmt::join(omitted, ", ")));
   std::set<std::string> missing;
   for (const object::LifecycleRule& rule : config.lifecycle) {
     for (const object::Transition& transition : rule.transitions) missing.insert(transition.storage_class);
@@ -95,6 +114,7 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
       co_return replicated
           ? Outcome::skip("it already exists, and is left as it is; 'cairn replication pull' adds missing objects")
           : Outcome::exists();
+    if (!found.config.lifecycle.empty()) pull.lifecycle.clear();
   } else if (!run.is_dry()) {
     object::BucketInfo info{
         .name = name, .owner = saved.creator, .user = saved.user, .pool = run.mapped_pool(saved.pool)};
@@ -116,7 +136,7 @@ bool pulled_beyond(const object::PullProgress& progress, const object::PullLimit
 
 class PullWatch {
  public:
-  PullWatch(const RestoreRun& run, const BucketPull& pull)
+  PullWatch(const RestoreRun& run, BucketPull& pull)
       : run_(run), pull_(pull), last_progress_(run.services.clock.now()) {}
 
   // Starts the pull if necessary. None: it is still running.
@@ -127,6 +147,7 @@ class PullWatch {
     object::Replication* const replication = run_.services.objects.replication();
     if (replication == nullptr) co_return Error(Errc::unsupported, "this node can't replicate buckets");
     CO_TRY(const auto progress, co_await replication->pull_of(pull_.bucket, call()));
+    pull_.running = progress && !progress->finished;
     const bool first = !std::exchange(polled_, true);
     const object::PullLimits limits{run_.job.request.before_unix_ns, run_.job.as_of_unix_ns};
     if (wanted && progress && pulled_beyond(*progress, limits))
@@ -136,6 +157,7 @@ class PullWatch {
         (!progress || progress->failed > 0 || progress->versions == 0 || progress->remote != pull_.remote ||
          progress->limits != limits || progress->precedes_loss)) {
       CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, limits, call()));
+      pull_.running = true;
       co_return std::optional<Outcome>();
     }
     if (progress) {
@@ -154,7 +176,7 @@ class PullWatch {
     if (!wanted) co_return unwanted;
     std::string message = fmt::format("{} versions from remote {}", progress->versions, pull_.remote);
     if (progress->ambiguous > 0)
-      message += fmt::format("; check the current versions of {} keys that reached it out of order, such as '{}'",
+      message += fmt::format("; check {} keys that reached it out of order or were edited there, such as '{}'",
                              progress->ambiguous, progress->first_ambiguous);
     co_return Outcome{std::move(message)};
   }
@@ -185,11 +207,12 @@ class PullWatch {
       return Result<void>();
     };
     if (!pull_.lifecycle.empty()) CO_TRY(co_await run_.services.objects.update_bucket(pull_.bucket, edit, call()));
+    pull_.lifecycle.clear();
     co_return Result<void>();
   }
 
   const RestoreRun& run_;
-  const BucketPull& pull_;
+  BucketPull& pull_;
   bool polled_ = false;
   object::PullProgress seen_;
   Time last_progress_;
@@ -223,7 +246,7 @@ Task<Result<void>> restore_buckets(RestoreRun& run) {
 Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
   std::map<std::string, PullWatch> running;
   std::map<std::string, PullWatch> done;
-  for (const BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
+  for (BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
   while (!running.empty()) {
     for (auto watch = running.begin(); watch != running.end();) {
       const auto polled = co_await watch->second.poll(tuning.retry_timeout);
@@ -244,6 +267,19 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
     if (!intact) run.report.fail({"objects", bucket}, intact.error());
   }
   co_return Result<void>();
+}
+
+void report_unfinished_buckets(RestoreRun& run) {
+  if (run.is_dry()) return;
+  for (const BucketPull& pull : run.pulls) {
+    if (pull.running)
+      run.report.add({"pull", pull.bucket},
+                     Outcome::skip("it continues in the background; 'cairn replication cancel-pull' stops it"));
+    if (!pull.lifecycle.empty())
+      run.report.add({"lifecycle", pull.bucket},
+                     Outcome::skip("the rules are set only after the pull; to get them, restore again, if necessary "
+                                   "with --configuration-only, before you enable replication"));
+  }
 }
 
 }  // namespace cairn::admin::configuration

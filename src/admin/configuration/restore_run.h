@@ -25,6 +25,7 @@ struct BucketPull {
   std::string remote{};
   std::vector<object::LifecycleRule> lifecycle{};
   bool expects_versions = false;
+  bool running = false;
 };
 
 class RestoreRun {
@@ -75,6 +76,8 @@ Task<Result<void>> restore_schedules(RestoreRun& run);
 Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning);
 Task<Result<void>> recheck_sources(RestoreRun& run);
 
+// After any attempt, also a cancelled one.
+void report_unfinished_buckets(RestoreRun& run);
 Task<Result<void>> discard_staged_copies(RestoreRun& run);
 
 }  // namespace cairn::admin::configuration

@@ -100,7 +100,20 @@ class Restorer final : public backup::ClusterRestorer {
 
   Task<Result<void>> restore(Run job) override {
     RestoreRun run(context_, job);
-    const auto begin = [progress = job.work.progress](const char* phase) {
+    Result<void> restored = co_await run_steps(run);
+    report_unfinished_buckets(run);
+    co_return restored;
+  }
+
+  Task<Result<void>> discard(Run job) override {
+    RestoreRun run(context_, job);
+    CO_TRY(co_await run.load_checkpoint());
+    co_return co_await discard_staged_copies(run);
+  }
+
+ private:
+  Task<Result<void>> run_steps(RestoreRun& run) {
+    const auto begin = [progress = run.job.work.progress](const char* phase) {
       progress->phase = phase;
       progress->done_bytes = progress->total_bytes = 0;
     };
@@ -129,13 +142,6 @@ class Restorer final : public backup::ClusterRestorer {
     co_return co_await discard_staged_copies(run);
   }
 
-  Task<Result<void>> discard(Run job) override {
-    RestoreRun run(context_, job);
-    CO_TRY(co_await run.load_checkpoint());
-    co_return co_await discard_staged_copies(run);
-  }
-
- private:
   const backup::Tuning tuning_;
   const Api::Context context_;
 };

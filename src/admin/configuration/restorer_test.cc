@@ -472,6 +472,23 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   EXPECT_EQ(new_.state("replica", "docs"), "failed");
 }
 
+TEST_F(ClusterRestoreTest, ReportsOmittedObjectsAndLifecycleRules) {
+  object::BucketConfig config = replicated();
+  config.lifecycle.emplace_back().id = "expire";
+  ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = "idle"}, config));
+  config.replication.rules.at(0).enabled = true;
+  config.replication.rules.at(0).prefix = "raw/";
+  ASSERT_TRUE(old_.objects(&object::Store::add_bucket, object::BucketInfo{.name = "part"}, config));
+  old_.back_up(*old_.settings);
+  EXPECT_FALSE(new_.restore());  // No worker runs, so no pull starts.
+  ASSERT_EQ(new_.state("lifecycle", "part"), "skipped");
+  EXPECT_TRUE(std::ranges::find(new_.items, "idle", &backup::JobItem::name)->message.contains("were disabled"));
+  EXPECT_TRUE(std::ranges::find(new_.items, "part", &backup::JobItem::name)->message.contains("filters"));
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  EXPECT_EQ(new_.state("lifecycle", "part"), "absent");
+  EXPECT_EQ(new_.objects(&object::Store::find_bucket, "part").value()->config.lifecycle.size(), 1U);
+}
+
 TEST_F(ClusterRestoreTest, WhatARecoveryTookIsNotTakenForDeleted) {
   client::MemoryClient& client = old_.world.client;
   ASSERT_TRUE(old_.world.run(&block::VolumeManager::remove, "b", true));
