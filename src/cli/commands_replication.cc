@@ -76,10 +76,11 @@ std::string render_replication_status(const json& status, const Style& style) {
     out += labelled("warning", style(Tone::warning, "the pull found no objects; check the remote's bucket and prefix"));
   if (const std::string obstacle = text_of(pull, "obstacle"); !obstacle.empty()) out += labelled("waiting", obstacle);
   if (number_of(pull, "ambiguous") > 0)
-    out += labelled("ambiguous",
-                    style(Tone::warning, fmt::format("check the current versions of {} keys that reached the remote "
-                                                     "out of order, which the nodes' logs name; first '{}'",
-                                                     number_of(pull, "ambiguous"), text_of(pull, "first_ambiguous"))));
+    out += labelled(
+        "ambiguous",
+        style(Tone::warning, fmt::format("check the current versions of {} keys that reached the remote "
+                                         "out of order or were edited there, which the nodes' logs name; first '{}'",
+                                         number_of(pull, "ambiguous"), text_of(pull, "first_ambiguous"))));
   if (number_of(pull, "failed") > 0)
     out += labelled("not pulled",
                     style(Tone::bad, fmt::format("{} versions, which the nodes' logs name; first {}",

@@ -1,6 +1,7 @@
 #include "object/replication/key_sender.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "object/keys.h"
@@ -37,6 +38,26 @@ Task<Result<void>> repair_remote_details(const ReplicationLink* link, const Vers
   if (!got && got.code() != Errc::not_found && !is_lasting_failure(got.error())) co_return got.error();
   CO_TRY(co_await link->client->put(key, remote::Body(origin->details), {}, link->call.cancel));
   co_return Result<void>();
+}
+
+// An object from before versioning ranks below every version with a timed sequence, even an older one.
+Task<Result<void>> require_not_outranked(const ReplicationLink* link, RemoteKey* listed, const ObjectInfo* info) {
+  uint64_t highest = 0;
+  bool same_data = false;
+  for (RemoteVersion& version : listed->versions) {
+    const Result<void> known = co_await identify(link, listed->key, &version);
+    if (!known && known.code() != Errc::not_found && !is_lasting_failure(known.error())) co_return known;
+    const VersionId id = parse_version(version.entry.version_id).value_or(kNullVersion);
+    const uint64_t sequence = version.origin ? version.origin->sequence : id;
+    if (sequence <= highest) continue;
+    highest = sequence;
+    same_data = (version.origin ? version.origin->etag : unquoted_etag(version.entry.etag)) == info->etag;
+  }
+  if (same_data || highest < kLowestTimedSequence || std::cmp_greater_equal(highest, info->modified_unix_ns))
+    co_return Result<void>();
+  co_return Error(Errc::unsupported,
+                  "it was written without versioning, so a pull would prefer an older version at the remote; "
+                  "write the object again, or replicate to an unused prefix");
 }
 
 }  // namespace
@@ -186,10 +207,12 @@ Task<Result<void>> KeySender::require_visible(const ObjectInfo* info) {
   if (info->delete_marker || !listed_ || listed_->versions.empty()) co_return Result<void>();
   const remote::ListEntry top = listed_->versions.front().entry;
   const VersionId id = parse_version(top.version_id).value_or(kNullVersion);
-  if (!top.is_delete_marker || id == kNullVersion || id < imported_sequence(*info)) co_return Result<void>();
+  const bool is_below_marker = top.is_delete_marker && id != kNullVersion && id >= imported_sequence(*info);
+  if (!is_below_marker && imported_sequence(*info) >= kLowestTimedSequence) co_return Result<void>();
   const Result<ObjectInfo> current = co_await context_.store.head(link_.name(), key_, link_.call);
   if (!current && current.code() != Errc::not_found) co_return current.error();
   if (!current || current->version != info->version) co_return Result<void>();
+  if (!is_below_marker) co_return co_await require_not_outranked(&link_, &*listed_, info);
   co_return Error(Errc::unsupported,
                   "the delete marker " + top.version_id +
                       " hides it at the remote; delete that marker there, or write the object again");

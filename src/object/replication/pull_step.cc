@@ -217,15 +217,58 @@ class PullStep {
           known->encryption.mode == EncryptionMode::customer)
         co_return Result<void>();
       const Result<void> read = co_await read_through({key, known->version()});
+      if (read) co_return co_await report_remote_edits(std::move(key), planned->entry, &*known);
       if (read.code() != Errc::corrupt) co_return read;
       PlannedImport repair = *planned;
       repair.version.sequence = known->sequence;
       co_return co_await download_replica(&context_, &link_, std::move(key), &repair);
     }
+    CO_TRY(const auto hidden, co_await find_later_unversioned(key, version));
+    if (hidden) {
+      if (hidden->etag == unquoted_etag(planned->entry->etag) || hidden->etag == version.etag) co_return Result<void>();
+      co_return Error(Errc::unsupported,
+                      "it would hide a newer object that was written without versioning; write that object again "
+                      "and repeat the pull, or pull into a new bucket");
+    }
     if (!planned->entry->is_delete_marker)
       co_return co_await download_replica(&context_, &link_, std::move(key), planned);
     WriteConditions conditions{.imported = std::make_shared<ImportedVersion>(version)};
     CO_TRY(co_await context_.store.remove(link_.name(), std::move(key), std::move(conditions), link_.call));
+    co_return Result<void>();
+  }
+
+  // The current object, if it is newer than `version` but has no sequence, so that any import would rank above it.
+  Task<Result<std::optional<ObjectRecord>>> find_later_unversioned(std::string key, ImportedVersion version) {
+    CO_TRY(auto local, co_await context_.objects.find_at(link_.name(), key, 0, link_.call));
+    if (!local) co_return local;
+    int64_t made_unix_ns = std::max(version.modified_unix_ns, static_cast<int64_t>(version.sequence));
+    // Listings have whole seconds.
+    if (version.etag.empty() && made_unix_ns == version.modified_unix_ns) made_unix_ns += seconds(1).ns;
+    const bool precedes_replica = local->replication.state == ReplicationState::completed &&
+                                  link_.remote == link_.bucket->config.replication.remote &&
+                                  version.sequence < imported_sequence(local->to_info(key));
+    if (made_unix_ns >= local->modified_unix_ns && !precedes_replica) co_return std::optional<ObjectRecord>();
+    const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
+    CO_TRY(const ListResult newest, co_await context_.store.list_versions(link_.name(), query, link_.call));
+    if (!newest.objects.empty() && newest.objects.front().sequence != 0) local.reset();
+    co_return local;
+  }
+
+  // They are not adopted: with tags, a writer at the remote could expose or expire the bucket's own versions.
+  Task<Result<void>> report_remote_edits(std::string key, const remote::ListEntry* copy, const ObjectRecord* local) {
+    if (local->replication.state != ReplicationState::completed) co_return Result<void>();
+    const auto tags = co_await link_.client->get_tags(key, copy->version_id, link_.call.cancel);
+    Result<bool> held = false;
+    if (link_.bucket->config.object_lock && local->attributes.legal_hold != true)
+      held = co_await link_.client->get_legal_hold(key, copy->version_id, link_.call.cancel);
+    if (!tags && tags.code() != Errc::not_found && !is_lasting_failure(tags.error())) co_return tags.error();
+    if (!held && held.code() != Errc::not_found && !is_lasting_failure(held.error())) co_return held.error();
+    if (held.value_or(false) || (tags && Tags(tags->begin(), tags->end()) != local->attributes.tags)) {
+      LOG(warn,
+          "bucket {}: version {} of '{}' has other tags or a legal hold at the remote; set them here to keep them",
+          link_.name(), format_version(local->version()), printable(key));
+      count_ambiguity(key);
+    }
     co_return Result<void>();
   }
 
@@ -243,7 +286,11 @@ class PullStep {
         "bucket {}: the versions of '{}' reached the remote out of order, or can't be compared; "
         "check which should be current",
         link_.name(), printable(key));
-    if (job_.progress.ambiguous++ == 0) job_.progress.first_ambiguous = key;
+    count_ambiguity(key);
+  }
+
+  void count_ambiguity(const std::string& key) {
+    if (ambiguous_keys_.insert(key).second && job_.progress.ambiguous++ == 0) job_.progress.first_ambiguous = key;
   }
 
   void note_failure(const std::string& key, const std::string& why) {
@@ -256,6 +303,7 @@ class PullStep {
   const ReplicationLink link_;
   ReplicationJob job_;
   std::vector<RemoteKey> keys_;
+  std::set<std::string> ambiguous_keys_;
   size_t next_ = 0;
   Result<void> outcome_;
 };

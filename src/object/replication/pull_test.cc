@@ -17,6 +17,56 @@ TEST_F(ReplicationTest, APullDropsNoLegalHold) {
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(ReplicationTest, APullHidesNoNewerObjectFromBeforeVersioning) {
+  const auto put_there = [&](const char* key) {
+    ASSERT_TRUE(far.put(key, "there", {}, server.now_unix_s()));
+    far.find(key)->etag = "parts-1";
+  };
+  put_there("k");
+  put_there("deleted");
+  ASSERT_TRUE(far.remove("deleted", {}, server.now_unix_s()));
+  loop.run_for(seconds(3));
+  for (const char* key : {"k", "deleted", "later"}) write(key, "here");
+  loop.run_for(seconds(3));
+  put_there("later");
+  EXPECT_EQ(pull("b").failed, 3U);
+  EXPECT_EQ(read("later").value(), "there");
+  for (const char* key : {"k", "deleted"}) {
+    EXPECT_EQ(read(key).value_or(""), "here");
+    write(key, "again");
+  }
+  EXPECT_EQ(pull("b").first_failure, "");
+  EXPECT_EQ(read("k").value(), "again");
+}
+
+TEST_F(ReplicationTest, AnObjectFromBeforeVersioningFailsBelowAnOlderReplica) {
+  write("k", "new");
+  replicate();
+  VersionOrigin older = VersionOrigin::of(wait(&Store::head, "k").value(), false);
+  const int64_t unix_ns = older.version.modified_unix_ns - seconds(5).ns;
+  older.version = {.sequence = static_cast<uint64_t>(unix_ns), .modified_unix_ns = unix_ns, .etag = "old"};
+  ASSERT_TRUE(far.put("k", "old", {.headers = {{"x-amz-meta-cairn-origin", older.to_header()}}}, server.now_unix_s()));
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_EQ(state_of("k"), State::failed);
+  write("k", "again");
+  ASSERT_TRUE(ask(&Replication::retry, "b"));
+  drain();
+  EXPECT_EQ(status().failed, 0U);
+}
+
+TEST_F(ReplicationTest, APullReportsTagsAndHoldsThatWereSetAtTheRemote) {
+  enable_object_lock();
+  replicate();
+  for (const char* key : {"held", "same", "tagged"}) write(key, "x", {.tags = {{"a", "b"}}});
+  drain();
+  far.find("held")->legal_hold = true;
+  far.find("tagged")->tags["keep"] = "1";
+  const Lines before = contents("b");
+  EXPECT_EQ(pull("b").ambiguous, 2U);
+  EXPECT_EQ(contents("b"), before);
+}
+
 TEST_F(ReplicationTest, APullStartsOverAfterALocalLoss) {
   replicate();
   ASSERT_TRUE(must_put("k", pattern(kChunkedBytes, 1)));

@@ -12,9 +12,6 @@
 namespace cairn::object {
 namespace {
 
-// From here on, a sequence is the time of its version's creation. Lower ones stand for versions from before versioning.
-constexpr uint64_t kLowestTimedSequence = uint64_t{INT64_MAX} / 100;
-
 // Swift's POST changes a version's time.
 int64_t creation_unix_ns(const ImportedVersion& version) {
   if (version.sequence < kLowestTimedSequence) return version.modified_unix_ns;

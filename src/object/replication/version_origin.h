@@ -20,6 +20,8 @@ inline constexpr std::string_view kEncryptionHeader = "x-amz-server-side-encrypt
 inline constexpr size_t kMd5HexDigits = 32;
 // Listings give 1 a meaning of its own.
 inline constexpr uint64_t kLowestImportedSequence = 2;
+// From here on, a sequence is the time of its version's creation. Lower ones stand for versions from before versioning.
+inline constexpr uint64_t kLowestTimedSequence = uint64_t{INT64_MAX} / 100;
 inline constexpr Duration kMaxReplicaClockLead = seconds(86'400);
 
 struct VersionDetails {
