@@ -126,6 +126,13 @@ TEST_F(Handover, AnAttachmentVoidsTheOfferButTheSourceCanResume) {
   EXPECT_TRUE(redeem(kCopy));
 }
 
+TEST_F(Handover, ShrinkingVoidsTheOffer) {
+  ASSERT_TRUE(world_.run(&VolumeManager::resize, std::string("v"), uint64_t{2} << 20, false));
+  EXPECT_TRUE(load().record.offer.has_value());
+  ASSERT_TRUE(world_.run(&VolumeManager::resize, std::string("v"), uint64_t{1} << 20, true));
+  EXPECT_FALSE(redeem(kCopy));
+}
+
 TEST_F(Handover, TheSourceReturnsUntilTheCopyHasClaimed) {
   open_next_daemon();
   const GuestTicket unclaimed = *redeem(kCopy);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "block/direct/guest_record.h"
 #include "block/edit_steps.h"
 #include "block/manager/waiting.h"
 
@@ -34,9 +35,12 @@ Task<Result<void>> VolumeResizer::resize_locked(std::string name, uint64_t bytes
   // What an earlier, larger size has left there must not come back.
   if (bytes > before.bytes) CO_TRY(co_await clear(before, layers, {before.bytes, bytes - before.bytes}, context));
   CO_TRY(co_await changes_.change(
-      [=](CatalogEdit& edit) -> Result<void> {
+      [=, this](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
         if (volume != before) return Error(Errc::busy, "the volume was changed concurrently: try again");
+        // A saved guest would not know that its data is gone.
+        if (bytes < volume.bytes && client_.map().format >= control::kScaleFormat)
+          edit.receipt = void_offer(volume.id, volume.layer.number, static_cast<uint32_t>(loop_.rng().next()));
         volume.bytes = bytes;
         edit.put(std::move(volume));
         return {};
