@@ -28,6 +28,8 @@ ClusterWorld::Shape draw_cluster_shape(const RunInput& input) {
   if (shape.replicas > shape.machines) shape.replicas = 3;
   shape.data_bytes = uint64_t{8} << 20;
   shape.checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30);
+  // It takes two checkpoints of one chunk to show.
+  if (input.bug == raft::PlantedBug::delta_forgets_slots) shape.checkpoint_interval = milliseconds(100);
   shape.format = rng.chance(1, 8) ? control::kFirstFormat : draw_recent_format(input);
   shape.machine = MachineShape::draw(input);
   shape.witnesses = true;

@@ -55,7 +55,7 @@ INSTANTIATE_TEST_SUITE_P(
                       PlantedCase{"missing_disk_serves_keys", PlantedBug::missing_disk_serves_keys},
                       PlantedCase{"local_read_is_behind", PlantedBug::local_read_is_behind, kNotLinearizable},
                       PlantedCase{"bundle_mixes_payloads", PlantedBug::bundle_mixes_payloads, kNotLinearizable},
-                      PlantedCase{"delta_forgets_slots", PlantedBug::delta_forgets_slots, kNotLinearizable, 530},
+                      PlantedCase{"delta_forgets_slots", PlantedBug::delta_forgets_slots, kNotLinearizable},
                       PlantedCase{"older_map_sets_members", PlantedBug::older_map_sets_members}),
     [](const auto& one) { return std::string(one.param.name); });
 
