@@ -254,6 +254,15 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
             copy.disconnect()
         self.assertEqual(self.attach(self.first).read(0, PAGE), B)
 
+    def test_a_gateway_that_stops_reports_its_last_writes(self):
+        gateway = self.enterContext(self.members[0].second_path())
+        with nvme.Host(gateway.endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1) as host:
+            host.write(PAGE, B)
+            self.stop_source()
+            host.write(0, B)
+        gateway.stop()
+        self.assertIn("a host has changed volume", gateway.log())
+
     def test_a_paused_guest_goes_on_after_a_host_has_written(self):
         self.stop_source()
         self.write_as_host(B)

@@ -120,7 +120,7 @@ kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce) {
 
 Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, uint64_t seen, bool voids_unseen,
                                          client::CallContext context) {
-  if (client.map().format < control::kScaleFormat) co_return uint64_t{0};
+  // In any format, since a single node's gateway doesn't learn of an upgrade.
   CO_TRY(const auto value, co_await client.kv_get(client.system_group(), handover_key(volume), context));
   if (!value) co_return uint64_t{0};
   CO_TRY(const auto offer, unseal_guest_value<StoredOffer>(*value));

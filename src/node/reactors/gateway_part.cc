@@ -121,12 +121,12 @@ Task<Result<void>> GatewayPart::join_family(Id128 volume, Id128 relative, client
 
 Task<Result<void>> GatewayPart::stop_serving(Duration grace) {
   co_await volume_front_.close(grace);
+  co_await voider_.close();  // Leaving a single node closes the connection that it needs.
   co_return Result<void>();
 }
 
 Task<Result<void>> GatewayPart::close() {
   volumes_.close();
-  co_await voider_.close();
   co_await background_.close();
   if (links_) co_await links_->close();
   co_await volume_client_.close();
