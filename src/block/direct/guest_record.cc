@@ -126,7 +126,7 @@ Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, u
   CO_TRY(const auto offer, unseal_guest_value<StoredOffer>(*value));
   if (offer.to_sequence == 0) co_return uint64_t{0};
   const uint64_t serial = offer.serial;
-  if (serial != seen && (!voids_unseen || !offer.successor.is_zero())) co_return serial;
+  if (serial != seen && !voids_unseen) co_return serial;
   StoredOffer withdrawn{};
   withdrawn.serial = serial + 1;
   kv::Batch batch;
