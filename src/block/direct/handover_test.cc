@@ -229,6 +229,14 @@ TEST_F(HandoverWithHosts, AWriteVoidsTheOfferButAPausedGuestGoesOn) {
   }
 }
 
+TEST_F(HandoverWithHosts, AFirstWriteVoidsTheOfferOfAnAbortedHandover) {
+  GuestRecord asked = load().record;
+  asked.offer->successor = next_daemon().identity;
+  ASSERT_EQ(store(load(), asked), Errc::ok);
+  write_for(1);
+  EXPECT_FALSE(load().record.offer);
+}
+
 TEST_F(HandoverWithHosts, SteadyWritesVoidOnlyAnOfferThatLasts) {
   write_for(3);
   for (int migration = 0; migration < 4; ++migration) {
