@@ -1,5 +1,6 @@
 #include "remote/http/http_client.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
