@@ -235,11 +235,10 @@ TEST_F(CodedMismatchTest, AStripeThatCannotBeReadKeepsItsCheckPending) {
   world.machines[6]->shard().start_scrub();
   world.sim.run_for(seconds(20));
   ASSERT_EQ(mismatches(), 0U);
+  world.machines[6]->stop(ClusterMachine::End::stop);  // The check stays pending across a restart.
   world.start();
-  world.sim.run_for(seconds(2));
-  world.machines[6]->stop(ClusterMachine::End::stop);  // A restart ends the hour's wait.
-  world.start();
-  EXPECT_TRUE(world.wait_until([&] { return mismatches() > 0; }, seconds(20)));
+  world.sim.run_for(seconds(20));
+  EXPECT_GT(mismatches(), 0U);
 }
 
 TEST_F(CodedMismatchTest, WrongDataIsCorrectedOrRefused) {
