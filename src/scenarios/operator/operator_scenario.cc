@@ -38,6 +38,7 @@ class OperatorScenario {
   void type(const std::string& command);
   void follow_cure();
   void cure_while_stale();
+  void recover_without_majority();
   void type_any_command();
 
   void test_tolerance();
@@ -168,6 +169,14 @@ void OperatorScenario::cure_while_stale() {
   swap_faults();
   site_.pass(seconds(1));
   follow_cure();
+}
+
+void OperatorScenario::recover_without_majority() {
+  for (int round = 0; round < 3; ++round) work();
+  site_.pass(seconds(1));
+  for (size_t i = (world_.machines.size() - 1) / 2; i < world_.machines.size(); ++i) power_off(*world_.machines[i]);
+  site_.pass(seconds(3));
+  type("cluster recover");
 }
 
 void OperatorScenario::type_any_command() {
@@ -403,6 +412,8 @@ RunOutcome OperatorScenario::run() {
         "tolerance_when_healthy", "tolerance_when_degraded", "last_copy_dropped", "node_maintenance"})
     world_.coverage.expect(fmt::format("operator.{}", name));
   prepare();
+  // Random steps seldom lead to a recovery that loses fragments.
+  if (world_.input.seed % 64 == 0 && world_.machines.size() > 1) recover_without_majority();
   for (uint64_t left = 6 + rng_.below(14); left > 0 && check_.ok(); --left) {
     work();
     if (ledger_.has_excuses()) test_healthy();

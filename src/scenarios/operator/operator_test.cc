@@ -12,7 +12,9 @@ void expect_unnamed_loss(Sabotage sabotage, raft::PlantedBug bug = raft::Planted
   log::setup(log::Level::off, log::Format::text);
   mem::Arena arena = *mem::Arena::create(kArenaBytes);
   const Scenario& scenario = *find_scenario("operator");
-  for (uint64_t seed = 1; seed <= kSeedsToTry; ++seed) {
+  // Every 64th seed begins with a recovery.
+  const uint64_t step = sabotage == Sabotage::recovery_hides_coded_pools ? 64 : 1;
+  for (uint64_t seed = step; seed <= kSeedsToTry; seed += step) {
     const RunOutcome outcome = scenario.run({.seed = seed, .arena = arena, .sabotage = sabotage, .bug = bug});
     if (!outcome.failure.value_or("").contains("that no command has named")) continue;
     std::printf("seed %lu\n", seed);
