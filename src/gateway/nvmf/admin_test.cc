@@ -166,6 +166,17 @@ TEST_F(AdminCommands, NamespacesThatChangeAreTold) {
             status::invalid_namespace.code());
 }
 
+TEST_F(AdminCommands, TheAnaChangeCountFollowsAttachments) {
+  const auto count = [&] { return read_at<Le64>(log_page(*queues.admin, 0x0c, 4096).data, 0).get(); };
+  const uint64_t before = count();
+  rig.add_volume(5, 512);
+  rig.exports.set(rig.target);
+  EXPECT_EQ(count(), before + 1);
+  rig.target.volumes.erase(5);
+  rig.exports.set(rig.target);
+  EXPECT_EQ(count(), before + 2);
+}
+
 TEST_F(AdminCommands, WhatChangedBeforeEventsAreEnabledIsToldThen) {
   rig.target.volumes.erase(1);
   rig.exports.set(rig.target);

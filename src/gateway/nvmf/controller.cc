@@ -309,6 +309,9 @@ bool Controller::look_at_exports() {
   }
   // One that has changed again since the host was told is in the list already.
   if (next != seen_) events_.raise(AsyncEvent::namespaces);
+  // The ANA log lists the namespaces, and a host that reads it in pieces compares the change count.
+  const auto has_same_nsid = [](const auto& one, const auto& other) { return one.first == other.first; };
+  if (!std::ranges::equal(next, seen_, has_same_nsid)) ++path_changes_;
   seen_ = std::move(next);
   return true;
 }
