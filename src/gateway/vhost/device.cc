@@ -96,7 +96,7 @@ Task<uint16_t> Device::stop(uint32_t index) {
   Queue& queue = queue_at(index);
   co_await fetch_remaining(&queue);
   queue.kick_watch.reset();
-  co_await queue.requests.join();
+  co_await drain(&queue);
   if (std::erase(running_, &queue) > 0) {
     if (queue.ring->take_interrupt()) signal_event(queue.call);
     queue.ring->enable_kicks();
@@ -126,11 +126,18 @@ Task<void> Device::fetch_remaining(Queue* queue) {
     if (queue->requests.running() >= kMaxRequestsPerQueue) {
       // Without poll(), or a guest that keeps adding requests would never let this end.
       queue->is_draining = true;
-      co_await queue->requests.join();
+      co_await drain(queue);
       queue->is_draining = false;
     }
     if (!cancel_.cancelled() && may_fetch(*queue)) fetch(*queue);
   }
+}
+
+Task<void> Device::drain(Queue* queue) {
+  if (queue->requests.running() == 0) co_return;
+  disk_.begin_drain();
+  co_await queue->requests.join();
+  disk_.end_drain();
 }
 
 bool Device::stamp_if_unused(uint32_t index) {

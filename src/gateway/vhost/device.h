@@ -100,6 +100,7 @@ class Device final : private Poller {
   bool may_fetch(const Queue& queue) const;
   void fetch(Queue& queue);
   Task<void> fetch_remaining(Queue* queue);
+  Task<void> drain(Queue* queue);
   Task<void> await_claim();
   bool is_logging() const { return (features_ & kFeatureLogAll) != 0; }
   void mark_used_ring(const Queue& queue);

@@ -106,6 +106,18 @@ Result<void> Disk::check_memory() const {
   return {};
 }
 
+Task<Result<void>> Disk::wait_for_turn(uint64_t bytes, CancelToken cancel) {
+  if (!cancel.cancelled() && !drain_->cancelled()) {
+    CancelSource either;
+    const auto end_wait = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
+    CancelCallback on_cancel(cancel, end_wait, &either);
+    CancelCallback on_drain(*drain_, end_wait, &either);
+    (void)co_await volume().wait_for_turn(bytes, either);
+  }
+  if (cancel.cancelled()) co_return Error(cancel.reason());
+  co_return Result<void>{};
+}
+
 Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, CancelToken cancel) {
   const bool writes = header.type == BlockType::write;
   if ((writes ? chain->writable : chain->readable).size() > 0) {
@@ -118,7 +130,7 @@ Task<Result<void>> Disk::transfer(BlockHeader header, DescriptorChain* chain, Ca
   while (guest.size() > 0) {
     const uint64_t offset = range.end() - guest.size();
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(guest.size(), block::Volume::kMaxTransfer));
-    if (!volume().try_turn(length)) CO_TRY(co_await volume().wait_for_turn(length, cancel));
+    if (!volume().try_turn(length)) CO_TRY(co_await wait_for_turn(length, cancel));
     const uint64_t charged = std::max<uint64_t>(length, mem::kPage);
     CO_TRY(co_await buffer_.take(charged, cancel));
     const Turn share(buffer_, charged);
@@ -155,7 +167,7 @@ Task<Result<void>> Disk::clear(BlockType type, GuestBuffer* ranges, CancelToken 
   CO_TRY(check_memory());
   if (must_claim()) CO_TRY(co_await claim(cancel));
   guest_.has_used_volume = true;
-  if (!volume().try_turn(0)) CO_TRY(co_await volume().wait_for_turn(0, cancel));
+  if (!volume().try_turn(0)) CO_TRY(co_await wait_for_turn(0, cancel));
   for (const auto& [range, unmaps] : checked) {
     CO_TRY(co_await (unmaps ? volume().discard(range, cancel) : volume().zero(range, cancel)));
   }

@@ -4,6 +4,8 @@
 // made, a held write is sent again, and servers that use RDMA or shared memory can reach all of the pool.
 #pragma once
 
+#include <optional>
+
 #include "base/log_gate.h"
 #include "block/guest_session.h"
 #include "block/held_volume.h"
@@ -45,6 +47,9 @@ class Disk {
   // Sets the request's status, and returns how many bytes it wrote to the guest. After an error the request must not
   // complete: it has no header or no room for a status (protocol_error), or was cancelled.
   Task<Result<uint32_t>> execute(DescriptorChain* chain, CancelToken cancel);
+  // Between these calls, requests ignore the volume's rate limits, since the guest is frozen while a queue stops.
+  void begin_drain() { drain_->cancel(); }
+  void end_drain() { drain_.emplace(); }
 
  private:
   bool must_claim() const { return guests_ != nullptr && !guests_->is_current(ticket()); }
@@ -55,6 +60,7 @@ class Disk {
   Result<void> answer(BlockType type, GuestBuffer& reply);
   Result<block::Range> range_of(uint64_t sector, uint64_t bytes) const;
   Result<void> check_memory() const;
+  Task<Result<void>> wait_for_turn(uint64_t bytes, CancelToken cancel);
   Task<Result<void>> transfer(BlockHeader header, DescriptorChain* chain, CancelToken cancel);
   Task<Result<void>> clear(BlockType type, GuestBuffer* ranges, CancelToken cancel);
   void copy_from_guest(GuestBuffer& from, std::span<std::byte> to);
@@ -66,6 +72,7 @@ class Disk {
   block::Guest guest_;
   const BusFault& fault_;
   Semaphore buffer_;
+  std::optional<CancelSource> drain_{std::in_place};
   LogGate failures_;
 };
 
