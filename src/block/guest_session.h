@@ -100,6 +100,9 @@ class GuestSession {
   std::unique_ptr<DirectSession> session_;  // Invariant: it is open, and changes only under lock_
   Semaphore lock_;
   Event may_be_offered_;
+  // The ticket that matched a valid offer during this admit(). That copy runs, so a host's later write is no reason to
+  // refuse it.
+  std::optional<GuestTicket> matched_;
   Time polls_fast_until_{};
   std::optional<Time> disconnected_at_;
   bool allows_migration_ = true;

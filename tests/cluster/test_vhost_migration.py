@@ -254,6 +254,36 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
             copy.disconnect()
         self.assertEqual(self.attach(self.first).read(0, PAGE), B)
 
+    def test_a_host_writes_while_the_copy_waits_for_the_volume(self):
+        self.stop_source()
+        self.first.process.send_signal(signal.SIGSTOP)
+        try:
+            copy = self.copy_of(self.source, self.second).connect(plugs_in=True)
+            self.second.wait_for_log("asking for the volume")
+            self.write_as_host(B)
+        finally:
+            self.first.process.send_signal(signal.SIGCONT)
+        self.assertEqual(copy.read(0, PAGE), B)
+        self.assertEqual(self.source.start().status(WRITE, 0, A), IO_ERROR)
+
+    def test_a_guest_without_a_driver_migrates_after_a_host_has_written(self):
+        self.stop_source()
+        self.write_as_host(B)
+        copy = self.attach(self.second, starts=False)
+        self.source.disconnect()
+        self.assertEqual(copy.start().read(0, PAGE), B)
+
+    def test_a_stop_does_not_wait_for_the_rate_limit(self):
+        node, source = self.members[0], self.source
+        node.answer("volume", "limit", "v", "--bandwidth", "1MiB/s")
+        heads = []
+        for _ in range(24):  # They take 6 minutes at that rate, and the front end gives up after 2.
+            source.free = vhost.BUFFERS  # They share one buffer.
+            heads.append(source.submit(READ, 0, length=15 << 20))
+        self.assertEqual(source.stop(), 25)
+        self.assertEqual(source.words[vhost.USED // 2 + 1], 25)
+        self.assertEqual(source.memory[source.pending[heads[-1]][1]], OK)
+
     def test_a_gateway_that_stops_reports_its_last_writes(self):
         gateway = self.enterContext(self.members[0].second_path())
         with nvme.Host(gateway.endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1) as host:

@@ -123,14 +123,14 @@ Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, u
   // In any format, since a single node's gateway doesn't learn of an upgrade.
   CO_TRY(const auto value, co_await client.kv_get(client.system_group(), handover_key(volume), context));
   if (!value) co_return uint64_t{0};
-  CO_TRY(const auto offer, unseal_guest_value<StoredOffer>(*value));
-  if (offer.to_sequence == 0) co_return uint64_t{0};
+  CO_TRY(auto offer, unseal_guest_value<StoredOffer>(*value));
+  const GuestTicket to{0, offer.to_sequence};
+  if (to.sequence == 0 || to == voided_ticket(to)) co_return uint64_t{0};
   const uint64_t serial = offer.serial;
   if (serial != seen && !voids_unseen) co_return serial;
-  StoredOffer withdrawn{};
-  withdrawn.serial = serial + 1;
+  offer.to_sequence = voided_ticket(to).sequence;
   kv::Batch batch;
-  replace_guest_value(batch, handover_key(volume), value, seal_guest_value(withdrawn));
+  replace_guest_value(batch, handover_key(volume), value, seal_guest_value(offer));
   CO_TRY(co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context));
   LOG(info, "a host has changed volume {}, so a guest that was saved from it can't be restored", volume.to_string());
   co_return uint64_t{0};

@@ -55,8 +55,11 @@ Task<Result<void>> store_guest_record(client::Client& client, Id128 volume, Load
 // on. Unless that is new, `nonce` is random.
 kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce = 0);
 
-// Voids the stored offer if it has the serial number `seen`, or if `voids_unseen`.
-// Returns the serial number of an offer that stays, or 0. Errors: those of store_guest_record().
+// What HandoverOffer::to becomes when a host changes the volume. No copy has this ticket.
+constexpr GuestTicket voided_ticket(GuestTicket to) { return {to.generation, to.sequence | uint64_t{1} << 63}; }
+
+// Voids the stored offer for copies that have not asked for it yet, if it has the serial number `seen` or if
+// `voids_unseen`. Returns the serial number of an offer that stays valid, or 0. Errors: those of store_guest_record().
 Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, uint64_t seen, bool voids_unseen,
                                          client::CallContext context);
 

@@ -120,6 +120,7 @@ bool GuestSession::is_replaced(GuestTicket ticket) const {
 Task<Result<void>> GuestSession::admit(Guest* guest, CancelToken cancel) {
   CO_TRY(co_await lock_.take(1, cancel));
   const Turn turn(lock_);
+  matched_.reset();
   Duration waited{};
   while (!cancel.cancelled()) {
     if (is_current(guest->ticket)) co_return Result<void>{};
@@ -148,7 +149,9 @@ Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel)
   CO_TRY(const auto loaded, co_await observe_offer(cancel));
   GuestRecord record = loaded.record;
   const bool is_open = record.offer && record.offer->is_open && !may_be_late_ && ticket == GuestTicket::pending();
-  if (is_open || record.is_offered_to(ticket)) {
+  if (record.is_offered_to(ticket) && std::exchange(matched_, ticket) != ticket)
+    LOG(info, "the guest matches the offer; asking for the volume");
+  if (is_open || record.is_offered_to(ticket) || (matched_ == ticket && record.is_offered_to(voided_ticket(ticket)))) {
     record.offer->successor = own_.identity;
     CO_TRY(co_await store_guest_record(context_.client, own_.volume, loaded, record, {.cancel = cancel}));
   } else if (ticket.is_migrated()) {
@@ -168,13 +171,16 @@ Task<Result<void>> GuestSession::acquire(GuestTicket ticket, CancelToken cancel)
 Task<Result<void>> GuestSession::claim(Guest* guest, CancelToken cancel) {
   GuestOrder& guests = order();
   if (guest->ticket == GuestTicket::pending()) CO_TRY(guest->replace_ticket(guests.issue()));
-  if (guest->ticket.is_migrated()) {
-    CO_TRY(co_await guests.sync_offer(cancel));
-    if (!guests.is_offered_to(guest->ticket)) co_return no_matching_offer();
+  if (guest->ticket.is_migrated()) CO_TRY(co_await guests.sync_offer(cancel));
+  const GuestTicket shown = guest->ticket;
+  const bool is_voided_since = matched_ == shown && guests.is_offered_to(voided_ticket(shown));
+  const GuestTicket offered = is_voided_since ? voided_ticket(shown) : shown;
+  if (shown.is_migrated()) {
+    if (!guests.is_offered_to(offered)) co_return no_matching_offer();
+    matched_ = shown;
   }
-  if (guests.must_redeem(guest->ticket)) {
-    const GuestTicket shown = guest->ticket;
-    CO_TRY(const GuestTicket next, co_await guests.redeem(shown, cancel));
+  if (guests.must_redeem(offered)) {
+    CO_TRY(const GuestTicket next, co_await guests.redeem(offered, cancel));
     // A queue that has started meanwhile can reveal that this is another copy of the guest.
     if (guest->ticket != shown) co_return no_matching_offer();
     CO_TRY(guest->replace_ticket(next));

@@ -220,12 +220,12 @@ TEST_F(HandoverWithHosts, AWriteVoidsTheOfferButAPausedGuestGoesOn) {
     if (daemon_notices) {
       ASSERT_EQ(sync(), Errc::ok);
     }
-    EXPECT_FALSE(load().record.offer);
+    EXPECT_FALSE(load().record.is_offered_to(kCopy));
     ASSERT_EQ(claim(source_), Errc::ok);
     stop_guest();
     ASSERT_TRUE(world_.read("v", 0, 4096));
     world_.loop.run_for(seconds(20));
-    EXPECT_TRUE(load().record.offer);
+    EXPECT_TRUE(load().record.is_offered_to(kCopy));
   }
 }
 
@@ -234,7 +234,7 @@ TEST_F(HandoverWithHosts, AFirstWriteVoidsTheOfferOfAnAbortedHandover) {
   asked.offer->successor = next_daemon().identity;
   ASSERT_EQ(store(load(), asked), Errc::ok);
   write_for(1);
-  EXPECT_FALSE(load().record.offer);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
 }
 
 TEST_F(HandoverWithHosts, SteadyWritesVoidOnlyAnOfferThatLasts) {
@@ -243,19 +243,42 @@ TEST_F(HandoverWithHosts, SteadyWritesVoidOnlyAnOfferThatLasts) {
     ASSERT_EQ(claim(source_), Errc::ok);
     stop_guest();
     write_for(4);
-    EXPECT_TRUE(load().record.offer);
+    EXPECT_TRUE(load().record.is_offered_to(kCopy));
   }
   world_.loop.run_for(seconds(10));
-  EXPECT_FALSE(load().record.offer);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
+}
+
+TEST_F(HandoverWithHosts, AVoidedOfferStaysVoidAcrossDaemonsAndTheSourceCanReturn) {
+  write_for(1);
+  open_next_daemon();
+  EXPECT_FALSE(redeem(kCopy));
+  ASSERT_TRUE(redeem(voided_ticket(kCopy)));
+  open_next_daemon();
+  EXPECT_EQ(claim(*redeem(source_)), Errc::ok);
+  EXPECT_FALSE(redeem(voided_ticket(kCopy)));
+}
+
+TEST_F(HandoverWithHosts, AWriteAfterAnIdleIntervalVoidsAtOnce) {
+  write_for(1);
+  for (const int writes : {1, 0}) {
+    ASSERT_EQ(claim(source_), Errc::ok);
+    stop_guest();
+    write_for(writes);
+    world_.loop.run_for(seconds(5));
+  }
+  EXPECT_TRUE(load().record.is_offered_to(kCopy));
+  write_for(1);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
 }
 
 TEST_F(HandoverWithHosts, VoidingIsRetried) {
   fail(Call::kv_batch, Fault::refuse);
   write_for(1);
-  EXPECT_TRUE(load().record.offer);
+  EXPECT_TRUE(load().record.is_offered_to(kCopy));
   fail(Call::kv_batch, Fault::none);
   world_.loop.run_for(seconds(1));
-  EXPECT_FALSE(load().record.offer);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
 }
 
 TEST_F(HandoverWithHosts, AVoidedOfferIsNotStoredAgain) {
@@ -266,7 +289,7 @@ TEST_F(HandoverWithHosts, AVoidedOfferIsNotStoredAgain) {
   fail(Call::kv_batch, Fault::none);
   write_for(1);
   ASSERT_EQ(sync(), Errc::ok);
-  EXPECT_FALSE(load().record.offer);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
 }
 
 TEST_F(HandoverWithHosts, AGatewayThatStopsChecksOnceMore) {
@@ -275,7 +298,7 @@ TEST_F(HandoverWithHosts, AGatewayThatStopsChecksOnceMore) {
   stop_guest();
   write_for(1);
   close();
-  EXPECT_FALSE(load().record.offer);
+  EXPECT_FALSE(load().record.is_offered_to(kCopy));
 }
 
 TEST_F(HandoverWithHosts, AGatewayStopsDuringAnOutage) {
@@ -283,7 +306,7 @@ TEST_F(HandoverWithHosts, AGatewayStopsDuringAnOutage) {
   write_for(1);
   close();
   fail(Call::kv_batch, Fault::none);
-  EXPECT_TRUE(load().record.offer);
+  EXPECT_TRUE(load().record.is_offered_to(kCopy));
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 namespace cairn::block {
 namespace {
 
-// The offer of a live migration is redeemed in less time.
+// The destination of a live migration reads the offer in less time.
 constexpr Duration kOfferCheckInterval = seconds(5);
 constexpr Duration kOfferCheckRetryPause = milliseconds(250);
 constexpr Duration kLastOfferCheckTime = seconds(1);
@@ -27,7 +27,12 @@ Task<void> OfferVoider::watch(Id128 volume, std::shared_ptr<State> state) {
   while (state->has_changed || seen != 0) {
     const bool has_changed = std::exchange(state->has_changed, false);
     seen = co_await check(volume, seen, has_changed && is_first_or_last);
-    if (!has_changed) seen = 0;  // This offer is newer than all changes.
+    if (!has_changed) {
+      // An offer that is left is newer than all changes, so the next change must void it at once.
+      seen = 0;
+      is_first_or_last = true;
+      continue;
+    }
     Deadline next(loop, loop.now() + kOfferCheckInterval);
     const Result<void> closing = co_await closing_.wait(next.token());
     is_first_or_last = closing.code() == Errc::ok;
