@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "control/placement.h"
+#include "replica/key_version.h"
 
 namespace cairn::node {
 namespace {
@@ -33,14 +34,14 @@ Task<void> RepairWatch::run() {
     alarms_.clear(kStoredRepairsCause);
     co_return;
   }
-  const engine::Index last_change = group->last_key_change();
-  if (read_at_ == last_change || host_.loop().now() < retry_at_) co_return;
+  const uint64_t version = replica::key_version_of(*group);
+  if (read_at_ == version || host_.loop().now() < retry_at_) co_return;
   kv::ScanOptions first = replica::UnconfirmedRepair::all_keys();
   first.max_items = 1;
   const auto page = co_await group->copy_keys(std::move(first), scope_.token());
   if (page.code() == Errc::corrupt) retry_at_ = host_.loop().now() + kRepairKeysRetry;
   if (!page) co_return;
-  read_at_ = last_change;
+  read_at_ = version;
   if (page->items.empty()) {
     alarms_.clear(kStoredRepairsCause);
   } else {

@@ -32,7 +32,7 @@ class RepairWatch {
   replica::UnconfirmedRepairs& repairs_;
   client::Client& client_;
   Alarms& alarms_;
-  std::optional<engine::Index> read_at_;  // the last change of keys that the alarm reflects
+  std::optional<uint64_t> read_at_;  // the last change of keys that the alarm reflects
   Time retry_at_{};
   Scope scope_;
 };

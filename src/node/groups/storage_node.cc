@@ -8,6 +8,7 @@
 #include "engine/recovery.h"
 #include "node/devices/missing_device.h"
 #include "node/faults/fault_detector.h"
+#include "replica/key_version.h"
 #include "srpc/inproc/local_connector.h"
 
 namespace cairn::node {
@@ -59,7 +60,7 @@ object::Janitor::Options janitor_options(const StorageNode::Options& options, co
                 const replica::Group* group = host.own(id);
                 // One that has failed to open has no keys.
                 const bool works = group != nullptr && group->status().health;
-                return works ? std::optional(group->last_key_change().value) : std::nullopt;
+                return works ? std::optional(replica::key_version_of(*group)) : std::nullopt;
               },
           .signs_of_loss =
               [&host, &rebuilder] {

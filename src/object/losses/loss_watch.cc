@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "base/crc32c.h"
@@ -26,6 +27,7 @@ constexpr Duration kLongestSearchPause = seconds(24 * 3600);
 constexpr Duration kFailedRequestPause = seconds(3600);
 // A former leader goes on naming lost objects for so many rounds, in which its successor reads the marks.
 constexpr int kLossHandoverRounds = 2;
+constexpr uint32_t kQuietSearchFailures = 4;
 constexpr size_t kNamesInHealth = 10;
 // In L/searched, after the epoch of the last loss.
 constexpr std::string_view kFoundLost = " lost";
@@ -154,6 +156,7 @@ Task<void> LossWatch::run() {
   int handover_rounds = 0;
   const engine::GroupId system = base_.client.system_group();
   bool has_checked_since_start = false;
+  uint32_t failures = 0;  // since the last completed search
   // What fails is tried again in the next round.
   for (Time round = base_.next_tick(kLossWatchInterval);;) {
     const bool polls = !state_.marks && base_.client.is_near(system);
@@ -171,8 +174,10 @@ Task<void> LossWatch::run() {
     if (base_.client.is_near(system)) {
       has_checked_since_start = true;
       handover_rounds = kLossHandoverRounds;
-      if (const Result<void> done = co_await lead(); !done)
-        LOG(debug, "the search for lost objects waits: {}", done.error().to_string());
+      const Result<void> done = co_await lead();
+      if (done && state_.routine_search != Time{}) failures = 0;
+      if (!done && ++failures >= kQuietSearchFailures && std::has_single_bit(failures))
+        LOG(info, "the search for lost objects has failed {} times: {}", failures, done.error().to_string());
     } else if (handover_rounds > 0) {
       --handover_rounds;
       state_ = {.found = std::move(state_.found)};
@@ -245,7 +250,9 @@ Task<Result<void>> LossWatch::search(Marks marks) {
   CO_TRY(state_.found, co_await finder.find_permanent());
   LostReport& found = state_.found;
   found.names.resize(std::min(found.names.size(), kNamesInHealth));
-  if (found.hidden_groups > 0 || found.has_unavailable) co_return Result<void>();
+  if (found.hidden_groups > 0)
+    co_return Error(Errc::unavailable, fmt::format("{} groups with indexes are unavailable", found.hidden_groups));
+  if (found.has_unavailable) co_return Error(Errc::unavailable, "the data of some objects is unavailable");
   const std::string searched =
       fmt::format("{}{}{}", loss, found.lost > 0 ? kFoundLost : "", found.has_coded ? kFoundCoded : "");
   Commit commit;
@@ -254,7 +261,11 @@ Task<Result<void>> LossWatch::search(Marks marks) {
   commit.erase(std::string(keys::kLossSuspected));
   CO_TRY(const auto blocked, co_await commit.run(base_.client, base_.client.system_group(), mem::Purpose::internal,
                                                  base_.loop.now() + kLossWatchInterval));
-  if (!blocked) state_.marks = Marks{.searched = searched};
+  if (blocked) {
+    state_.key_version.reset();
+    co_return Error(Errc::condition_failed, "another search was requested meanwhile");
+  }
+  state_.marks = Marks{.searched = searched};
   state_.routine_pause =
       found.lost == 0 ? Duration{} : std::clamp(state_.routine_pause * 2, kLossWatchInterval * 4, kLongestSearchPause);
   state_.routine_search = base_.loop.now() + state_.routine_pause;

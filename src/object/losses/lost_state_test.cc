@@ -122,6 +122,26 @@ TEST_F(LostState, ANodeThatReturnsAsksForANewSearchIfObjectsAreLost) {
   loop.run(&Scope::close, &background);
 }
 
+TEST_F(LostState, ASearchEndsAlthoughItMissedAChangeOfTheRequest) {
+  const auto store_mark = [&](std::string_view key, const char* value) {
+    kv::Batch mark;
+    mark.mutations.push_back({std::string(key), value});
+    return run(&client::Client::kv_batch, &world.client, system, mark, mem::Purpose::internal, client::CallContext{});
+  };
+  add_scratch_pool();
+  ASSERT_TRUE(store_mark(keys::kLossSearched, "0 lost"));
+  world.client.set_leaderless({*scratch.begin()});
+  LossWatch watch(base, [] { return uint64_t{0}; }, [](engine::GroupId) { return std::optional<uint64_t>(1); });
+  background.spawn(&LossWatch::run, &watch);
+  loop.run_for(seconds(30));
+  EXPECT_EQ(watch.alarm().value_or(Alarm()).code, "objects_unchecked");
+  EXPECT_TRUE(store_mark(keys::kLossSuspected, "later"));
+  world.client.set_leaderless({});
+  loop.run_for(seconds(60));
+  EXPECT_FALSE(watch.alarm());
+  loop.run(&Scope::close, &background);
+}
+
 TEST_F(LostState, ABucketThatMayHaveLockedObjectsKeepsItsName) {
   enable_object_lock();
   fill(24);
