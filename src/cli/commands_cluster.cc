@@ -75,6 +75,9 @@ Outcome check_health(Session& session, const std::string& wait_text) {
     const bool again = answer ? !is_set(*answer, "settled") : answer.error().exit == Exit::unreachable;
     if (!again || clock.now() >= until) {
       if (answer && !is_set(*answer, "healthy")) session.exit = Exit::error;
+      // Scripts rely on exit code 0 for a healthy cluster, settled or not.
+      if (answer && again && is_set(*answer, "healthy") && *wait > Duration{} && !session.json)
+        fmt::print(stderr, "warning: --wait timed out: the cluster is healthy, but has not settled yet\n");
       return with_offsite_line(session, show(session, answer, &render_health));
     }
     if (answer) progress.show(waiting_text(*answer));
