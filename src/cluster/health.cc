@@ -10,6 +10,7 @@
 #include "cluster/health/outlook.h"
 #include "cluster/links/link_problems.h"
 #include "cluster/maintenance.h"
+#include "cluster/planner/places.h"
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
 #include "cluster/sets/set_problems.h"
@@ -63,6 +64,40 @@ bool waits_for_nodes(const control::ClusterMap& map, engine::GroupId id, const G
   return map.rule_of(id).domain != control::FailureDomain::device &&
          map.nodes.size() + group.unplaced <= group.wanted &&
          std::ranges::none_of(group.replicas, &ReplicaCondition::misplaced);
+}
+
+// Whether a group has more voters in a failure domain than its rule allows, and can spread them.
+bool has_voters_to_spread(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
+                          const std::set<uint32_t>& without_place) {
+  const control::Topology topology(map);
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    if (group.position || group.wanted == 1 || without_place.contains(id.value)) continue;
+    if (group.unplaced > 0 && waits_for_nodes(map, id, group)) continue;
+    Exclusion taken(topology, id);
+    for (const ReplicaCondition& replica : group.replicas) {
+      if (!replica.votes) continue;
+      if (!taken.allows_domain_of(replica.slot.device)) return true;
+      taken.add_domain_of(replica.slot);
+    }
+  }
+  return false;
+}
+
+// A failed or missing device can take no replica, like a draining one.
+std::vector<std::string> advice_for_working_devices(const Survey& survey) {
+  std::set<Id128> working;
+  for (const auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) {
+      if (shard.problem.empty()) working.insert(shard.place.device);
+    }
+  }
+  control::ClusterMap map = survey.map;
+  for (control::DeviceEntry& device : map.devices) {
+    if (survey.nodes.at(device.node).report && !working.contains(device.id)) device.draining = true;
+  }
+  return protection_advice(map, survey.bucket_indexes);
 }
 
 void count_groups(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
@@ -150,7 +185,7 @@ Health health_of(const Survey& survey) {
                 .groups_without_place = static_cast<uint32_t>(next.without_place.size()),
                 .stalled_moves = next.stalled_moves,
                 .pools = summarise_pools(survey, groups),
-                .advice = protection_advice(survey.map, survey.bucket_indexes),
+                .advice = advice_for_working_devices(survey),
                 .nodes = summarise_nodes(survey, groups)};
   health.formats = formats_of(survey);
   health.healthy = std::ranges::all_of(groups, [&](const GroupCondition& group) {
@@ -191,6 +226,9 @@ Health health_of(const Survey& survey) {
       survey.map.is_cluster()
           ? etcd_stays_down || (at_rest && !next.map && (etcd_down || etcd_matches(survey.map, survey.etcd.members)))
           : (!health.is_redundant || (at_rest && !next.map)) && !single_node_has_work(survey, groups);
+  // Between two steps of a move, all replicas are in sync.
+  if (health.is_cluster && !idle && has_voters_to_spread(survey.map, groups, next.without_place))
+    health.healthy = false;
   health.settled = health.healthy && idle && !audits && (etcd_stays_down || !map_lacks_widths(survey));
   return health;
 }

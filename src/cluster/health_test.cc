@@ -281,5 +281,46 @@ TEST(Health, MirrorsThatHaveFormedAClusterLackNodesAndNotRoom) {
   EXPECT_EQ(health_of(model.survey()).copying_groups, 0U);
 }
 
+// One node with three replicas on three devices.
+ModelCluster mirrored_node() {
+  ModelCluster model = cluster_of(1, 8);
+  control::upgrade_format(model.map);
+  for (int device = 0; device < 2; ++device) model.add_device(0);
+  model.map.pools.front().domain = control::FailureDomain::device;
+  model.settle();
+  return model;
+}
+
+TEST(Health, IsNotHealthyUntilMirrorsAreSpreadOverNewNodes) {
+  ModelCluster model = mirrored_node();
+  model.copies_locally = true;
+  set_cluster_replicas(model.map, 3);
+  EXPECT_TRUE(health_of(model.survey()).healthy);
+  model.add_node();
+  model.add_node();
+  EXPECT_FALSE(health_of(model.survey()).healthy);
+  model.step();
+  EXPECT_FALSE(health_of(model.survey()).healthy);
+  model.settle();
+  EXPECT_TRUE(health_of(model.survey()).healthy);
+}
+
+TEST(Health, TellsALackOfWorkingDevicesFromALackOfRoom) {
+  ModelCluster model = mirrored_node();
+  model.failed[model.add_device(0)] = seconds(5);
+  model.map.replicas = model.map.pools.front().replicas = 4;
+  EXPECT_THAT(problem_in(model.survey(), "no_place").what, HasSubstr("too few devices work"));
+  EXPECT_THAT(problem_in(model.survey(), "groups_degraded").cure, HasSubstr("repair or replace"));
+}
+
+TEST(Health, AdviceDoesNotCountFailedDevices) {
+  ModelCluster model = mirrored_node();
+  model.add_node();
+  model.add_node();
+  EXPECT_THAT(health_of(model.survey()).advice, ElementsAre(HasSubstr("--failure-domain node")));
+  model.failed[model.map.devices.back().id] = seconds(5);
+  EXPECT_THAT(health_of(model.survey()).advice, testing::IsEmpty());
+}
+
 }  // namespace
 }  // namespace cairn::cluster

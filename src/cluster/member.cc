@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cluster/advice.h"
 #include "cluster/bucket_indexes.h"
 #include "cluster/health/election_watch.h"
 #include "cluster/health/group_gauges.h"
@@ -190,9 +189,10 @@ Task<Health> Member::health() {
   if (!has_weaker_pool) co_return health;
   survey.bucket_indexes = possible_indexes(survey.map, listed);
   if (survey.bucket_indexes.empty()) co_return health;
-  health.pools = summarise_pools(survey, assess(survey));
+  Health with_indexes = health_of(survey);
+  health.pools = std::move(with_indexes.pools);
   // A mere possibility is no reason to change a pool.
-  if (listed) health.advice = protection_advice(survey.map, survey.bucket_indexes);
+  if (listed) health.advice = std::move(with_indexes.advice);
   co_return health;
 }
 

@@ -21,6 +21,7 @@ constexpr const char* kChooseHistory = "replicas have diverged: choose a history
 constexpr const char* kUndoRollback =
     "a node listed here has gone back to an earlier state: restore its latest state, which loses nothing; otherwise "
     "start all other nodes, and accept the loss: cairn cluster recover";
+constexpr const char* kProvideDevices = "repair or replace the nodes and devices listed here";
 
 // Rules that the cluster can't meet as it is. Returns whether there is one.
 bool explain_pools(const Survey& survey, const control::Topology& topology, Health& health) {
@@ -60,8 +61,22 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
   return unmet;
 }
 
+// Whether a group needs another replica, and failures have left its pool too few devices, however empty they are.
+bool lacks_working_devices(const Survey& survey, const control::Topology& topology,
+                           const std::vector<GroupCondition>& groups) {
+  const control::ShardLoads loads = loads_of(survey, topology, groups);
+  for (const control::PoolId pool : topology.pools()) {
+    const auto is_short = [&](engine::GroupId id) { return groups[id.value].unplaced > 0; };
+    if (std::ranges::none_of(topology.pool(pool).groups, is_short)) continue;
+    const uint32_t places =
+        count_places(topology, pool, [&](uint32_t device) { return topology.allows(pool, device); });
+    if (usable_places(topology, loads, pool) < std::min(places, wanted_places(survey.map, pool))) return true;
+  }
+  return false;
+}
+
 void explain_lack_of_places(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
-                            size_t staying_nodes, Health& health) {
+                            size_t staying_nodes, bool lacks_devices, Health& health) {
   uint32_t lacking_nodes = 0;
   uint32_t wanted = 0;
   for (engine::GroupId id; id.value < groups.size(); ++id) {
@@ -79,6 +94,13 @@ void explain_lack_of_places(const control::ClusterMap& map, const std::vector<Gr
                                  fmt::format("add {}: cairn cluster token", count_of(wanted - staying_nodes, "node")));
   }
   if (health.groups_without_place <= lacking_nodes) return;
+  if (lacks_devices) {
+    health.problems.emplace_back("no_place",
+                                 fmt::format("too few devices work for the replicas of {}",
+                                             count_of(health.groups_without_place - lacking_nodes, "group")),
+                                 Duration{}, "rebuilding and draining are blocked", kProvideDevices);
+    return;
+  }
   health.problems.emplace_back("no_place",
                                fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
                                            count_of(health.groups_without_place - lacking_nodes, "group")),
@@ -169,11 +191,13 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
                     outlook.needs_recovery ? "cairn cluster recover" : "cairn node remove NODE --dead"));
   }
   const auto staying = static_cast<size_t>(std::ranges::count(survey.map.nodes, false, &control::NodeEntry::removing));
+  const bool lacks_devices = health.groups_without_place > 0 && lacks_working_devices(survey, topology, groups);
   if (degraded > 0) {
     const std::string cure =
         staying < wanted_nodes ? fmt::format("add {}: cairn cluster token", count_of(wanted_nodes - staying, "node"))
         : absences             ? "repair the nodes and devices listed here"
         : degraded_diverged    ? kChooseHistory
+        : lacks_devices        ? kProvideDevices
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
     health.problems.emplace_back("groups_degraded",
@@ -188,7 +212,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   const bool rule_unmet = explain_pools(survey, topology, health);
   // The degraded groups ask for nodes too, but a drain gives up waiting only for this problem.
   if (health.groups_without_place > 0 && !rule_unmet && (staying >= wanted_nodes || health.stalled_moves > 0))
-    explain_lack_of_places(survey.map, groups, staying, health);
+    explain_lack_of_places(survey.map, groups, staying, lacks_devices, health);
 }
 
 }  // namespace cairn::cluster
