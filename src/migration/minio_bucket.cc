@@ -42,6 +42,11 @@ Read read_versioning(const BucketFile& file, BucketConfig& config) {
   const auto status = root.word("Status");
   if (status != "Enabled" && status != "Suspended") return unreadable_file("<Status> must be Enabled or Suspended");
   config.versioning = status == "Enabled" ? object::Versioning::enabled : object::Versioning::suspended;
+  if (status == "Suspended") {
+    file.findings.note(
+        "versioning is suspended, so a write or a delete destroys a copied object even if MinIO would "
+        "keep it as a version; to prevent that, enable versioning during the copy");
+  }
   if (root.find("ExcludedPrefixes") != nullptr || root.word("ExcludeFolders") == "true")
     file.findings.omit("versioning can't exclude prefixes or folders, so all keys keep their versions");
   return {};
@@ -50,6 +55,7 @@ Read read_versioning(const BucketFile& file, BucketConfig& config) {
 Read read_object_lock(const BucketFile& file, BucketConfig& config) {
   TRY(config.default_retention, s3::parse_lock_configuration(file.text));
   config.object_lock = true;
+  file.findings.note("rclone copies no retention or legal hold; set them again on the copies");
   if (config.default_retention.mode != object::LockMode::none)
     file.findings.note("each copied object is locked for the whole default retention, counted from its copy");
   return {};
@@ -109,6 +115,19 @@ Read read_cors(const BucketFile& file, BucketConfig& config) {
   return {};
 }
 
+// A rule may mean the same in both systems, and still delete a copy that lacks its original's lock or version id.
+void protect_copies(const std::map<std::string, std::string>& files, BucketConfig& config, Findings& findings) {
+  const bool had_locks = files.contains("object-lock.xml");
+  const bool had_versions = had_locks || files.contains("versioning.xml");
+  for (object::LifecycleRule& rule : config.lifecycle) {
+    if (had_locks && rule.noncurrent_days)
+      disable_lifecycle_rule(rule, "copies lack their retention and legal holds; set those again", findings);
+    if (had_versions && config.versioning != object::Versioning::enabled && (rule.expire_days || rule.expire_unix_s))
+      disable_lifecycle_rule(rule, "an expired copy would leave no version; enable versioning during the copy",
+                             findings);
+  }
+}
+
 struct BucketFileReader {
   std::string_view name;
   Read (*read)(const BucketFile& file, BucketConfig& config);
@@ -138,6 +157,7 @@ BucketConfig bucket_config_of_minio(std::string_view bucket, const std::map<std:
     if (!read) findings.omit(fmt::format("{}: {}", name, read.error().message()));
   }
   if (config.object_lock) config.versioning = object::Versioning::enabled;
+  protect_copies(files, config, findings);
   return config;
 }
 

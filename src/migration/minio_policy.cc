@@ -69,6 +69,31 @@ std::string operator_of_minio(const std::string& test, std::string_view key) {
   return test;
 }
 
+// Whether the translated condition is known to hold for the same requests. MinIO takes most other keys from the headers
+// and the query of any request, and gives an anonymous request an empty user name.
+bool is_equal_condition(std::string_view name, const std::vector<std::string>& values, Policy::Kind kind) {
+  constexpr std::string_view kEqualKeys[] = {"aws:currenttime",     "aws:epochtime", "aws:referer",
+                                             "aws:securetransport", "aws:useragent", "s3:prefix"};
+  const bool has_user = kind == Policy::Kind::identity;
+  const auto is_plain = [&](const std::string& value) {
+    return !value.contains('?') && (has_user || !value.contains("${"));
+  };
+  return std::ranges::all_of(values, is_plain) &&
+         (std::ranges::count(kEqualKeys, name) > 0 || (has_user && (name == "aws:username" || name == "aws:userid")));
+}
+
+// How a resource may match other requests in MinIO, and the cure. Empty: it is known to match the same.
+std::string_view resource_difference(std::string_view path, Policy::Kind kind) {
+  if (path.contains('?')) return "? is one byte in MinIO, and one character here; check names that are not ASCII";
+  if (kind == Policy::Kind::bucket && path.contains("${"))
+    return "an anonymous request has no user; remove the variable";
+  if (path.ends_with('*') || path.ends_with('/')) return {};
+  if (path.contains('/') && !path.contains('*'))
+    return "MinIO also matches this key with a slash at its end; add that resource if you use such keys";
+  if (path.contains('*') && !path.contains('/')) return "MinIO may match other buckets with it; list them by name";
+  return {};
+}
+
 class PolicyTranslator {
  public:
   PolicyTranslator(Policy::Kind kind, std::string_view former_name, Findings& findings)
@@ -127,6 +152,11 @@ class PolicyTranslator {
     if (kind_ == Policy::Kind::bucket) {
       TRY(const bool is_for_anonymous, read_principal(source, head));
       if (!is_for_anonymous) return {};
+    }
+    for (const char* const member : {"NotAction", "NotResource"}) {
+      if (source.value(member, json()).empty()) continue;
+      findings_.note(
+          fmt::format("{}: {} may cover other requests than in MinIO; test it before you switch over", place_, member));
     }
     for (const StatementPart& part : split_by_condition_keys({head, actions}, place_, findings_))
       TRY(add_with_resources(source, part.head, part.actions));
@@ -201,8 +231,16 @@ class PolicyTranslator {
     }
     if (!unknown.empty()) return not_a_policy(fmt::format("the variable {} is not supported", unknown));
     TRY(access::Condition::parse(test, key, values));
-    if (name == "aws:sourceip")
+    if (name == "aws:sourceip") {
       findings_.note(place_ + ": aws:SourceIp is the address of the connection here; X-Forwarded-For is not used");
+    } else if (!is_equal_condition(name, values, kind_)) {
+      findings_.note(
+          fmt::format("{}: the condition on '{}' may allow or deny other requests than in MinIO; test it "
+                      "before you switch over",
+                      place_, key));
+    }
+    if (name.contains("objecttag/"))
+      findings_.note(place_ + ": rclone copies no tags, so tag the copies again if this statement must cover them");
     std::ranges::sort(values);
     return values;
   }
@@ -243,6 +281,8 @@ class PolicyTranslator {
         findings_.omit(fmt::format("{}: the variable {} is not supported, so the resource '{}' {}", place_, unknown,
                                    resource, widen ? "has * in its place" : "is left out"));
       }
+      if (const std::string_view difference = resource_difference(path, kind_); unknown.empty() && !difference.empty())
+        findings_.note(fmt::format("{}: the resource '{}': {}", place_, resource, difference));
       if (unknown.empty() || widen) paths.insert(std::move(path));
     }
     return paths;

@@ -50,6 +50,37 @@ bool keep_supported_actions(XmlElement& rule, std::string_view title, Findings& 
   return std::ranges::any_of(rule.children, is_action);
 }
 
+bool has_size_filter(const object::LifecycleRule& rule) { return rule.larger_than || rule.smaller_than; }
+
+// A rule that goes by age alone removes the oldest versions first, so it does not change which are the newest.
+bool affects_version_count(const object::LifecycleRule& other, const object::LifecycleRule& rule) {
+  if (&other == &rule || !other.enabled || !other.noncurrent_days) return false;
+  if (!other.noncurrent_kept && other.tags.empty() && !has_size_filter(other)) return false;
+  const std::string prefix = rule.prefix.value_or("");
+  const std::string other_prefix = other.prefix.value_or("");
+  return prefix.starts_with(other_prefix) || other_prefix.starts_with(prefix);
+}
+
+// Why the rule may delete data that MinIO keeps, and the cure. Empty for the two shapes that decision 0101 shows to be
+// safe. `is_complete`: `rules` lacks none that expires noncurrent versions in MinIO.
+std::string risk_of_rule(const object::LifecycleRule& rule, const std::vector<object::LifecycleRule>& rules,
+                         bool is_complete) {
+  if (has_size_filter(rule)) {
+    return "MinIO compares sizes after compression and encryption, or not at all when it counts versions; check the "
+           "bounds against the objects' own sizes";
+  }
+  if (rule.prefix.value_or("").starts_with('/')) return "no key starts with a slash in MinIO; check the prefix";
+  if (!rule.noncurrent_kept) return {};
+  if (!rule.tags.empty()) return "MinIO may ignore NewerNoncurrentVersions in a rule with tags; check that you want it";
+  if (!is_complete) return "a rule that is left out may decide which versions MinIO keeps; check the number to keep";
+  const auto other = std::ranges::find_if(rules, [&](const auto& each) { return affects_version_count(each, rule); });
+  if (other == rules.end()) return {};
+  return fmt::format(
+      "it counts versions that rule '{}' also covers, and Cairn applies both where MinIO may apply only the first; "
+      "give them separate prefixes",
+      other->id);
+}
+
 // False: no event is left.
 bool keep_supported_events(XmlElement& rule, std::string_view title, Findings& findings) {
   for (XmlElement& event : rule.children) {
@@ -85,28 +116,36 @@ bool keep_destination(XmlElement& rule, std::string_view title, const std::set<s
 
 }  // namespace
 
+void disable_lifecycle_rule(object::LifecycleRule& rule, std::string_view risk, Findings& findings) {
+  if (!std::exchange(rule.enabled, false)) return;
+  findings.omit(
+      fmt::format("lifecycle rule '{}' is disabled, because it could delete what MinIO keeps: {}, then "
+                  "enable it with 'aws s3api put-bucket-lifecycle-configuration'",
+                  rule.id, risk));
+}
+
 s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_view document, Findings& findings) {
   TRY(XmlElement root, s3::parse_xml(document, "LifecycleConfiguration"));
   erase_children(root, "ExpiryUpdatedAt");
   TRY(root.allow({}, {"Rule"}));
+  bool is_complete = true;
   std::vector<XmlElement> kept;
   for (XmlElement& rule : root.children) {
     const std::string title = fmt::format("lifecycle rule '{}'", rule.word("ID").value_or(""));
     if (!keep_supported_actions(rule, title, findings)) continue;
     if (const auto parsed = s3::parse_lifecycle(document_of(root.name, {rule})); !parsed) {
       findings.omit(fmt::format("{}: {}", title, parsed.error().message()));
+      if (rule.word("Status") != "Disabled" && rule.find("NoncurrentVersionExpiration") != nullptr) is_complete = false;
     } else {
       kept.push_back(std::move(rule));
     }
   }
   if (kept.empty()) return std::vector<object::LifecycleRule>();
-  TRY(auto rules, s3::parse_lifecycle(document_of(root.name, kept)));
-  for (const object::LifecycleRule& rule : rules) {
-    if (!rule.enabled || !rule.noncurrent_kept || rule.tags.empty()) continue;
-    findings.note(
-        fmt::format("lifecycle rule '{}' may keep other versions than in MinIO: it goes by each version's "
-                    "own tags, and NewerNoncurrentVersions also counts versions without them",
-                    rule.id));
+  TRY(const auto original, s3::parse_lifecycle(document_of(root.name, kept)));
+  std::vector<object::LifecycleRule> rules = original;
+  for (size_t i = 0; i < rules.size(); ++i) {
+    const std::string risk = risk_of_rule(original[i], original, is_complete);
+    if (!risk.empty()) disable_lifecycle_rule(rules[i], risk, findings);
   }
   return rules;
 }

@@ -13,6 +13,9 @@
 
 namespace cairn::migration {
 
+// Reports the rule if it was enabled. `risk`: the cause, and what to do before enabling it.
+void disable_lifecycle_rule(object::LifecycleRule& rule, std::string_view risk, Findings& findings);
+// Rules that could delete data earlier than MinIO are disabled.
 s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_view document, Findings& findings);
 // `webhooks`: the names of those that exist.
 s3::S3Result<std::vector<object::NotificationRule>> notifications_of_minio(std::string_view document,

@@ -228,12 +228,52 @@ class Migrate(tenants.TenantTest):
             self.assertEqual(answer(self.node, "bucket", "show", "versioned")["versioning"], "enabled")
         self.assertIn("keeps its versioning", " ".join(item["notes"]))
 
-    def test_the_plan_names_the_rules_that_keep_versions_by_tag(self):
-        files = {"drafts/lifecycle.xml": "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Tag>"
-                                         "<Key>a</Key><Value>b</Value></Tag></Filter><NoncurrentVersionExpiration>"
-                                         "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"
-                                         "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>"}
-        self.assertIn("rule 'r' may keep other", " ".join(self.migrate(files, "--dry-run")["drafts"]["notes"]))
+    def test_rules_that_could_delete_more_than_in_minio_are_disabled(self):
+        expire = "<Expiration><Days>3</Days></Expiration>"
+        keep, age, unknown = (f"<NoncurrentVersionExpiration><{name}>1</{name}></NoncurrentVersionExpiration>"
+                              for name in ("NewerNoncurrentVersions", "NoncurrentDays", "Future"))
+        a, b, slash = (f"<Prefix>{prefix}</Prefix>" for prefix in ("a/", "b/", "/a"))
+        tag, size = "<Tag><Key>a</Key><Value>b</Value></Tag>", "<ObjectSizeGreaterThan>9</ObjectSizeGreaterThan>"
+        on, off = "Enabled", "Disabled"
+        buckets = {"apart": [(a, keep, on), (b, keep, on), ("", age, on), (tag, expire, on)],
+                   "overlap": [(a, keep, off), ("", keep, off)], "thinned": [(tag, age, on), (a, keep, off)],
+                   "by-tag": [(tag, keep, off)], "by-size": [(size, keep, off), (size, expire, off)],
+                   "slash": [(slash, expire, off)], "partial": [(a, unknown, None), ("", keep, off)],
+                   "held": [("", age, off), ("", expire, on)], "paused": [("", age, on), ("", expire, off)]}
+        files = {f"{name}/lifecycle.xml": "<LifecycleConfiguration>" + "".join(
+            f"<Rule><ID>{number}</ID><Status>Enabled</Status><Filter>{where}</Filter>{action}</Rule>"
+            for number, (where, action, _) in enumerate(rules)) + "</LifecycleConfiguration>"
+            for name, rules in buckets.items()}
+        files["held/object-lock.xml"] = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                                         "</ObjectLockConfiguration>")
+        files["paused/versioning.xml"] = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"
+        plan = self.migrate(files, "--dry-run")
+        self.migrate(files, "--yes")
+        for name, rules in buckets.items():
+            self.addCleanup(self.admin.ok, "DELETE", name)
+            stored = self.admin.ok("GET", name, query=[("lifecycle", "")]).xml
+            statuses = {rule.findtext("ID"): rule.findtext("Status") for rule in stored.iter("Rule")}
+            for number, (_, _, status) in enumerate(rules):
+                named = f"rule '{number}' is disabled" in " ".join(plan[name]["omissions"])
+                self.assertEqual((statuses.get(str(number)), named), (status, status == off), (name, number))
+
+    def test_the_plan_names_statements_that_may_differ(self):
+        days = {"NumericLessThan": {"s3:object-lock-remaining-retention-days": 5}}
+        items = self.migrate(iam_files({
+            "equal": [statement("Allow", "s3:*", ["b", "b/*", "b/*.jpg"],
+                                Condition={"Bool": {"aws:SecureTransport": "true"}})],
+            "days": [statement("Allow", "s3:*", "*", Condition=days)],
+            "exact": [statement("Deny", "s3:*", "b/dir")], "bytes": [statement("Deny", "s3:*", "b/??")]}), "--dry-run")
+        self.assertEqual(items["equal"]["notes"], [])
+        for name, part in (("days", "retention-days"), ("exact", "slash at its end"), ("bytes", "one byte")):
+            self.assertIn(part, " ".join(items[name]["notes"]))
+
+    def test_an_account_whose_expiry_is_unknown_gets_no_key(self):
+        accounts = {"undated": account("veteran")}
+        del accounts["undated"]["expiration"]
+        items = self.migrate(iam_files({"veteran": [statement("Allow", "s3:*", "*")]}, accounts), "--yes")
+        self.assertIn("upgrade MinIO", " ".join(items["undated"]["omissions"]))
+        self.assertEqual([self.status(name, "GET") for name in ("veteran", "undated")], [200, 403])
 
     def test_bucket_settings(self):
         files = {

@@ -194,7 +194,7 @@ class RealMinio(unittest.TestCase):
     def test_what_is_left_out_is_listed_before_any_change(self):
         self.assertEqual((self.refused.returncode, self.buckets_after_refusal), (2, []))
         for part in ("admin:*", "exclude prefixes", "ExpiredObjectAllVersions", "s3:ObjectAccessed:*",
-                     "webhook create hook"):
+                     "webhook create hook", "could delete what MinIO keeps"):
             self.assertIn(part, self.refused.stdout)
         self.assertEqual({item["name"] for item in self.first["items"] if item["omissions"]}, {"consoleAdmin", "tuned"})
 
@@ -214,6 +214,8 @@ class RealMinio(unittest.TestCase):
         for name, left_out in (("tagging", []), ("lifecycle", ["ExpiredObjectAllVersions"]),
                                ("notification", ["Id", "s3:ObjectAccessed:*"])):
             documents = [root.ok("GET", "tuned", query=[(name, "")]).xml for root in (self.old.root, self.admin)]
+            if name == "lifecycle":
+                documents[0].find("Rule/Status").text = "Disabled"  # The first rule has a size filter.
             theirs, ours = (sorted((leaf.tag, leaf.text) for leaf in document.iter()
                                    if len(leaf) == 0 and leaf.text and not {leaf.tag, leaf.text} & set(left_out))
                             for document in documents)

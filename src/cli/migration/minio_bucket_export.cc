@@ -99,6 +99,11 @@ std::vector<std::string> notes_on_buckets(const ExportItems& items) {
       "versions, a Deny of s3:DeleteObject or s3:GetObject must also name s3:DeleteObjectVersion or "
       "s3:GetObjectVersion, and BUCKET/* does not include the bucket");
   notes.emplace_back("copying an object with its tags needs s3:GetObjectTagging and s3:PutObjectTagging");
+  notes.emplace_back(
+      "rclone copies no old versions, object tags, or keys that end with a slash; keep MinIO if you need them");
+  notes.emplace_back(
+      "the export does not show MINIO_KMS_AUTO_ENCRYPTION; if it is on, give each bucket a default "
+      "encryption in MinIO and export again, or the copies are not encrypted");
   notes.emplace_back("a leading slash is part of a key: /KEY and KEY are different objects");
   return notes;
 }

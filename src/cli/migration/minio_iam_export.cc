@@ -154,6 +154,13 @@ class IamReader {
           "its user '{0}' is not in the export; if that is MinIO's root user, add --root-user {0}", parent));
       return item;
     }
+    // A disabled account is still sent, which removes its earlier key.
+    if (account["expiration"] == "" && is_enabled_status(account)) {
+      item.omissions.emplace_back(
+          "the export does not say whether it expires, as with releases of MinIO before 18 April 2024; upgrade MinIO "
+          "and export again; a key that was migrated before stays as it is");
+      return item;
+    }
     item.request = {{"access_key", name},
                     {"secret_key", account["secretKey"]},
                     {"parent", parent},
