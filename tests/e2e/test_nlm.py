@@ -42,6 +42,10 @@ class Locks(files.FileTest):
     def clients(self):
         return {one["address"]: one for one in self.fs("nlm", "list", self.name)["clients"]}
 
+    def wait_for_warning(self, address):
+        warning = f"client {address} (host) may have restarted, but keeps its locks"
+        eventually(lambda: warning in self.node.log_path.read_text(), "the node logs that it keeps the locks")
+
     def wait_for_waiters(self):
         eventually(lambda: self.node.metric("nlm_blocked_locks") == 0, "no request waits")
 
@@ -215,7 +219,19 @@ class Locks(files.FileTest):
             self.expect("GRANTED", host, LOCK)
             eventually(lambda: self.clients()[address]["statd_confirmed"], "the state is confirmed")
             host.notify("host", state + 2)
+            self.wait_for_warning(address)
             self.expect("DENIED", host, LOCK, pid=2)
+
+    def test_a_counter_that_skips_a_boot_frees_locks_only_with_the_next_request(self):
+        address = "127.0.0.31"
+        daemons = self.enterContext(nlm.Daemons(address))
+        self.expect("GRANTED", self.a, UNLOCK)
+        self.expect("GRANTED", self.host(address), LOCK)
+        eventually(lambda: self.clients()[address]["statd_confirmed"], "the state is confirmed")
+        daemons.state, daemons.lockd_port = 7, 112
+        self.wait_for_warning(address)
+        self.expect(WHOLE_FILE, self.b, TEST)
+        self.expect("GRANTED", self.host(address, state=7), LOCK, pid=2)
 
     def test_a_confirmed_statd_that_is_silent_frees_nothing(self):
         with nlm.Daemons(A):

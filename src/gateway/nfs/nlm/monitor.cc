@@ -75,6 +75,19 @@ bool may_have_live_locks(const BootRecord& boot, const MonitoredHost& host, cons
   return latest_state(boot, host) == now.state;
 }
 
+bool may_have_rebooted(const std::optional<DaemonStatus>& then, const DaemonStatus& now) {
+  if (!then || then->statd_port == 0) return false;
+  return then->state != now.state ||
+         (then->lockd_port != 0 && now.lockd_port != 0 && then->lockd_port != now.lockd_port);
+}
+
+void warn_of_kept_locks(const MonitoredHost& host) {
+  LOG(warn,
+      "nfs: client {} ({}) may have restarted, but keeps its locks, which may still be in use. To free them, stop its "
+      "applications and run 'cairn fs nlm release'",
+      host.address, printable(host.name));
+}
+
 }  // namespace
 
 Monitor::Monitor(file::FileClient& files, Callbacks& callbacks, Registry& registry, Alarms& alarms, Duration idle_time,
@@ -163,6 +176,7 @@ Task<FsResult<bool>> Monitor::admit_lock(MonitoredHost host, uint32_t state, Rou
       record.note_lock(host.session, own);
     };
     CO_TRY(co_await update_boot_record(client_, host.address, note, context));
+    if (status && may_have_rebooted(before, own)) warn_of_kept_locks(host);
   }
   if (checked_locks_.size() >= kMaxCachedHosts) checked_locks_.clear();
   checked_locks_[host.session] = {route.peer.port(), state, began + kShortestReboot};
@@ -208,7 +222,10 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
     if (state && boot && (reported || has_own_statd) && was_notified(*boot, host, *state)) continue;
     // Only statd can tell whether the notice is late. sm-notify repeats one that gets no response.
     if (state && has_own_statd && reported.code() == Errc::timed_out) co_return file::Status::unavailable;
-    if (state && reported && may_have_live_locks(boot.value_or(BootRecord()), host, *reported)) continue;
+    if (state && reported && may_have_live_locks(boot.value_or(BootRecord()), host, *reported)) {
+      if (is_current) warn_of_kept_locks(host);
+      continue;
+    }
     if (!is_current && host.state_confirmed && !(boot && has_rebooted(*boot, host, *reported))) continue;
     if (policy_ == ReleasePolicy::manual) {
       LOG(warn,
@@ -268,7 +285,12 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   // statd gives no host name, so any other number may be that of the address's next owner.
   const bool is_next_boot = before && status->state == before->state + kStateStep;
   // A LOCK that has come meanwhile may be newer than the status.
-  if (is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
+  const bool has_restarted =
+      is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status);
+  const bool has_changed = *stored && (*stored)->last != *status;
+  if (has_changed && may_have_rebooted(before, *status) && !(has_restarted && policy_ == ReleasePolicy::poll))
+    warn_of_kept_locks(host);
+  if (has_restarted) {
     if (policy_ != ReleasePolicy::poll) co_return;
     warn_of_unconfirmed_restart(host);  // A release that fails may still take effect.
     (void)co_await release(host, context);
