@@ -13,6 +13,7 @@ import re
 import struct
 import subprocess
 import sys
+import termios
 import threading
 import time
 import unittest
@@ -148,6 +149,28 @@ class TwoMounts(files.FileTest):
         for content in b"more than before", b"less", b"more again":
             self.there.write_bytes(content)
             eventually(lambda: sent() == content, "the new size arrives")
+
+    def test_a_descriptor_that_only_writes_finds_the_end_of_the_file(self):
+        fd, other = self.open(self.here, os.O_WRONLY), self.open(self.there, os.O_WRONLY | os.O_APPEND)
+        os.write(other, b"A")
+        # FIONREAD shows the kernel's size without refreshing it.
+        eventually(lambda: fcntl.ioctl(fd, termios.FIONREAD, bytes(4)) == struct.pack("i", 1), "the size arrives")
+        os.pwritev(fd, [b"a"], 0, os.RWF_APPEND)
+        os.write(other, b"B")
+        os.lseek(fd, 0, os.SEEK_END)
+        os.write(fd, b"b")
+        os.write(other, b"C")
+        fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND)
+        os.write(fd, b"c")
+        self.assertEqual(self.there.read_bytes(), b"AaBbCc")
+
+    def test_a_failed_direct_write_keeps_what_another_mount_has_appended(self):
+        fd = self.open(self.here, os.O_WRONLY | os.O_DIRECT)
+        self.there.write_bytes(b"kept")
+        self.assertEqual(ctypes.CDLL(None).write(fd, None, ctypes.c_size_t(PAGE)), -1)
+        self.assertEqual(self.there.read_bytes(), b"kept")
+        os.ftruncate(fd, 1)
+        self.assertEqual(self.there.read_bytes(), b"k")
 
     def test_a_descriptor_that_appends_can_be_mapped(self):
         appender, other = self.open(self.here, os.O_RDWR | os.O_APPEND), self.open(self.there)

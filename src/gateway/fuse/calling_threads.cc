@@ -79,7 +79,8 @@ Task<std::optional<SystemCall>> system_call_of(Loop& loop, pid_t thread) {
   constexpr int kTries = 4;
   for (int tries = 0; tries < kTries; ++tries) {
     std::string text = read_proc_file(thread, "syscall");
-    if (text.empty()) break;
+    // A worker of io_uring has no user stack or program counter, and shows the call of the thread that created it.
+    if (text.empty() || text.ends_with(" 0x0 0x0\n")) break;
     if (!text.starts_with("running")) {
       char* next = text.data();
       SystemCall call{.number = std::strtoll(next, &next, 10)};

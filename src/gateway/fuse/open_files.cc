@@ -1,11 +1,14 @@
 // The part of Handlers for open files: their data and their locks.
 #include <fcntl.h>
+#include <sys/syscall.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <climits>
 #include <vector>
 
+#include "gateway/fuse/calling_threads.h"
 #include "gateway/fuse/handlers.h"
 #include "mem/copy.h"
 
@@ -41,6 +44,16 @@ Task<void> refresh_for_lock(PageCache& cache, const file::Reply& reply, PageCach
   const PageCache::Observation seen{*reply.file.after, asked};
   if (only_appends) co_return co_await cache.refresh_for_appender(reply.node, seen);
   (void)co_await cache.refresh(reply.node.file_id(), seen, PageCache::Use::pages);
+}
+
+// After a failed direct write, fuse_direct_IO() truncates the file to the size that the kernel last saw, which would
+// delete what other clients have appended. The request looks like ftruncate()'s, and the kernel ignores its result.
+Task<bool> is_write_rollback(Loop& loop, pid_t thread, file::AttributeChanges changes) {
+  if (!changes.size) co_return false;
+  static constexpr std::array kWrites{SYS_write,  SYS_writev,   SYS_pwrite64,  SYS_pwritev,       SYS_pwritev2,
+                                      SYS_splice, SYS_sendfile, SYS_io_submit, SYS_io_uring_enter};
+  const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
+  co_return call&& std::ranges::count(kWrites, call->number) != 0;
 }
 
 struct flock conflict_of(const file::Reply& reply) {
@@ -118,6 +131,7 @@ bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
 }
 
 Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
+  if (co_await is_write_rollback(files_.loop(), thread_of(request), changes)) co_return fail(request, Status::io_error);
   file::Request wanted = request_for(request, id, file::op::SetAttributes{changes});
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
@@ -207,8 +221,7 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
                            std::string_view borrowed) {
   const auto store_data = [&](std::string_view data) { return store(request, id, info, offset, data); };
   const Appends::Part part{id, info.fh, thread_of(request), offset, (info.fh & kDirectHandle) != 0};
-  // fcntl() has cleared O_APPEND. A dirty page would undo this write, and a page that is filled meanwhile would hide
-  // it.
+  // fcntl() has cleared O_APPEND. A dirty page would undo this write, and a page filled meanwhile would hide it.
   const bool drops_pages = !appends(info) && info.writepage == 0 && misses_pages(id, info.fh);
   std::string kept;
   if (drops_pages) {

@@ -109,7 +109,8 @@ std::vector<uint64_t> PageCache::due_for_check() {
   std::vector<uint64_t> due;
   for (const uint64_t inode : watched_) {
     File& file = *files_.at(inode);
-    if (!file.is_read || (!file.is_read_unchecked && loop_.now() < file.next_check)) continue;
+    // A file that nobody reads needs its size too: the kernel takes the offset of RWF_APPEND from it.
+    if (!file.is_read_unchecked && loop_.now() < file.next_check) continue;
     file.next_check = loop_.now() + kIdleCheckInterval;
     due.push_back(inode);
   }
