@@ -70,6 +70,9 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
   const auto sets = [&](uint32_t count) {
     return fmt::format("{} of {} sets of pool '{}'", count, counts.all, pool.name);
   };
+  const auto effect = [&](const char* on_objects) {
+    return pool.removed ? "no object is at risk: the pool has been removed" : on_objects;
+  };
   const std::string wait =
       counts.obstacle.empty() ? "wait: cairn health --wait 1h" : "the repair waits: " + counts.obstacle;
   const std::string bring_back =
@@ -79,20 +82,21 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
     health.problems.emplace_back(
         "sets_unavailable",
         fmt::format("{} have fewer than {} readable positions", sets(counts.unavailable), pool.code.data),
-        counts.absent_for, "reads of their objects fail", counts.absences ? bring_back : wait);
+        counts.absent_for, effect("reads of their objects fail"), counts.absences ? bring_back : wait);
   }
   if (counts.incomplete > 0) {
     health.problems.emplace_back("sets_incomplete",
                                  fmt::format("{} have fewer than {} positions with all their fragments",
                                              sets(counts.incomplete), pool.code.data),
-                                 counts.absent_for, "some objects may be unreadable; cairn check lost names them",
-                                 bring_back);
+                                 counts.absent_for,
+                                 effect("some objects may be unreadable; cairn check lost names them"), bring_back);
   }
   if (counts.degraded > 0) {
     health.problems.emplace_back(
         "sets_degraded", fmt::format("{} lack fragments", sets(counts.degraded)), counts.absent_for,
-        counts.fewest_intact <= pool.code.data ? "some objects have no parity left: one more failure loses them"
-                                               : "their objects survive fewer failures, and are read more slowly",
+        effect(counts.fewest_intact <= pool.code.data
+                   ? "some objects have no parity left: one more failure loses them"
+                   : "their objects survive fewer failures, and are read more slowly"),
         counts.absences && counts.obstacle.empty() ? "repair the nodes and devices listed here" : wait);
   }
   if (counts.checking > 0) {
@@ -105,7 +109,7 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
     health.problems.emplace_back(
         "sets_crowded",
         fmt::format("{} have too many fragments on one device or in one failure domain", sets(counts.crowded)),
-        Duration{}, "their objects survive fewer failures",
+        Duration{}, effect("their objects survive fewer failures"),
         fmt::format("add a device{} if the pool has too few; the fragments then move by themselves",
                     health.is_cluster ? " or a node" : ""));
   }
