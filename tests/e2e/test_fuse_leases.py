@@ -376,6 +376,16 @@ class Leases(files.FileTest):
         writer.communicate(timeout=60)
         self.assertEqual((self.there / "f").read_bytes(), b"kept")
 
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for the mount's timeout")
+    def test_a_mount_that_discards_its_buffer_exits_with_an_error(self):
+        opened = self.open_buffered("f")
+        eventually(lambda: self.is_local(opened.write, b"x"), "writes are buffered", 30)
+        with frozen(self.node.process):
+            self.node.wait_until_stopped()
+            self.process.terminate()
+            self.assertEqual(self.process.wait(60), 1)
+        self.assertRaises(OSError, opened.close)
+
     def test_an_append_drops_privileges(self):
         for top in self.here, self.there:
             path = top / top.name

@@ -11,8 +11,8 @@ namespace cairn::file {
 namespace {
 
 constexpr uint32_t kEntriesReadAhead = 512;
-// As long as a program waits for a write that is not buffered.
-constexpr Duration kWriteBackTime = seconds(600);
+constexpr Duration kFlushRetryPause = milliseconds(100);
+constexpr Duration kClosingStallTime = seconds(10);
 
 bool may_remove_file(const Operation& operation) {
   return std::holds_alternative<op::Remove>(operation) || std::holds_alternative<op::Rename>(operation);
@@ -35,8 +35,12 @@ void CachingClient::start() {
 
 Task<void> CachingClient::close(CallContext context) {
   co_await ticks_.close();
-  Deadline deadline(context_.files.loop(), context.deadline, context.cancel);
-  co_await buffer_.flush_all(deadline.token());
+  Loop& loop = context_.files.loop();
+  for (;; context.deadline = loop.now() + kClosingStallTime) {
+    const size_t before = buffer_.bytes();
+    Deadline deadline(loop, context.deadline, context.cancel);
+    if (co_await buffer_.flush_all(deadline.token()) || buffer_.bytes() == before) break;
+  }
   co_await buffer_.close();
   co_await leases_.close(context);
 }
@@ -141,10 +145,12 @@ Task<Status> CachingClient::flush_before(const Request& change, CallContext cont
   const Reply to = co_await (swap != nullptr ? look_up(swap->to_directory, swap->to_name)
                                              : look_up(rename->to_directory, rename->to_name));
   if (from.status == Status::unavailable || to.status == Status::unavailable) co_return Status::unavailable;
+  Deadline deadline(context_.files.loop(), context.deadline, context.cancel);
   for (const Reply* moved : {&from, &to}) {
     if (!moved->ok() || (moved == &to && swap == nullptr)) continue;
     // The buffer doesn't know which files are below a directory.
-    if (moved->file.after->is_directory() && !co_await buffer_.flush_all(context.cancel)) co_return Status::unavailable;
+    if (moved->file.after->is_directory() && !co_await buffer_.flush_all(deadline.token()))
+      co_return Status::unavailable;
     Status status = co_await flush(moved->node, context.cancel);
     // Had its write failed at once, the program would not replace a good file with this one.
     if (status == Status::ok && to.ok()) status = errors().of_writers(moved->node.inode);
@@ -208,13 +214,15 @@ Task<void> CachingClient::close_file(Node node, CallContext context) {
 }
 
 Task<Status> CachingClient::flush(Node node, CancelToken cancel) {
-  if (node.snapshot != 0) co_return Status::ok;
-  co_return co_await buffer_.flush(node.inode, cancel) ? Status::ok : Status::unavailable;
+  if (node.snapshot != 0 || !buffer_.is_dirty(node.inode)) co_return Status::ok;
+  Loop& loop = context_.files.loop();
+  Deadline deadline(loop, loop.now() + WriteBuffer::kMaxWait, cancel);
+  co_return co_await buffer_.flush(node.inode, deadline.token()) ? Status::ok : Status::unavailable;
 }
 
 Task<Reply> CachingClient::read(Request request, uint64_t offset, uint32_t length, mem::BufChain& data,
                                 CallContext context) {
-  if (!co_await buffer_.flush(request.node.inode, context.cancel)) co_return Reply{.status = Status::unavailable};
+  if (co_await flush(request.node, context.cancel) != Status::ok) co_return Reply{.status = Status::unavailable};
   request.claim = leases_.claim();
   request.operation = op::BeginRead();
   Reply reply = co_await context_.files.read(request, offset, length, data, context);
@@ -257,7 +265,7 @@ std::optional<Attributes> CachingClient::buffer(Request request, uint64_t handle
                                                 std::string_view data) {
   const LeasedFile* file = find(request.node, kWriteLease);
   if (file == nullptr) return std::nullopt;
-  // The leader forgets a silent holder only after its session has expired.
+  // The buffer must not outlive the session's locks.
   if (request.session.is_zero()) request.session = context_.session.id();
   if (!buffer_.add_write(request, handle, file->attributes, offset, data)) return std::nullopt;
   Attributes attributes = file->attributes;
@@ -266,7 +274,16 @@ std::optional<Attributes> CachingClient::buffer(Request request, uint64_t handle
 }
 
 Task<Reply> CachingClient::send_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel) {
-  const CallContext context{.deadline = context_.files.loop().now() + kWriteBackTime, .cancel = cancel};
+  request.id = context_.files.new_id();  // An attempt that has timed out may have taken effect.
+  for (;;) {
+    Reply reply = co_await try_buffered(request, extent, cancel);
+    if (reply.status != Status::unavailable) co_return reply;
+    if (!co_await context_.files.loop().sleep(kFlushRetryPause, cancel)) co_return reply;
+  }
+}
+
+Task<Reply> CachingClient::try_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel) {
+  const CallContext context{.deadline = context_.files.loop().now() + WriteBuffer::kMaxWait, .cancel = cancel};
   request.claim = leases_.claim();
   request.claim.flushes = true;
   if (extent == nullptr) co_return co_await send(std::move(request), context);

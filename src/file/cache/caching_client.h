@@ -32,8 +32,12 @@ class CachingClient final : private LeaseHolder::Listener {
   explicit CachingClient(const Context& context);
 
   void start();
-  // Flushes and returns the leases.
+  // Flushes, past the deadline for as long as that makes progress, and returns the leases. The rest is lost.
   Task<void> close(CallContext context);
+  // Has no timeout. False: cancelled.
+  Task<bool> flush_all(CancelToken cancel) { return buffer_.flush_all(cancel); }
+  // Counts the buffered changes that were refused or discarded.
+  uint64_t lost_changes() const { return buffer_.lost_changes(); }
 
   // A listing may have more entries than it asks for, and lack attributes.
   Task<Reply> call(Request request, CallContext context);
@@ -75,6 +79,7 @@ class CachingClient final : private LeaseHolder::Listener {
   Task<Reply> send(Request request, CallContext context);
   Task<Reply> send_write(Request request, std::optional<uint64_t> offset, mem::BufChain data, CallContext context);
   Task<Reply> send_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel);
+  Task<Reply> try_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel);
   Task<void> learn(const Request& request, Reply& reply);
   void evict();
 

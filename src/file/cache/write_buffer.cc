@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/geometry.h"
+#include "reactor/deadline.h"
 
 namespace cairn::file {
 namespace {
@@ -108,7 +109,8 @@ Task<void> WriteBuffer::await_room(uint64_t inode, CancelToken cancel) {
   while (bytes_ > kMaxBytes || (is_dirty(inode) && dirty_.at(inode)->extents.size() > kMaxExtentsOfFile)) {
     for (const auto& [number, file] : dirty_) start_sending(file);
     progress_.reset();
-    if (!co_await progress_.wait(cancel)) break;
+    Deadline deadline(loop_, loop_.now() + kMaxWait, cancel);
+    if (!co_await progress_.wait(deadline.token())) break;
   }
 }
 
@@ -158,7 +160,7 @@ Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
 }
 
 Status WriteBuffer::implied_failure(const File& file, const Extent& extent) {
-  // Each extent would wait out the whole timeout again.
+  // The buffer is being discarded.
   if (file.last_failure == Status::unavailable) return file.last_failure;
   const auto growth = file.failed_growth.find(extent.writes.front().handle);
   if (growth != file.failed_growth.end() && extent.grows_file &&
@@ -173,6 +175,7 @@ void WriteBuffer::note_failure(File& file, uint64_t handle, Status status) {
   if (std::exchange(file.last_failure, status) == Status::ok)
     LOG(warn, "buffered changes of inode {} are lost: {}", Node{inode}.visible_id(), std::strerror(errno_of(status)));
   file.is_closed = true;  // Its size is wrong now.
+  ++lost_changes_;
   errors_.record({inode, handle}, status);
 }
 

@@ -29,6 +29,8 @@ class WriteBuffer {
   static constexpr size_t kMaxBytes = size_t{32} << 20;
   static constexpr size_t kMaxExtentsOfFile = 256;
   static constexpr Duration kMaxAge = seconds(5);
+  // A program waits as long for the buffer as for a write that is not buffered. The buffer itself has no timeout.
+  static constexpr Duration kMaxWait = seconds(600);
 
   struct Write {
     uint64_t handle = 0;
@@ -58,6 +60,8 @@ class WriteBuffer {
   void apply_to(uint64_t inode, Attributes& attributes) const;
   bool is_dirty(uint64_t inode) const { return dirty_.contains(inode); }
   bool is_empty() const { return dirty_.empty(); }
+  size_t bytes() const { return bytes_; }
+  uint64_t lost_changes() const { return lost_changes_; }
 
   // False: cancelled.
   Task<bool> flush(uint64_t inode, CancelToken cancel);
@@ -116,6 +120,7 @@ class WriteBuffer {
   std::map<uint64_t, Flushed> flushed_;
   WriteErrors errors_;
   size_t bytes_ = 0;
+  uint64_t lost_changes_ = 0;
   Event progress_;
   Scope senders_;
 };

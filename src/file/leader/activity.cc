@@ -13,7 +13,15 @@ Duration Activity::silence_of(Id128 session) const {
 }
 
 bool Activity::has_expired(const SessionRecord& session) const {
-  return silence_of(session.id) > seconds(session.lease_seconds);
+  const auto stalled = stalled_.find(session.id);
+  return silence_of(session.id) >
+         seconds(session.lease_seconds) + (stalled == stalled_.end() ? Duration() : stalled->second);
+}
+
+void Activity::note_stall(Duration stall, const Settings& settings) {
+  if (stall == Duration()) return;
+  for (const SessionRecord& session : settings.sessions) stalled_[session.id] = stalled_[session.id] + stall;
+  for (auto& [key, file] : open_) file.until = file.until + stall;
 }
 
 void Activity::open(const HeldFile& file, ShareChange change, const Hold& hold, const SessionRecord& session) {
@@ -101,6 +109,7 @@ std::vector<uint64_t> Activity::take_idle_overwritten() {
 bool Activity::expire(const Settings& settings) {
   const Time now = clock_->now();
   std::erase_if(renewed_, [&](const auto& entry) { return settings.find_session(entry.first) == nullptr; });
+  std::erase_if(stalled_, [&](const auto& entry) { return settings.find_session(entry.first) == nullptr; });
   std::erase_if(open_, [&](const auto& entry) {
     return entry.second.until < now || settings.find_session(entry.first.second) == nullptr;
   });

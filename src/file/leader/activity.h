@@ -25,7 +25,12 @@ class Activity {
   // There has been no earlier leader.
   void note_new_file_system() { unknown_until_ = began_; }
 
-  void renew(Id128 session) { renewed_[session] = clock_->now(); }
+  void renew(Id128 session) {
+    renewed_[session] = clock_->now();
+    stalled_.erase(session);
+  }
+  // No session could be renewed for this long, so the time does not count towards their expiry.
+  void note_stall(Duration stall, const Settings& settings);
   bool has_expired(const SessionRecord& session) const;
   // Since its last renewal, or since this leader began.
   Duration silence_of(Id128 session) const;
@@ -78,6 +83,7 @@ class Activity {
   Time began_;
   Time unknown_until_;
   std::map<Id128, Time> renewed_;
+  std::map<Id128, Duration> stalled_;  // since each session's last renewal
   std::map<std::pair<uint64_t, Id128>, OpenFile> open_;
   std::map<WriteName, Write> writes_;
   std::map<uint64_t, Time> overwritten_;

@@ -168,7 +168,7 @@ Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGra
   for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
     while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));
     if (failure_) co_return *failure_;
-    state_.leases.expire();
+    state_.expire_leases();
     Transaction transaction(state_, context_.wall_clock.unix_ns(), context_.loop.now() < full_until_, store_.pool());
     Status status = body(transaction).status();
     if (status == Status::ok) status = transaction.preserve_for_snapshots().status();

@@ -104,7 +104,10 @@ Task<void> Namespace::commit_batches(std::shared_ptr<Namespace> self) {
     co_await self->context_.loop.yield();  // The requests of this round join the batch.
     if (self->failure_) break;
     const std::shared_ptr<Batch> batch = self->batches_.front();
-    if (const Result<void> committed = co_await self->commit(*batch); !committed) {
+    self->state_.leases.begin_commit();
+    const Result<void> committed = co_await self->commit(*batch);
+    self->state_.leases.end_commit();
+    if (!committed) {
       if (committed.code() == Errc::no_space) self->full_until_ = self->context_.loop.now() + kFullTime;
       self->fail(committed.error());
       break;

@@ -22,11 +22,7 @@ Task<Result<Status>> Namespace::store_lease_holders(CancelToken cancel) {
   const auto store = [this](Transaction& transaction) -> FsResult<void> {
     if (!exists() || transaction.header.destroyed) return Status::stale;
     (void)transaction.activity();
-    const std::optional<LeaseHolders> holders = state_.leases.take_changed_holders();
-    if (!holders) return {};
-    std::string key(keys::kLeaseHolders);
-    holders->list.empty() ? transaction.erase(std::move(key)) : transaction.put(std::move(key), *holders);
-    (void)transaction.edit_settings();  // Every later result waits for this batch.
+    transaction.store_changed_holders();
     return {};
   };
   return transact(store, cancel);
@@ -36,7 +32,7 @@ Task<Result<LeaseRecalls>> Namespace::renew_leases(const LeaseRenewal& renewal, 
   co_await context_.loop.yield();  // The time of this round may be from before the renewal was sent.
   if (!exists() || state_.header.destroyed) co_return LeaseRecalls();
   LeaseTable& leases = state_.leases;
-  leases.expire();
+  state_.expire_leases();
   bool renewed = leases.renew(renewal);
   // That also proves that no later leader has begun to count the term.
   CO_TRY(const Status status, co_await store_lease_holders(cancel));

@@ -38,6 +38,8 @@ struct LeaderState {
   ChunkReserve reserve{};
   // By inode, the batch that has its last unstable write. Invariant: that batch is not committed.
   std::map<uint64_t, uint64_t> unstable_files{};
+
+  void expire_leases() { activity.note_stall(leases.expire(), settings); }
 };
 
 class Transaction {
@@ -127,6 +129,7 @@ class Transaction {
   FsResult<void> serve(const Request& request);
   FsResult<void> note_inode_read(uint64_t inode);
   FsResult<void> recall_for_changes();
+  void store_changed_holders();
   FsResult<void> wait_unless(bool is_free);
   LeaseGrants grant_leases(bool succeeded);
   LeaseKinds possible_leases(uint64_t number, const Inode& inode, bool changed) const;

@@ -37,19 +37,20 @@ FsResult<void> Transaction::wait_unless(bool is_free) {
 
 FsResult<void> Transaction::serve(const Request& request) {
   LeaseTable& leases = state_.leases;
+  const Operation& operation = request.operation;
+  if (request.claim.flushes) leases.note_flush(request.claim);
+  const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
+  if (request.claim.flushes && (overwrites || std::holds_alternative<op::SetAttributes>(operation)) &&
+      leases.is_overwritten(request.node.inode, request.claim)) {
+    return Status::io_error;
+  }
   if (!leases.has_holders()) return {};
   request_ = &request;
-  const Operation& operation = request.operation;
   // A snapshot must have the buffered writes, and a new quota or export must not fail them.
   if (std::holds_alternative<op::CreateSnapshot>(operation) || std::holds_alternative<op::SetQuota>(operation) ||
       std::holds_alternative<op::SetExport>(operation) || std::holds_alternative<op::SetExportWithGroups>(operation) ||
       std::holds_alternative<op::CreateLabeledSnapshot>(operation) || std::holds_alternative<op::Fence>(operation)) {
     return wait_unless(leases.recall_everywhere(kWriteLease));
-  }
-  const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
-  if (request.claim.flushes && (overwrites || std::holds_alternative<op::SetAttributes>(operation)) &&
-      leases.is_overwritten(request.node.inode, request.claim)) {
-    return Status::io_error;
   }
   const LeaseKinds kinds = conflicts_of(operation);
   return wait_unless(kinds == 0 || request.node.snapshot != 0 ||
@@ -89,7 +90,18 @@ FsResult<void> Transaction::recall_for_changes() {
   TRY(wait_unless(is_free));
   for (const auto& [inode, ctime] : changed_inodes_) leases.note_change(inode, claim);
   for (const uint64_t inode : written) leases.note_write(inode, claim);
+  // In the same batch, so that no later leader has this change without knowing whose buffer it has outdated.
+  if (!header.destroyed) store_changed_holders();
   return {};
+}
+
+void Transaction::store_changed_holders() {
+  const std::optional<LeaseHolders> holders = state_.leases.take_changed_holders();
+  if (!holders) return;
+  std::string key(keys::kLeaseHolders);
+  holders->list.empty() ? erase(std::move(key)) : put(std::move(key), *holders);
+  (void)edit_settings();  // Every later result waits for this batch.
+  commit_now();
 }
 
 LeaseKinds Transaction::possible_leases(uint64_t number, const Inode& inode, bool changed) const {

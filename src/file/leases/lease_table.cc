@@ -9,6 +9,10 @@ namespace {
 
 // By then the holder's session has reported its open files, or has expired too.
 constexpr Duration kExpiredHolderTime = seconds(21);
+// A longer commit, or a longer gap between two calls of expire(), is a stall of the leader.
+constexpr Duration kLeaderStallTime = milliseconds(1500);
+// A leader that stalls all the time must still get rid of a dead holder.
+constexpr uint32_t kMaxStallsWithNewTerm = 3;
 
 void wake_waiters(Event& event) {
   event.set();
@@ -22,6 +26,7 @@ LeaseTable::LeaseTable(Loop& loop, size_t& leases_of_reactor)
       leases_of_reactor_(leases_of_reactor),
       id_(loop.rng().next() | 1),
       contention_(loop),
+      last_expiry_(loop.now()),
       returned_(loop) {}
 
 LeaseTable::Holder& LeaseTable::add_holder(Id128 id, LeaseKinds wanted) {
@@ -38,6 +43,7 @@ void LeaseTable::inherit(const LeaseHolders& stored, const Expiries& known) {
 
 LeaseTable::Expiries LeaseTable::expiries() const {
   Expiries all;
+  if (stall_time() > Duration()) return all;
   for (const auto& [id, holder] : holders_) all[id] = holder.expires;
   return all;
 }
@@ -45,7 +51,10 @@ LeaseTable::Expiries LeaseTable::expiries() const {
 std::optional<LeaseHolders> LeaseTable::take_changed_holders() {
   if (!std::exchange(holders_changed_, false)) return std::nullopt;
   LeaseHolders record;
-  for (const auto& [id, holder] : holders_) record.list.push_back({id, holder.wanted});
+  for (const auto& [id, holder] : holders_) {
+    const LeaseKinds lost = holder.overwritten.empty() ? 0 : kWriteLease;
+    record.list.push_back({id, static_cast<LeaseKinds>(holder.wanted & ~lost)});
+  }
   return record;
 }
 
@@ -56,7 +65,6 @@ void LeaseTable::drop_leases(Id128 id, Holder& holder) {
     leases_of_reactor_ -= std::exchange(holder.leases, 0);
   }
   holder.recalls.clear();
-  holder.overwritten.clear();
   wake_waiters(*holder.recalled);
   wake_waiters(returned_);
 }
@@ -68,22 +76,56 @@ void LeaseTable::remove_holder(Id128 id) {
   holders_changed_ = true;
 }
 
-void LeaseTable::expire() {
+void LeaseTable::revoke(Id128 id, Holder& holder) {
+  if ((holder.wanted & kWriteLease) != 0) {
+    holder.wanted &= static_cast<LeaseKinds>(~kReadLease);
+    holders_changed_ = true;
+    if (holder.state == State::active) {
+      std::set<uint64_t>& inodes = holder.write_leased.emplace();
+      for (const auto& [key, held] : grants_) {
+        if (key.second == id && (held.kinds & kWriteLease) != 0) inodes.insert(key.first);
+      }
+    }
+  }
+  drop_leases(id, holder);
+  holder.state = State::expired;
+  inactive_.insert(id);
+}
+
+Duration LeaseTable::stall_time() const {
+  const Duration gap = loop_.now() - last_expiry_;
+  if (commit_began_ && *commit_began_ + kLeaderStallTime < loop_.now()) return gap;
+  return std::max(gap - kLeaderStallTime, Duration());
+}
+
+// A holder may have given up its leases meanwhile. It then needs a whole term to flush, as after a change of leader.
+void LeaseTable::extend_terms(Duration stall) {
+  for (auto& [id, holder] : holders_) {
+    if (!is_stalled_) ++holder.stalls;
+    const bool gets_new_term = holder.state != State::expired && holder.stalls <= kMaxStallsWithNewTerm;
+    holder.expires = gets_new_term ? loop_.now() + kLeaseTerm : holder.expires + stall;
+    for (auto& [sequence, pending] : holder.recalls) pending.since = pending.since + stall;
+  }
+}
+
+Duration LeaseTable::expire() {
   const Time now = loop_.now();
-  if (now < next_expiry_) return;
-  next_expiry_ = now + kRetryInterval;
+  if (now < last_expiry_ + kRetryInterval) return {};
+  const Duration stall = stall_time();
+  if (stall > Duration()) extend_terms(stall);
+  is_stalled_ = stall > Duration();
+  last_expiry_ = now;
   contention_.expire();
   if (withheld_until_ < now) withheld_ = 0;
   for (auto at = holders_.begin(); at != holders_.end();) {
     auto& [id, holder] = *at++;
     if (holder.state != State::expired && holder.expires < now) {
-      drop_leases(id, holder);
-      holder.state = State::expired;
-      inactive_.insert(id);
+      revoke(id, holder);
     } else if (holder.expires + kExpiredHolderTime < now) {
       remove_holder(id);
     }
   }
+  return stall;
 }
 
 void LeaseTable::wake_all() {
@@ -111,6 +153,10 @@ bool LeaseTable::renew(const LeaseRenewal& renewal) {
   Holder& holder = is_known ? holders_.at(id) : add_holder(id, renewal.wanted);
   if (renewal.epoch > holder.epoch) {
     drop_leases(id, holder);
+    holders_changed_ |= holder.wanted != renewal.wanted || !holder.overwritten.empty();
+    holder.wanted = renewal.wanted;
+    holder.write_leased.reset();
+    holder.overwritten.clear();
     holder.epoch = renewal.epoch;
     holder.state = State::active;
     inactive_.erase(id);
@@ -122,6 +168,7 @@ bool LeaseTable::renew(const LeaseRenewal& renewal) {
   }
   if (!holder.recalls.empty() && holder.recalls.begin()->second.since + kRecallTime < loop_.now()) return false;
   holder.expires = loop_.now() + kLeaseTerm;
+  holder.stalls = 0;
   return true;
 }
 
@@ -166,8 +213,10 @@ void LeaseTable::send_recall(Grants::value_type& grant, LeaseKinds kinds) {
 
 bool LeaseTable::may_be_inherited(LeaseKinds kinds, const LeaseClaim& claim) const {
   const auto is_inherited = [this](Id128 id) { return holders_.at(id).state == State::inherited; };
-  // Its own lease has kept the others out. Two holders that flush must not wait for each other.
-  if (claim.flushes && inactive_.contains(claim.holder) && is_inherited(claim.holder)) return false;
+  // Its own lease has kept the others out, unless it had expired. Two holders that flush must not wait for each other.
+  if (claim.flushes && inactive_.contains(claim.holder) && is_inherited(claim.holder) &&
+      (holders_.at(claim.holder).wanted & kReadLease) != 0)
+    return false;
   return std::ranges::any_of(inactive_, [&](Id128 id) {
     return id != claim.holder && is_inherited(id) && (holders_.at(id).wanted & kinds) != 0;
   });
@@ -231,13 +280,23 @@ void LeaseTable::note_removal(uint64_t inode, const LeaseClaim& claim) {
 void LeaseTable::note_write(uint64_t inode, const LeaseClaim& claim) {
   for (const Id128 id : inactive_) {
     Holder& holder = holders_.at(id);
-    if (id != claim.holder && holder.state == State::expired && (holder.wanted & kWriteLease) != 0)
-      holder.overwritten.insert(inode);
+    if (id == claim.holder || holder.state != State::expired || (holder.wanted & kWriteLease) == 0) continue;
+    if (holder.write_leased && !holder.write_leased->contains(inode)) continue;
+    holders_changed_ |= holder.overwritten.empty();
+    holder.overwritten.insert(inode);
   }
 }
 
+void LeaseTable::note_flush(const LeaseClaim& claim) {
+  const auto found = holders_.find(claim.holder);
+  if (found != holders_.end() && found->second.state == State::expired) found->second.expires = loop_.now();
+}
+
 bool LeaseTable::is_overwritten(uint64_t inode, const LeaseClaim& claim) const {
-  return inactive_.contains(claim.holder) && holders_.at(claim.holder).overwritten.contains(inode);
+  const auto found = holders_.find(claim.holder);
+  if (found == holders_.end()) return true;
+  const Holder& holder = found->second;
+  return claim.epoch < holder.epoch || (holder.wanted & kWriteLease) == 0 || holder.overwritten.contains(inode);
 }
 
 bool LeaseTable::may_hide_opens() const {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -26,6 +27,8 @@ struct LeaseHolders {
 
   struct Entry {
     Id128 id{};
+    // A holder that buffers writes loses kReadLease here when it expires, and kWriteLease when another client then
+    // changes a file that it may have buffered. Its next epoch restores both.
     LeaseKinds wanted = 0;
     auto fields(this auto& self) { return std::tie(self.id, self.wanted); }
   };
@@ -53,8 +56,11 @@ class LeaseTable {
   bool needs_upkeep() const { return has_holders() || holders_changed_; }
   // The list, if it has to be stored.
   std::optional<LeaseHolders> take_changed_holders();
-  // Before each use.
-  void expire();
+  // Before each use, and every second while there are holders or sessions. Returns for how long the leader has been
+  // stalled since the last call, which must not count against its clients.
+  Duration expire();
+  void begin_commit() { commit_began_ = loop_.now(); }
+  void end_commit() { commit_began_.reset(); }
 
   // False: the holder's leases are not renewed.
   bool renew(const LeaseRenewal& renewal);
@@ -79,6 +85,9 @@ class LeaseTable {
 
   // A holder whose leases have expired may still have buffered writes, which must not replace newer data.
   void note_write(uint64_t inode, const LeaseClaim& claim);
+  // The holder is still sending its buffer, so it is not forgotten.
+  void note_flush(const LeaseClaim& claim);
+  // Also true if this leader can't rule it out.
   bool is_overwritten(uint64_t inode, const LeaseClaim& claim) const;
   // Some holder may have opened files under leases that it has not returned.
   bool may_hide_opens() const;
@@ -95,7 +104,9 @@ class LeaseTable {
     uint64_t epoch = 0;
     Time expires{};
     size_t leases = 0;
-    std::map<uint64_t, Recall> recalls{};  // by sequence
+    std::map<uint64_t, Recall> recalls{};              // by sequence
+    uint32_t stalls = 0;                               // of the leader, since the last renewal
+    std::optional<std::set<uint64_t>> write_leased{};  // when it expired; unknown for an inherited holder
     std::set<uint64_t> overwritten{};
     std::shared_ptr<Event> recalled{};
   };
@@ -108,6 +119,9 @@ class LeaseTable {
 
   Holder& add_holder(Id128 id, LeaseKinds wanted);
   void drop_leases(Id128 id, Holder& holder);
+  void revoke(Id128 id, Holder& holder);
+  Duration stall_time() const;
+  void extend_terms(Duration stall);
   void remove_holder(Id128 id);
   void take_back(Grants::iterator grant, LeaseKinds kinds);
   void send_recall(Grants::value_type& grant, LeaseKinds kinds);
@@ -124,7 +138,9 @@ class LeaseTable {
   Contention contention_;
   LeaseKinds withheld_ = 0;  // while they are recalled everywhere
   Time withheld_until_{};
-  Time next_expiry_{};
+  Time last_expiry_;
+  std::optional<Time> commit_began_;
+  bool is_stalled_ = false;
   Event returned_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "file/leader/activity.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::file {
@@ -16,15 +17,18 @@ class LeaseTableTest : public testing::Test {
   LeaseRenewal renewal(Mode mode, std::vector<Lease> returned = {}) const {
     return {{}, kHolder.holder, kAllLeases, table_.recalls_for({}, false).leader, 1, 0, mode, std::move(returned)};
   }
-  uint64_t grant() {
+  uint64_t grant(LeaseKinds kinds = kReadLease) {
     EXPECT_TRUE(table_.renew(renewal(Mode::reply_now)));
     const uint64_t sequence = table_.next_sequence();
-    EXPECT_EQ(table_.grant(kFile, kReadLease, kHolder), kReadLease);
+    EXPECT_EQ(table_.grant(kFile, kinds, kHolder), kinds);
     return sequence;
   }
   void wait(Duration time) {
+    for (; time > Duration(); time = time - LeaseTable::kRetryInterval) stall(LeaseTable::kRetryInterval);
+  }
+  Duration stall(Duration time) {
     loop_.advance(time);
-    table_.expire();
+    return table_.expire();
   }
   bool others_may_change() { return table_.recall(kFile, kContentLeases, {}); }
 
@@ -76,6 +80,80 @@ TEST_F(LeaseTableTest, AnInheritedHolderDelaysOthersUntilItKnowsOfThisLeader) {
   EXPECT_FALSE(others_may_change());
   EXPECT_TRUE(table_.renew(renewal(Mode::reply_now)));
   EXPECT_TRUE(others_may_change());
+}
+
+TEST_F(LeaseTableTest, TheNextLeaderRefusesAnOutdatedBufferUntilANewEpoch) {
+  grant(kWriteLease);
+  wait(kLeaseTerm * 2);
+  ASSERT_TRUE(table_.take_changed_holders());
+  table_.note_write(kFile, {});
+  EXPECT_TRUE(table_.is_overwritten(kFile, kHolder));
+  EXPECT_FALSE(table_.is_overwritten(kFile + 1, kHolder));
+  LeaseTable next(loop_, leases_);
+  next.inherit(table_.take_changed_holders().value(), {});
+  EXPECT_TRUE(next.is_overwritten(kFile, kHolder));
+  LeaseRenewal again = renewal(Mode::reply_now);
+  again.leader = next.recalls_for({}, false).leader;
+  again.epoch = 2;
+  EXPECT_TRUE(next.renew(again));
+  EXPECT_EQ(next.take_changed_holders().value().list.at(0).wanted, kAllLeases);
+  EXPECT_FALSE(next.is_overwritten(kFile, {kHolder.holder, 2}));
+  EXPECT_TRUE(next.is_overwritten(kFile, kHolder));
+}
+
+TEST_F(LeaseTableTest, TheNextLeaderTakesAnExpiredBufferWithoutConflictAfterOthersHaveDroppedTheirCaches) {
+  grant(kWriteLease);
+  wait(kLeaseTerm * 2);
+  table_.note_write(kFile + 1, {});
+  LeaseHolders stored = table_.take_changed_holders().value();
+  stored.list.push_back({Id128{{2}}, kReadLease});
+  LeaseTable next(loop_, leases_);
+  next.inherit(stored, {});
+  EXPECT_FALSE(next.is_overwritten(kFile, kHolder));
+  EXPECT_FALSE(next.recall(kFile, kContentLeases, {kHolder.holder, 1, true}));
+}
+
+TEST_F(LeaseTableTest, AHolderIsKeptWhileItFlushesAndRefusedOnceForgotten) {
+  grant(kWriteLease);
+  for (int attempt = 0; attempt < 6; ++attempt) {
+    wait(seconds(10));
+    table_.note_flush(kHolder);
+  }
+  EXPECT_FALSE(table_.is_overwritten(kFile, kHolder));
+  wait(seconds(30));
+  EXPECT_TRUE(table_.is_overwritten(kFile, kHolder));
+}
+
+TEST_F(LeaseTableTest, AFreezeOrAHungCommitOfTheLeaderBringsANewTerm) {
+  grant(kWriteLease);
+  stall(seconds(6));
+  EXPECT_FALSE(others_may_change());
+  table_.begin_commit();
+  wait(seconds(30));
+  table_.end_commit();
+  wait(kLeaseTerm);
+  EXPECT_FALSE(others_may_change());
+  wait(LeaseTable::kRetryInterval);
+  EXPECT_TRUE(others_may_change());
+}
+
+TEST_F(LeaseTableTest, ADeadHolderExpiresThoughTheLeaderKeepsStalling) {
+  grant();
+  for (int round = 0; round < 8; ++round) {
+    stall(seconds(2));
+    wait(LeaseTable::kRetryInterval);
+  }
+  EXPECT_TRUE(others_may_change());
+}
+
+TEST_F(LeaseTableTest, AStallDoesNotCountAgainstSessions) {
+  Settings settings;
+  settings.sessions.push_back({kHolder.holder, 20});
+  Activity activity(loop_);
+  activity.note_stall(stall(seconds(60)), settings);
+  EXPECT_FALSE(activity.has_expired(settings.sessions.front()));
+  wait(seconds(20));
+  EXPECT_TRUE(activity.has_expired(settings.sessions.front()));
 }
 
 }  // namespace

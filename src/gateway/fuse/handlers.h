@@ -43,6 +43,7 @@ class Handlers {
   void cancel() { requests_.cancel(); }
   // Fails the requests in flight, and ends the session.
   Task<void> end();
+  file::CachingClient& caching_client() { return client_; }
 
  private:
   // What the kernel expects when an operation has succeeded.

@@ -146,6 +146,8 @@ Task<bool> Mount::serve_write_back(fuse_buf& buffer, CancelToken done) {
 Task<Result<void>> Mount::serve(CancelToken cancel) {
   fuse_buf buffer{};
   co_await serve_requests(buffer, cancel);
+  file::CachingClient& client = handlers_->caching_client();
+  const uint64_t lost_before = client.lost_changes();
   CancelSource written_back;
   Scope write_back(reactor_);
   bool is_stored = true;
@@ -161,8 +163,13 @@ Task<Result<void>> Mount::serve(CancelToken cancel) {
   }
   std::free(buffer.mem);
   co_await write_back.join();
+  // umount has succeeded and nobody would see an error, so the process outlasts an outage unless it gets a signal.
+  if (::fuse_session_exited(session_) != 0) co_await client.flush_all(cancel);
   co_await handlers_->end();
   ::fuse_session_unmount(session_);
+  if (client.lost_changes() != lost_before)
+    co_return Error(Errc::io_error,
+                    "the mount has ended, but could not store all buffered writes; its log names the inodes");
   if (is_stored) co_return Result<void>{};
   co_return Error(Errc::io_error, "the mount has ended, but could not store all changes of memory-mapped files");
 }
