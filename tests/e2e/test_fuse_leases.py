@@ -386,6 +386,39 @@ class Leases(files.FileTest):
             self.assertEqual(self.process.wait(60), 1)
         self.assertRaises(OSError, opened.close)
 
+    def start_buffered_writer(self, name):
+        """It has buffered "old", and syncs when its input ends. Our own descriptors are flushed by each child."""
+        program = ("import os, sys; fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDWR); os.write(fd, b'old');"
+                   "print(flush=True); sys.stdin.read(); os.fsync(fd)")
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", program, self.here / name],
+                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                    stderr=subprocess.STDOUT))
+        writer.stdout.readline()
+        return writer
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for the mount's timeout")
+    def test_a_mount_keeps_its_buffer_after_umount(self):
+        writer = self.start_buffered_writer("f")
+        with frozen(self.node.process):
+            self.node.wait_until_stopped()
+            writer.terminate()
+            writer.wait(30)
+            self.assertEqual(ctypes.CDLL(None).umount(bytes(self.here)), 0)
+            self.assertRaises(subprocess.TimeoutExpired, self.process.wait, 13)
+        self.assertEqual(self.process.wait(60), 0)
+        self.assertEqual((self.there / "f").read_bytes(), b"old")
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for leases to expire")
+    def test_a_frozen_mount_replaces_nothing_new_under_the_next_leader(self):
+        writer = self.start_buffered_writer("f")
+        with frozen(self.process):
+            (self.there / "f").write_bytes(b"newer")
+            self.node.kill()
+            self.node.start()
+        output, _ = writer.communicate(timeout=60)
+        self.assertEqual((self.there / "f").read_bytes(), b"newer")
+        self.assertIn(b"Input/output", output)
+
     def test_an_append_drops_privileges(self):
         for top in self.here, self.there:
             path = top / top.name

@@ -50,7 +50,7 @@ uint64_t Namespace::finish(Transaction& transaction, bool succeeded) {
     }
     if (transaction.completion_) {
       (transaction.completes_write_ ? completed_writes_ : completions_)
-          .add(number, context_.loop.now(), *transaction.completion_);
+          .add(number, state_.completion_time(context_.loop.now()), *transaction.completion_);
       batch.bytes += sizeof(Completion);
     }
     if (transaction.new_reserved_) state_.reserve.add(*transaction.new_reserved_, number);
@@ -104,6 +104,7 @@ Task<void> Namespace::commit_batches(std::shared_ptr<Namespace> self) {
     co_await self->context_.loop.yield();  // The requests of this round join the batch.
     if (self->failure_) break;
     const std::shared_ptr<Batch> batch = self->batches_.front();
+    self->state_.expire_leases();  // Notices a stall before the commit drops old completions.
     self->state_.leases.begin_commit();
     const Result<void> committed = co_await self->commit(*batch);
     self->state_.leases.end_commit();
@@ -135,7 +136,7 @@ Task<Result<void>> Namespace::commit(Batch& batch) {
   if (std::exchange(stores_loss_, false)) changes.mutations.push_back({std::string(keys::kLoss), loss_mark_});
   for (auto& [key, value] : batch.writes) changes.mutations.push_back({key, std::move(value)});
   for (CompletionLog* log : {&completions_, &completed_writes_})
-    log->write(batch.header.sequence, context_.loop.now(), changes.mutations);
+    log->write(batch.header.sequence, state_.completion_time(context_.loop.now()), changes.mutations);
   const auto purpose = batch.growth == Transaction::Growth::none ? mem::Purpose::internal : mem::Purpose::client;
   context_.batches.add();
   CO_TRY(co_await store_.write(std::move(changes), purpose, context_.background.token()));

@@ -38,8 +38,15 @@ struct LeaderState {
   ChunkReserve reserve{};
   // By inode, the batch that has its last unstable write. Invariant: that batch is not committed.
   std::map<uint64_t, uint64_t> unstable_files{};
+  // Completions don't age during stalls, because holders repeat their buffered appends without a time limit.
+  Duration stalled_with_holders{};
 
-  void expire_leases() { activity.note_stall(leases.expire(), settings); }
+  Time completion_time(Time now) const { return {now.ns - stalled_with_holders.ns}; }
+  void expire_leases() {
+    const Duration stall = leases.expire();
+    activity.note_stall(stall, settings);
+    if (leases.has_holders()) stalled_with_holders = stalled_with_holders + stall;
+  }
 };
 
 class Transaction {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "file/leader/activity.h"
+#include "file/leader/transaction.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::file {
@@ -144,6 +145,20 @@ TEST_F(LeaseTableTest, ADeadHolderExpiresThoughTheLeaderKeepsStalling) {
     wait(LeaseTable::kRetryInterval);
   }
   EXPECT_TRUE(others_may_change());
+}
+
+TEST_F(LeaseTableTest, CompletionsDoNotAgeDuringAStall) {
+  CacheBudget budget(RecordCache::kOwnBytes);
+  LeaderState state{.header = {},
+                    .settings = {},
+                    .cache = RecordCache(&budget),
+                    .activity = Activity(loop_),
+                    .leases = LeaseTable(loop_, leases_)};
+  state.leases.inherit({.list = {{kHolder.holder, kAllLeases}}}, {});
+  const Time before = state.completion_time(loop_.now());
+  loop_.advance(seconds(3600));
+  state.expire_leases();
+  EXPECT_TRUE(state.completion_time(loop_.now()) < before + kLeaseTerm);
 }
 
 TEST_F(LeaseTableTest, AStallDoesNotCountAgainstSessions) {

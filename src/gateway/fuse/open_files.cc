@@ -6,6 +6,8 @@
 #include <array>
 #include <cerrno>
 #include <climits>
+#include <fstream>
+#include <string>
 #include <vector>
 
 #include "gateway/fuse/calling_threads.h"
@@ -53,7 +55,11 @@ Task<bool> is_write_rollback(Loop& loop, pid_t thread, file::AttributeChanges ch
   static constexpr std::array kWrites{SYS_write,  SYS_writev,   SYS_pwrite64,  SYS_pwritev,       SYS_pwritev2,
                                       SYS_splice, SYS_sendfile, SYS_io_submit, SYS_io_uring_enter};
   const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
-  co_return call&& std::ranges::count(kWrites, call->number) != 0;
+  if (!call || std::ranges::count(kWrites, call->number) == 0) co_return false;
+  // A core dump truncates its file, while the thread still shows the call that the signal interrupted.
+  std::string status;
+  std::getline(std::ifstream("/proc/" + std::to_string(thread) + "/status"), status, '\0');
+  co_return !status.contains("\nCoreDumping:\t1");
 }
 
 struct flock conflict_of(const file::Reply& reply) {
@@ -172,7 +178,8 @@ Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<ui
   if (data->empty()) {
     kept = borrowed;
     borrowed = kept;
-    (void)co_await client_.flush(wanted.node, call.cancel);
+    if (const Status status = co_await client_.flush(wanted.node, call.cancel); status != Status::ok)
+      co_return file::Reply{.status = status};
     data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
     if (!data) co_return file::Reply{.status = Status::io_error};
   }
@@ -266,8 +273,8 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
   } else if (lock_owners_.contains({id, lock.owner}) && lock_owners_.was_write_locked(id)) {
     co_await cache_.prepare_unlock(id, lock, wait.context().cancel);
   }
-  (void)co_await client_.flush(node_of(id), wait.context().cancel);
-  if (wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
+  const Status flushed = co_await client_.flush(node_of(id), wait.context().cancel);
+  if (flushed != Status::ok || wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
     const PageCache::Tick asked = cache_.tick();
@@ -294,7 +301,9 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
   LockOrder::Ticket ticket(lock_order_, owner);
   (void)co_await ticket.wait({});
   if (handle && !lock_owners_.took_latest_through(owner, *handle)) co_return;
-  (void)co_await client_.flush(node_of(owner.first), requests_.token());
+  while (!requests_.token().cancelled()) {
+    if (co_await client_.flush(node_of(owner.first), requests_.token()) == Status::ok) break;
+  }
   if (lock_owners_.remove(owner))
     (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
 }
@@ -303,11 +312,11 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
 Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle) {
   RequestWait wait(requests_, request);
   const Status flushed = co_await client_.flush(node_of(owner.first), wait.context().cancel);
-  // A killed process may end, but its locks stay until its writes are stored.
-  const bool is_killed = wait.context().cancel.cancelled();
-  if (is_killed) fail(request, flushed);
+  // A process that is killed or has timed out goes on, but its locks stay until its writes are stored.
+  const bool gave_up = flushed != Status::ok || wait.context().cancel.cancelled();
+  if (gave_up) fail(request, flushed);
   co_await unlock_all(owner);
-  if (!is_killed) fail(request, client_.errors().for_close({owner.first, handle}));
+  if (!gave_up) fail(request, client_.errors().for_close({owner.first, handle}));
 }
 
 // Locks that belong to the open file, as those of flock() do, get no flush.
