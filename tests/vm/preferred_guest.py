@@ -15,25 +15,8 @@ from initiator import arguments, ask_host, cairn, end_of, fio, losses, run, sh, 
 ARGS = arguments(__doc__)
 NODES = 4
 BLOCK = pathlib.Path("/sys/block")
-# The device section is the manual's.
-MULTIPATH_CONF = """defaults {
-    find_multipaths no
-    polling_interval 2
-}
-blacklist {
-    devnode "^nvme"
-}
-devices {
-    device {
-        vendor "CAIRN"
-        product ".*"
-        path_grouping_policy group_by_prio
-        prio alua
-        failback immediate
-        no_path_retry queue
-    }
-}
-"""
+GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guide/multipath.md"
+MULTIPATH_CONF = re.search(r"```\n(defaults \{.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)[1]
 
 
 def place_of(name):
