@@ -39,7 +39,14 @@ Time Throttle::take(Budget& budget, uint64_t& left, uint64_t units) {
 }
 
 Task<Result<void>> Throttle::pass(uint64_t bytes, CancelToken cancel) {
-  CO_TRY(co_await turn_.take(1, cancel));
+  if (Result<void> taken = co_await turn_.take(1, cancel); !taken) {
+    // A caller that cancels with `busy` executes its request without waiting, so later requests wait in its place.
+    if (taken.code() == Errc::busy && budgets_ != nullptr) {
+      if (!budgets_->operations.unlimited()) budgets_->operations.take(1, loop_.now());
+      if (!budgets_->bytes.unlimited()) budgets_->bytes.take(bytes, loop_.now());
+    }
+    co_return taken;
+  }
   const Turn turn(turn_);
   std::shared_ptr<Budgets> kept;
   while (budgets_ != kept) {

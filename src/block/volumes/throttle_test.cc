@@ -133,6 +133,22 @@ TEST_F(ThrottleTest, WaitingCanBeGivenUp) {
   EXPECT_EQ(order, std::vector<int>{1});
 }
 
+TEST_F(ThrottleTest, ASkippedWaitIsChargedAndAnAbortedRequestIsNot) {
+  Throttle throttle(loop_);
+  throttle.set(std::make_shared<Budgets>(Limits{.bytes_per_second = kMiB}));
+  for (const Errc reason : {Errc::busy, Errc::cancelled}) {
+    CancelSource source;
+    source.cancel(reason);
+    EXPECT_EQ(loop_.run(&Throttle::pass, &throttle, 5 * kMiB, CancelToken(source)).code(), reason);
+  }
+  std::vector<int> order;
+  scope_.spawn(&pass_one, &throttle, 1, uint64_t{1}, &order);
+  loop_.run_for(seconds(4));
+  EXPECT_TRUE(order.empty());
+  loop_.run_for(seconds(2));
+  EXPECT_EQ(order, std::vector<int>{1});
+}
+
 TEST(Limits, AreCheckedWithWhatWouldBeRight) {
   for (const Limits& good : {Limits{}, Limits{.iops = 10}, Limits{.iops = 10, .burst_iops = 10},
                              Limits{.bytes_per_second = kMiB, .burst_bytes_per_second = 2 * kMiB}}) {

@@ -107,11 +107,14 @@ Result<void> Disk::check_memory() const {
 }
 
 Task<Result<void>> Disk::wait_for_turn(uint64_t bytes, CancelToken cancel) {
-  if (!cancel.cancelled() && !drain_->cancelled()) {
+  if (!cancel.cancelled()) {
     CancelSource either;
     const auto end_wait = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
     CancelCallback on_cancel(cancel, end_wait, &either);
-    CancelCallback on_drain(*drain_, end_wait, &either);
+    // With this reason, the throttle still charges the request.
+    const auto skip_wait = [](void* source) { static_cast<CancelSource*>(source)->cancel(Errc::busy); };
+    CancelCallback on_drain(*drain_, skip_wait, &either);
+    if (drain_->cancelled()) skip_wait(&either);
     (void)co_await volume().wait_for_turn(bytes, either);
   }
   if (cancel.cancelled()) co_return Error(cancel.reason());

@@ -47,7 +47,7 @@ class Disk {
   // Sets the request's status, and returns how many bytes it wrote to the guest. After an error the request must not
   // complete: it has no header or no room for a status (protocol_error), or was cancelled.
   Task<Result<uint32_t>> execute(DescriptorChain* chain, CancelToken cancel);
-  // Between these calls, requests ignore the volume's rate limits, since the guest is frozen while a queue stops.
+  // Between these calls, requests don't wait for rate limits, since the guest is frozen while a queue stops.
   void begin_drain() { drain_->cancel(); }
   void end_drain() { drain_.emplace(); }
 
