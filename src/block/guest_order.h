@@ -45,10 +45,9 @@ class GuestOrder {
 
   static Error replaced_error();
 
-  // True for the current guest, and for a later one that has not claimed the volume yet.
-  bool can_offer(GuestTicket from) const {
-    return is_current(from) || (!from.is_provisional() && from > record_.last && !is_offered_to(from));
-  }
+  // True for the current guest, for a later one that has not claimed the volume yet, and for the last one if a host has
+  // voided its offer.
+  bool can_offer(GuestTicket from) const;
   // A guest offers the volume to its migrated copy. sync_offer() stores that, and any claim() withdraws it.
   // `layer` is the number of the volume's layer now. It reveals a rollback that precedes the commit.
   void offer(GuestTicket from, GuestTicket to, uint32_t layer);

@@ -6,6 +6,7 @@ import signal
 import socket
 import struct
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import nvme, suite, vhost  # noqa: E402
@@ -273,6 +274,31 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.source.disconnect()
         self.assertEqual(copy.start().read(0, PAGE), B)
 
+    def test_a_reconnected_guest_replaces_its_voided_offer(self):
+        self.stop_source()
+        outdated = self.copy_of(self.source, self.launch("v", "--incoming").wait_ready())
+        self.first.stop()
+        self.write_as_host(B)
+        self.first.start()
+        self.source.connect().stop()
+        self.assertEqual(outdated.connect(plugs_in=True).status(WRITE, 0, A), IO_ERROR)
+        self.assertEqual(self.copy_of(self.source, self.second).connect(plugs_in=True).read(0, PAGE), B)
+        self.assertEqual(self.source.start().status(WRITE, 0, A), IO_ERROR)
+
+    def test_an_idle_copy_takes_the_volume_after_its_daemon_has_restarted(self):
+        copy = self.attach(self.second, starts=False)
+        self.second.stop()
+        self.second.start()
+        copy.connect(starts=False)
+        time.sleep(3)  # Memory is being copied.
+        self.stop_source()
+        copy.load(self.source.save()).start()
+        self.second.wait_for_log("now has the volume")
+        with nvme.Host(self.members[0].endpoint("nvmf"), "nqn.2026-12.io.cairn:default", 1, 1) as host:
+            host.write(0, B)
+        self.assertEqual(copy.read(0, PAGE), B)
+        self.assertEqual(self.source.start().status(WRITE, 0, A), IO_ERROR)
+
     def test_a_stop_does_not_wait_for_the_rate_limit(self):
         node, source = self.members[0], self.source
         node.answer("volume", "limit", "v", "--bandwidth", "1MiB/s")
@@ -283,6 +309,19 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.assertEqual(source.stop(), 25)
         self.assertEqual(source.words[vhost.USED // 2 + 1], 25)
         self.assertEqual(source.memory[source.pending[heads[-1]][1]], OK)
+
+    def test_drained_requests_are_charged_to_the_rate_limit(self):
+        node, source = self.members[0], self.source
+        node.answer("volume", "limit", "v", "--bandwidth", "1MiB/s")
+        for length in [1 << 20] * 2 + [15 << 20] * 24:
+            source.free = vhost.BUFFERS
+            source.submit(READ, 0, length=length)
+        source.reset()
+        head = source.submit(READ, 0, length=PAGE)
+        time.sleep(5)  # of the 6 minutes that are owed
+        self.assertEqual(source.words[vhost.USED // 2 + 1], 0)
+        node.answer("volume", "limit", "v", "--none")
+        self.assertEqual(source.wait(head), (OK, A))
 
     def test_a_gateway_that_stops_reports_its_last_writes(self):
         gateway = self.enterContext(self.members[0].second_path())

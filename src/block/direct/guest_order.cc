@@ -18,6 +18,11 @@ bool has_same_socket(const DirectClient& one, const DirectClient& other) {
   return one.identity == other.identity || (one.host == other.host && one.socket == other.socket);
 }
 
+bool has_voided_offer(const GuestRecord& record, GuestTicket from) {
+  return record.last == from && record.offer && record.offer->from == from &&
+         record.offer->to == voided_ticket(record.offer->to);
+}
+
 }  // namespace
 
 GuestOrder::GuestOrder(Loop& loop, client::Client& client, DirectClient own)
@@ -74,6 +79,13 @@ Error GuestOrder::replaced_error() {
           "one down, and start it again only when no other runs"};
 }
 
+bool GuestOrder::can_offer(GuestTicket from) const {
+  // A guest that has reconnected resumes unnoticed, so its last offer can still be stored. A valid one must stay,
+  // because the guest may instead be the paused source of a migration.
+  if (!unstored_offer_ && has_voided_offer(record_, from)) return true;
+  return is_current(from) || (!from.is_provisional() && from > record_.last && !is_offered_to(from));
+}
+
 void GuestOrder::offer(GuestTicket from, GuestTicket to, uint32_t layer) {
   ASSERT(can_offer(from) && to.is_migrated());
   is_offered_ = true;
@@ -93,7 +105,9 @@ Task<Result<void>> GuestOrder::sync_offer(CancelToken cancel) {
     if (!added) return;
     // A guest that has not used the volume claims it in the same commit.
     if (record.last < added->from) record = {.last = added->from, .offer_serial = record.offer_serial};
-    if (record.offer || record.last != added->from || record.voided_in_layer() > layer) return;
+    // The digest must differ, or the copy that a host's write has outdated would match again.
+    const bool replaces = has_voided_offer(record, added->from) && !record.is_offered_to(voided_ticket(added->to));
+    if ((record.offer && !replaces) || record.last != added->from || record.voided_in_layer() > layer) return;
     // An attempt with an unknown outcome may have stored the offer, and it has been voided since.
     if (sent_serial_ && record.offer_serial != *sent_serial_ && record.offer_serial + 1 != *sent_serial_) return;
     record.offer = added;

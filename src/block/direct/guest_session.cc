@@ -211,7 +211,7 @@ void GuestSession::on_disconnect(bool has_started_disk) {
   if (!session_) return;
   disconnected_at_ = context_.loop.now();
   // No stop has made an offer. This one replaces no guest, and its digest is that of no copy.
-  if (!has_started_disk && !session_->has_ended() && can_offer(order().last())) {
+  if (!has_started_disk && !session_->has_ended() && !order().is_offered() && can_offer(order().last())) {
     offer(order().last(), GuestTicket::migrated(static_cast<uint32_t>(context_.loop.rng().next())));
   }
 }

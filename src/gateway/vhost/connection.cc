@@ -55,6 +55,7 @@ Task<Result<void>> Connection::serve_messages() {
   for (;;) {
     CO_TRY(Message request, co_await receive_message(socket_.get(), &watch, token));
     const uint32_t type = request.header.request;
+    if (idle_since_ != Time::never()) control_.note_idle_time(request, reactor_.now() - idle_since_);
     idle_since_ = Time::never();
     auto reply = co_await control_.handle(std::move(request));
     // A queue whose requests were cancelled must not be reported as stopped.

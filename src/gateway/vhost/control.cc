@@ -15,6 +15,8 @@ namespace {
 
 constexpr uint64_t kOfferedProtocol = kProtocolMultiQueue | kProtocolSharedLog | kProtocolReplyAck |
                                       kProtocolBackendRequests | kProtocolConfig | kProtocolInflight;
+// When QEMU reconnects, it starts the queues in the same call as the handshake, or else when its guest resumes.
+constexpr Duration kDelayedStartTime = seconds(1);
 
 template <typename T>
 Result<T> read_for_queue(const Message& request) {
@@ -63,6 +65,11 @@ Task<Result<std::optional<Message>>> Control::handle(Message request) {
   const bool wants_ack = (request.header.flags & Header::kNeedReply) != 0;
   if (reply.payload.empty() && wants_ack) reply.append(uint64_t{0});
   co_return reply.payload.empty() ? std::nullopt : std::optional(std::move(reply));
+}
+
+void Control::note_idle_time(const Message& request, Duration idle) {
+  // A start begins with this message.
+  if (Request{request.header.request} == Request::set_features && idle >= kDelayedStartTime) is_start_delayed_ = true;
 }
 
 Result<void> Control::apply(Message& request, Message& reply) {
@@ -182,8 +189,10 @@ Result<void> Control::start_queue(uint32_t index, Fd kick) {
   if ((disk.ticket().is_migrated() || may_be_copy) && !is_fresh && device_.is_running())
     TRY(disk.guest().replace_ticket(device_.migration_ticket()));
   // A fresh ring proves that the guest has run since its last offer. Otherwise, if the front end has only
-  // reconnected, its guest may be paused.
-  if (is_fresh || resumes || known_sectors_ != 0) device_.claim_volume(index);
+  // reconnected, its guest may be paused. A stall can delay a start too, so that counts only for a copy, which must
+  // still match the offer.
+  const bool copy_resumes = is_start_delayed_ && disk.ticket().is_migrated();
+  if (is_fresh || resumes || copy_resumes || known_sectors_ != 0) device_.claim_volume(index);
   return {};
 }
 

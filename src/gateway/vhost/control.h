@@ -20,6 +20,8 @@ class Control {
   Task<Result<std::optional<Message>>> handle(Message request);
   // Tells the front end to read the configuration again, unless it knows the volume's size.
   void announce_size();
+  // Before handle(): the front end has sent nothing for `idle` before this request.
+  void note_idle_time(const Message& request, Duration idle);
 
  private:
   // All but get_vring_base and set_vring_enable, which wait.
@@ -45,6 +47,7 @@ class Control {
   InflightArea inflight_area_;
   std::bitset<kMaxQueues> started_queues_;  // on this connection
   bool has_ticket_from_memory_ = false;     // It overrides the ticket in the in-flight log.
+  bool is_start_delayed_ = false;           // The queues did not start as part of the reconnection.
   // 0 at first: QEMU doesn't read the configuration when it reconnects, and the size may have changed meanwhile.
   uint64_t known_sectors_ = 0;
   uint64_t announced_sectors_ = 0;
