@@ -172,6 +172,20 @@ class TwoMounts(files.FileTest):
         os.ftruncate(fd, 1)
         self.assertEqual(self.there.read_bytes(), b"k")
 
+    def test_a_failed_copy_keeps_what_another_mount_has_appended(self):
+        source = self.there.with_name("source")
+        source.write_bytes(b"s" * 32 * PAGE)
+        self.fs("quota", self.name, "--size", str(40 * PAGE))
+        reader, fd = self.open(source, os.O_RDONLY), self.open(self.here, os.O_WRONLY | os.O_DIRECT)
+        self.there.write_bytes(b"kept")
+        self.assertRaises(OSError, os.copy_file_range, reader, fd, 32 * PAGE, 0, MIB)
+        self.assertEqual(self.there.read_bytes(), b"kept")
+        for target, size in (fd, 2), (self.here, 1):
+            os.truncate(target, size)
+            self.assertEqual(self.there.read_bytes(), b"kept"[:size])
+        self.open(self.here, os.O_WRONLY | os.O_TRUNC)
+        self.assertEqual(self.there.read_bytes(), b"")
+
     def test_a_descriptor_that_appends_can_be_mapped(self):
         appender, other = self.open(self.here, os.O_RDWR | os.O_APPEND), self.open(self.there)
         os.write(appender, bytes(8))

@@ -50,12 +50,16 @@ Task<void> refresh_for_lock(PageCache& cache, const file::Reply& reply, PageCach
 
 // After a failed direct write, fuse_direct_IO() truncates the file to the size that the kernel last saw, which would
 // delete what other clients have appended. The request looks like ftruncate()'s, and the kernel ignores its result.
-Task<bool> is_write_rollback(Loop& loop, pid_t thread, file::AttributeChanges changes) {
-  if (!changes.size) co_return false;
-  static constexpr std::array kWrites{SYS_write,  SYS_writev,   SYS_pwrite64,  SYS_pwritev,       SYS_pwritev2,
-                                      SYS_splice, SYS_sendfile, SYS_io_submit, SYS_io_uring_enter};
+// A failed WRITE is no evidence: EFAULT rolls back without one, and a failed overwrite has no rollback.
+Task<bool> is_write_rollback(Loop& loop, pid_t thread, uint64_t handle, file::AttributeChanges changes) {
+  if (!changes.size || handle == 0) co_return false;
+  // No other call truncates through a handle: the kernel sends none for O_TRUNC.
+  constexpr int64_t kCompatFtruncate = 93;  // in 32-bit programs on x86 and Arm
+  constexpr int64_t kCompatFtruncate64 = 194;
+  constexpr int64_t kX32Bit = 0x40000000;
+  static constexpr std::array<int64_t, 3> kTruncations{SYS_ftruncate, kCompatFtruncate, kCompatFtruncate64};
   const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
-  if (!call || std::ranges::count(kWrites, call->number) == 0) co_return false;
+  if (!call || std::ranges::count(kTruncations, call->number & ~kX32Bit) != 0) co_return false;
   // A core dump truncates its file, while the thread still shows the call that the signal interrupted.
   std::string status;
   std::getline(std::ifstream("/proc/" + std::to_string(thread) + "/status"), status, '\0');
@@ -137,7 +141,8 @@ bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
 }
 
 Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
-  if (co_await is_write_rollback(files_.loop(), thread_of(request), changes)) co_return fail(request, Status::io_error);
+  if (co_await is_write_rollback(files_.loop(), thread_of(request), handle, changes))
+    co_return fail(request, Status::io_error);
   file::Request wanted = request_for(request, id, file::op::SetAttributes{changes});
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
