@@ -71,9 +71,14 @@ std::string operator_of_minio(const std::string& test, std::string_view key) {
 
 // Whether the translated condition is known to hold for the same requests. MinIO takes most other keys from the headers
 // and the query of any request, and gives an anonymous request an empty user name.
-bool is_equal_condition(std::string_view name, const std::vector<std::string>& values, Policy::Kind kind) {
-  constexpr std::string_view kEqualKeys[] = {"aws:currenttime",     "aws:epochtime", "aws:referer",
-                                             "aws:securetransport", "aws:useragent", "s3:prefix"};
+bool is_equal_condition(std::string_view test, std::string_view name, const std::vector<std::string>& values,
+                        Policy::Kind kind) {
+  if (name == "aws:currenttime") return test.contains("Date");
+  if (name == "aws:epochtime") return test.contains("Numeric");
+  if (name == "aws:securetransport") return test.contains("Bool");
+  // MinIO folds the case of all of Unicode, in which even an ASCII value has other matches.
+  if (test.contains("IgnoreCase") || (!test.contains("String") && test != "Null")) return false;
+  constexpr std::string_view kEqualKeys[] = {"aws:referer", "aws:useragent", "s3:prefix"};
   const bool has_user = kind == Policy::Kind::identity;
   const auto is_plain = [&](const std::string& value) {
     return !value.contains('?') && (has_user || !value.contains("${"));
@@ -233,7 +238,7 @@ class PolicyTranslator {
     TRY(access::Condition::parse(test, key, values));
     if (name == "aws:sourceip") {
       findings_.note(place_ + ": aws:SourceIp is the address of the connection here; X-Forwarded-For is not used");
-    } else if (!is_equal_condition(name, values, kind_)) {
+    } else if (!is_equal_condition(test, name, values, kind_)) {
       findings_.note(
           fmt::format("{}: the condition on '{}' may allow or deny other requests than in MinIO; test it "
                       "before you switch over",

@@ -50,6 +50,19 @@ bool keep_supported_actions(XmlElement& rule, std::string_view title, Findings& 
   return std::ranges::any_of(rule.children, is_action);
 }
 
+// MinIO exports a tag with an empty value without <Value>.
+void add_empty_tag_values(XmlElement& element) {
+  if (element.name == "Tag" && element.find("Value") == nullptr) element.children.push_back({.name = "Value"});
+  for (XmlElement& child : element.children) add_empty_tag_values(child);
+}
+
+// MinIO exports an empty <Filter> beside a rule's own <Prefix>, and applies the prefix.
+void erase_redundant_filter(XmlElement& rule) {
+  if (rule.find("Prefix") == nullptr) return;
+  std::erase_if(rule.children,
+                [](const XmlElement& child) { return child.name == "Filter" && child.children.empty(); });
+}
+
 bool has_size_filter(const object::LifecycleRule& rule) { return rule.larger_than || rule.smaller_than; }
 
 // A rule that goes by age alone removes the oldest versions first, so it does not change which are the newest.
@@ -133,6 +146,8 @@ s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_
   for (XmlElement& rule : root.children) {
     const std::string title = fmt::format("lifecycle rule '{}'", rule.word("ID").value_or(""));
     if (!keep_supported_actions(rule, title, findings)) continue;
+    add_empty_tag_values(rule);
+    erase_redundant_filter(rule);
     if (const auto parsed = s3::parse_lifecycle(document_of(root.name, {rule})); !parsed) {
       findings.omit(fmt::format("{}: {}", title, parsed.error().message()));
       if (rule.word("Status") != "Disabled" && rule.find("NoncurrentVersionExpiration") != nullptr) is_complete = false;

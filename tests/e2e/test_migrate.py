@@ -257,15 +257,30 @@ class Migrate(tenants.TenantTest):
                 named = f"rule '{number}' is disabled" in " ".join(plan[name]["omissions"])
                 self.assertEqual((statuses.get(str(number)), named), (status, status == off), (name, number))
 
+    def test_lifecycle_rules_with_an_empty_filter_or_tag_value(self):
+        rules = "".join(f"<Rule><ID>{number}</ID><Status>Enabled</Status>{where}"
+                        "<Expiration><Days>1</Days></Expiration></Rule>" for number, where in enumerate(
+                            ["<Filter></Filter><Prefix>z</Prefix>", "<Filter><Tag><Key>a</Key></Tag></Filter>"]))
+        self.migrate({"terse/lifecycle.xml": f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>"}, "--yes")
+        self.addCleanup(self.admin.ok, "DELETE", "terse")
+        stored = self.admin.ok("GET", "terse", query=[("lifecycle", "")]).xml
+        self.assertEqual([[rule.findtext(name) for name in ("Status", "Prefix", ".//Key", ".//Value")]
+                          for rule in stored.iter("Rule")], [["Enabled", "z", None, None], ["Enabled", None, "a", ""]])
+
     def test_the_plan_names_statements_that_may_differ(self):
         days = {"NumericLessThan": {"s3:object-lock-remaining-retention-days": 5}}
         items = self.migrate(iam_files({
             "equal": [statement("Allow", "s3:*", ["b", "b/*", "b/*.jpg"],
                                 Condition={"Bool": {"aws:SecureTransport": "true"}})],
             "days": [statement("Allow", "s3:*", "*", Condition=days)],
+            "epoch": [statement("Allow", "s3:*", "*",
+                                Condition={"DateGreaterThan": {"aws:EpochTime": "2020-01-01T00:00:00Z"}})],
+            "folded": [statement("Allow", "s3:ListBucket", "*",
+                                 Condition={"StringEqualsIgnoreCase": {"s3:prefix": "É/"}})],
             "exact": [statement("Deny", "s3:*", "b/dir")], "bytes": [statement("Deny", "s3:*", "b/??")]}), "--dry-run")
         self.assertEqual(items["equal"]["notes"], [])
-        for name, part in (("days", "retention-days"), ("exact", "slash at its end"), ("bytes", "one byte")):
+        for name, part in (("days", "retention-days"), ("exact", "slash at its end"), ("bytes", "one byte"),
+                           ("epoch", "aws:EpochTime' may allow"), ("folded", "s3:prefix' may allow")):
             self.assertIn(part, " ".join(items[name]["notes"]))
 
     def test_an_account_whose_expiry_is_unknown_gets_no_key(self):
