@@ -53,9 +53,11 @@ uint64_t latest_loss(const client::Client& client, LossOf which) {
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (which == LossOf::any_pool || client.map().is_coded(group))
       latest = std::max(latest, client::last_loss(client, group));
-    // A recovered index can refer to fragments that have been deleted since, or that a rollback took.
+    // A recovered index can refer to fragments that have been deleted since, or that a rollback took. A
+    // replicated pool can also hold objects of a coded bucket.
     const control::GroupEntry* entry = client.map().find_group(group);
-    if (has_coded_pool && !pools[entry->pool.value].removed) latest = std::max(latest, entry->recovered);
+    if (has_coded_pool && !pools[entry->pool.value].removed)
+      latest = std::max(latest, client::last_loss(client, group));
   }
   return latest;
 }
@@ -102,6 +104,8 @@ LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_versi
     : base_(base), signs_(std::move(signs)), key_version_(std::move(key_version)) {}
 
 std::optional<Alarm> LossWatch::alarm() const {
+  // A coded bucket keeps small objects and degraded writes as replicas, and a converted one may have them in any pool.
+  const bool has_coded_pool = uses_erasure_code(base_.client);
   if (const LostReport& found = state_.found; found.lost > 0) {
     // The search does not compare ETags, as a download does.
     if (found.has_coded && base_.stripes != nullptr && !base_.stripes->suspects().fragments().empty()) {
@@ -123,10 +127,10 @@ std::optional<Alarm> LossWatch::alarm() const {
         .cure = fmt::format(
             "{}restore (cairn replication pull), replace or delete what this lists: cairn check lost",
             found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
-        .unhealthy = found.has_coded};
+        .unhealthy = found.has_coded || has_coded_pool};
   }
   if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
-  if (!state_.marks && uses_erasure_code(base_.client)) {
+  if (!state_.marks && has_coded_pool) {
     return Alarm{.code = "objects_unchecked",
                  .what = "it has not read the result of the last search for lost objects yet",
                  .danger = "lost objects would not be reported",
@@ -137,11 +141,11 @@ std::optional<Alarm> LossWatch::alarm() const {
       latest_loss(base_.client, LossOf::coded_pools) > client::loss_in_mark(searched) || searched.contains(kFoundCoded);
   if (!is_coded && !searched.contains(kFoundLost)) return std::nullopt;
   return Alarm{.code = "objects_unchecked",
-               .what = is_coded ? "a coded pool may have lost fragments, and the search for their objects has not ended"
+               .what = is_coded ? "a pool may have lost data, and the search for lost objects has not ended"
                                 : "the last search found lost objects, and the next one has not ended",
                .danger = "some objects may be lost",
                .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h",
-               .unhealthy = is_coded};
+               .unhealthy = is_coded || has_coded_pool};
 }
 
 Task<void> LossWatch::refresh() {

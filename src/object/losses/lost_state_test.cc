@@ -77,6 +77,30 @@ TEST_F(LostState, LostObjectsStayInHealthWhileTheLeaderChanges) {
   loop.run(&Scope::close, &background);
 }
 
+// Seed 289 of the operator scenario.
+TEST_F(LostState, LostReplicasAreUnhealthyInAClusterWithACodedPool) {
+  ASSERT_TRUE(put_in("b", "key"));
+  control::ClusterMap map = world.client.map();
+  control::add_pool(map, {.name = "coded"}, std::vector(4, map.groups[0].replicas));
+  map.pools.back().code = {.data = 2, .parity = 2};
+  ++map.epoch;
+  world.client.set_map(std::move(map));
+  LossWatch watch(base, [] { return uint64_t{0}; }, [](engine::GroupId) { return std::optional<uint64_t>(); });
+  const auto failure = [&] {
+    const Alarm alarm = watch.alarm().value_or(Alarm());
+    return alarm.unhealthy ? alarm.code : "only a warning";
+  };
+  background.spawn(&LossWatch::run, &watch);
+  loop.run_for(milliseconds(500));
+  EXPECT_FALSE(watch.alarm());
+  for (const engine::ChunkId& chunk : world.client.chunks())
+    world.client.lose_chunks({world.client.group_of_chunk(chunk)});
+  EXPECT_EQ(failure(), "objects_unchecked");
+  loop.run_for(seconds(5));
+  EXPECT_EQ(failure(), "objects_lost");
+  loop.run(&Scope::close, &background);
+}
+
 TEST_F(LostState, ANewLeaderIsNotHealthyBeforeItHasReadTheLastSearch) {
   add_scratch_pool();
   control::ClusterMap map = world.client.map();
