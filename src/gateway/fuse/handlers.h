@@ -25,6 +25,14 @@
 
 namespace cairn::fuse {
 
+// Set in a handle that PageCache counts. One that bypasses the cache for reads and writes may still be mapped.
+inline constexpr uint64_t kPagedHandle = uint64_t{1} << 62;
+// Set in a handle that bypasses the page cache.
+inline constexpr uint64_t kDirectHandle = uint64_t{1} << 63;
+
+inline pid_t thread_of(fuse_req_t request) { return ::fuse_req_ctx(request)->pid; }
+inline bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
+
 class Handlers {
  public:
   Handlers(mem::Pool& pool, file::FileClient& files, Notifier& notifier, Id128 file_system, bool smb, bool write_back);
@@ -53,14 +61,9 @@ class Handlers {
     bool waits = false;
     bool drops_old = false;  // as flock() does, or two upgrades would wait for each other
   };
-  // Set in a handle that PageCache counts. One that bypasses the cache for reads and writes may still be mapped.
-  static constexpr uint64_t kPagedHandle = uint64_t{1} << 62;
-  // Set in a handle that bypasses the page cache.
-  static constexpr uint64_t kDirectHandle = uint64_t{1} << 63;
 
   // operations.cc
   static Handlers& of(fuse_req_t request) { return *static_cast<Handlers*>(::fuse_req_userdata(request)); }
-  static pid_t thread_of(fuse_req_t request) { return ::fuse_req_ctx(request)->pid; }
   template <typename Method, typename... Arguments>
   static void start(fuse_req_t request, Method method, Arguments... arguments) {
     of(request).requests_.spawn(method, &of(request), request, std::move(arguments)...);
@@ -128,7 +131,6 @@ class Handlers {
                            std::string_view borrowed);
   Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
                                   uint64_t handle, client::CallContext call);
-  static bool appends(const fuse_file_info& info) { return (info.flags & O_APPEND) != 0 && info.writepage == 0; }
   Task<void> sync(fuse_req_t request, fuse_ino_t id, uint64_t handle);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
   Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
