@@ -9,6 +9,7 @@
 #include "client/srpc_client_call.h"
 #include "engine/geometry.h"
 #include "file/leader/service.h"
+#include "file/request_status.h"
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
 #include "mem/spill_guard.h"
@@ -69,7 +70,8 @@ Task<void> FileClient::ask(const Request& request, Reply& reply, CallContext con
     done = co_await context_.own->execute(group, request, reply, deadline.token());
   }
   // Every request may be repeated.
-  for (Backoff backoff(context_.loop, context); !done && status_of(done.error()) == Status::unavailable;) {
+  for (Backoff backoff(context_.loop, context);
+       !done && request_status(request.claim, done.error()) == Status::unavailable;) {
     if (!co_await backoff.wait()) break;
     done = co_await (request.claim.holder.is_zero() ? ask_by_message<FileCall>(group, request, reply, context)
                                                     : ask_by_message<LeasedFileCall>(group, request, reply, context));
@@ -78,7 +80,7 @@ Task<void> FileClient::ask(const Request& request, Reply& reply, CallContext con
   if (done && reply.status == Status::io_error && !request.claim.flushes) context_.client.note_lost_data();
   if (done) co_return;
   LOG(debug, "file system {}: {}", request.file_system.to_string(), done.error().to_string());
-  reply = {.status = status_of(done.error())};
+  reply = {.status = request_status(request.claim, done.error())};
 }
 
 Task<Result<LeaseRecalls>> FileClient::renew_leases(LeaseRenewal renewal, CallContext context) {

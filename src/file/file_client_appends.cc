@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "engine/geometry.h"
 #include "file/file_client.h"
+#include "file/request_status.h"
 
 namespace cairn::file {
 
@@ -74,7 +75,7 @@ Task<void> FileClient::append_across_chunks(Request& request, const std::vector<
         op::EndAppend{{pieces[0].piece.write, pieces[0].plan.id}, {pieces[1].piece.write, pieces[1].plan.id}};
     co_await ask(request, reply, {.deadline = context_.loop.now() + kChunkWriteTime, .cancel = context.cancel});
   } else {
-    reply.status = status_of(written.error());
+    reply.status = request_status(request.claim, written.error());
   }
   // That freezes both chunks, so that bytes which have landed never become part of the file.
   if (!reply.ok()) co_await abandon(request, pieces, op::EndWrite::Outcome::unknown, context.cancel);

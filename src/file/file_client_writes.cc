@@ -9,6 +9,7 @@
 #include "file/chunk_edits.h"
 #include "file/codec.h"
 #include "file/file_client.h"
+#include "file/request_status.h"
 #include "mem/copy.h"
 
 namespace cairn::file {
@@ -21,6 +22,9 @@ static_assert(engine::kOverloadedWriteWait * 2 < kChunkWriteTime);
 
 // A write that outgrows the inline data and ends within this offset is merged with it, at the cost of copying it.
 constexpr uint64_t kMergedWriteBytes = engine::kUnitBytes;
+
+// Each attempt at a copy leaves a record, which stays until the device is back.
+constexpr Duration kFencedCopyPause = seconds(2);
 
 // Each piece of a request has an id of its own.
 Id128 id_of_piece(Id128 request, uint64_t offset) {
@@ -147,7 +151,7 @@ Task<void> FileClient::replace_chunk(Request& request, const Piece& piece, Reply
   // The source has been replaced and deleted since, unless the leader names it again.
   const bool replaced =
       made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
-  reply.status = made || replaced ? Status::try_again : status_of(made.error());
+  reply.status = made || replaced ? Status::try_again : request_status(request.claim, made.error());
   if (!is_first) co_return;
   if (made && merges) {
     request.id = piece.id;
@@ -158,6 +162,8 @@ Task<void> FileClient::replace_chunk(Request& request, const Piece& piece, Reply
     request.operation = op::InstallChunk{offset, reply.chunk};
     Reply ignored;  // The next BeginWrite tells.
     co_await ask(request, ignored, context);
+  } else if (request.claim.flushes && made.code() == Errc::device_fenced) {
+    (void)co_await context_.loop.sleep(kFencedCopyPause, context.cancel);
   }
   copies_.erase(name);
   copied->set();
@@ -177,7 +183,7 @@ Task<bool> FileClient::write_chunk(Request& request, const Piece& piece, Reply& 
   const uint64_t revision = std::exchange(request.exports_revision, 0);
   co_await ask(request, reply, {.deadline = context_.loop.now() + kChunkWriteTime, .cancel = context.cancel});
   request.exports_revision = revision;
-  if (!written) reply.status = status_of(written.error());
+  if (!written) reply.status = request_status(request.claim, written.error());
   co_return !written && engine::is_overload(written.error());
 }
 

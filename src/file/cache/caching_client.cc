@@ -12,10 +12,26 @@ namespace {
 
 constexpr uint32_t kEntriesReadAhead = 512;
 constexpr Duration kFlushRetryPause = milliseconds(100);
+constexpr Duration kBufferReportTime = seconds(2);
 constexpr Duration kClosingStallTime = seconds(10);
 
 bool may_remove_file(const Operation& operation) {
   return std::holds_alternative<op::Remove>(operation) || std::holds_alternative<op::Rename>(operation);
+}
+
+// Runs between two epochs, when the buffer can only shrink. LeaseTable::renew() describes the report.
+Task<void> report_buffered_files(FileClient* files, const WriteBuffer* buffer, Id128 file_system, LeaseClaim claim,
+                                 CancelToken cancel) {
+  Loop& loop = files->loop();
+  for (uint64_t leader = 0; co_await loop.sleep(kRenewalWait, cancel);) {
+    LeaseRenewal report{.file_system = file_system, .holder = claim.holder, .leader = leader};
+    for (const uint64_t inode : buffer->dirty_inodes()) report.returned.push_back({inode, kWriteLease, claim.epoch});
+    if (report.returned.empty()) break;
+    if (!files->has_scale_format() || report.returned.size() > kMaxLeasesOfMessage) continue;
+    const Result<LeaseRecalls> reply =
+        co_await files->renew_leases(std::move(report), {.deadline = loop.now() + kBufferReportTime, .cancel = cancel});
+    if (reply) leader = reply->leader;
+  }
 }
 
 }  // namespace
@@ -70,8 +86,13 @@ Task<void> CachingClient::release(Lease lease, bool is_recall, CancelToken cance
 Task<void> CachingClient::release_all(CancelToken cancel) {
   cache_.clear();
   buffer_.start_flushing_all();
+  Scope reports(context_.files.loop());
+  if (!buffer_.is_empty())
+    reports.spawn(&report_buffered_files, &context_.files, &buffer_, context_.file_system, leases_.claim(),
+                  reports.token());
   co_await context_.upper_cache.release_all(cancel);
   co_await buffer_.flush_all(cancel);
+  co_await reports.close();
   while (!cancel.cancelled()) {
     if (co_await context_.session.report_opens(leases_.claim(), {.cancel = cancel}) == Status::ok) break;
   }
@@ -277,7 +298,9 @@ Task<Reply> CachingClient::send_buffered(Request request, const WriteBuffer::Ext
   request.id = context_.files.new_id();  // An attempt that has timed out may have taken effect.
   for (;;) {
     Reply reply = co_await try_buffered(request, extent, cancel);
-    if (reply.status != Status::unavailable) co_return reply;
+    const bool may_pass = reply.status == Status::unavailable || reply.status == Status::in_grace ||
+                          (reply.status == Status::share_denied && extent != nullptr);
+    if (!may_pass) co_return reply;
     if (!co_await context_.files.loop().sleep(kFlushRetryPause, cancel)) co_return reply;
   }
 }
@@ -288,7 +311,7 @@ Task<Reply> CachingClient::try_buffered(Request request, const WriteBuffer::Exte
   request.claim.flushes = true;
   if (extent == nullptr) co_return co_await send(std::move(request), context);
   Result<mem::BufChain> data = co_await context_.pool.alloc_chain(extent->data.size(), mem::Purpose::client, cancel);
-  if (!data) co_return Reply{.status = Status::io_error};
+  if (!data) co_return Reply{.status = status_of(data.error())};
   mem::copy_payload(context_.pool.copied(), *data, std::as_bytes(std::span(extent->data)));
   const std::optional<uint64_t> offset = extent->appends ? std::nullopt : std::optional(extent->offset);
   co_return co_await send_write(std::move(request), offset, *std::move(data), context);

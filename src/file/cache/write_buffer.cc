@@ -114,6 +114,13 @@ Task<void> WriteBuffer::await_room(uint64_t inode, CancelToken cancel) {
   }
 }
 
+std::vector<uint64_t> WriteBuffer::dirty_inodes() const {
+  std::vector<uint64_t> inodes;
+  inodes.reserve(dirty_.size());
+  for (const auto& [inode, file] : dirty_) inodes.push_back(inode);
+  return inodes;
+}
+
 void WriteBuffer::start_sending(const std::shared_ptr<File>& file) {
   if (!std::exchange(file->is_sending, true)) senders_.spawn(&WriteBuffer::send_file, this, file);
 }

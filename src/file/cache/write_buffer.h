@@ -58,6 +58,7 @@ class WriteBuffer {
   Task<void> await_room(uint64_t inode, CancelToken cancel);
   // Adds what the leader didn't have when it gave these attributes.
   void apply_to(uint64_t inode, Attributes& attributes) const;
+  std::vector<uint64_t> dirty_inodes() const;
   bool is_dirty(uint64_t inode) const { return dirty_.contains(inode); }
   bool is_empty() const { return dirty_.empty(); }
   size_t bytes() const { return bytes_; }

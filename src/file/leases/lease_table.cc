@@ -52,7 +52,9 @@ std::optional<LeaseHolders> LeaseTable::take_changed_holders() {
   if (!std::exchange(holders_changed_, false)) return std::nullopt;
   LeaseHolders record;
   for (const auto& [id, holder] : holders_) {
-    const LeaseKinds lost = holder.overwritten.empty() ? 0 : kWriteLease;
+    const auto& buffered = holder.write_leased;
+    const auto may_be_buffered = [&buffered](uint64_t inode) { return !buffered || buffered->contains(inode); };
+    const LeaseKinds lost = std::ranges::any_of(holder.overwritten, may_be_buffered) ? kWriteLease : 0;
     record.list.push_back({id, static_cast<LeaseKinds>(holder.wanted & ~lost)});
   }
   return record;
@@ -80,7 +82,7 @@ void LeaseTable::revoke(Id128 id, Holder& holder) {
   if ((holder.wanted & kWriteLease) != 0) {
     holder.wanted &= static_cast<LeaseKinds>(~kReadLease);
     holders_changed_ = true;
-    if (holder.state == State::active) {
+    if (holder.state == State::active && !holder.write_leased) {
       std::set<uint64_t>& inodes = holder.write_leased.emplace();
       for (const auto& [key, held] : grants_) {
         if (key.second == id && (held.kinds & kWriteLease) != 0) inodes.insert(key.first);
@@ -145,7 +147,20 @@ bool LeaseTable::renew(const LeaseRenewal& renewal) {
     if (is_known) remove_holder(id);
     return false;
   }
-  if (renewal.leader != id_ || renewal.epoch == 0 || id.is_zero()) return false;
+  if (renewal.leader != id_ || id.is_zero()) return false;
+  // A report from a holder that has dropped its leases and is still flushing. `returned` lists all files in its buffer,
+  // with the epoch that has ended as their sequence.
+  if (renewal.epoch == 0) {
+    if (!is_known || renewal.returned.empty()) return false;
+    Holder& flushing = holders_.at(id);
+    if (renewal.returned.front().sequence < flushing.epoch) return false;
+    std::set<uint64_t> buffered;
+    for (const Lease& lease : renewal.returned) buffered.insert(lease.inode);
+    holders_changed_ |= !flushing.overwritten.empty() && flushing.write_leased != buffered;
+    flushing.write_leased = std::move(buffered);
+    note_flush({id});
+    return false;
+  }
   // A holder whose clock has stood still doesn't know that it has been forgotten.
   const bool begins_epoch = renewal.mode == LeaseRenewal::Mode::reply_now && renewal.returned.empty();
   if (!is_known && (!begins_epoch || holders_.size() >= kMaxHolders)) return false;
@@ -282,8 +297,8 @@ void LeaseTable::note_write(uint64_t inode, const LeaseClaim& claim) {
     Holder& holder = holders_.at(id);
     if (id == claim.holder || holder.state != State::expired || (holder.wanted & kWriteLease) == 0) continue;
     if (holder.write_leased && !holder.write_leased->contains(inode)) continue;
-    holders_changed_ |= holder.overwritten.empty();
-    holder.overwritten.insert(inode);
+    const bool is_new = holder.overwritten.insert(inode).second;
+    holders_changed_ |= is_new && (holder.write_leased || holder.overwritten.size() == 1);
   }
 }
 

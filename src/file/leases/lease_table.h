@@ -106,7 +106,7 @@ class LeaseTable {
     size_t leases = 0;
     std::map<uint64_t, Recall> recalls{};              // by sequence
     uint32_t stalls = 0;                               // of the leader, since the last renewal
-    std::optional<std::set<uint64_t>> write_leased{};  // when it expired; unknown for an inherited holder
+    std::optional<std::set<uint64_t>> write_leased{};  // as reported, or else when it expired while active
     std::set<uint64_t> overwritten{};
     std::shared_ptr<Event> recalled{};
   };

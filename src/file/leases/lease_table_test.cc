@@ -4,6 +4,7 @@
 
 #include "file/leader/activity.h"
 #include "file/leader/transaction.h"
+#include "file/request_status.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::file {
@@ -30,6 +31,16 @@ class LeaseTableTest : public testing::Test {
   Duration stall(Duration time) {
     loop_.advance(time);
     return table_.expire();
+  }
+  void report_buffered(uint64_t inode, uint64_t epoch = 1) {
+    LeaseRenewal report = renewal(Mode::reply_now, {{inode, kWriteLease, epoch}});
+    report.epoch = 0;
+    EXPECT_FALSE(table_.renew(report));
+  }
+  bool next_leader_refuses() {
+    LeaseTable next(loop_, leases_);
+    next.inherit(table_.take_changed_holders().value(), {});
+    return next.is_overwritten(kFile, kHolder);
   }
   bool others_may_change() { return table_.recall(kFile, kContentLeases, {}); }
 
@@ -112,6 +123,47 @@ TEST_F(LeaseTableTest, TheNextLeaderTakesAnExpiredBufferWithoutConflictAfterOthe
   next.inherit(stored, {});
   EXPECT_FALSE(next.is_overwritten(kFile, kHolder));
   EXPECT_FALSE(next.recall(kFile, kContentLeases, {kHolder.holder, 1, true}));
+}
+
+TEST_F(LeaseTableTest, OnlyChangesOfReportedFilesOutdateAnInheritedBuffer) {
+  table_.inherit({{{kHolder.holder, kAllLeases}}}, {});
+  wait(kLeaseTerm * 2);
+  table_.note_write(kFile + 1, {});
+  EXPECT_TRUE(next_leader_refuses());
+  for (int round = 0; round < 6; ++round) {
+    report_buffered(kFile);
+    wait(seconds(10));
+  }
+  table_.note_write(kFile + 2, {});
+  EXPECT_FALSE(next_leader_refuses());
+  table_.note_write(kFile, {});
+  EXPECT_TRUE(next_leader_refuses());
+}
+
+TEST_F(LeaseTableTest, ALeasedFileThatIsNotBufferedOutdatesNothing) {
+  grant(kWriteLease);
+  EXPECT_EQ(table_.grant(kFile + 1, kWriteLease, kHolder), kWriteLease);
+  report_buffered(kFile);
+  wait(kLeaseTerm * 2);
+  table_.note_write(kFile + 1, {});
+  EXPECT_FALSE(next_leader_refuses());
+}
+
+TEST_F(LeaseTableTest, AReportOfAnEarlierEpochIsIgnored) {
+  grant(kWriteLease);
+  report_buffered(kFile + 1, 0);
+  wait(kLeaseTerm * 2);
+  table_.note_write(kFile, {});
+  EXPECT_TRUE(next_leader_refuses());
+}
+
+TEST(RequestStatus, OnlyAFlushWaitsForADevice) {
+  for (const Errc code : {Errc::device_fenced, Errc::io_error}) {
+    EXPECT_EQ(request_status({.flushes = true}, Error(code)), Status::unavailable);
+    EXPECT_EQ(request_status({}, Error(code)), Status::io_error);
+  }
+  EXPECT_EQ(request_status({.flushes = true}, Error(Errc::not_found)), Status::io_error);
+  EXPECT_EQ(request_status({.flushes = true}, Error(Errc::no_space)), Status::no_space);
 }
 
 TEST_F(LeaseTableTest, AHolderIsKeptWhileItFlushesAndRefusedOnceForgotten) {

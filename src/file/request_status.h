@@ -1,0 +1,25 @@
+// Which errors end a request, and which make it wait.
+#pragma once
+
+#include "file/leases/messages.h"
+#include "file/status.h"
+
+namespace cairn::file {
+
+// A flush has the only copy of writes that have succeeded, so it also waits for what an operator has to repair.
+inline Status request_status(const LeaseClaim& claim, const Error& error) {
+  switch (error.code()) {
+    case Errc::device_fenced:
+    case Errc::io_error:
+    case Errc::condition_failed:
+    case Errc::permission_denied:
+    case Errc::unauthenticated:
+    case Errc::protocol_error:
+    case Errc::unknown:
+      return claim.flushes ? Status::unavailable : status_of(error);
+    default:
+      return status_of(error);
+  }
+}
+
+}  // namespace cairn::file
