@@ -105,8 +105,10 @@ class PullStep {
     if (!compared_all) note_ambiguity(key->key);
     if (const int64_t limit = job_.progress.limits.before_unix_ns; limit != 0)
       drop_versions_after(limit, key->versions);
+    std::vector<PlannedImport> plan = plan_imports(key->versions);
+    CO_TRY(co_await match_own_markers(key->key, &plan));
     // The newest first, so that clients never see an older one as current.
-    for (PlannedImport& planned : plan_imports(key->versions)) {
+    for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
       const Result<void> pulled = co_await pull_version(key->key, &planned);
@@ -121,6 +123,39 @@ class PullStep {
       }
     }
     co_return Result<void>();
+  }
+
+  // Other servers' markers have no origin. Each takes the sequence of a marker that the bucket has sent between the
+  // same two versions, so that it is not imported again. That one ranks higher, so the current version is the same.
+  Task<Result<void>> match_own_markers(std::string key, std::vector<PlannedImport>* plan) {
+    const auto is_anonymous = [](const PlannedImport& planned) {
+      return planned.entry->is_delete_marker && planned.entry->version_id != format_version(planned.version.sequence);
+    };
+    if (link_.remote != link_.bucket->config.replication.remote || key.size() > keys::kMaxObjectKey ||
+        std::ranges::none_of(*plan, is_anonymous))
+      co_return Result<void>();
+    CO_TRY(std::set<uint64_t> sent, co_await list_sent_markers(std::move(key)));
+    for (const PlannedImport& planned : *plan) sent.erase(planned.version.sequence);
+    for (PlannedImport& planned : *plan) {
+      uint64_t& sequence = planned.version.sequence;
+      if (is_anonymous(planned) && !sent.empty()) sequence = std::max(sequence, *sent.rbegin());
+      sent.erase(sent.lower_bound(sequence), sent.end());
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<std::set<uint64_t>>> list_sent_markers(std::string key) {
+    std::set<uint64_t> sequences;
+    for (ListQuery query{.prefix = key, .end_before = key + '\0'};;) {
+      CO_TRY(const ListResult page, co_await context_.store.list_versions(link_.name(), query, link_.call));
+      for (const ObjectInfo& version : page.objects) {
+        if (version.delete_marker && version.replication.state == ReplicationState::completed)
+          sequences.insert(version.sequence);
+      }
+      if (!page.truncated || sequences.size() >= kMaxRemoteVersions) co_return sequences;
+      query.start_after = page.next;
+      query.after_version = page.next_version;
+    }
   }
 
   // Once a version's first copy has expired, only the bucket's own data shows that a client has edited the next.

@@ -17,6 +17,25 @@ TEST_F(ReplicationTest, APullDropsNoLegalHold) {
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(ReplicationTest, APullDuplicatesNoDeleteMarker) {
+  replicate();
+  for (const char* body : {"one", "two"}) {
+    write("k", body);
+    drain();
+    ASSERT_TRUE(erase("k"));
+    drain();
+  }
+  write("k", "three");
+  drain();
+  const Lines before = contents("b");
+  EXPECT_EQ(pull("b").versions, 5U);
+  EXPECT_EQ(contents("b"), before);
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  for (int i = 0; i < 2; ++i) pull("b");
+  EXPECT_EQ(contents("b").size(), before.size() + 1);
+  EXPECT_FALSE(read("k"));
+}
+
 TEST_F(ReplicationTest, APullHidesNoNewerObjectFromBeforeVersioning) {
   const auto put_there = [&](const char* key) {
     ASSERT_TRUE(far.put(key, "there", {}, server.now_unix_s()));
