@@ -312,6 +312,10 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
       complete = co_await is_move_complete(services, name, bucket, replica);
       co_await read_replica_state(services, name, bucket, replica);
     }
+    // So does new damage, or a restore would not report it.
+    bool damaged = !replica.failed_key.empty();
+    if (saved == nullptr && !moving.contains(bucket.id)) damaged = co_await is_replica_damaged(services, name, bucket);
+    if (damaged) all.insert("damaged " + place);
     if (!replica.scanning) all.insert("scanned " + place);
     if (!replica.scanning && replica.failed_key.empty()) all.insert("sent " + place);
     if (complete) all.insert("complete " + place);

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -93,12 +94,14 @@ struct SavedBucket {
 
 // Where a bucket's replicas are.
 struct SavedReplica {
+  static constexpr std::string_view kLostAtRemote = "\xff";  // not UTF-8, and so not a key
+
   std::string url{};
   std::vector<std::string> earlier_urls{};  // that may have versions which `url` still lacks
   int64_t scanned_unix_ns = 0;              // by then, all of those were marked as pending; 0: not yet
   bool scanning = false;                    // existing versions were still being sent
   bool has_versions = false;                // that the rules cover; false if that is unknown
-  std::string failed_key{};                 // of a version that could not be sent
+  std::string failed_key{};                 // of a version that could not be sent, or kLostAtRemote
 
   auto fields(this auto& self) {
     return std::tie(self.url, self.earlier_urls, self.scanned_unix_ns, self.scanning, self.has_versions,

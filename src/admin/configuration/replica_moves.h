@@ -18,4 +18,7 @@ Task<void> read_replica_state(const Services& services, std::string name, SavedB
 // SavedReplica::scanned_unix_ns.
 Task<bool> is_move_complete(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica);
 
+// Whether a version has failed, or the audit has found a loss. False if that is unknown.
+Task<bool> is_replica_damaged(const Services& services, std::string name, SavedBucket bucket);
+
 }  // namespace cairn::admin::configuration

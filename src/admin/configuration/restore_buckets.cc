@@ -52,6 +52,13 @@ std::string bucket_warnings(const RestoreRun& run, const SavedBucket& saved, con
   return text;
 }
 
+bool has_date_limit(const RestoreRun& run) { return run.job.request.before_unix_ns != 0 || run.job.as_of_unix_ns != 0; }
+
+// Follows any advice to pull by hand.
+std::string pull_date_warning(const RestoreRun& run) {
+  return has_date_limit(run) ? "; that pull also fetches the versions and deletions after the restore's date" : "";
+}
+
 Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bool replicated) {
   const std::string& name = pull.bucket;
   const std::string& record = run.archive[Section::replica][id.to_string()];
@@ -68,6 +75,8 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
         "some versions had failed to replicate at the time of the backup, such as one of '{}'; check the bucket, then "
         "cancel the job",
         replica.failed_key);
+    if (replica.failed_key == SavedReplica::kLostAtRemote)
+      message = "its remote had lost objects at the time of the backup; check the bucket, then cancel the job";
     if (!replica.earlier_urls.empty())
       message += fmt::format("; what was replicated before its move can be pulled from {}",
                              fmt::join(replica.earlier_urls, " and "));
@@ -77,6 +86,7 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
         replicated ? "its move to " + replica.url + " was unfinished" : "replication had been disabled",
         fmt::join(replica.earlier_urls, " and "), name);
   }
+  if (!replica.earlier_urls.empty()) message += pull_date_warning(run);
   const bool fails = replicated && !run.job.request.configuration_only;
   run.report.add({"replica", name}, fails ? Result<Outcome>(Error(Errc::condition_failed, message))
                                           : Result<Outcome>(Outcome::skip(message)));
@@ -112,7 +122,8 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
     if (!replicated || found.id == saved.id || found.info.user != saved.user ||
         found.config.replication.remote != pull.remote || found.config.replication.rules != replication.rules)
       co_return replicated
-          ? Outcome::skip("it already exists, and is left as it is; 'cairn replication pull' adds missing objects")
+          ? Outcome::skip("it already exists, and is left as it is; 'cairn replication pull' adds missing objects" +
+                          pull_date_warning(run))
           : Outcome::exists();
     if (!found.config.lifecycle.empty()) pull.lifecycle.clear();
   } else if (!run.is_dry()) {
@@ -168,10 +179,7 @@ class PullWatch {
     if (wanted && progress->failed > 0)
       co_return Error(Errc::io_error, fmt::format("{} versions can't be pulled, such as {}", progress->failed,
                                                   progress->first_failure));
-    if (wanted && progress->versions == 0 && pull_.expects_versions)
-      co_return Error(Errc::not_found, fmt::format("the bucket had objects, but remote {0} has none for that date; if "
-                                                   "they have moved, run 'cairn replication pull {1} --remote NAME'",
-                                                   pull_.remote, pull_.bucket));
+    if (wanted && progress->versions == 0 && pull_.expects_versions) co_return empty_remote_error();
     CO_TRY(co_await restore_deferred_settings());
     if (!wanted) co_return unwanted;
     std::string message = fmt::format("{} versions from remote {}", progress->versions, pull_.remote);
@@ -191,6 +199,17 @@ class PullWatch {
 
  private:
   object::CallContext call() const { return run_.services.object_call(pull_.id); }
+
+  Error empty_remote_error() const {
+    const std::string cure =
+        has_date_limit(run_)
+            ? fmt::format("remove the empty bucket, run 'cairn remote set {} --url URL', and restore again",
+                          pull_.remote)
+            : fmt::format("run 'cairn replication pull {} --remote NAME'", pull_.bucket);
+    return {Errc::not_found,
+            fmt::format("the bucket had objects, but remote {} has none for that date; if they have moved, {}",
+                        pull_.remote, cure)};
+  }
 
   Result<void> follow(const object::PullProgress& progress, Duration timeout) {
     const Time now = run_.services.clock.now();
@@ -229,7 +248,8 @@ Result<Outcome> choose_among_namesakes(RestoreRun& run, const std::string& name,
     return Error(Errc::condition_failed,
                  fmt::format("a later bucket has its name; pull its objects into a new one with 'cairn replication "
                              "pull BUCKET --remote {}'",
-                             remote));
+                             remote) +
+                     pull_date_warning(run));
   }
   record = lost_record;
   return Outcome{"it is chosen in place of a later bucket with its name, which was not replicated"};

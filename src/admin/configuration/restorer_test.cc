@@ -418,6 +418,9 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
     const auto has = loop.run([&] { return old_.settings->pull_prerequisites(saved->tree.get(), {}); }).value();
     return std::ranges::includes(has, loop.run([&] { return old_.settings->pull_prerequisites(nullptr, {}); }).value());
   };
+  const auto reports = [&](std::string_view text) {
+    return std::ranges::any_of(new_.items, [&](const auto& item) { return item.message.contains(text); });
+  };
   remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite")};
   remote::Registry remotes(old_.world.client);
   ASSERT_TRUE(loop.run([&] { return remotes.create(far, {}); }));
@@ -436,6 +439,9 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
   EXPECT_TRUE(is_saved());
   EXPECT_EQ(new_.restore({.dry_run = true}).code(), Errc::condition_failed);
   EXPECT_EQ(new_.state("replica", "docs"), "failed");
+  EXPECT_FALSE(reports("after the restore's date"));
+  EXPECT_FALSE(new_.restore({.before_unix_ns = old_.world.wall.unix_ns() + seconds(5).ns, .dry_run = true}));
+  EXPECT_TRUE(reports("after the restore's date"));
   const auto cover = [](object::BucketInfo& /*info*/, object::BucketConfig& config) {
     config.replication.rules.at(0).enabled = config.replication.scans_all = true;
     return Result<void>();
@@ -448,20 +454,25 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
 
   // A failed mark counts only with the configuration's revision, so there is one for each.
   const Id128 id = loop.run([&] { return old_.store.find_bucket("docs", {}); }).value()->id;
-  for (const bool failed : {true, false}) {
+  for (const std::string_view damage : {"a//b", "", "had lost objects", ""}) {
+    const bool failed = !damage.empty();
+    if (damage == "a//b")
+      old_.settings = make_configuration_driver(old_.environment, old_.context);  // no move is known
     object::Commit commit;
+    const std::string audit = object::keys::space_prefix(object::keys::kHasReplicas, id);
+    damage == "had lost objects" ? commit.put(audit, "lost") : commit.erase(audit);
     for (uint64_t revision = 0; revision < 8; ++revision) {
       const std::string key = object::keys::replication_mark(object::keys::kFailedMarks, id, "a//b", revision + 1);
-      failed ? commit.put(key, object::ReplicationMark{.revision = revision}.encode()) : commit.erase(key);
+      damage == "a//b" ? commit.put(key, object::ReplicationMark{.revision = revision}.encode()) : commit.erase(key);
     }
     auto& client = old_.world.client;
     ASSERT_TRUE(loop.run(
         [&] { return commit.run(client, client.group_of_key(id), mem::Purpose::internal, loop.now() + seconds(5)); }));
-    EXPECT_EQ(is_saved(), failed);
+    EXPECT_FALSE(is_saved());
     old_.back_up(*old_.settings);
     EXPECT_TRUE(is_saved());
     EXPECT_EQ(new_.restore({.dry_run = true}).has_value(), !failed);
-    EXPECT_EQ(std::ranges::any_of(new_.items, [](const auto& item) { return item.message.contains("a//b"); }), failed);
+    EXPECT_EQ(reports(failed ? damage : "a//b"), failed);
   }
 
   // No worker runs, so the scan does not end.

@@ -9,10 +9,9 @@
 
 #include "object/placement/groups.h"
 #include "object/replication/mark_queue.h"
+#include "object/replication_errors.h"
 
 namespace cairn::object {
-
-inline constexpr std::string_view kRemoteLossError = "the remote has lost objects; run cairn replication resync";
 
 class ReplicationWorker {
  public:
