@@ -172,6 +172,30 @@ class TwoMounts(files.FileTest):
         os.ftruncate(fd, 1)
         self.assertEqual(self.there.read_bytes(), b"k")
 
+    def fail_after_a_part(self, fd):
+        """The quota admits the part before 4 MiB, and refuses the rest."""
+        self.fs("quota", self.name, "--size", "256KiB")
+        with mmap.mmap(-1, MIB) as data:
+            self.assertRaisesRegex(OSError, "quota", os.pwrite, fd, data, 4 * MIB - PAGE)
+
+    def test_a_failed_direct_write_is_rolled_back(self):
+        fd = self.open(self.here, os.O_WRONLY | os.O_DIRECT)
+        os.write(fd, b"kept")
+        self.fail_after_a_part(fd)
+        self.assertEqual(self.there.read_bytes(), b"kept")
+
+    def test_a_partly_stored_direct_write_keeps_what_another_mount_has_appended(self):
+        fd = self.open(self.here, os.O_WRONLY | os.O_DIRECT)
+        os.write(fd, b"ke")
+        os.pwrite(self.open(self.there), b"pt", 2)
+        self.fail_after_a_part(fd)
+        self.assertEqual(self.there.read_bytes()[:4], b"kept")
+
+    def test_an_unaligned_direct_write_crosses_chunks(self):
+        data, offset = os.urandom(PAGE + 100), 4 * MIB - 100
+        os.pwrite(self.open(self.here, os.O_WRONLY | os.O_DIRECT), data, offset)
+        self.assertEqual(os.pread(self.open(self.there), MIB, offset), data)
+
     def test_a_failed_copy_keeps_what_another_mount_has_appended(self):
         source = self.there.with_name("source")
         source.write_bytes(b"s" * 32 * PAGE)

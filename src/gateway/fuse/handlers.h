@@ -21,6 +21,7 @@
 #include "gateway/fuse/page_cache.h"
 #include "gateway/fuse/request_wait.h"
 #include "gateway/fuse/retrying_threads.h"
+#include "gateway/fuse/unbuffered_writes.h"
 #include "reactor/scope.h"
 
 namespace cairn::fuse {
@@ -129,8 +130,6 @@ class Handlers {
   Task<void> write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset, std::string_view borrowed);
   Task<file::Status> store(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
                            std::string_view borrowed);
-  Task<file::Reply> write_through(file::Request wanted, std::optional<uint64_t> offset, std::string_view borrowed,
-                                  uint64_t handle, client::CallContext call);
   Task<void> sync(fuse_req_t request, fuse_ino_t id, uint64_t handle);
   Task<void> test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock);
   Task<void> set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::Lock lock, LockMode mode);
@@ -159,6 +158,7 @@ class Handlers {
   Appends appends_;
   LockOrder lock_order_{files_.loop()};
   Scope requests_;
+  UnbufferedWrites unbuffered_{files_.loop(), pool_, client_, requests_};
   RetryingThreads retrying_{files_.loop()};
   uint64_t last_handle_ = 0;
   LockOwners lock_owners_;

@@ -1,18 +1,13 @@
 // The part of Handlers for open files: their data and their locks.
 #include <fcntl.h>
-#include <sys/syscall.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <climits>
-#include <fstream>
 #include <string>
 #include <vector>
 
-#include "gateway/fuse/calling_threads.h"
 #include "gateway/fuse/handlers.h"
-#include "mem/copy.h"
 
 namespace cairn::fuse {
 
@@ -20,50 +15,11 @@ using file::Status;
 
 namespace {
 
-// The kernel does this only before a write that goes through its cache.
-Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, client::CallContext call) {
-  constexpr const char* kCapabilities = "security.capability";
-  wanted.operation = file::op::GetAttributes();
-  file::Reply reply = co_await files.call(wanted, call);
-  if (!reply.ok()) co_return reply.status;
-  const uint32_t mode = reply.file.after->mode;
-  // They mean nothing on other files, which are worth no request.
-  if ((mode & 0111) != 0 || files.is_leased(reply.node, *reply.file.after, {})) {
-    wanted.operation = file::op::GetXattr{kCapabilities};
-    reply = co_await files.call(wanted, call);
-    wanted.operation = file::op::SetXattr{kCapabilities};
-    if (reply.ok()) reply = co_await files.call(wanted, call);
-    if (!reply.ok() && reply.status != Status::no_xattr) co_return reply.status;
-  }
-  const uint32_t kept = mode & ~(file::kSetUid | ((mode & S_IXGRP) != 0 ? file::kSetGid : 0));
-  if (kept == mode || wanted.caller.uid == 0) co_return Status::ok;
-  wanted.operation = file::op::SetAttributes{{.mode = kept}};
-  co_return (co_await files.call(std::move(wanted), call)).status;
-}
-
 Task<void> refresh_for_lock(PageCache& cache, const file::Reply& reply, PageCache::Tick asked, bool only_appends) {
   if (!reply.ok() || !reply.file.after) co_return;
   const PageCache::Observation seen{*reply.file.after, asked};
   if (only_appends) co_return co_await cache.refresh_for_appender(reply.node, seen);
   (void)co_await cache.refresh(reply.node.file_id(), seen, PageCache::Use::pages);
-}
-
-// After a failed direct write, fuse_direct_IO() truncates the file to the size that the kernel last saw, which would
-// delete what other clients have appended. The request looks like ftruncate()'s, and the kernel ignores its result.
-// A failed WRITE is no evidence: EFAULT rolls back without one, and a failed overwrite has no rollback.
-Task<bool> is_write_rollback(Loop& loop, pid_t thread, uint64_t handle, file::AttributeChanges changes) {
-  if (!changes.size || handle == 0) co_return false;
-  // No other call truncates through a handle: the kernel sends none for O_TRUNC.
-  constexpr int64_t kCompatFtruncate = 93;  // in 32-bit programs on x86 and Arm
-  constexpr int64_t kCompatFtruncate64 = 194;
-  constexpr int64_t kX32Bit = 0x40000000;
-  static constexpr std::array<int64_t, 3> kTruncations{SYS_ftruncate, kCompatFtruncate, kCompatFtruncate64};
-  const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
-  if (!call || std::ranges::count(kTruncations, call->number & ~kX32Bit) != 0) co_return false;
-  // A core dump truncates its file, while the thread still shows the call that the signal interrupted.
-  std::string status;
-  std::getline(std::ifstream("/proc/" + std::to_string(thread) + "/status"), status, '\0');
-  co_return !status.contains("\nCoreDumping:\t1");
 }
 
 struct flock conflict_of(const file::Reply& reply) {
@@ -141,9 +97,9 @@ bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
 }
 
 Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
-  if (co_await is_write_rollback(files_.loop(), thread_of(request), handle, changes))
-    co_return fail(request, Status::io_error);
-  file::Request wanted = request_for(request, id, file::op::SetAttributes{changes});
+  const auto operation = co_await unbuffered_.guard_rollback(thread_of(request), handle, changes);
+  if (!operation) co_return fail(request, Status::io_error);
+  file::Request wanted = request_for(request, id, *operation);
   if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
@@ -151,7 +107,7 @@ Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle
   const file::Reply reply = co_await client_.call(std::move(wanted), wait.context());
   cache_.end_change(id);
   if (reply.file.after) cache_.note_truncation(id, {*reply.file.after, asked});
-  if (reply.ok() && changes.size == 0U) late_writes_.forget_loss(id);
+  if (reply.ok() && changes.size == 0U && !operation->if_ctime) late_writes_.forget_loss(id);
   answer(request, reply, Answer::attributes, true);
 }
 
@@ -170,32 +126,6 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, fuse_file_info info
   if (PageReaders* readers = cache_.readers_of(id)) readers->note_reading(thread_of(request));
   std::vector<iovec> vectors(data.slices().size());
   ::fuse_reply_iov(request, vectors.data(), static_cast<int>(data.to_iovecs(vectors)));
-}
-
-// `handle` is 0 unless a program's write() waits for the result.
-Task<file::Reply> Handlers::write_through(file::Request wanted, std::optional<uint64_t> offset,
-                                          std::string_view borrowed, uint64_t handle, client::CallContext call) {
-  // Buffered writes need the pool too, so this one takes none of it while it waits for them.
-  Result<mem::BufChain> data;
-  if (!client_.is_dirty(wanted.node))
-    data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
-  std::string kept;
-  if (data->empty()) {
-    kept = borrowed;
-    borrowed = kept;
-    if (const Status status = co_await client_.flush(wanted.node, call.cancel); status != Status::ok)
-      co_return file::Reply{.status = status};
-    data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
-    if (!data) co_return file::Reply{.status = Status::io_error};
-  }
-  if (const Status status = client_.errors().take_for_write({wanted.node.inode, handle}); status != Status::ok)
-    co_return file::Reply{.status = status};
-  mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
-  if ((handle & kDirectHandle) != 0 && client_.may_have_privileges(wanted.node)) {
-    if (const Status status = co_await drop_privileges(client_, wanted, call); status != Status::ok)
-      co_return file::Reply{.status = status};
-  }
-  co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
 }
 
 // `borrowed` is in libfuse's buffer, which the next request overwrites. An append's offset is only the kernel's guess.
@@ -218,8 +148,13 @@ Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info i
     co_await client_.await_room(reply.node, wait.context().cancel);
   } else {
     cache_.begin_change(id);
-    reply =
-        co_await write_through(std::move(wanted), place, borrowed, info.writepage == 0 ? info.fh : 0, wait.context());
+    const bool is_page = info.writepage != 0;
+    const UnbufferedWrites::Target target{.handle = is_page ? 0 : info.fh,
+                                          .offset = offset,
+                                          .appends = !place,
+                                          .drops_privileges = !is_page && is_direct,
+                                          .may_roll_back = !is_page && (info.flags & O_DIRECT) != 0};
+    reply = co_await unbuffered_.write(std::move(wanted), target, borrowed, wait.context());
     cache_.end_change(id);
   }
   if (!reply.ok()) co_return reply.status;
@@ -338,6 +273,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   for (const LockOwner& owner : lock_owners_.owners_of({id, handle})) co_await unlock_all(owner, handle);
   lock_owners_.close({id, handle});
   appends_.close(handle);
+  unbuffered_.close(handle);
   late_writes_.close({id, handle});
   if (!is_broken) fail(request, Status::ok);
   co_await client_.close_file(node, context());

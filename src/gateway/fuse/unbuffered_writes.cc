@@ -1,0 +1,141 @@
+#include "gateway/fuse/unbuffered_writes.h"
+
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+#include <algorithm>
+#include <array>
+#include <fstream>
+#include <string>
+#include <utility>
+
+#include "engine/geometry.h"
+#include "gateway/fuse/calling_threads.h"
+#include "mem/copy.h"
+
+namespace cairn::fuse {
+
+using file::Status;
+
+namespace {
+
+// Replies arrive in any order, so each write in flight can leave a gap between two runs.
+constexpr size_t kMaxRunsOfHandle = 256;
+
+// The kernel does this only before a write that goes through its cache.
+Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, client::CallContext call) {
+  constexpr const char* kCapabilities = "security.capability";
+  wanted.operation = file::op::GetAttributes();
+  file::Reply reply = co_await files.call(wanted, call);
+  if (!reply.ok()) co_return reply.status;
+  const uint32_t mode = reply.file.after->mode;
+  // They mean nothing on other files, which are worth no request.
+  if ((mode & 0111) != 0 || files.is_leased(reply.node, *reply.file.after, {})) {
+    wanted.operation = file::op::GetXattr{kCapabilities};
+    reply = co_await files.call(wanted, call);
+    wanted.operation = file::op::SetXattr{kCapabilities};
+    if (reply.ok()) reply = co_await files.call(wanted, call);
+    if (!reply.ok() && reply.status != Status::no_xattr) co_return reply.status;
+  }
+  const uint32_t kept = mode & ~(file::kSetUid | ((mode & S_IXGRP) != 0 ? file::kSetGid : 0));
+  if (kept == mode || wanted.caller.uid == 0) co_return Status::ok;
+  wanted.operation = file::op::SetAttributes{{.mode = kept}};
+  co_return (co_await files.call(std::move(wanted), call)).status;
+}
+
+// After a failed direct write, fuse_direct_IO() truncates the file to the size that the kernel last saw, which could
+// delete what other clients have appended. The request looks like ftruncate()'s, and the kernel ignores its result.
+// A failed WRITE is no evidence: EFAULT rolls back without one, and a failed overwrite has no rollback.
+Task<bool> is_write_rollback(Loop& loop, pid_t thread, uint64_t handle, file::AttributeChanges changes) {
+  if (!changes.size || handle == 0) co_return false;
+  // No other call truncates through a handle: the kernel sends none for O_TRUNC.
+  constexpr int64_t kCompatFtruncate = 93;  // in 32-bit programs on x86 and Arm
+  constexpr int64_t kCompatFtruncate64 = 194;
+  constexpr int64_t kX32Bit = 0x40000000;
+  static constexpr std::array<int64_t, 3> kTruncations{SYS_ftruncate, kCompatFtruncate, kCompatFtruncate64};
+  const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
+  if (!call || std::ranges::count(kTruncations, call->number & ~kX32Bit) != 0) co_return false;
+  // A core dump truncates its file, while the thread still shows the call that the signal interrupted.
+  std::string status;
+  std::getline(std::ifstream("/proc/" + std::to_string(thread) + "/status"), status, '\0');
+  co_return !status.contains("\nCoreDumping:\t1");
+}
+
+}  // namespace
+
+Task<file::Reply> UnbufferedWrites::write(file::Request wanted, Target target, std::string_view borrowed,
+                                          client::CallContext call) {
+  // Buffered writes need the pool too, so this one takes none of it while it waits for them.
+  Result<mem::BufChain> data;
+  if (!client_.is_dirty(wanted.node))
+    data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
+  std::string kept;
+  if (data->empty()) {
+    kept = borrowed;
+    borrowed = kept;
+    if (const Status status = co_await client_.flush(wanted.node, call.cancel); status != Status::ok)
+      co_return file::Reply{.status = status};
+    data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
+    if (!data) co_return file::Reply{.status = Status::io_error};
+  }
+  if (const Status status = client_.errors().take_for_write({wanted.node.inode, target.handle}); status != Status::ok)
+    co_return file::Reply{.status = status};
+  mem::copy_payload(pool_.copied(), *data, std::as_bytes(std::span(borrowed)));
+  if (target.drops_privileges && client_.may_have_privileges(wanted.node)) {
+    if (const Status status = co_await drop_privileges(client_, wanted, call); status != Status::ok)
+      co_return file::Reply{.status = status};
+  }
+  if (target.may_roll_back) co_return co_await write_and_record(std::move(wanted), target, *std::move(data), call);
+  const std::optional<uint64_t> offset = target.appends ? std::nullopt : std::optional(target.offset);
+  co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
+}
+
+Task<file::Reply> UnbufferedWrites::write_and_record(file::Request wanted, Target target, mem::BufChain data,
+                                                     client::CallContext call) {
+  file::Reply reply;
+  if (target.appends) {
+    reply = co_await client_.write(std::move(wanted), std::nullopt, std::move(data), call);
+    // Otherwise the kernel's size is wrong, and a later rollback to it could cut into this append.
+    if (reply.file.before && reply.file.before->size == target.offset) record(target.handle, reply);
+    co_return reply;
+  }
+  // Only a write within one chunk reports the attributes before it.
+  for (uint64_t offset = target.offset; !data.empty() && reply.ok();) {
+    uint32_t length = file::bytes_in_chunk(offset, data.size());
+    // The client expects a write of whole pages to be aligned in memory too.
+    if (target.offset % engine::kPageBytes != 0 && (offset | length) % engine::kPageBytes == 0)
+      length -= engine::kPageBytes / 2;
+    reply = co_await client_.write(wanted, offset, data.split_front(length), call);
+    record(target.handle, reply);
+    offset += length;
+  }
+  co_return reply;
+}
+
+void UnbufferedWrites::record(uint64_t handle, const file::Reply& reply) {
+  if (!reply.ok() || !reply.file.before || !reply.file.after) return;
+  Run run{reply.file.before->size, reply.file.before->ctime, reply.file.after->ctime};
+  std::vector<Run>& runs = runs_[handle];
+  auto next = std::ranges::upper_bound(runs, run.ctime_before, {}, &Run::ctime_before);
+  if (next != runs.end() && next->ctime_before == run.ctime_after) {
+    run.ctime_after = next->ctime_after;
+    next = runs.erase(next);
+  }
+  if (next != runs.begin() && std::prev(next)->ctime_after == run.ctime_before) {
+    std::prev(next)->ctime_after = run.ctime_after;
+  } else {
+    runs.insert(next, run);
+  }
+  if (runs.size() > kMaxRunsOfHandle) runs.erase(runs.begin());
+}
+
+Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::guard_rollback(pid_t thread, uint64_t handle,
+                                                                              file::AttributeChanges changes) {
+  if (!co_await is_write_rollback(loop_, thread, handle, changes)) co_return file::op::SetAttributes{changes};
+  // What others stored before the last run is within size_before, and anything later has changed the ctime.
+  const auto found = runs_.find(handle);
+  if (found == runs_.end() || found->second.back().size_before > changes.size) co_return std::nullopt;
+  co_return file::op::SetAttributes{changes, found->second.back().ctime_after};
+}
+
+}  // namespace cairn::fuse
