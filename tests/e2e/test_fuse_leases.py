@@ -518,6 +518,10 @@ class Leases(files.FileTest):
             for name in "read", "replaced":
                 (self.there / name).write_bytes(b"new")
             (self.there / "removed").unlink()
+            os.chmod(self.there / "untouched", 0o600)
+            os.chown(self.there / "untouched", os.getuid(), os.getgid())
+            os.utime(self.there / "untouched")
+            os.setxattr(self.there / "untouched", "user.a", b"b")
         self.assertEqual((self.here / "read").read_bytes(), b"new")
         self.assertFalse((self.here / "removed").exists())
         self.assertEqual(os.pread(removed.fileno(), 9, 0), b"old")

@@ -27,6 +27,16 @@ LeaseKinds conflicts_of(const Operation& operation) {
   return lock != nullptr && lock->lock.kind == Lock::Kind::exclusive ? kOpenLease : 0;
 }
 
+// A truncation to the stored size counts as a change of data, because a buffer may have more.
+bool changes_only_metadata(const Operation& operation) {
+  if (const auto* change = std::get_if<op::SetAttributes>(&operation)) return !change->changes.size;
+  if (const auto* create = std::get_if<op::Create>(&operation)) return !create->initial.size;
+  return std::holds_alternative<op::SetXattr>(operation);
+}
+
+// LeaseTable tracks changes of a file's metadata under this key, apart from those of its data.
+uint64_t metadata_key_of(uint64_t inode) { return ~inode; }
+
 }  // namespace
 
 FsResult<void> Transaction::wait_unless(bool is_free) {
@@ -42,6 +52,10 @@ FsResult<void> Transaction::serve(const Request& request) {
   const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
   if (request.claim.flushes && (overwrites || std::holds_alternative<op::SetAttributes>(operation)) &&
       leases.is_overwritten(request.node.inode, request.claim)) {
+    return Status::io_error;
+  }
+  if (request.claim.flushes && std::holds_alternative<op::SetAttributes>(operation) &&
+      leases.is_overwritten(metadata_key_of(request.node.inode), request.claim)) {
     return Status::io_error;
   }
   if (!leases.has_holders()) return {};
@@ -85,7 +99,7 @@ FsResult<void> Transaction::recall_for_changes() {
     if (completion_ && before.links == after.attributes.links &&
         !std::holds_alternative<op::Rename>(request_->operation) &&
         !std::holds_alternative<op::Exchange>(request_->operation))
-      written.push_back(inode);
+      written.push_back(changes_only_metadata(request_->operation) ? metadata_key_of(inode) : inode);
   }
   TRY(wait_unless(is_free));
   for (const auto& [inode, ctime] : changed_inodes_) leases.note_change(inode, claim);

@@ -19,6 +19,10 @@ void wake_waiters(Event& event) {
   event.reset();
 }
 
+// A change of only a file's metadata is noted under the complement of its inode number. It outdates no buffered data.
+bool is_metadata_key(uint64_t key) { return key > INT64_MAX; }
+constexpr uint64_t kMetadataOfAllFiles = UINT64_MAX;
+
 }  // namespace
 
 LeaseTable::LeaseTable(Loop& loop, size_t& leases_of_reactor)
@@ -37,6 +41,8 @@ void LeaseTable::inherit(const LeaseHolders& stored, const Expiries& known) {
   ASSERT(holders_.empty());
   for (const auto& [id, wanted] : stored.list) {
     add_holder(id, wanted).expires = known.contains(id) ? known.at(id) : loop_.now() + kLeaseTerm;
+    // It expired under an earlier leader, and changes of metadata since then are not stored.
+    if ((wanted & (kReadLease | kWriteLease)) == kWriteLease) holders_.at(id).overwritten.insert(kMetadataOfAllFiles);
     inactive_.insert(id);
   }
 }
@@ -53,7 +59,9 @@ std::optional<LeaseHolders> LeaseTable::take_changed_holders() {
   LeaseHolders record;
   for (const auto& [id, holder] : holders_) {
     const auto& buffered = holder.write_leased;
-    const auto may_be_buffered = [&buffered](uint64_t inode) { return !buffered || buffered->contains(inode); };
+    const auto may_be_buffered = [&buffered](uint64_t inode) {
+      return !is_metadata_key(inode) && (!buffered || buffered->contains(inode));
+    };
     const LeaseKinds lost = std::ranges::any_of(holder.overwritten, may_be_buffered) ? kWriteLease : 0;
     record.list.push_back({id, static_cast<LeaseKinds>(holder.wanted & ~lost)});
   }
@@ -296,9 +304,10 @@ void LeaseTable::note_write(uint64_t inode, const LeaseClaim& claim) {
   for (const Id128 id : inactive_) {
     Holder& holder = holders_.at(id);
     if (id == claim.holder || holder.state != State::expired || (holder.wanted & kWriteLease) == 0) continue;
-    if (holder.write_leased && !holder.write_leased->contains(inode)) continue;
+    if (holder.write_leased && !holder.write_leased->contains(is_metadata_key(inode) ? ~inode : inode)) continue;
+    const bool is_first = holder.overwritten.empty() || is_metadata_key(*holder.overwritten.begin());
     const bool is_new = holder.overwritten.insert(inode).second;
-    holders_changed_ |= is_new && (holder.write_leased || holder.overwritten.size() == 1);
+    holders_changed_ |= is_new && !is_metadata_key(inode) && (holder.write_leased || is_first);
   }
 }
 
@@ -311,6 +320,7 @@ bool LeaseTable::is_overwritten(uint64_t inode, const LeaseClaim& claim) const {
   const auto found = holders_.find(claim.holder);
   if (found == holders_.end()) return true;
   const Holder& holder = found->second;
+  if (is_metadata_key(inode) && holder.overwritten.contains(kMetadataOfAllFiles)) return true;
   return claim.epoch < holder.epoch || (holder.wanted & kWriteLease) == 0 || holder.overwritten.contains(inode);
 }
 

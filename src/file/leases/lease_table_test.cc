@@ -121,6 +121,7 @@ TEST_F(LeaseTableTest, TheNextLeaderTakesAnExpiredBufferWithoutConflictAfterOthe
   stored.list.push_back({Id128{{2}}, kReadLease});
   LeaseTable next(loop_, leases_);
   next.inherit(stored, {});
+  EXPECT_TRUE(next.is_overwritten(~kFile, kHolder));
   EXPECT_FALSE(next.is_overwritten(kFile, kHolder));
   EXPECT_FALSE(next.recall(kFile, kContentLeases, {kHolder.holder, 1, true}));
 }
@@ -147,6 +148,17 @@ TEST_F(LeaseTableTest, ALeasedFileThatIsNotBufferedOutdatesNothing) {
   wait(kLeaseTerm * 2);
   table_.note_write(kFile + 1, {});
   EXPECT_FALSE(next_leader_refuses());
+}
+
+TEST_F(LeaseTableTest, AChangeOfMetadataOutdatesNoData) {
+  table_.inherit({{{kHolder.holder, kAllLeases}}}, {});
+  wait(kLeaseTerm * 2);
+  table_.note_write(~kFile, {});
+  EXPECT_TRUE(table_.is_overwritten(~kFile, kHolder));
+  EXPECT_FALSE(table_.is_overwritten(kFile, kHolder));
+  EXPECT_FALSE(next_leader_refuses());
+  table_.note_write(kFile, {});
+  EXPECT_TRUE(next_leader_refuses());
 }
 
 TEST_F(LeaseTableTest, AReportOfAnEarlierEpochIsIgnored) {
