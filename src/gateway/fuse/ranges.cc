@@ -142,7 +142,7 @@ Task<file::Reply> Handlers::copy_by_reading(file::Request wanted, file::FileClie
     rest = rest.subspan(slice.size());
   });
   data.clear();
-  reply = co_await write_through(std::move(wanted), range.offset, bytes, 0, call);
+  reply = co_await unbuffered_.write(std::move(wanted), {.offset = range.offset}, bytes, call);
   reply.offset = bytes.size();
   co_return reply;
 }
