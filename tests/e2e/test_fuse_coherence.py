@@ -172,6 +172,14 @@ class TwoMounts(files.FileTest):
         os.ftruncate(fd, 1)
         self.assertEqual(self.there.read_bytes(), b"k")
 
+    def test_a_failed_direct_write_does_not_undo_another_mounts_truncation(self):
+        fd = self.open(self.here, os.O_WRONLY | os.O_DIRECT)
+        os.write(fd, bytes(16 * PAGE))
+        os.truncate(self.there, 0)
+        os.pwrite(fd, b"kept", 0)
+        self.assertEqual(ctypes.CDLL(None).write(fd, None, ctypes.c_size_t(PAGE)), -1)
+        self.assertEqual(self.there.read_bytes(), b"kept")
+
     def fail_after_a_part(self, fd):
         """The quota admits the part before 4 MiB, and refuses the rest."""
         self.fs("quota", self.name, "--size", "256KiB")

@@ -114,15 +114,17 @@ Task<file::Reply> UnbufferedWrites::write_and_record(file::Request wanted, Targe
 
 void UnbufferedWrites::record(uint64_t handle, const file::Reply& reply) {
   if (!reply.ok() || !reply.file.before || !reply.file.after) return;
-  Run run{reply.file.before->size, reply.file.before->ctime, reply.file.after->ctime};
+  Run run{reply.file.before->size, reply.file.before->ctime, reply.file.after->ctime, reply.file.after->size};
   std::vector<Run>& runs = runs_[handle];
   auto next = std::ranges::upper_bound(runs, run.ctime_before, {}, &Run::ctime_before);
   if (next != runs.end() && next->ctime_before == run.ctime_after) {
     run.ctime_after = next->ctime_after;
+    run.size_after = next->size_after;
     next = runs.erase(next);
   }
   if (next != runs.begin() && std::prev(next)->ctime_after == run.ctime_before) {
     std::prev(next)->ctime_after = run.ctime_after;
+    std::prev(next)->size_after = run.size_after;
   } else {
     runs.insert(next, run);
   }
@@ -135,6 +137,8 @@ Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::guard_rollback(pi
   // What others stored before the last run is within size_before, and anything later has changed the ctime.
   const auto found = runs_.find(handle);
   if (found == runs_.end() || found->second.back().size_before > changes.size) co_return std::nullopt;
+  // The kernel has missed another client's truncation.
+  if (found->second.back().size_after < changes.size) co_return std::nullopt;
   co_return file::op::SetAttributes{changes, found->second.back().ctime_after};
 }
 

@@ -41,6 +41,7 @@ class UnbufferedWrites {
     uint64_t size_before = 0;
     int64_t ctime_before = 0;
     int64_t ctime_after = 0;
+    uint64_t size_after = 0;
   };
 
   Task<file::Reply> write_and_record(file::Request wanted, Target target, mem::BufChain data, client::CallContext call);
