@@ -61,6 +61,13 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         source.stop()
         entries = struct.iter_unpack("<II", source.memory[vhost.USED + 4:vhost.USED + 4 + 8 * vhost.QUEUE_SIZE])
         self.assertEqual(sorted(entries), [(head, 1) for head in range(vhost.QUEUE_SIZE)])
+        # Each stop of such a ring still outdates the earlier copies.
+        outdated = self.copy_of(source, self.launch("v", "--incoming").wait_ready())
+        source.start().stop()
+        self.assertNotEqual(*(guest.memory[vhost.USED:vhost.USED + 6 + 8 * vhost.QUEUE_SIZE]
+                              for guest in (source, outdated)))
+        self.copy_of(source, self.second).connect(plugs_in=True)
+        self.second.wait_for_log("now has the volume")
 
     def test_daemons_restart_around_the_handover(self):
         self.source.stop()

@@ -55,7 +55,7 @@ Task<Result<void>> Connection::serve_messages() {
   for (;;) {
     CO_TRY(Message request, co_await receive_message(socket_.get(), &watch, token));
     const uint32_t type = request.header.request;
-    if (idle_since_ != Time::never()) control_.note_idle_time(request, reactor_.now() - idle_since_);
+    control_.note_idle_time(request, idle_time_);
     idle_since_ = Time::never();
     auto reply = co_await control_.handle(std::move(request));
     // A queue whose requests were cancelled must not be reported as stopped.
@@ -69,6 +69,7 @@ Task<Result<void>> Connection::serve_messages() {
     // Only after the reply: if that were lost, QEMU would finish a migration without the last dirty pages.
     device_.offer_volume();
     idle_since_ = reactor_.now();
+    idle_time_ = {};
     // A flood of messages must not cost the session its lease.
     co_await reactor_.yield();
   }
@@ -78,6 +79,7 @@ Task<Result<void>> Connection::serve_messages() {
 Task<void> Connection::supervise() {
   while (co_await reactor_.sleep(kSupervisionInterval, scope_.token())) {
     if (is_over()) co_return end();
+    idle_time_ = idle_time_ + kSupervisionInterval;
     // Not while the front end is starting or stopping the device, when it can't act on it.
     if (reactor_.now() - idle_since_ > kSupervisionInterval) control_.announce_size();
   }

@@ -31,6 +31,7 @@ class Connection {
   Device device_;
   Control control_{device_};
   Time idle_since_ = Time::never();  // never: a message is being handled
+  Duration idle_time_{};             // in rounds of supervise(), so that a stall of this daemon does not count
   Scope scope_;
 };
 

@@ -25,7 +25,8 @@ Result<Virtqueue> Virtqueue::open(const Layout& layout, std::shared_ptr<const Gu
   const size_t frame = sizeof(RingHeader) + (event_index ? sizeof(uint16_t) : 0);
   TRY(const std::byte* table, memory->find_ring(layout.addresses.descriptors, size * sizeof(Descriptor), 16));
   TRY(const std::byte* available, memory->find_ring(layout.addresses.available, frame + size * sizeof(uint16_t), 2));
-  TRY(std::byte* const used, memory->find_ring(layout.addresses.used, frame + size * sizeof(UsedEntry), 4));
+  const size_t used_bytes = sizeof(RingHeader) + size * sizeof(UsedEntry) + sizeof(uint16_t);
+  TRY(std::byte* const used, memory->find_ring(layout.addresses.used, used_bytes, 4));
   Virtqueue queue;
   queue.memory_ = std::move(memory);
   queue.table_ = {reinterpret_cast<const Descriptor*>(table), size};
@@ -96,7 +97,13 @@ void Virtqueue::disable_kicks() {
 
 uint32_t Virtqueue::digest() const {
   if (!has_been_used()) return 0;
-  return crc32c(std::as_bytes(std::span(used_entries(), size()))) + 2U * next_used_;
+  const uint32_t stamps = load_shared(spare_word());
+  return crc32c(std::as_bytes(std::span(used_entries(), size()))) + 2U * next_used_ + (stamps << 16);
+}
+
+// A driver decides on a kick by either the flags or the event index, and never reads the other.
+uint16_t& Virtqueue::spare_word() const {
+  return event_index_ ? used_->flags : *reinterpret_cast<uint16_t*>(used_entries() + size());
 }
 
 // The driver reads entries in order, and reuses a head only after it has read its entry. So if a head appears twice,
@@ -108,7 +115,12 @@ bool Virtqueue::may_be_full() const {
 }
 
 void Virtqueue::stamp(uint32_t random) {
-  if (!may_be_full()) store_shared(next_used_entry().written_bytes, kStampMark | (random & ~kStampMask));
+  if (may_be_full()) {
+    // In steps of two, to leave kNoNotifications clear.
+    store_shared(spare_word(), static_cast<uint16_t>(load_shared(spare_word()) + 2));
+  } else {
+    store_shared(next_used_entry().written_bytes, kStampMark | (random & ~kStampMask));
+  }
 }
 
 bool Virtqueue::has_been_used() const {

@@ -42,7 +42,8 @@ class Virtqueue {
   // The used ring identifies a guest across a migration: it travels with the memory, and only the device writes it.
   // 0 for a ring that has not been used.
   uint32_t digest() const;
-  // Makes the digest unique, by a number in the entry that the next completion overwrites.
+  // Makes the digest unique, by a number in the entry that the next completion overwrites. If the driver may not
+  // have read that entry yet, it counts up in a spare word instead.
   void stamp(uint32_t random);
   // False for a ring that the driver has just set up.
   bool has_been_used() const;
@@ -50,6 +51,7 @@ class Virtqueue {
  private:
   // Whether the driver may have yet to read every entry of the used ring.
   bool may_be_full() const;
+  uint16_t& spare_word() const;
   UsedEntry& next_used_entry() const { return used_entries()[next_used_ & (size() - 1)]; }
   // The entry after the last one is the event index.
   const uint16_t* available_entries() const { return reinterpret_cast<const uint16_t*>(available_ + 1); }
