@@ -75,7 +75,11 @@ bool is_equal_condition(std::string_view test, std::string_view name, const std:
                         Policy::Kind kind) {
   if (name == "aws:currenttime") return test.contains("Date");
   if (name == "aws:epochtime") return test.contains("Numeric");
-  if (name == "aws:securetransport") return test.contains("Bool");
+  if (name == "aws:securetransport") {
+    // In MinIO, no other spelling ever matches.
+    const auto is_lower_case = [](const std::string& value) { return value == "true" || value == "false"; };
+    return test.contains("Bool") && std::ranges::all_of(values, is_lower_case);
+  }
   // MinIO folds the case of all of Unicode, in which even an ASCII value has other matches.
   if (test.contains("IgnoreCase") || (!test.contains("String") && test != "Null")) return false;
   constexpr std::string_view kEqualKeys[] = {"aws:referer", "aws:useragent", "s3:prefix"};

@@ -273,6 +273,7 @@ class Migrate(tenants.TenantTest):
             "equal": [statement("Allow", "s3:*", ["b", "b/*", "b/*.jpg"],
                                 Condition={"Bool": {"aws:SecureTransport": "true"}})],
             "days": [statement("Allow", "s3:*", "*", Condition=days)],
+            "upper": [statement("Allow", "s3:*", "*", Condition={"Bool": {"aws:SecureTransport": "False"}})],
             "epoch": [statement("Allow", "s3:*", "*",
                                 Condition={"DateGreaterThan": {"aws:EpochTime": "2020-01-01T00:00:00Z"}})],
             "folded": [statement("Allow", "s3:ListBucket", "*",
@@ -280,6 +281,7 @@ class Migrate(tenants.TenantTest):
             "exact": [statement("Deny", "s3:*", "b/dir")], "bytes": [statement("Deny", "s3:*", "b/??")]}), "--dry-run")
         self.assertEqual(items["equal"]["notes"], [])
         for name, part in (("days", "retention-days"), ("exact", "slash at its end"), ("bytes", "one byte"),
+                           ("upper", "aws:SecureTransport' may allow"),
                            ("epoch", "aws:EpochTime' may allow"), ("folded", "s3:prefix' may allow")):
             self.assertIn(part, " ".join(items[name]["notes"]))
 
