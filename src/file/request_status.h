@@ -7,10 +7,10 @@
 namespace cairn::file {
 
 // A flush has the only copy of writes that have succeeded, so it also waits for what an operator has to repair.
+// That excludes io_error, which a bad sector without a good copy causes at every attempt.
 inline Status request_status(const LeaseClaim& claim, const Error& error) {
   switch (error.code()) {
     case Errc::device_fenced:
-    case Errc::io_error:
     case Errc::condition_failed:
     case Errc::permission_denied:
     case Errc::unauthenticated:

@@ -512,7 +512,8 @@ class Leases(files.FileTest):
         self.await_cached(self.here)
         removed = self.open(self.here / "removed", os.O_RDWR | os.O_APPEND)
         untouched, replaced = self.open(self.here / "untouched"), self.open(self.here / "replaced")
-        for opened in untouched, replaced:
+        setuid = self.open(self.here / "setuid")
+        for opened in untouched, replaced, setuid:
             opened.write(b"old")
         with frozen(self.process):
             for name in "read", "replaced":
@@ -522,11 +523,15 @@ class Leases(files.FileTest):
             os.chown(self.there / "untouched", os.getuid(), os.getgid())
             os.utime(self.there / "untouched")
             os.setxattr(self.there / "untouched", "user.a", b"b")
+            with open(self.there / "untouched", "r+b") as opened:
+                os.posix_fallocate(opened.fileno(), 0, 1)
+            os.chmod(self.there / "setuid", 0o4755)
         self.assertEqual((self.here / "read").read_bytes(), b"new")
         self.assertFalse((self.here / "removed").exists())
         self.assertEqual(os.pread(removed.fileno(), 9, 0), b"old")
         untouched.close()
-        self.assertRaisesRegex(OSError, "Input/output", replaced.close)
+        for opened in replaced, setuid:
+            self.assertRaisesRegex(OSError, "Input/output", opened.close)
         for top in self.here, self.there:
             self.assertEqual([(top / name).read_bytes() for name in ("untouched", "replaced")], [b"old", b"new"])
 

@@ -27,11 +27,14 @@ LeaseKinds conflicts_of(const Operation& operation) {
   return lock != nullptr && lock->lock.kind == Lock::Kind::exclusive ? kOpenLease : 0;
 }
 
-// A truncation to the stored size counts as a change of data, because a buffer may have more.
-bool changes_only_metadata(const Operation& operation) {
+// A truncation to the stored size counts as a change of data, because a buffer may have more. So does a grant of
+// privileges, which is meant for the content that the caller has seen.
+bool changes_only_metadata(const Operation& operation, uint32_t mode) {
+  if ((mode & (kSetUid | kSetGid)) != 0) return false;
   if (const auto* change = std::get_if<op::SetAttributes>(&operation)) return !change->changes.size;
   if (const auto* create = std::get_if<op::Create>(&operation)) return !create->initial.size;
-  return std::holds_alternative<op::SetXattr>(operation);
+  if (const auto* xattr = std::get_if<op::SetXattr>(&operation)) return xattr->name != "security.capability";
+  return std::holds_alternative<op::Extend>(operation);
 }
 
 // LeaseTable tracks changes of a file's metadata under this key, apart from those of its data.
@@ -99,7 +102,8 @@ FsResult<void> Transaction::recall_for_changes() {
     if (completion_ && before.links == after.attributes.links &&
         !std::holds_alternative<op::Rename>(request_->operation) &&
         !std::holds_alternative<op::Exchange>(request_->operation))
-      written.push_back(changes_only_metadata(request_->operation) ? metadata_key_of(inode) : inode);
+      written.push_back(changes_only_metadata(request_->operation, after.attributes.mode) ? metadata_key_of(inode)
+                                                                                          : inode);
   }
   TRY(wait_unless(is_free));
   for (const auto& [inode, ctime] : changed_inodes_) leases.note_change(inode, claim);

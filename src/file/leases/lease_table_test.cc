@@ -170,10 +170,9 @@ TEST_F(LeaseTableTest, AReportOfAnEarlierEpochIsIgnored) {
 }
 
 TEST(RequestStatus, OnlyAFlushWaitsForADevice) {
-  for (const Errc code : {Errc::device_fenced, Errc::io_error}) {
-    EXPECT_EQ(request_status({.flushes = true}, Error(code)), Status::unavailable);
-    EXPECT_EQ(request_status({}, Error(code)), Status::io_error);
-  }
+  EXPECT_EQ(request_status({.flushes = true}, Error(Errc::device_fenced)), Status::unavailable);
+  EXPECT_EQ(request_status({}, Error(Errc::device_fenced)), Status::io_error);
+  EXPECT_EQ(request_status({.flushes = true}, Error(Errc::io_error)), Status::io_error);
   EXPECT_EQ(request_status({.flushes = true}, Error(Errc::not_found)), Status::io_error);
   EXPECT_EQ(request_status({.flushes = true}, Error(Errc::no_space)), Status::no_space);
 }
