@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, nfs, suite  # noqa: E402
+from cairntest import files, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.node import bin_folder  # noqa: E402
 
