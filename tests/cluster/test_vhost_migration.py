@@ -51,14 +51,28 @@ class VhostMigrationTest(vhost.VhostMixin, suite.unittest.TestCase):
         self.assertEqual(source.stop(), 2)
         self.assertEqual(source.wait(head)[0], OK)
 
-    def test_a_stop_overwrites_no_unread_completion(self):
-        source = self.source
+    @staticmethod
+    def stop_with_a_full_ring(source):
         for head in range(vhost.QUEUE_SIZE):
             header = source.place(struct.pack("<IIQ16x", vhost.FLUSH, 0, 0))
             table = source.place(vhost.descriptors((header, 16, vhost.NEXT, 1), (header + 16, 1, vhost.WRITABLE, 0)))
             source.memory[16 * head:16 * head + 16] = vhost.descriptors((table, 32, vhost.INDIRECT, 0))
             source.offer(head)
         source.stop()
+
+    def test_equal_boots_with_full_rings_can_be_told_apart(self):
+        rings = set()
+        for _ in range(4):  # Two are equal once in 32,767 times.
+            self.source.disconnect()
+            self.source = self.attach(self.first)
+            self.stop_with_a_full_ring(self.source)
+            end = vhost.USED + 4 + 8 * vhost.QUEUE_SIZE
+            rings.add(self.source.memory[end:end + 2])
+        self.assertGreater(len(rings), 1)
+
+    def test_a_stop_overwrites_no_unread_completion(self):
+        source = self.source
+        self.stop_with_a_full_ring(source)
         entries = struct.iter_unpack("<II", source.memory[vhost.USED + 4:vhost.USED + 4 + 8 * vhost.QUEUE_SIZE])
         self.assertEqual(sorted(entries), [(head, 1) for head in range(vhost.QUEUE_SIZE)])
         # Each stop of such a ring still outdates the earlier copies.

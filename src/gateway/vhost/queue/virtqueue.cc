@@ -101,7 +101,8 @@ uint32_t Virtqueue::digest() const {
   return crc32c(std::as_bytes(std::span(used_entries(), size()))) + 2U * next_used_ + (stamps << 16);
 }
 
-// A driver decides on a kick by either the flags or the event index, and never reads the other.
+// A driver decides on a kick by either the flags or the event index, and never reads the other. SeaBIOS keeps a
+// constant of its own there, but never fills a ring.
 uint16_t& Virtqueue::spare_word() const {
   return event_index_ ? used_->flags : *reinterpret_cast<uint16_t*>(used_entries() + size());
 }
@@ -116,8 +117,9 @@ bool Virtqueue::may_be_full() const {
 
 void Virtqueue::stamp(uint32_t random) {
   if (may_be_full()) {
-    // In steps of two, to leave kNoNotifications clear.
-    store_shared(spare_word(), static_cast<uint16_t>(load_shared(spare_word()) + 2));
+    // Random, because each boot begins at zero, and even, to leave kNoNotifications clear.
+    const uint32_t step = 2 * (1 + random % INT16_MAX);
+    store_shared(spare_word(), static_cast<uint16_t>(load_shared(spare_word()) + step));
   } else {
     store_shared(next_used_entry().written_bytes, kStampMark | (random & ~kStampMask));
   }
