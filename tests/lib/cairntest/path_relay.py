@@ -10,6 +10,7 @@ Not among them: wrong paths that make sense, since a gateway trusts its node. Ne
 """
 
 import contextlib
+import io
 import socket
 import struct
 import threading
@@ -19,7 +20,26 @@ from cairntest.crc32c import crc32c
 FAULTS = ("cut", "corrupt", "garble", "swallow", "isolate")
 HEADER = struct.Struct("<4sxBHHH2xHI28x")  # docs/srpc/wire-format.md
 REPLY, GATEWAY_NEXT, APPLY = 4, 0x0603, 3  # src/block/gateways/gateway_methods.h
+BUNDLE, MAX_PAD_SHIFT = 17, 4
 ONLY_PATHS = b"\x42"  # a HostUpdate whose first field is the eighth
+
+
+def unbundle(bundle, stream):
+    """The members of the bundle with this header, as if each had been sent alone."""
+    pad_shift = bundle[6] & 15
+    (members_bytes,) = struct.unpack_from("<I", bundle, 40)
+    stream.read(max(0, (256 << pad_shift) - HEADER.size - members_bytes))
+    members, alone = io.BytesIO(stream.read(members_bytes)), b""
+    while len(header := bytearray(members.read(HEADER.size))) == HEADER.size:
+        *_, meta_bytes, data_bytes = HEADER.unpack(header)
+        header[6], header[40:44] = bundle[6] & 0xf0 | MAX_PAD_SHIFT, bytes(4)  # That padding keeps any promise.
+        header[44:] = struct.pack("<I", crc32c(bytes(header[:44])))
+        prefix = bytes(header) + members.read((meta_bytes and meta_bytes + 4) + 4 * -(-data_bytes // 4096))
+        if data_bytes >= 4096:
+            alone += prefix.ljust(256 << MAX_PAD_SHIFT, b"\0") + stream.read(data_bytes)
+        else:
+            alone += prefix + members.read(data_bytes)
+    return io.BytesIO(alone)
 
 
 def messages(stream):
@@ -27,6 +47,9 @@ def messages(stream):
     while len(header := stream.read(HEADER.size)) == HEADER.size:
         magic, kind, flags, method, status, meta_bytes, data_bytes = HEADER.unpack(header)
         assert magic == b"SRPC", header
+        if kind == BUNDLE:
+            yield from messages(unbundle(header, stream))
+            continue
         prefix_bytes = HEADER.size + (meta_bytes and meta_bytes + 4) + 4 * -(-data_bytes // 4096)
         if data_bytes >= 4096:
             prefix_bytes = max(prefix_bytes, 256 << (flags & 15))
