@@ -288,7 +288,7 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   const bool has_restarted =
       is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status);
   const bool has_changed = *stored && (*stored)->last != *status;
-  if (has_changed && may_have_rebooted(before, *status) && !(has_restarted && policy_ == ReleasePolicy::poll))
+  if (has_changed && may_have_rebooted(before, *status) && (!has_restarted || policy_ != ReleasePolicy::poll))
     warn_of_kept_locks(host);
   if (has_restarted) {
     if (policy_ != ReleasePolicy::poll) co_return;
