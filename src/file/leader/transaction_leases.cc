@@ -4,6 +4,7 @@
 
 #include "file/leader/keys.h"
 #include "file/leader/transaction.h"
+#include "file/leases/metadata_key.h"
 
 namespace cairn::file {
 namespace {
@@ -36,9 +37,6 @@ bool changes_only_metadata(const Operation& operation, uint32_t mode) {
   if (const auto* xattr = std::get_if<op::SetXattr>(&operation)) return xattr->name != "security.capability";
   return std::holds_alternative<op::Extend>(operation);
 }
-
-// LeaseTable tracks changes of a file's metadata under this key, apart from those of its data.
-uint64_t metadata_key_of(uint64_t inode) { return ~inode; }
 
 }  // namespace
 

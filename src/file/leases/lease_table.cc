@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "file/leases/metadata_key.h"
 
 namespace cairn::file {
 namespace {
@@ -18,10 +19,6 @@ void wake_waiters(Event& event) {
   event.set();
   event.reset();
 }
-
-// A change of only a file's metadata is noted under the complement of its inode number. It outdates no buffered data.
-bool is_metadata_key(uint64_t key) { return key > INT64_MAX; }
-constexpr uint64_t kMetadataOfAllFiles = UINT64_MAX;
 
 }  // namespace
 
@@ -304,7 +301,7 @@ void LeaseTable::note_write(uint64_t inode, const LeaseClaim& claim) {
   for (const Id128 id : inactive_) {
     Holder& holder = holders_.at(id);
     if (id == claim.holder || holder.state != State::expired || (holder.wanted & kWriteLease) == 0) continue;
-    if (holder.write_leased && !holder.write_leased->contains(is_metadata_key(inode) ? ~inode : inode)) continue;
+    if (holder.write_leased && !holder.write_leased->contains(inode_of_change_key(inode))) continue;
     const bool is_first = holder.overwritten.empty() || is_metadata_key(*holder.overwritten.begin());
     const bool is_new = holder.overwritten.insert(inode).second;
     holders_changed_ |= is_new && !is_metadata_key(inode) && (holder.write_leased || is_first);

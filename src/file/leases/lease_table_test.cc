@@ -4,6 +4,7 @@
 
 #include "file/leader/activity.h"
 #include "file/leader/transaction.h"
+#include "file/leases/metadata_key.h"
 #include "file/request_status.h"
 #include "reactor/testing/test_loop.h"
 
@@ -121,7 +122,7 @@ TEST_F(LeaseTableTest, TheNextLeaderTakesAnExpiredBufferWithoutConflictAfterOthe
   stored.list.push_back({Id128{{2}}, kReadLease});
   LeaseTable next(loop_, leases_);
   next.inherit(stored, {});
-  EXPECT_TRUE(next.is_overwritten(~kFile, kHolder));
+  EXPECT_TRUE(next.is_overwritten(metadata_key_of(kFile), kHolder));
   EXPECT_FALSE(next.is_overwritten(kFile, kHolder));
   EXPECT_FALSE(next.recall(kFile, kContentLeases, {kHolder.holder, 1, true}));
 }
@@ -153,8 +154,8 @@ TEST_F(LeaseTableTest, ALeasedFileThatIsNotBufferedOutdatesNothing) {
 TEST_F(LeaseTableTest, AChangeOfMetadataOutdatesNoData) {
   table_.inherit({{{kHolder.holder, kAllLeases}}}, {});
   wait(kLeaseTerm * 2);
-  table_.note_write(~kFile, {});
-  EXPECT_TRUE(table_.is_overwritten(~kFile, kHolder));
+  table_.note_write(metadata_key_of(kFile), {});
+  EXPECT_TRUE(table_.is_overwritten(metadata_key_of(kFile), kHolder));
   EXPECT_FALSE(table_.is_overwritten(kFile, kHolder));
   EXPECT_FALSE(next_leader_refuses());
   table_.note_write(kFile, {});
