@@ -386,10 +386,10 @@ class Leases(files.FileTest):
             self.assertEqual(self.process.wait(60), 1)
         self.assertRaises(OSError, opened.close)
 
-    def start_buffered_writer(self, name):
+    def start_buffered_writer(self, name, repeats=1):
         """It has buffered "old", and syncs when its input ends. Our own descriptors are flushed by each child."""
-        program = ("import os, sys; fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDWR); os.write(fd, b'old');"
-                   "print(flush=True); sys.stdin.read(); os.fsync(fd)")
+        program = ("import os, sys; fd = os.open(sys.argv[1], os.O_CREAT | os.O_RDWR);"
+                   f"os.write(fd, b'old' * {repeats}); print(flush=True); sys.stdin.read(); os.fsync(fd)")
         writer = self.enterContext(subprocess.Popen([sys.executable, "-c", program, self.here / name],
                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                                     stderr=subprocess.STDOUT))
@@ -488,6 +488,17 @@ class Leases(files.FileTest):
         self.assertEqual(good.read_bytes(), b"rewritten")
         aside.touch()
         aside.rename(good)
+
+    def test_a_file_that_is_refused_after_its_writer_was_killed_replaces_no_other(self):
+        self.fs("quota", self.name, "--size", "512KiB")
+        (self.here / "good").write_bytes(b"old")
+        writer = self.start_buffered_writer("new", 200_000)
+        with frozen(self.node.process):
+            self.node.wait_until_stopped()
+            writer.terminate()
+            writer.wait(30)
+        self.assertRaisesRegex(OSError, "quota", os.rename, self.here / "new", self.here / "good")
+        self.assertEqual((self.there / "good").read_bytes(), b"old")
 
     def test_a_file_with_a_refused_page_replaces_no_other(self):
         self.fs("quota", self.name, "--size", "512KiB")

@@ -58,6 +58,7 @@ class CachingClient final : private LeaseHolder::Listener {
   Task<Status> flush(Node node, CancelToken cancel);
   WriteErrors& errors() { return buffer_.errors(); }
   bool is_dirty(Node node) const { return buffer_.is_dirty(node.inode); }
+  bool has_dirty_files() const { return !buffer_.is_empty(); }
   // For the reply to such a request.
   void add_buffered(Reply& reply) const;
 

@@ -24,12 +24,15 @@ void LateWrites::open(file::Descriptor descriptor, bool is_mappable) {
   if (is_mappable) mappable_.insert(descriptor);
 }
 
-void LateWrites::close(file::Descriptor descriptor) {
+Task<void> LateWrites::close(file::Descriptor descriptor, CancelToken cancel) {
+  mappable_.erase(descriptor);
+  while (!cancel.cancelled()) {
+    if (co_await client_.flush({descriptor.inode}, cancel) == file::Status::ok) break;
+  }
   // Only close() has reported this error, and shells and exiting programs ignore its result.
   const file::Status status = client_.errors().for_close(descriptor);
   if (status != file::Status::ok) note_loss(descriptor.inode, status);
   client_.errors().close(descriptor);
-  mappable_.erase(descriptor);
 }
 
 void LateWrites::note_page_write(uint64_t inode, file::Status status) {
@@ -53,7 +56,8 @@ Task<file::Status> LateWrites::store_pages(uint64_t inode, CancelToken cancel) {
 }
 
 Task<file::Status> LateWrites::prepare(const file::Request& request, client::CallContext call) {
-  if (mappable_.empty() && losses_.empty() && !client_.errors().has_failed_writers()) co_return file::Status::ok;
+  if (mappable_.empty() && losses_.empty() && !client_.has_dirty_files() && !client_.errors().has_failed_writers())
+    co_return file::Status::ok;
   if (const auto* rename = std::get_if<file::op::Rename>(&request.operation)) {
     const auto [source, target] = lookups_of(request, *rename);
     co_return co_await prepare_move(source, target, call);
@@ -77,6 +81,9 @@ Task<file::Status> LateWrites::prepare_move(file::Request source, file::Request 
   if (!moved.ok()) co_return moved.status == file::Status::unavailable ? moved.status : file::Status::ok;
   const uint64_t inode = moved.node.file_id();
   if (const file::Status status = co_await store_pages(inode, call.cancel); status != file::Status::ok)
+    co_return status;
+  // CachingClient's own flush would miss an error that close() moves to losses_ meanwhile.
+  if (const file::Status status = co_await client_.flush(moved.node, call.cancel); status != file::Status::ok)
     co_return status;
   // RELEASE is asynchronous, so a writer that has ended may still count as open.
   const file::Status of_writers = client_.errors().of_writers(inode);

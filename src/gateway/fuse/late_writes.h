@@ -21,7 +21,8 @@ class LateWrites {
 
   // `is_mappable`: it allows a shared, writable mapping. The kernel doesn't say whether there is one.
   void open(file::Descriptor descriptor, bool is_mappable);
-  void close(file::Descriptor descriptor);
+  // Waits for the buffered writes of a program that was killed or timed out in close(), because they may still fail.
+  Task<void> close(file::Descriptor descriptor, CancelToken cancel);
   void note_page_write(uint64_t inode, file::Status status);
   uint64_t stored_page_writes() const { return stored_page_writes_; }
   uint64_t failed_page_writes() const { return failed_page_writes_; }

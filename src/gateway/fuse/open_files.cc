@@ -274,8 +274,8 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   lock_owners_.close({id, handle});
   appends_.close(handle);
   unbuffered_.close(handle);
-  late_writes_.close({id, handle});
   if (!is_broken) fail(request, Status::ok);
+  co_await late_writes_.close({id, handle}, requests_.token());
   co_await client_.close_file(node, context());
 }
 
