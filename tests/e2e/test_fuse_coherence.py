@@ -199,6 +199,16 @@ class TwoMounts(files.FileTest):
         self.fail_after_a_part(fd)
         self.assertEqual(self.there.read_bytes()[:4], b"kept")
 
+    def test_a_direct_append_stores_nothing_after_a_failed_part(self):
+        self.fs("quota", self.name, "--size", "256KiB")
+        fd = self.open(self.here, os.O_WRONLY)
+        os.write(fd, b"kept")
+        fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT | os.O_APPEND)
+        with mmap.mmap(-1, 2 * MIB + 10) as data:
+            self.assertRaisesRegex(OSError, "quota", os.write, fd, data)
+        os.write(fd, b"!")
+        self.assertEqual(self.there.read_bytes(), b"kept!")
+
     def test_an_unaligned_direct_write_crosses_chunks(self):
         data, offset = os.urandom(PAGE + 100), 4 * MIB - 100
         os.pwrite(self.open(self.here, os.O_WRONLY | os.O_DIRECT), data, offset)

@@ -61,7 +61,9 @@ Task<file::Status> Appends::add_in_turn(Part part, std::string_view data, const 
   const auto last = expected_.extract(part.handle);
   const bool continues = !last.empty() && last.mapped().thread == part.thread && last.mapped().offset == part.offset;
   Expected next{part.thread, part.offset + data.size(), std::nullopt};
-  if (continues && last.mapped().stored_bytes >= data.size()) {
+  if (continues && last.mapped().failure != file::Status::ok) {
+    next.failure = last.mapped().failure;  // This part would land where the failed one belongs.
+  } else if (continues && last.mapped().stored_bytes >= data.size()) {
     next.stored_bytes = *last.mapped().stored_bytes - data.size();
   } else {
     std::optional<std::string> whole;
@@ -71,11 +73,14 @@ Task<file::Status> Appends::add_in_turn(Part part, std::string_view data, const 
       whole = co_await read_whole_call(part, data);
     }
     const std::string_view stored = whole && !whole->empty() ? std::string_view(*whole) : data;
-    if (const file::Status status = co_await store(stored); status != file::Status::ok) co_return status;
-    if (whole) next.stored_bytes = stored.size() - data.size();
+    next.failure = co_await store(stored);
+    // A synchronous call ends at its first failure. It holds the inode's lock, so no other part can be waiting.
+    if (next.failure != file::Status::ok && !part.is_async && !turns_.at(part.inode)->has_waiters())
+      co_return next.failure;
+    if (whole && next.failure == file::Status::ok) next.stored_bytes = stored.size() - data.size();
   }
   if (next.stored_bytes != 0U) expected_[part.handle] = next;
-  co_return file::Status::ok;
+  co_return next.failure;
 }
 
 Task<std::optional<std::string>> Appends::read_whole_call(Part part, std::string_view data) {

@@ -29,6 +29,7 @@ class Appends {
     pid_t thread = 0;
     uint64_t offset = 0;  // the kernel's guess, which is contiguous within one system call
     bool is_direct = false;
+    bool is_async = false;  // The kernel is known to send the next part without waiting for this one.
   };
   using Store = std::function<Task<file::Status>(std::string_view data)>;
 
@@ -36,7 +37,8 @@ class Appends {
 
   // `borrowed` is valid only until the first suspension, and so is what `store` gets.
   Task<file::Status> add(Part part, std::string_view borrowed, Store store);
-  void close(uint64_t handle) { expected_.erase(handle); }
+  // At a close or a truncation. The kernel ends each failed asynchronous append with a truncation.
+  void end_call(uint64_t handle) { expected_.erase(handle); }
 
  private:
   // The part that would continue a handle's last one.
@@ -45,6 +47,7 @@ class Appends {
     uint64_t offset = 0;
     // The rest of the call, which is stored already. None: the call could not be read, and its first parts are stored.
     std::optional<size_t> stored_bytes;
+    file::Status failure = file::Status::ok;  // of an earlier part
   };
 
   Task<file::Status> add_in_turn(Part part, std::string_view data, const Store& store);

@@ -97,6 +97,7 @@ bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
 }
 
 Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
+  appends_.end_call(handle);
   const auto operation = co_await unbuffered_.guard_rollback(thread_of(request), handle, changes);
   if (!operation) co_return fail(request, Status::io_error);
   file::Request wanted = request_for(request, id, *operation);
@@ -167,7 +168,9 @@ Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info i
 Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info info, uint64_t offset,
                            std::string_view borrowed) {
   const auto store_data = [&](std::string_view data) { return store(request, id, info, offset, data); };
-  const Appends::Part part{id, info.fh, thread_of(request), offset, (info.fh & kDirectHandle) != 0};
+  const bool is_direct = (info.fh & kDirectHandle) != 0;
+  const bool is_async = !is_direct && (info.flags & O_DIRECT) != 0;
+  const Appends::Part part{id, info.fh, thread_of(request), offset, is_direct, is_async};
   // fcntl() has cleared O_APPEND. A dirty page would undo this write, and a page filled meanwhile would hide it.
   const bool drops_pages = !appends(info) && info.writepage == 0 && misses_pages(id, info.fh);
   std::string kept;
@@ -272,7 +275,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   if ((handle & kPagedHandle) != 0) cache_.close(id, true);
   for (const LockOwner& owner : lock_owners_.owners_of({id, handle})) co_await unlock_all(owner, handle);
   lock_owners_.close({id, handle});
-  appends_.close(handle);
+  appends_.end_call(handle);
   unbuffered_.close(handle);
   if (!is_broken) fail(request, Status::ok);
   co_await late_writes_.close({id, handle}, requests_.token());
