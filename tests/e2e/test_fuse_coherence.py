@@ -209,6 +209,22 @@ class TwoMounts(files.FileTest):
         os.write(fd, b"!")
         self.assertEqual(self.there.read_bytes(), b"kept!")
 
+    def test_a_failed_direct_write_of_an_untraceable_program_keeps_what_another_mount_has_appended(self):
+        # A process can't trace one that has a capability which it lacks.
+        wrapper = ("setpriv", "--bounding-set=-sys_ptrace", "--inh-caps=-sys_ptrace")
+        top, _ = self.enterContext(files.mounted(self.node, self.name, wrapper=wrapper))
+        self.fs("quota", self.name, "--size", "256KiB")
+        fd = self.open(top / "f", os.O_WRONLY | os.O_DIRECT)
+        self.there.write_bytes(b"kept")
+        with mmap.mmap(-1, MIB) as data:
+            self.assertRaisesRegex(OSError, "quota", os.pwrite, fd, data, MIB)
+            self.assertEqual(self.there.read_bytes(), b"kept")
+            for size in 1, 2 * MIB:
+                os.ftruncate(fd, size)
+            self.assertRaisesRegex(OSError, "quota", os.pwrite, fd, data, MIB)
+        os.ftruncate(fd, 3 * MIB)
+        self.assertTrue(self.there.read_bytes() == b"k".ljust(3 * MIB, b"\0"))
+
     def test_an_unaligned_direct_write_crosses_chunks(self):
         data, offset = os.urandom(PAGE + 100), 4 * MIB - 100
         os.pwrite(self.open(self.here, os.O_WRONLY | os.O_DIRECT), data, offset)

@@ -98,11 +98,14 @@ bool Handlers::misses_pages(fuse_ino_t id, uint64_t handle) const {
 
 Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle, file::AttributeChanges changes) {
   appends_.end_call(handle);
-  const auto operation = co_await unbuffered_.guard_rollback(thread_of(request), handle, changes);
-  if (!operation) co_return fail(request, Status::io_error);
-  file::Request wanted = request_for(request, id, *operation);
-  if (!rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
+  file::Request wanted = request_for(request, id, file::op::GetAttributes());
+  cache_.begin_change(id);
+  const auto operation =
+      co_await unbuffered_.guard_rollback(wanted, thread_of(request), handle, changes, wait.context());
+  cache_.end_change(id);
+  if (!operation || !rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
+  wanted.operation = *operation;
   const PageCache::Tick asked = cache_.tick();
   cache_.begin_change(id);
   const file::Reply reply = co_await client_.call(std::move(wanted), wait.context());
@@ -150,11 +153,12 @@ Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info i
   } else {
     cache_.begin_change(id);
     const bool is_page = info.writepage != 0;
-    const UnbufferedWrites::Target target{.handle = is_page ? 0 : info.fh,
-                                          .offset = offset,
-                                          .appends = !place,
-                                          .drops_privileges = !is_page && is_direct,
-                                          .may_roll_back = !is_page && (info.flags & O_DIRECT) != 0};
+    const UnbufferedWrites::Target target{
+        .handle = is_page ? 0 : info.fh,
+        .offset = offset,
+        .appends = !place,
+        .drops_privileges = !is_page && is_direct,
+        .may_roll_back = !is_page && ((info.flags & O_DIRECT) != 0 || (is_direct && !place))};
     reply = co_await unbuffered_.write(std::move(wanted), target, borrowed, wait.context());
     cache_.end_change(id);
   }
@@ -182,6 +186,7 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const Status status = co_await (appends(info) ? appends_.add(part, borrowed, store_data) : store_data(borrowed));
   if (drops_pages) (void)co_await cache_.write_back(id, offset, offset + kept.size() - 1);
   if (info.writepage != 0) late_writes_.note_page_write(id, status);
+  if (status != Status::ok && info.writepage == 0 && (is_direct || is_async)) unbuffered_.note_failure(info.fh);
   status == Status::ok ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, status);
 }
 

@@ -45,16 +45,16 @@ Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, c
 
 // After a failed direct write, fuse_direct_IO() truncates the file to the size that the kernel last saw, which could
 // delete what other clients have appended. The request looks like ftruncate()'s, and the kernel ignores its result.
-// A failed WRITE is no evidence: EFAULT rolls back without one, and a failed overwrite has no rollback.
-Task<bool> is_write_rollback(Loop& loop, pid_t thread, uint64_t handle, file::AttributeChanges changes) {
-  if (!changes.size || handle == 0) co_return false;
+// None: the thread's system call is unknown.
+Task<std::optional<bool>> is_write_rollback(Loop& loop, pid_t thread) {
   // No other call truncates through a handle: the kernel sends none for O_TRUNC.
   constexpr int64_t kCompatFtruncate = 93;  // in 32-bit programs on x86 and Arm
   constexpr int64_t kCompatFtruncate64 = 194;
   constexpr int64_t kX32Bit = 0x40000000;
   static constexpr std::array<int64_t, 3> kTruncations{SYS_ftruncate, kCompatFtruncate, kCompatFtruncate64};
   const std::optional<SystemCall> call = co_await system_call_of(loop, thread);
-  if (!call || std::ranges::count(kTruncations, call->number & ~kX32Bit) != 0) co_return false;
+  if (!call) co_return std::nullopt;
+  if (std::ranges::count(kTruncations, call->number & ~kX32Bit) != 0) co_return false;
   // A core dump truncates its file, while the thread still shows the call that the signal interrupted.
   std::string status;
   std::getline(std::ifstream("/proc/" + std::to_string(thread) + "/status"), status, '\0');
@@ -131,9 +131,22 @@ void UnbufferedWrites::record(uint64_t handle, const file::Reply& reply) {
   if (runs.size() > kMaxRunsOfHandle) runs.erase(runs.begin());
 }
 
-Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::guard_rollback(pid_t thread, uint64_t handle,
-                                                                              file::AttributeChanges changes) {
-  if (!co_await is_write_rollback(loop_, thread, handle, changes)) co_return file::op::SetAttributes{changes};
+Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::guard_rollback(file::Request get_attributes,
+                                                                              pid_t thread, uint64_t handle,
+                                                                              file::AttributeChanges changes,
+                                                                              client::CallContext call) {
+  if (!changes.size || handle == 0) co_return file::op::SetAttributes{changes};
+  // This is only a fallback: EFAULT rolls back without a failed WRITE, and a failed overwrite has no rollback.
+  const bool follows_failure = failed_.erase(handle) != 0;
+  const std::optional<bool> is_rollback = co_await is_write_rollback(loop_, thread);
+  if (!is_rollback.value_or(follows_failure)) co_return file::op::SetAttributes{changes};
+  if (!is_rollback.has_value()) {
+    // It may be the program's own ftruncate(), which need not fail if it removes nothing.
+    if (co_await client_.flush(get_attributes.node, call.cancel) != Status::ok) co_return std::nullopt;
+    const file::Reply current = co_await client_.call(std::move(get_attributes), call);
+    if (current.ok() && current.file.after && current.file.after->size <= changes.size)
+      co_return file::op::SetAttributes{changes, current.file.after->ctime};
+  }
   // What others stored before the last run is within size_before, and anything later has changed the ctime.
   const auto found = runs_.find(handle);
   if (found == runs_.end() || found->second.back().size_before > changes.size) co_return std::nullopt;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -21,7 +22,7 @@ class UnbufferedWrites {
     uint64_t offset = 0;  // for an append, only the kernel's guess
     bool appends = false;
     bool drops_privileges = false;
-    bool may_roll_back = false;  // O_DIRECT
+    bool may_roll_back = false;  // O_DIRECT, or an append that bypasses the page cache
   };
 
   UnbufferedWrites(Loop& loop, mem::Pool& pool, file::CachingClient& client, Scope& requests)
@@ -29,11 +30,17 @@ class UnbufferedWrites {
 
   // Copies `borrowed` before it first suspends.
   Task<file::Reply> write(file::Request wanted, Target target, std::string_view borrowed, client::CallContext call);
+  // For a write that has bypassed the page cache.
+  void note_failure(uint64_t handle) { failed_.insert(handle); }
   // The operation for a SETATTR. A rollback is made conditional, so that it removes only what this handle has stored.
   // None: the request must be refused.
-  Task<std::optional<file::op::SetAttributes>> guard_rollback(pid_t thread, uint64_t handle,
-                                                              file::AttributeChanges changes);
-  void close(uint64_t handle) { runs_.erase(handle); }
+  Task<std::optional<file::op::SetAttributes>> guard_rollback(file::Request get_attributes, pid_t thread,
+                                                              uint64_t handle, file::AttributeChanges changes,
+                                                              client::CallContext call);
+  void close(uint64_t handle) {
+    runs_.erase(handle);
+    failed_.erase(handle);
+  }
 
  private:
   // Consecutive changes of a file, all of them writes through one handle.
@@ -52,6 +59,7 @@ class UnbufferedWrites {
   file::CachingClient& client_;
   Scope& requests_;
   std::map<uint64_t, std::vector<Run>> runs_;  // by handle, oldest first; never empty
+  std::set<uint64_t> failed_;                  // handles with a failed write since their last truncation
 };
 
 }  // namespace cairn::fuse

@@ -11,11 +11,11 @@ from cairntest import node as nodes
 
 
 @contextlib.contextmanager
-def mounted(node, name, *options, stderr=None):
+def mounted(node, name, *options, stderr=None, wrapper=()):
     """The directory of a FUSE mount whose process is the test's child. Yields it with that process."""
     directory = pathlib.Path(tempfile.mkdtemp(prefix="mount-"))
-    process = subprocess.Popen([nodes.bin_folder() / "cairn", "--data", node.data, "fs", "mount", name, directory,
-                                "--foreground", *options], stderr=stderr)
+    process = subprocess.Popen([*wrapper, nodes.bin_folder() / "cairn", "--data", node.data, "fs", "mount", name,
+                                directory, "--foreground", *options], stderr=stderr)
     try:
         cluster.eventually(lambda: process.poll() is not None or os.path.ismount(directory), "it is mounted", 60)
         if process.poll() is not None:
