@@ -419,6 +419,17 @@ class Leases(files.FileTest):
         self.assertEqual((self.there / "f").read_bytes(), b"newer")
         self.assertIn(b"Input/output", output)
 
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for leases to expire")
+    def test_a_new_setuid_bit_costs_no_other_file_under_the_next_leader(self):
+        writers = {name: self.start_buffered_writer(name) for name in ("setuid", "other")}
+        with frozen(self.process):
+            os.chmod(self.there / "setuid", 0o4755)
+            self.node.kill()
+            self.node.start()
+        for writer in writers.values():
+            writer.communicate(timeout=60)
+        self.assertEqual([(self.there / name).read_bytes() for name in writers], [b"", b"old"])
+
     def test_an_append_drops_privileges(self):
         for top in self.here, self.there:
             path = top / top.name
@@ -524,7 +535,8 @@ class Leases(files.FileTest):
         removed = self.open(self.here / "removed", os.O_RDWR | os.O_APPEND)
         untouched, replaced = self.open(self.here / "untouched"), self.open(self.here / "replaced")
         setuid = self.open(self.here / "setuid")
-        for opened in untouched, replaced, setuid:
+        capable = self.open(self.here / "capable", os.O_RDWR | os.O_CREAT | os.O_APPEND)
+        for opened in untouched, replaced, setuid, capable:
             opened.write(b"old")
         with frozen(self.process):
             for name in "read", "replaced":
@@ -537,11 +549,12 @@ class Leases(files.FileTest):
             with open(self.there / "untouched", "r+b") as opened:
                 os.posix_fallocate(opened.fileno(), 0, 1)
             os.chmod(self.there / "setuid", 0o4755)
+            os.setxattr(self.there / "capable", "security.capability", bytes([0, 0, 0, 2]) + bytes(16))
         self.assertEqual((self.here / "read").read_bytes(), b"new")
         self.assertFalse((self.here / "removed").exists())
         self.assertEqual(os.pread(removed.fileno(), 9, 0), b"old")
         untouched.close()
-        for opened in replaced, setuid:
+        for opened in replaced, setuid, capable:
             self.assertRaisesRegex(OSError, "Input/output", opened.close)
         for top in self.here, self.there:
             self.assertEqual([(top / name).read_bytes() for name in ("untouched", "replaced")], [b"old", b"new"])

@@ -28,14 +28,34 @@ LeaseKinds conflicts_of(const Operation& operation) {
   return lock != nullptr && lock->lock.kind == Lock::Kind::exclusive ? kOpenLease : 0;
 }
 
-// A truncation to the stored size counts as a change of data, because a buffer may have more. So does a grant of
-// privileges, which is meant for the content that the caller has seen.
-bool changes_only_metadata(const Operation& operation, uint32_t mode) {
-  if ((mode & (kSetUid | kSetGid)) != 0) return false;
+// A truncation to the stored size counts as a change of data, because a buffer may have more.
+bool changes_only_metadata(const Operation& operation) {
   if (const auto* change = std::get_if<op::SetAttributes>(&operation)) return !change->changes.size;
   if (const auto* create = std::get_if<op::Create>(&operation)) return !create->initial.size;
-  if (const auto* xattr = std::get_if<op::SetXattr>(&operation)) return xattr->name != "security.capability";
-  return std::holds_alternative<op::Extend>(operation);
+  return std::holds_alternative<op::SetXattr>(operation) || std::holds_alternative<op::Extend>(operation);
+}
+
+FsResult<bool> grants_privileges(Transaction& transaction, uint64_t number) {
+  TRY(const std::optional<Inode> inode, transaction.find<Inode>(keys::inode(number)));
+  if (!inode) return false;
+  if ((inode->attributes.mode & (kSetUid | kSetGid)) != 0) return true;
+  if (!inode->has_xattrs) return false;
+  TRY(const std::optional<Xattrs> xattrs, transaction.find<Xattrs>(keys::xattrs(number)));
+  return xattrs && std::ranges::count(xattrs->list, "security.capability", &Xattr::name) != 0;
+}
+
+// Refuses a buffered change that others have outdated since its holder's lease expired.
+FsResult<void> check_late_flush(Transaction& transaction, const LeaseTable& leases, const Request& request) {
+  const bool has_new_data = leases.is_overwritten(request.node.inode, request.claim);
+  if (!has_new_data && !leases.is_overwritten(metadata_key_of(request.node.inode), request.claim)) return {};
+  if (std::holds_alternative<op::SetAttributes>(request.operation)) return Status::io_error;
+  const bool overwrites = std::holds_alternative<op::BeginWrite>(request.operation);
+  if (overwrites && has_new_data) return Status::io_error;
+  if (!overwrites && !std::holds_alternative<op::BeginAppend>(request.operation)) return {};
+  // Privileges are meant for the content that their grantor has seen.
+  TRY(const bool is_privileged, grants_privileges(transaction, request.node.inode));
+  if (is_privileged) return Status::io_error;
+  return {};
 }
 
 }  // namespace
@@ -49,15 +69,9 @@ FsResult<void> Transaction::wait_unless(bool is_free) {
 FsResult<void> Transaction::serve(const Request& request) {
   LeaseTable& leases = state_.leases;
   const Operation& operation = request.operation;
-  if (request.claim.flushes) leases.note_flush(request.claim);
-  const bool overwrites = std::holds_alternative<op::BeginWrite>(operation);
-  if (request.claim.flushes && (overwrites || std::holds_alternative<op::SetAttributes>(operation)) &&
-      leases.is_overwritten(request.node.inode, request.claim)) {
-    return Status::io_error;
-  }
-  if (request.claim.flushes && std::holds_alternative<op::SetAttributes>(operation) &&
-      leases.is_overwritten(metadata_key_of(request.node.inode), request.claim)) {
-    return Status::io_error;
+  if (request.claim.flushes) {
+    leases.note_flush(request.claim);
+    TRY(check_late_flush(*this, leases, request));
   }
   if (!leases.has_holders()) return {};
   request_ = &request;
@@ -100,8 +114,7 @@ FsResult<void> Transaction::recall_for_changes() {
     if (completion_ && before.links == after.attributes.links &&
         !std::holds_alternative<op::Rename>(request_->operation) &&
         !std::holds_alternative<op::Exchange>(request_->operation))
-      written.push_back(changes_only_metadata(request_->operation, after.attributes.mode) ? metadata_key_of(inode)
-                                                                                          : inode);
+      written.push_back(changes_only_metadata(request_->operation) ? metadata_key_of(inode) : inode);
   }
   TRY(wait_unless(is_free));
   for (const auto& [inode, ctime] : changed_inodes_) leases.note_change(inode, claim);
