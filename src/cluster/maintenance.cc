@@ -28,7 +28,7 @@ std::set<Id128> nodes_in_maintenance(const control::ClusterMap& map) {
 
 bool group_serves_without(const GroupCondition& group, const std::set<Id128>& stopped) {
   using Replica = ReplicaCondition;
-  const auto remains = [&](const Replica& one) { return one.is_whole() && !stopped.contains(one.node); };
+  const auto remains = [&](const Replica& one) { return one.is_whole() && !one.wiped && !stopped.contains(one.node); };
   const auto has_quorum = [&](auto votes) {
     return 2 * std::ranges::count_if(group.replicas, [&](const Replica& one) { return votes(one) && remains(one); }) >
            std::ranges::count_if(group.replicas, votes);

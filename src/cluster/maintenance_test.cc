@@ -43,6 +43,15 @@ TEST_F(MaintenanceTest, SuspendsRebuildsUntilItExpires) {
   EXPECT_EQ(model_.replicas_on(first_), 0U);
 }
 
+TEST_F(MaintenanceTest, DoesNotRelyOnAWipedDevice) {
+  form(3);
+  Survey survey = model_.survey();
+  ASSERT_TRUE(begin_maintenance(survey, survey.map.nodes.front(), seconds(60)));
+  const control::DeviceEntry& device = survey.map.devices.back();
+  survey.nodes.at(device.node).report->alarms = {{.code = kWipeAlarm, .device = device.id.to_string().substr(0, 8)}};
+  EXPECT_EQ(begin_maintenance(survey, survey.map.nodes.front(), seconds(60)).code(), Errc::condition_failed);
+}
+
 TEST_F(MaintenanceTest, ADrainNamesTheStoppedNodeOnceNothingElseIsLeft) {
   const auto waits = testing::Contains(testing::Field(&Problem::what, testing::HasSubstr("n3 waits for node n0")));
   form(4);

@@ -102,8 +102,7 @@ uint32_t failures_of_pool(const control::Topology& topology, const std::vector<G
       fewest = std::min(fewest, failures_of_group(topology, groups, id, domain));
       continue;
     }
-    if (group.position->complete && !group.replicas.front().wiped)
-      domains.push_back(physical_domain_of(topology, domain, group.replicas.front()));
+    if (group.position->complete) domains.push_back(physical_domain_of(topology, domain, group.replicas.front()));
     if (topology.map().groups[id.value].position + 1 == pool.code.width()) {
       fewest = std::min(fewest, survivable_failures(std::exchange(domains, {}), pool.code.data));
     }

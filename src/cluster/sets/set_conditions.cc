@@ -43,8 +43,8 @@ void assess_position(const control::GroupEntry& entry, control::ErasureCode code
   position.intact = position.readable && serves && !others.has_missed_writes && (!own.behind || has_source);
   // k+1 positions were told of each write that it has missed since it was last complete.
   const bool was_complete = own.placed == entry.placed && !own.behind && (!own.checking || own.doubts > 0);
-  position.complete =
-      position.intact && was_complete && uint64_t{others.unknowing} + own.doubts <= code.data && !owner.corrupt;
+  position.complete = position.intact && was_complete && uint64_t{others.unknowing} + own.doubts <= code.data &&
+                      !owner.corrupt && !owner.wiped;
   owner.votes = serves && !entry.rebuilding;
   owner.in_sync = owner.votes && position.rebuilt && !others.has_missed_writes && !others.is_unchecked;
   group.position = std::move(position);

@@ -119,6 +119,20 @@ TEST(CodedPools, AWipedDeviceDoesNotCountInTheTolerance) {
   EXPECT_EQ(health.pools.back().tolerance.limit, Tolerance::Limit::data);
 }
 
+TEST(CodedPools, AWipedDeviceDoesNotMakeAbsentFragmentsDispensable) {
+  ModelCluster model = coded_cluster(6);
+  const Id128 absent = ModelCluster::node_id(5);
+  model.down[absent] = seconds(60);
+  Survey survey = model.survey();
+  for (const size_t number : {0U, 1U}) {
+    EXPECT_TRUE(check_dispensable(survey, absent));
+    const control::DeviceEntry& device = survey.map.devices[number];
+    survey.nodes.at(device.node).report->alarms = {{.code = kWipeAlarm, .device = device.id.to_string().substr(0, 8)}};
+  }
+  EXPECT_FALSE(check_dispensable(survey, absent));
+  EXPECT_EQ(pools_losing_fragments(losses_of(survey, {}, {absent})).size(), 1U);
+}
+
 TEST(CodedPools, NewVotersCountOnlyWhenTheirMembershipIsCommitted) {
   Survey survey = coded_cluster(6).survey();
   for (auto& [id, node] : survey.nodes) {

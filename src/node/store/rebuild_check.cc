@@ -136,7 +136,7 @@ RebuildNeed need_of_sets(const cluster::Survey& survey, Id128 device) {
       const cluster::ReplicaCondition& owner = group.replicas.front();
       if (is_here(owner) || !group.position) continue;
       complete += group.position->complete ? 1 : 0;
-      has_fault |= owner.absent || owner.corrupt || !group.position->obstacle.empty();
+      has_fault |= owner.absent || owner.corrupt || owner.wiped || !group.position->obstacle.empty();
     }
     if (complete >= survey.map.code_of(survey.map.groups[id.value].pool).data) continue;
     if (has_fault) return RebuildNeed::open;
