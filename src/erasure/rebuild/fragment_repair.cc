@@ -18,15 +18,25 @@ namespace {
 // Longer than the deletes of one stripe can be apart.
 constexpr Duration kDeletesRememberedFor = seconds(90);
 constexpr size_t kMostRememberedDeletes = 1 << 17;
-// A rebuild leaves this part of a shard to clients.
+// A move, or a rebuild that crowds a device, leaves this part of a shard to clients.
 constexpr uint64_t kKeptFreeDivisor = 32;
 // A companion that takes longer is left to its own rebuild for a while.
 constexpr Duration kCompanionTimeout = seconds(5);
 constexpr engine::Extent kWholeFragment{0, kFragmentBytes};
 
-bool has_room_for_rebuild(const replica::Group& group) {
+bool shares_device_within_set(const control::ClusterMap& map, engine::GroupId group) {
+  return std::ranges::any_of(control::set_of(map, group), [&](engine::GroupId other) {
+    return other != group && owner_of(map, other).place.device == owner_of(map, group).place.device;
+  });
+}
+
+bool has_room_for_rebuild(FragmentClient& client, const replica::Group& group, uint32_t fragment_bytes) {
   const engine::SpaceUsage usage = group.status().usage;
-  return usage.free_bytes + usage.freeing_bytes >= usage.reserve_bytes + usage.total_bytes / kKeptFreeDivisor;
+  const uint64_t free_bytes = usage.free_bytes + usage.freeing_bytes;
+  if (free_bytes >= usage.reserve_bytes + usage.total_bytes / kKeptFreeDivisor) return true;
+  // Clients could fill the lost device up to its reserve, so a replacement of the same size needs as much.
+  return free_bytes >= usage.reserve_bytes + fragment_bytes && rebuilds_by_decoding(client, group.id()) &&
+         !shares_device_within_set(client.map(), group.id());
 }
 
 // The k positions to decode `targets` from. They vary with the stripe, because the busiest source bounds a rebuild.
@@ -210,7 +220,8 @@ Task<Result<void>> FragmentRepair::pay(uint64_t read_bytes, uint64_t written_byt
 Result<bool> FragmentRepair::needs_repair(const engine::ChunkId& fragment, Pace pace) const {
   TRY(const replica::Group* group, owner_here(fragment));
   if (group->chunk_stat(fragment) || deleted_.contains(fragment)) return false;
-  if (pace != Pace::at_once && host_.map().find_group(group->id())->rebuilding && !has_room_for_rebuild(*group))
+  if (pace != Pace::at_once && host_.map().find_group(group->id())->rebuilding &&
+      !has_room_for_rebuild(client_, *group, stripes_.fragment_bytes()))
     return Error(Errc::no_space, "the position's new device is nearly full; add a device, or delete data");
   return true;
 }

@@ -30,6 +30,11 @@ class FullPositionTest : public CodedCostTest {
       CO_TRY(co_await client.write(control::fragment_of(stripe(number), kFull), data[0], {}));
     co_return Result<void>();
   }
+  Task<Result<void>> free_fragments(uint32_t count) {
+    for (uint32_t number = kStripes; number < kStripes + count; ++number)
+      CO_TRY(co_await stripes().fragments().remove(control::fragment_of(stripe(number), kFull), {}));
+    co_return Result<void>();
+  }
   Task<Result<void>> upload(uint8_t object) {
     constexpr uint32_t kSize = 8 * engine::kUnitBytes;
     erasure::FragmentClient& client = stripes().fragments();
@@ -60,6 +65,28 @@ TEST_F(FullPositionTest, AnUploadWaitsWhileRoomIsExpectedAndNeverSkipsTheFragmen
   world.machines[kFull]->node().set_room_forecast([&loop, until](engine::GroupId) { return loop.now() < until; });
   EXPECT_EQ(world.sim.run(loop, &FullPositionTest::upload, this, uint8_t{10}).code(), Errc::busy);
   EXPECT_EQ(world.sim.run(loop, &FullPositionTest::upload, this, uint8_t{11}).code(), Errc::no_space);
+}
+
+TEST_F(FullPositionTest, ARebuildUsesTheLastRoomOfAReplacementDisk) {
+  constexpr uint32_t kMissed = 1000;
+  replace_disks({kFull});
+  ASSERT_TRUE(becomes_complete(kFull));  // No controller runs, so the map still says that it is being rebuilt.
+  SimLoop& loop = world.machines[0]->loop();
+  for (int round = 0; round < 2; ++round) {
+    world.sim.run_for(seconds(5));
+    ASSERT_EQ(world.sim.run(loop, &FullPositionTest::fill, this).code(), Errc::no_space);
+  }
+  // The five positions before the full one get their fragments.
+  ASSERT_EQ(world.sim.run(loop, &CodedCostTest::write_stripe, this, kMissed, erasure::Positions{0}).code(),
+            Errc::no_space);
+  // 1/32 of the shard is four fragments.
+  ASSERT_TRUE(world.sim.run(loop, &FullPositionTest::free_fragments, this, 3U));
+  restart();
+  const auto is_rebuilt = [&] {
+    return std::ranges::count(world.machines[kFull]->shard().list({}, 1000),
+                              control::fragment_of(stripe(kMissed), kFull)) == 1;
+  };
+  EXPECT_TRUE(world.wait_until(is_rebuilt, seconds(30)));
 }
 
 TEST_F(CodedCostTest, AScrubReadsEachByteOnceAndNothingAfterItsEnd) {
