@@ -56,11 +56,22 @@ void add_empty_tag_values(XmlElement& element) {
   for (XmlElement& child : element.children) add_empty_tag_values(child);
 }
 
-// MinIO exports an empty <Filter> beside a rule's own <Prefix>, and applies the prefix.
-void erase_redundant_filter(XmlElement& rule) {
-  if (rule.find("Prefix") == nullptr) return;
-  std::erase_if(rule.children,
-                [](const XmlElement& child) { return child.name == "Filter" && child.children.empty(); });
+// MinIO allows a <Filter> beside a rule's own <Prefix>, and applies both. Of two prefixes it takes the rule's, unless
+// that is empty.
+void merge_prefix_and_filter(XmlElement& rule) {
+  const XmlElement* const prefix = rule.find("Prefix");
+  const auto filter = std::ranges::find(rule.children, "Filter", &XmlElement::name);
+  if (prefix == nullptr || !prefix->children.empty() || filter == rule.children.end()) return;
+  if (filter->children.empty()) {
+    rule.children.erase(filter);
+    return;
+  }
+  if (!prefix->text.empty()) {
+    XmlElement& conditions = filter->children.front().name == "And" ? filter->children.front() : *filter;
+    erase_children(conditions, "Prefix");
+    conditions.children.push_back(*prefix);
+  }
+  erase_children(rule, "Prefix");
 }
 
 bool has_size_filter(const object::LifecycleRule& rule) { return rule.larger_than || rule.smaller_than; }
@@ -147,7 +158,7 @@ s3::S3Result<std::vector<object::LifecycleRule>> lifecycle_of_minio(std::string_
     const std::string title = fmt::format("lifecycle rule '{}'", rule.word("ID").value_or(""));
     if (!keep_supported_actions(rule, title, findings)) continue;
     add_empty_tag_values(rule);
-    erase_redundant_filter(rule);
+    merge_prefix_and_filter(rule);
     if (const auto parsed = s3::parse_lifecycle(document_of(root.name, {rule})); !parsed) {
       findings.omit(fmt::format("{}: {}", title, parsed.error().message()));
       if (rule.word("Status") != "Disabled" && rule.find("NoncurrentVersionExpiration") != nullptr) is_complete = false;

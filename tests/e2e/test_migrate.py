@@ -267,6 +267,19 @@ class Migrate(tenants.TenantTest):
         self.assertEqual([[rule.findtext(name) for name in ("Status", "Prefix", ".//Key", ".//Value")]
                           for rule in stored.iter("Rule")], [["Enabled", "z", None, None], ["Enabled", None, "a", ""]])
 
+    def test_lifecycle_rules_with_a_prefix_beside_a_filter(self):
+        tag = "<Tag><Key>a</Key><Value>b</Value></Tag>"
+        both = f"<And><Prefix>inner</Prefix>{tag}</And>"
+        cases = [("own", tag, "own"), ("", tag, None), ("own", both, "own"), ("", both, "inner")]
+        rules = "".join(f"<Rule><ID>{number}</ID><Status>Enabled</Status><Filter>{where}</Filter>"
+                        f"<Prefix>{prefix}</Prefix><Expiration><Days>1</Days></Expiration></Rule>"
+                        for number, (prefix, where, _) in enumerate(cases))
+        self.migrate({"beside/lifecycle.xml": f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>"}, "--yes")
+        self.addCleanup(self.admin.ok, "DELETE", "beside")
+        stored = self.admin.ok("GET", "beside", query=[("lifecycle", "")]).xml
+        self.assertEqual([[rule.findtext(name) for name in ("Status", ".//Prefix", ".//Key")]
+                          for rule in stored.iter("Rule")], [["Enabled", merged, "a"] for _, _, merged in cases])
+
     def test_the_plan_names_statements_that_may_differ(self):
         days = {"NumericLessThan": {"s3:object-lock-remaining-retention-days": 5}}
         items = self.migrate(iam_files({
