@@ -305,6 +305,22 @@ TEST_F(ReplicationTest, APullStopsAtItsDates) {
   EXPECT_TRUE(ask(&Replication::configure, "c", rules));
 }
 
+TEST_F(ReplicationTest, ACancelledPullKeepsItsDates) {
+  const int64_t date = world.wall.unix_ns();
+  server.options().reachable = false;
+  ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits{.before_unix_ns = date}));
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
+  server.options().reachable = true;
+  EXPECT_FALSE(status().pull);
+  const Replication::Rules rules{"far", "", {{.enabled = true}}, true};
+  EXPECT_EQ(ask(&Replication::configure, "b", rules).code(), Errc::condition_failed);
+  EXPECT_EQ(ask(&Replication::start_pull, "b", "far", PullLimits{.before_unix_ns = date - 1}).code(),
+            Errc::condition_failed);
+  pull("b", {.before_unix_ns = date});
+  pull("b");
+  EXPECT_TRUE(ask(&Replication::configure, "b", rules));
+}
+
 TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
   for (int i = 0; i < 300; ++i) {
     ASSERT_TRUE(far.put(std::to_string(i), "abc", {}, server.now_unix_s()));

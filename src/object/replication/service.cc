@@ -28,6 +28,11 @@ bool rules_cover_all(const ReplicationConfig& config) {
   return has_unfiltered;
 }
 
+bool reaches_beyond(const PullLimits& used, const PullLimits& wanted) {
+  const auto exceeds = [](int64_t date, int64_t limit) { return limit != 0 && (date == 0 || date > limit); };
+  return exceeds(used.before_unix_ns, wanted.before_unix_ns) || exceeds(used.as_of_unix_ns, wanted.as_of_unix_ns);
+}
+
 void clear_rules(ReplicationConfig& config) { config = {.allowed_remote = config.allowed_remote, .scan = config.scan}; }
 
 Result<void> require_rules(const ReplicationConfig& config) {
@@ -106,6 +111,14 @@ Task<Result<std::optional<ReplicationJob>>> ReplicationService::read_job(std::st
   if (!bytes) co_return std::optional<ReplicationJob>();
   CO_TRY(ReplicationJob job, ReplicationJob::decode(*bytes));
   co_return std::optional(std::move(job));
+}
+
+Task<Result<std::optional<PullProgress>>> ReplicationService::last_pull(Id128 bucket, CallContext context) {
+  for (const std::string_view tag : {keys::kPulls, keys::kFinishedPulls}) {
+    CO_TRY(const auto job, co_await read_job(tag, bucket, context));
+    if (job) co_return std::optional(job->progress);
+  }
+  co_return std::optional<PullProgress>();
 }
 
 Task<Result<void>> ReplicationService::count_marks(std::string prefix, uint64_t revision, ReplicationStatus* status,
@@ -308,7 +321,7 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
   CO_TRY(require_format());
   CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
   CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
-  CO_TRY(const auto pull, co_await pull_of(bucket, context));
+  CO_TRY(const auto pull, co_await last_pull(found->id, context));
   if (pull && pull->remote == remote && pull->limits != PullLimits() &&
       std::ranges::any_of(rules.rules, &ReplicationRule::enabled))
     co_return Error(
@@ -357,7 +370,11 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   CO_TRY(co_await context_.connect(nullptr, remote, context));
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
-  CO_TRY(const auto last, co_await pull_of(bucket, context));
+  CO_TRY(const auto last, co_await last_pull(ref.id, context));
+  // Its count of versions proves nothing: a step that is in flight goes on importing after a cancellation.
+  if (last && !last->finished && reaches_beyond(last->limits, limits))
+    co_return Error(Errc::condition_failed,
+                    "an unfinished pull may have added versions after that date; remove the bucket, and restore again");
   if (!first.objects.empty() && ref.config().replication.allowed_remote != remote &&
       (!last || last->remote != remote)) {
     const Result<void> unshared = co_await require_unshared(bucket, remote, context);
@@ -397,7 +414,7 @@ Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::strin
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(std::move(bucket), context));
   for (const std::string_view tag : {keys::kPulls, keys::kFinishedPulls}) {
     CO_TRY(auto job, co_await read_job(tag, ref.id, context));
-    if (!job) continue;
+    if (!job || (tag == keys::kFinishedPulls && !job->progress.finished)) continue;
     job->progress.precedes_loss = job->progress.finished && job->loss_epoch < context_.last_loss();
     co_return std::optional(job->progress);
   }
@@ -406,10 +423,18 @@ Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::strin
 
 Task<Result<void>> ReplicationService::cancel_pull(std::string bucket, CallContext context) {
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(std::move(bucket), context));
-  Commit commit;
-  commit.erase(keys::space_prefix(keys::kPulls, ref.id));
-  CO_TRY(co_await commit.run(core_.client, ref.group, mem::Purpose::internal, context.deadline));
-  co_return Result<void>();
+  const std::string key = keys::space_prefix(keys::kPulls, ref.id);
+  for (;;) {
+    CO_TRY(const auto stored, co_await core_.client.kv_get(ref.group, key, core_.call(context)));
+    if (!stored) co_return Result<void>();
+    Commit commit;
+    commit.require_unchanged(Guard::record, key, stored);
+    commit.erase(key);
+    // Its dates still describe what the bucket has.
+    commit.put(keys::space_prefix(keys::kFinishedPulls, ref.id), *stored);
+    CO_TRY(const auto blocked, co_await commit.run(core_.client, ref.group, mem::Purpose::internal, context.deadline));
+    if (!blocked) co_return Result<void>();
+  }
 }
 
 }  // namespace cairn::object
