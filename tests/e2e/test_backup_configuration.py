@@ -53,6 +53,10 @@ class RestoreOfEverything(unittest.TestCase):
     def restore(self, api, **options):
         return self.run_job(api, "/v1/remotes/backups/restore", options)
 
+    def replicas(self):
+        page = self.far.node.s3().ok("GET", "replicas", query=[("versions", "")]).xml
+        return [(entry.findtext("Key"), entry.findtext("VersionId")) for entry in page if entry.tag == "Version"]
+
     def wait_for_replica(self):
         eventually(lambda: self.far.node.s3().head("replicas", "cat").status == 200, "the object is replicated")
         eventually(lambda: not self.old.ok("GET", "/v1/buckets/photos/replication")["scanning"], "the scan ends")
@@ -127,11 +131,53 @@ class RestoreOfEverything(unittest.TestCase):
         old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
         self.wait_for_replica()
         new = self.replace(old)
-        for key, version, _ in far.versions("replicas"):
+        for key, version in self.replicas():
             far.ok("DELETE", "replicas", key, query=[("versionId", version)])
         result = new.node.cli(*RESTORE)
         self.assertNotEqual(result.returncode, 0)
         self.assertIn("the bucket had objects", result.stdout + result.stderr)
+
+    def replace_after_replicating(self, *keys):
+        old = self.old
+        old.ok("POST", "/v1/buckets", {"name": "photos"})
+        self.add_remote(old, "replicas")
+        old.ok("POST", "/v1/buckets/photos/replication", {"remote": "replicas"})
+        for index, key in enumerate(keys):
+            old.node.s3().put("photos", key, b"%d" % index)
+        self.assertEqual(old.node.cli("replication", "status", "photos", "--wait").returncode, 0)
+        return self.replace(old)
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for two pulls")
+    def test_a_restore_notices_a_loss_that_no_audit_has_found(self):
+        new = self.replace_after_replicating("gone", "hidden", "intact", "stale", "stale")
+        far = self.far.node.s3()
+        far.delete("replicas", "hidden")
+        for lost in ("gone", "stale"):
+            newest = next(version for key, version in self.replicas() if key == lost)
+            far.ok("DELETE", "replicas", lost, query=[("versionId", newest)])
+        result = new.node.cli(*RESTORE)
+        self.assertEqual(new.node.s3().get("photos", "intact").body, b"2")
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn("2 of 4 sampled objects, such as 'gone'", result.stdout + result.stderr)
+        for lost in ("gone", "stale"):
+            far.put("replicas", lost, b"again")
+        result = new.node.cli("--json", *RESTORE)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertIn("delete markers hide 1 of 4", result.stdout)
+
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for a scan")
+    def test_cancelling_a_restore_stops_its_pulls(self):
+        new = self.replace_after_replicating()
+        far = self.far.node.s3()
+        for key, version in self.replicas():
+            far.ok("DELETE", "replicas", key, query=[("versionId", version)])
+        far.ok("DELETE", "replicas")  # The pull waits for it.
+        job = new.ok("POST", "/v1/remotes/backups/restore", {})["id"]
+        status = "/v1/buckets/photos/replication"
+        eventually(lambda: new.call("GET", status).status == 200 and new.ok("GET", status)["pull"], "the pull starts")
+        self.assertEqual(new.node.cli("backup", "cancel", job).returncode, 0)
+        eventually(lambda: new.ok("GET", f"/v1/backup-jobs/{job}")["state"] == "cancelled", "the job ends")
+        self.assertFalse(new.ok("GET", status)["pull"])
 
     @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
     def test_an_smb_acl_still_means_the_same_user(self):

@@ -26,9 +26,10 @@ struct Checkpoint {
   // From then on, a missing key or token has been revoked, and must not come back.
   bool accounts_restored = false;
   std::vector<StagedCopy> staged{};
+  bool pulling = false;  // pulls that the job has started may be running
 
   auto fields(this auto& self) {
-    return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged);
+    return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged, self.pulling);
   }
 };
 

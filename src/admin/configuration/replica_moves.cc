@@ -5,6 +5,7 @@
 
 #include "admin/configuration/backup_settings.h"
 #include "admin/configuration/capture.h"
+#include "admin/configuration/replica_sample.h"
 #include "object/records.h"
 #include "object/replication.h"
 #include "object/replication_errors.h"
@@ -71,6 +72,9 @@ Task<Result<void>> save_replicas(const Services& services, Records previous, Arc
               config && std::ranges::any_of(config->replication.rules, &object::ReplicationRule::enabled);
         }
         co_await read_replica_state(services, name, bucket, replica);
+        const auto sample = co_await sample_replicas(services, name, bucket, archive[Section::bucket].size());
+        const std::string sample_name = sample_record_name(bucket.id);
+        archive[Section::replica][sample_name] = sample ? *sample : previous[sample_name];
       }
       if (!replica.earlier_urls.empty()) {
         const bool complete = co_await is_move_complete(services, name, bucket, replica);

@@ -11,6 +11,7 @@
 
 #include "admin/configuration/capture.h"
 #include "admin/configuration/records.h"
+#include "admin/configuration/replica_sample.h"
 #include "admin/configuration/restore_run.h"
 #include "object/records.h"
 #include "object/replication.h"
@@ -66,6 +67,7 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
   TRY(auto replica, decode_saved<SavedReplica>(record));
   if (!replicated) replica.earlier_urls.push_back(replica.url);
   pull.expects_versions = replica.has_versions;
+  pull.sample = run.archive[Section::replica][sample_record_name(id)];
   if (replica.earlier_urls.empty() && !replica.scanning && replica.failed_key.empty()) return {};
   std::string message =
       "its existing objects were still being sent at the time of the backup, so some may be missing; check the bucket, "
@@ -164,9 +166,14 @@ class PullWatch {
     if (wanted && progress && pulled_beyond(*progress, limits))
       co_return Error(Errc::condition_failed,
                       "the bucket has been pulled up to a later date; remove it, and restore again");
+    SampleComparison sample;
+    if (wanted && progress && progress->finished) {
+      CO_TRY(sample,
+             co_await compare_with_sample(run_.services, pull_.bucket, pull_.id, pull_.sample, limits.before_unix_ns));
+    }
     if (first && wanted &&
         (!progress || progress->failed > 0 || progress->versions == 0 || progress->remote != pull_.remote ||
-         progress->limits != limits || progress->precedes_loss)) {
+         progress->limits != limits || progress->precedes_loss || sample.missing > 0)) {
       CO_TRY(co_await replication->start_pull(pull_.bucket, pull_.remote, limits, call()));
       pull_.running = true;
       co_return std::optional<Outcome>();
@@ -180,13 +187,14 @@ class PullWatch {
       co_return Error(Errc::io_error, fmt::format("{} versions can't be pulled, such as {}", progress->failed,
                                                   progress->first_failure));
     if (wanted && progress->versions == 0 && pull_.expects_versions) co_return empty_remote_error();
+    if (sample.missing > 0)
+      co_return Error(Errc::io_error,
+                      fmt::format("remote {} lacks the replicated version of {} of {} sampled objects, such as '{}'; "
+                                  "check its lifecycle rules and the bucket, then cancel the job",
+                                  pull_.remote, sample.missing, sample.checked, sample.first_missing));
     CO_TRY(co_await restore_deferred_settings());
     if (!wanted) co_return unwanted;
-    std::string message = fmt::format("{} versions from remote {}", progress->versions, pull_.remote);
-    if (progress->ambiguous > 0)
-      message += fmt::format("; check {} keys that reached it out of order or were edited there, such as '{}'",
-                             progress->ambiguous, progress->first_ambiguous);
-    co_return Outcome{std::move(message)};
+    co_return Outcome{summary(*progress, sample)};
   }
 
   // After poll() has returned an outcome. The pulls of other buckets may have taken much longer.
@@ -199,6 +207,17 @@ class PullWatch {
 
  private:
   object::CallContext call() const { return run_.services.object_call(pull_.id); }
+
+  std::string summary(const object::PullProgress& progress, const SampleComparison& sample) const {
+    std::string message = fmt::format("{} versions from remote {}", progress.versions, pull_.remote);
+    if (progress.ambiguous > 0)
+      message += fmt::format("; check {} keys that reached it out of order or were edited there, such as '{}'",
+                             progress.ambiguous, progress.first_ambiguous);
+    if (sample.deleted > 0)
+      message += fmt::format("; delete markers hide {} of {} sampled objects that existed at the backup, such as '{}'",
+                             sample.deleted, sample.checked, sample.first_deleted);
+    return message;
+  }
 
   Error empty_remote_error() const {
     const std::string cure =
@@ -255,6 +274,28 @@ Result<Outcome> choose_among_namesakes(RestoreRun& run, const std::string& name,
   return Outcome{"it is chosen in place of a later bucket with its name, which was not replicated"};
 }
 
+Task<Result<void>> store_pulling(RestoreRun& run, bool pulling) {
+  if (run.job.request.configuration_only || std::exchange(run.checkpoint.pulling, pulling) == pulling)
+    co_return Result<void>();
+  co_return co_await run.store_checkpoint();
+}
+
+// The job's pulls have its dates, and the remote of a restored bucket's disabled rules.
+Task<Result<void>> cancel_own_pull(RestoreRun& run, object::Replication& replication, std::string name) {
+  CO_TRY(const auto bucket, co_await run.services.objects.find_bucket(name, run.services.object_call()));
+  const object::ReplicationConfig& config = bucket->config.replication;
+  if (config.rules.empty() || std::ranges::any_of(config.rules, &object::ReplicationRule::enabled))
+    co_return Result<void>();
+  const object::PullLimits limits{run.job.request.before_unix_ns, run.job.as_of_unix_ns};
+  CO_TRY(const auto pull, co_await replication.pull_of(name, run.services.object_call(bucket->id)));
+  if (!pull || pull->finished || pull->remote != config.remote || pull->limits != limits) co_return Result<void>();
+  CO_TRY(co_await replication.cancel_pull(name, run.services.object_call(bucket->id)));
+  for (backup::JobItem& item : *run.job.items) {
+    if (item.kind == "pull" && item.name == name) item.message = "it was cancelled, so the bucket is incomplete";
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 Task<Result<void>> restore_buckets(RestoreRun& run) {
@@ -267,6 +308,7 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
   std::map<std::string, PullWatch> running;
   std::map<std::string, PullWatch> done;
   for (BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
+  if (!running.empty()) CO_TRY(co_await store_pulling(run, true));
   while (!running.empty()) {
     for (auto watch = running.begin(); watch != running.end();) {
       const auto polled = co_await watch->second.poll(tuning.retry_timeout);
@@ -286,7 +328,20 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
     CO_TRY(run.may_continue());
     if (!intact) run.report.fail({"objects", bucket}, intact.error());
   }
-  co_return Result<void>();
+  co_return co_await store_pulling(run, std::ranges::any_of(run.pulls, &BucketPull::running));
+}
+
+Task<Result<void>> cancel_pulls(RestoreRun& run) {
+  object::Replication* const replication = run.services.objects.replication();
+  Result<void> outcome;
+  if (!run.checkpoint.pulling || replication == nullptr) co_return outcome;
+  CO_TRY(const auto buckets, co_await run.services.objects.list_buckets(run.services.object_call()));
+  for (const object::BucketInfo& bucket : buckets) {
+    Result<void> cancelled = co_await cancel_own_pull(run, *replication, bucket.name);
+    if (outcome && cancelled.code() != Errc::not_found) outcome = std::move(cancelled);
+    co_await run.services.clock.yield();
+  }
+  co_return outcome;
 }
 
 void report_unfinished_buckets(RestoreRun& run) {

@@ -24,6 +24,7 @@ struct BucketPull {
   Id128 id{};
   std::string remote{};
   std::vector<object::LifecycleRule> lifecycle{};
+  std::string sample{};  // see replica_sample.h
   bool expects_versions = false;
   bool running = false;
 };
@@ -79,5 +80,7 @@ Task<Result<void>> recheck_sources(RestoreRun& run);
 // After any attempt, also a cancelled one.
 void report_unfinished_buckets(RestoreRun& run);
 Task<Result<void>> discard_staged_copies(RestoreRun& run);
+// After the job has been cancelled.
+Task<Result<void>> cancel_pulls(RestoreRun& run);
 
 }  // namespace cairn::admin::configuration

@@ -108,7 +108,9 @@ class Restorer final : public backup::ClusterRestorer {
   Task<Result<void>> discard(Run job) override {
     RestoreRun run(context_, job);
     CO_TRY(co_await run.load_checkpoint());
-    co_return co_await discard_staged_copies(run);
+    Result<void> cancelled = co_await cancel_pulls(run);
+    CO_TRY(co_await discard_staged_copies(run));
+    co_return cancelled;
   }
 
  private:

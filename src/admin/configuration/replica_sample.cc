@@ -1,0 +1,77 @@
+#include "admin/configuration/replica_sample.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "object/records.h"
+
+namespace cairn::admin::configuration {
+namespace {
+
+// Versions at each end of a bucket's listing. If keys contain dates, those are its oldest and newest objects.
+constexpr size_t kSampledMin = 2;
+constexpr size_t kSampledMax = 500;
+constexpr size_t kSampledInAllBuckets = 5000;
+
+struct SampledObject {
+  std::string key{};
+  std::string etag{};
+  uint64_t sequence = 0;
+  int64_t modified_unix_ns = 0;
+
+  auto fields(this auto& self) { return std::tie(self.key, self.etag, self.sequence, self.modified_unix_ns); }
+};
+
+// Noncurrent versions may expire at the remote, and those outside the rules may have gone to an earlier one.
+bool is_expected_at_remote(const object::ObjectInfo& info, const object::ReplicationConfig& config) {
+  if (!info.latest || info.delete_marker || info.replication.state != object::ReplicationState::completed) return false;
+  return std::ranges::any_of(config.rules, [&](const object::ReplicationRule& rule) {
+    return info.key.starts_with(rule.prefix.value_or("")) && std::ranges::includes(info.attributes.tags, rule.tags);
+  });
+}
+
+}  // namespace
+
+Task<Result<std::string>> sample_replicas(const Services& services, std::string name, SavedBucket bucket,
+                                          size_t bucket_count) {
+  if (bucket.freshness != Freshness::current) co_return Error(Errc::unavailable, "bucket");
+  CO_TRY(const object::BucketConfig config, object::decode_bucket_config(bucket.config));
+  const size_t count = std::clamp(kSampledInAllBuckets / std::max<size_t>(bucket_count, 1), kSampledMin, kSampledMax);
+  std::vector<SampledObject> sample;
+  std::set<std::string> keys;
+  for (object::ListQuery query{.max_keys = count};; query.reverse = true) {
+    CO_TRY(const auto page, co_await services.objects.list_versions(name, query, services.object_call(bucket.id)));
+    for (const object::ObjectInfo& info : page.objects) {
+      if (is_expected_at_remote(info, config.replication) && keys.insert(info.key).second)
+        sample.push_back({info.key, info.etag, info.sequence, info.modified_unix_ns});
+    }
+    if (!page.truncated || query.reverse) co_return encode_saved(sample);
+  }
+}
+
+Task<Result<SampleComparison>> compare_with_sample(const Services& services, std::string name, Id128 id,
+                                                   std::string record, int64_t before_unix_ns) {
+  SampleComparison out;
+  if (record.empty()) co_return out;
+  CO_TRY(const auto sample, decode_saved<std::vector<SampledObject>>(record));
+  for (const SampledObject& saved : sample) {
+    // The sample is taken after the time of its backup.
+    if (before_unix_ns != 0 && saved.modified_unix_ns > before_unix_ns) continue;
+    const object::ListQuery query{.prefix = saved.key, .max_keys = 1, .end_before = saved.key + '\0'};
+    CO_TRY(const auto page, co_await services.objects.list_versions(name, query, services.object_call(id)));
+    const object::ObjectInfo* const newest = page.objects.empty() ? nullptr : &page.objects.front();
+    ++out.checked;
+    if (newest != nullptr && newest->delete_marker) {
+      if (out.deleted++ == 0) out.first_deleted = saved.key;
+    } else if (newest == nullptr || (newest->sequence < saved.sequence && newest->etag != saved.etag)) {
+      if (out.missing++ == 0) out.first_missing = saved.key;
+    }
+    co_await services.clock.yield();
+  }
+  co_return out;
+}
+
+}  // namespace cairn::admin::configuration

@@ -1,0 +1,31 @@
+// A sample of a bucket's replicated objects, saved with the configuration. A pull sees only what the remote still
+// lists, so a restore needs the sample to notice a loss that no audit has found.
+#pragma once
+
+#include <string>
+
+#include "admin/configuration/records.h"
+#include "admin/configuration/services.h"
+
+namespace cairn::admin::configuration {
+
+// Of the sample's record in Section::replica.
+inline std::string sample_record_name(Id128 bucket) { return bucket.to_string() + "/sample"; }
+
+// Returns the record. It is smaller if the cluster has many buckets.
+Task<Result<std::string>> sample_replicas(const Services& services, std::string name, SavedBucket bucket,
+                                          size_t bucket_count);
+
+struct SampleComparison {
+  size_t checked = 0;
+  size_t missing = 0;  // objects that are absent, or have only older versions
+  std::string first_missing{};
+  size_t deleted = 0;  // objects behind a delete marker, which the source may have sent after the backup
+  std::string first_deleted{};
+};
+
+// Compares a pulled bucket with the record, which may be empty. `before_unix_ns` is the pull's limit, or 0.
+Task<Result<SampleComparison>> compare_with_sample(const Services& services, std::string name, Id128 id,
+                                                   std::string record, int64_t before_unix_ns);
+
+}  // namespace cairn::admin::configuration
