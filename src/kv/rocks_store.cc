@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <rocksdb/convenience.h>
 
+#include <algorithm>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
@@ -108,6 +109,18 @@ Error open_error(const rocksdb::Status& status, const std::string& path) {
   return rocks_error(status, path);
 }
 
+// Of the tables that begin or end with the prefix. One that only spans it may have no such key.
+int deepest_level_with(rocksdb::DB& db, const std::string& prefix) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db.GetLiveFilesMetaData(&tables);
+  int deepest = 0;
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    if (table.smallestkey.starts_with(prefix) || table.largestkey.starts_with(prefix))
+      deepest = std::max(deepest, table.level);
+  }
+  return deepest;
+}
+
 }  // namespace
 
 RocksStore::RocksStore(std::shared_ptr<RocksDatabase> database) : database_(std::move(database)) {}
@@ -203,9 +216,15 @@ Result<void> RocksStore::compact(const std::string& prefix) const {
   const rocksdb::Slice end(limit);
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
-  database_->guard->make_room(*database_->db);
-  if (auto s = database_->db->CompactRange(options, &begin, &end); !s.ok()) return rocks_error(s, database_->path);
-  return {};
+  rocksdb::DB& db = *database_->db;
+  // RocksDB 7.8 stops at the deepest level that had such keys when it began. An automatic compaction may meanwhile take
+  // them further down, out of the deletions' reach.
+  for (;;) {
+    database_->guard->make_room(db);
+    const int deepest = deepest_level_with(db, prefix);
+    if (auto s = db.CompactRange(options, &begin, &end); !s.ok()) return rocks_error(s, database_->path);
+    if (deepest_level_with(db, prefix) <= deepest) return {};
+  }
 }
 
 bool RocksStore::compaction_is_behind() const {
