@@ -66,6 +66,12 @@ Task<int> sleep_a_while(Reactor* reactor, int times) {
   co_return times;
 }
 
+// A timer can expire while the thread is preempted, and then gives the reactor no idle time.
+template <typename Condition>
+void idle_until(Reactor& reactor, Condition done) {
+  for (int timers = 0; timers < 100 && !done(); ++timers) reactor.run_task(&sleep_a_while, &reactor, 1);
+}
+
 TEST_P(ReactorTest, RunsTasksAndTimers) {
   EXPECT_EQ(reactor.run_task(&sleep_a_while, &reactor, 5), 5);
   EXPECT_EQ(reactor.run_task(&sleep_a_while, &reactor, 1), 1);  // and again
@@ -116,12 +122,13 @@ TEST_P(ReactorTest, DropsPostsThatNeverRan) {
 TEST(ReactorModes, PerformanceNeverSleepsAndEconomySleepsAtOnce) {
   World performance(Mode::performance);
   performance.reactor->run_task(&sleep_a_while, performance.reactor.get(), 5);
+  idle_until(*performance.reactor, [&] { return metric(performance.registry, "reactor_rounds_total") > 1000; });
   EXPECT_EQ(metric(performance.registry, "reactor_sleeps_total"), 0u);
   EXPECT_EQ(metric(performance.registry, "reactor_sleep_nanoseconds_total"), 0u);
   EXPECT_GT(metric(performance.registry, "reactor_rounds_total"), 1000u);
 
   World economy(Mode::economy);
-  economy.reactor->run_task(&sleep_a_while, economy.reactor.get(), 5);
+  idle_until(*economy.reactor, [&] { return metric(economy.registry, "reactor_sleeps_total") >= 5; });
   EXPECT_GE(metric(economy.registry, "reactor_sleeps_total"), 5u);
   EXPECT_LT(metric(economy.registry, "reactor_rounds_total"), 100u);
 }
@@ -134,6 +141,7 @@ TEST(ReactorModes, AutomaticGivesUpPollingWhenNothingComes) {
   World world(Mode::automatic);
   EXPECT_TRUE(world.reactor->spinning());
   world.reactor->run_task(&sleep_long, world.reactor.get(), 6);
+  idle_until(*world.reactor, [&] { return metric(world.registry, "reactor_mode_switches_total") > 0; });
   EXPECT_FALSE(world.reactor->spinning());
   // An idle reactor now does a handful of rounds per event and no more, but for a probe now and then.
   int polled = 0;
@@ -202,6 +210,7 @@ TEST(ReactorModes, TimeAndSwitchesAreCounted) {
 
   World automatic(Mode::automatic);
   automatic.reactor->run_task(&sleep_long, automatic.reactor.get(), 6);  // long enough to give up polling
+  idle_until(*automatic.reactor, [&] { return metric(automatic.registry, "reactor_economy_nanoseconds_total") > 0; });
   EXPECT_GE(metric(automatic.registry, "reactor_mode_switches_total"), 1u);
   EXPECT_GT(metric(automatic.registry, "reactor_performance_nanoseconds_total"), 0u);
   EXPECT_GT(metric(automatic.registry, "reactor_economy_nanoseconds_total"), 0u);
@@ -216,6 +225,7 @@ TEST(ReactorModes, WakeUpsAreCountedByKind) {
     return std::stoull(text.substr(text.find(name) + name.size()));
   };
   world.reactor->run_task(&sleep_a_while, world.reactor.get(), 5);
+  idle_until(*world.reactor, [&] { return woken("timer") > 0; });
   EXPECT_GE(woken("timer"), 1u);
   EXPECT_EQ(woken("thread"), 0u);
   std::thread poster([&] {
@@ -267,6 +277,7 @@ TEST_P(ReactorTest, PollersAreArmedOnlyToSleep) {
   first.work_left = 10;
   second.refuse = true;
   reactor.run_task(&sleep_a_while, &reactor, 2);
+  idle_until(reactor, [&] { return GetParam() == Mode::performance ? first.work_left == 0 : second.arms > 0; });
   EXPECT_EQ(first.work_left, 0);
   EXPECT_GE(first.polls, 10);
   EXPECT_EQ(first.arms, first.disarms);

@@ -37,7 +37,9 @@ void SpinBudget::set_mode(Mode mode) {
 
 void SpinBudget::idle_ended(Duration gap, bool slept) {
   if (mode_ != Mode::automatic) return;
-  if (!slept) {
+  // No probe polls for that long. The thread was preempted, so the event does not show that polling pays.
+  const bool probe_was_preempted = probes_ && gap > max() * 2;
+  if (!slept && !probe_was_preempted) {
     if (!probes_ || gap <= budget_) return;  // the budget is right
     probes_ = false;
     probe_pause_ = 1;

@@ -86,6 +86,15 @@ TEST(SpinBudget, OneLongSleepMakesUpForAPreemption) {
   EXPECT_EQ(budget.budget(), kWake);
 }
 
+TEST(SpinBudget, AProbeThatWasPreemptedDoesNotRaiseTheBudget) {
+  SpinBudget budget(Mode::automatic, kWake);
+  budget.preempted();
+  budget.idle_ended(kLong, true);
+  ASSERT_TRUE(budget.polls_on(kWake / 2));
+  budget.idle_ended(kLong, false);
+  EXPECT_EQ(budget.budget().ns, 0);
+}
+
 TEST(SpinBudget, SettingAModeStartsAfresh) {
   SpinBudget budget(Mode::automatic, kWake);
   budget.set_mode(Mode::performance);
