@@ -193,6 +193,12 @@ TEST_F(StoreIntegrity, LostBlocksStopNoWriteAndBringBackNoOldValue) {
     ASSERT_TRUE(write_table_of({keys[i]})) << i;
   }
   store->maintain();
+  // A compaction that began before the pause holds its tables until its thread reaches the corrupt block.
+  for (int round = 0; round < 2000 && (store->corrupt_tables().empty() || store->tables_with("").size() >= 20);
+       ++round) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    store->maintain();
+  }
   EXPECT_EQ(store->corrupt_tables(), std::set{table});
   EXPECT_LT(store->tables_with("").size(), 20U);
 
