@@ -8,6 +8,7 @@
 #include "srpc/testing/keys.h"
 #include "srpc/testing/lone_server.h"
 #include "srpc/testing/raw_peer.h"
+#include "srpc/testing/skip_time.h"
 
 namespace cairn::srpc {
 namespace {
@@ -331,10 +332,12 @@ TEST_F(HostileClient, NeverReads) {
   ASSERT_TRUE(peer.send(hello_message()));
   // As many requests for payload as it has credits for, and then pings without end: what they are answered with piles
   // up no further than the limit, because the server stops reading.
+  Bytes requests;
   for (uint64_t id = 1; id <= 100; ++id) {
-    ASSERT_TRUE(peer.send(encode_message({.kind = Kind::request, .method = Get::kId, .request_id = id},
-                                         as_bytes(SizeBody{.bytes = 200'000, .crc = 0}))));
+    requests = requests + encode_message({.kind = Kind::request, .method = Get::kId, .request_id = id},
+                                         as_bytes(SizeBody{.bytes = 200'000, .crc = 0}));
   }
+  ASSERT_TRUE(peer.send(requests));  // in one write, which the timeout cannot interrupt
   const Bytes ping = encode_message({.kind = Kind::ping});
   EXPECT_TRUE(eventually([&] {
     for (int i = 0; i < 100; ++i) (void)peer.send_some(ping);
@@ -344,8 +347,9 @@ TEST_F(HostileClient, NeverReads) {
 }
 
 TEST_F(HostileClient, FallsSilent) {
-  start({.idle_timeout = milliseconds(100)});
+  start({.idle_timeout = seconds(20)});
   RawPeer silent = connect_and_greet();
+  skip_time(*host, seconds(20));
   EXPECT_EQ(silent.goodbye(), CloseReason::idle_timeout);
   RawPeer stalled = connect_and_greet();
   const Bytes request = echo_request(1, 100'000);
@@ -353,6 +357,7 @@ TEST_F(HostileClient, FallsSilent) {
   size_t sent = 0;
   while (sent < 10'000 && stalled.send({&request[sent], 1})) {
     ++sent;
+    skip_time(*host, milliseconds(200));
     ::usleep(1000);
   }
   EXPECT_LT(sent, 10'000U);
@@ -361,7 +366,7 @@ TEST_F(HostileClient, FallsSilent) {
 }
 
 TEST_F(HostileClient, ComesInMultitudes) {
-  start({.max_connections = 10, .hello_timeout = milliseconds(500)});
+  start({.max_connections = 10});
   std::vector<RawPeer> honest;
   for (int i = 0; i < 10; ++i) honest.push_back(connect_and_greet());
   for (int i = 0; i < 200; ++i) {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <thread>
 
+#include "reactor/held_port.h"
 #include "srpc/channel.h"
 #include "srpc/server.h"
 #include "srpc/tcp/tcp_connector.h"
@@ -14,6 +15,7 @@
 #include "srpc/testing/keys.h"
 #include "srpc/testing/methods.h"
 #include "srpc/testing/raw_peer.h"
+#include "srpc/testing/skip_time.h"
 
 namespace cairn::srpc {
 namespace {
@@ -79,12 +81,10 @@ class HostileServer : public ::testing::Test {
 };
 
 TEST_F(HostileServer, IsNotThere) {
-  Address nowhere;
-  {
-    RawListener gone;
-    nowhere = gone.address();
-  }
+  const HeldPort port = HeldPort::take(Address::loopback(0)).value();
+  const Address& nowhere = port.address();
   make_channel(nowhere);
+  EXPECT_FALSE(host.run(&Channel::wait_attempt, channel.get(), CancelToken()));
   auto result = host.run(
       +[](Channel* c) -> Task<Result<Message<EchoBody>>> {
         co_return co_await c->call<Echo>({}, {.deadline = c->loop().now() + milliseconds(50)});
@@ -98,9 +98,12 @@ TEST_F(HostileServer, IsNotThere) {
 
 TEST_F(HostileServer, AcceptsAndSaysNothing) {
   RawListener listener;
-  make_channel(listener.address(), {.connect_timeout = milliseconds(50)});
-  std::vector<RawPeer> silent;
-  auto result = call_against([&](RawListener& at) { silent.push_back(at.accept()); }, listener, milliseconds(500));
+  make_channel(listener.address(), {.connect_timeout = seconds(60)});
+  RawPeer silent = listener.accept();
+  EXPECT_TRUE(silent.receive());
+  skip_time(host, seconds(60));
+  EXPECT_TRUE(silent.ends());
+  auto result = call_against([](RawListener&) {}, listener, milliseconds(50));
   EXPECT_EQ(result.code(), Errc::timed_out);
   EXPECT_NE(result.error().message().find("hello"), std::string::npos) << result.error().to_string();
 }
@@ -250,13 +253,13 @@ TEST_F(HostileServer, DamagesPayload) {
         reply[reply.size() - 5000] ^= std::byte{1};
         EXPECT_TRUE(peer.send(reply));
       },
-      listener, seconds(2));
+      listener);
   EXPECT_EQ(result.code(), Errc::corrupt);
 }
 
 TEST_F(HostileServer, FallsSilent) {
   RawListener listener;
-  make_channel(listener.address(), {.keepalive = milliseconds(20), .silence_timeout = milliseconds(200)});
+  make_channel(listener.address(), {.keepalive = milliseconds(20), .silence_timeout = seconds(60)});
   auto result = call_against(
       [&](RawListener& at) {
         RawPeer peer = at.accept();
@@ -267,26 +270,31 @@ TEST_F(HostileServer, FallsSilent) {
         bool pinged = false;
         std::string text;
         while (auto message = peer.receive()) {
+          if (!pinged && message->header.kind == Kind::ping) skip_time(host, seconds(60));
           pinged = pinged || message->header.kind == Kind::ping;
           if (message->header.kind == Kind::goodbye) text = message->text();
         }
         EXPECT_TRUE(pinged);
         EXPECT_NE(text.find("received nothing"), std::string::npos);
       },
-      listener);
+      listener, seconds(120));
   EXPECT_EQ(result.code(), Errc::closed);
 }
 
 TEST_F(HostileServer, StaysOpenWhenOnlyIdle) {
   Host server_host(1);
-  Server server(*server_host.reactor, server_host.registry, server_host.pool, {.idle_timeout = seconds(1)});
+  Server server(*server_host.reactor, server_host.registry, server_host.pool, {.idle_timeout = seconds(30)});
   Methods methods(server);
   auto listener = std::move(*tcp::TcpListener::open(*server_host.tcp, server, Address::loopback(0)));
   server_host.start_thread();
   make_channel(Address::loopback(listener->port()), {.keepalive = milliseconds(20)});
   const auto echo = +[](Channel* c) -> Task<Result<Message<EchoBody>>> { co_return co_await c->call<Echo>({}); };
   EXPECT_TRUE(host.run(echo, channel.get()));
-  ::sleep(3);
+  // Three timeouts pass, in steps that both reactors take part in.
+  for (int step = 0; step < 180; ++step) {
+    skip_time(step % 2 == 0 ? host : server_host, milliseconds(500));
+    ::usleep(1000);
+  }
   EXPECT_TRUE(host.run(echo, channel.get()));
   EXPECT_EQ(host.metrics.connects.value(), 1U);
   close();

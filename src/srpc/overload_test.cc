@@ -6,6 +6,7 @@
 
 #include "srpc/testing/any_transport.h"
 #include "srpc/testing/middleman.h"
+#include "srpc/testing/skip_time.h"
 
 namespace cairn::srpc {
 namespace {
@@ -208,24 +209,31 @@ TEST_P(OverloadOver, NoMemoryIsBusyToo) {
     int ok = 0;
     int other = 0;
   } codes;
-  client->run(
-      +[](Channel* c, mem::BufChain one, mem::BufChain other, Codes* out) -> Task<void> {
-        Scope scope(c->loop());
-        const auto put = +[](Channel* to, mem::BufChain data, Codes* counted) -> Task<void> {
-          ErrorDetail detail;
-          auto reply = co_await to->call<Put>({.data = std::move(data)},
-                                              {.deadline = to->loop().now() + seconds(2), .detail = &detail});
-          ++(reply ? counted->ok : reply.code() == Errc::busy ? counted->busy : counted->other);
-          if (reply.code() == Errc::busy) EXPECT_GT(detail.retry_after.ns, 0);
-        };
-        for (int i = 0; i < 20; ++i) scope.spawn(put, c, i % 3 == 2 ? other : one, out);
-        co_await scope.join();
-      },
-      &channel, small, large, &codes);
+  static constexpr Duration kTimeout = seconds(16);
+  const auto put = +[](Channel* to, mem::BufChain data, Codes* counted) -> Task<void> {
+    ErrorDetail detail;
+    auto reply =
+        co_await to->call<Put>({.data = std::move(data)}, {.deadline = to->loop().now() + kTimeout, .detail = &detail});
+    ++(reply ? counted->ok : reply.code() == Errc::busy ? counted->busy : counted->other);
+    if (reply.code() == Errc::busy) EXPECT_GT(detail.retry_after.ns, 0);
+  };
+  EXPECT_TRUE(client->run(&Channel::wait_connected, &channel, CancelToken()));
+  Scope calls(*client->reactor);
+  client->call([&] {
+    for (int i = 0; i < 20; ++i) calls.spawn(put, &channel, i % 3 == 2 ? large : small, &codes);
+    return 0;
+  });
+  // Time passes quickly until the first response. The others have the rest of the timeout in real time.
+  while (client->call([&] { return calls.running(); }) == 20) {
+    client->run(+[](Channel* c) -> Task<void> { (void)co_await c->loop().sleep(milliseconds(1)); }, &channel);
+    skip_time(*host, milliseconds(200));
+  }
+  client->run(+[](Scope* scope) -> Task<void> { co_await scope->join(); }, &calls);
   EXPECT_EQ(codes.other, 0);
   // In one process payload passes by reference, and needs no memory.
   EXPECT_EQ(in_process() ? codes.ok : codes.busy, 20);
   release();
+  skip_time(*host, kTimeout / 2);
   EXPECT_EQ(client->run(
                 +[](Channel* c, mem::BufChain data) -> Task<Errc> {
                   // Until the server believes in its memory again.

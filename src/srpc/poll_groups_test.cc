@@ -272,6 +272,7 @@ TEST_P(PollGroups, OneStopsWhileTheOthersGoOn) {
     EXPECT_NE(host->call([&] { return free.back()->poll_group(); }), 1);
   }
   // Who named it waits, and hears why.
+  wait_until([&] { return host->call([&] { return named->last_error().contains("this poll group is stopping"); }); });
   const auto refused = host->run(&echo, named.get(), 0U, seconds(1));
   EXPECT_EQ(refused.code(), Errc::timed_out);
   EXPECT_NE(refused.error().message().find("this poll group is stopping"), std::string::npos)

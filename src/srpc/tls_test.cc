@@ -17,6 +17,7 @@
 #include "srpc/testing/keys.h"
 #include "srpc/testing/methods.h"
 #include "srpc/testing/raw_peer.h"
+#include "srpc/testing/skip_time.h"
 #include "srpc/tls/tls_key.h"
 
 namespace cairn::srpc {
@@ -213,7 +214,7 @@ TEST_F(TlsOverSockets, KeysChangeWhileConnectionsStay) {
 }
 
 TEST_F(TlsOverSockets, ARecordedHelloIsWorthNothing) {
-  start(Tls::required, {.hello_timeout = milliseconds(200)});
+  start(Tls::required, {.hello_timeout = seconds(60)});
   const Bytes hello = record_client_hello(client, client_keys);
   ASSERT_GT(hello.size(), 100U);
   EXPECT_EQ(hello[0], std::byte{22});
@@ -222,6 +223,7 @@ TEST_F(TlsOverSockets, ARecordedHelloIsWorthNothing) {
     ASSERT_TRUE(peer.send(hello));
     EXPECT_FALSE(peer.receive_some().empty());  // the server's part, of which one must know the ephemeral key
     EXPECT_TRUE(peer.send(hello));
+    skip_time(host, seconds(60));
     EXPECT_TRUE(peer.ends());
   }
   EXPECT_TRUE(all_gone());
@@ -244,7 +246,7 @@ TEST_F(TlsOverSockets, DiesAtEveryByteOfTheHandshake) {
 
 // One that begins and doesn't go on has the time for a hello, and holds up nobody meanwhile.
 TEST_F(TlsOverSockets, ASlowHandshakeDisturbsNobody) {
-  start(Tls::required, {.hello_timeout = milliseconds(500)});
+  start(Tls::required, {.hello_timeout = seconds(60)});
   const Bytes hello = record_client_hello(client, client_keys);
   std::vector<RawPeer> slow;
   for (int i = 0; i < 20; ++i) {
@@ -252,6 +254,8 @@ TEST_F(TlsOverSockets, ASlowHandshakeDisturbsNobody) {
     ASSERT_TRUE(slow.back().send(std::span(hello).first(static_cast<size_t>(i) * 10)));
   }
   for (int i = 0; i < 5; ++i) EXPECT_EQ(call(client_keys, true), "");
+  EXPECT_TRUE(eventually([&] { return host.call([&] { return server->connections() == slow.size(); }); }));
+  skip_time(host, seconds(60));
   for (RawPeer& peer : slow) EXPECT_TRUE(peer.ends());
   EXPECT_TRUE(all_gone());
   EXPECT_EQ(closed_for("hello_timeout"), 20U);
