@@ -105,7 +105,10 @@ void count_groups(const control::ClusterMap& map, const std::vector<GroupConditi
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
     if (!group.leader) {
-      ++health.unavailable_groups;
+      // A removed pool has no data that could be unavailable.
+      const control::PoolId pool = map.groups[id.value].pool;
+      const bool is_removed = pool.value < map.pools.size() && map.pools[pool.value].removed;
+      ++(is_removed ? health.degraded_groups : health.unavailable_groups);
       continue;
     }
     if (group.is_degraded()) ++health.degraded_groups;
@@ -166,7 +169,7 @@ void qualify_cures_of_losses(const std::vector<GroupCondition>& groups, Health& 
   };
   if (std::ranges::none_of(groups, lacks_one)) return;
   for (Problem& problem : health.problems) {
-    if (problem.code == "objects_lost" || problem.code == "corruption")
+    if (problem.code == "objects_lost" || problem.code == "files_lost" || problem.code == "corruption")
       problem.cure.insert(0, "first bring back the nodes and devices listed here, which may have intact copies, then ");
   }
 }

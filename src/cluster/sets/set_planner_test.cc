@@ -76,6 +76,17 @@ TEST(CodedPools, TheIndexAndTheSystemGroupSurviveAsMuchAsTheData) {
               testing::Contains(testing::Field(&Problem::code, "sets_unavailable")));
 }
 
+TEST(CodedPools, ARemovedPoolIsNotUnavailable) {
+  ModelCluster model = coded_cluster(6);
+  for (uint32_t lost = 0; lost <= 2; ++lost) model.down[ModelCluster::node_id(lost)] = seconds(20);
+  Survey survey = model.survey();
+  const uint32_t before = health_of(survey).unavailable_groups;
+  for (control::PoolEntry& pool : survey.map.pools) pool.removed = static_cast<bool>(pool.code);
+  const Health health = health_of(survey);
+  EXPECT_LT(health.unavailable_groups, before);
+  EXPECT_THAT(health.problems, testing::Not(testing::Contains(testing::Field(&Problem::code, "sets_unavailable"))));
+}
+
 TEST(CodedPools, AnUnavailableIndexOrSystemGroupBlocksThePool) {
   Survey survey = coded_cluster(6).survey();
   const auto blocker_without = [&](engine::GroupId group) {

@@ -57,7 +57,8 @@ void count_set(const control::ClusterMap& map, const std::vector<GroupCondition>
   if (can_be_read && absences && waits && !can_do_without_absent(map, groups, set)) ++counts.incomplete;
   counts.crowded += crowded ? 1 : 0;
   if (!can_be_read) {
-    ++counts.unavailable;
+    const bool is_removed = map.pools[map.groups[set.front().value].pool.value].removed;
+    ++(is_removed ? counts.incomplete : counts.unavailable);
   } else if (intact < set.size()) {
     ++counts.degraded;
     counts.fewest_intact = std::min(counts.fewest_intact, intact);
@@ -75,9 +76,10 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
   };
   const std::string wait =
       counts.obstacle.empty() ? "wait: cairn health --wait 1h" : "the repair waits: " + counts.obstacle;
-  const std::string bring_back =
-      "bring back the nodes and devices listed here; to give up one that is lost, with the objects that need it: cairn "
-      "node remove NODE --lost, or cairn device remove DEVICE --lost";
+  const std::string bring_back = pool.removed ? "repair or replace the nodes and devices listed here"
+                                              : "bring back the nodes and devices listed here; to give up one that is "
+                                                "lost, with the objects that need it: cairn "
+                                                "node remove NODE --lost, or cairn device remove DEVICE --lost";
   if (counts.unavailable > 0) {
     health.problems.emplace_back(
         "sets_unavailable",
