@@ -12,6 +12,7 @@
 #include "client/outages.h"
 #include "control/pool_names.h"
 #include "control/sealed.h"
+#include "file/catalog_key.h"
 #include "file/codec.h"
 #include "file/exports.h"
 #include "file/snapshots/stored_records.h"
@@ -20,13 +21,10 @@
 namespace cairn::file {
 namespace {
 
-constexpr std::string_view kCatalogPrefix = "F/";
 constexpr uint8_t kEntryType = 75;
 constexpr uint8_t kEntryVersion = 1;
 constexpr uint8_t kLabeledEntryVersion = 2;
 constexpr size_t kMaxCatalogNameBytes = 63;
-
-std::string catalog_key(const std::string& name) { return std::string(kCatalogPrefix).append(name); }
 
 struct CatalogEntry {
   Id128 id{};

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "client/losses.h"
 #include "client/outages.h"
+#include "file/catalog_key.h"
 #include "file/chunk_versions.h"
 #include "file/leader/keys.h"
 #include "file/leader/lost_mappings.h"
@@ -41,13 +42,17 @@ LostFiles::LostFiles(FileClient& files, std::set<engine::GroupId> unavailable,
 
 Task<Result<LostFileReport>> LostFiles::find(CancelToken cancel) {
   cancel_ = cancel;
-  CO_TRY(auto all, co_await Catalog(files_, Catalog::Staged::visible).list({}));
+  CO_TRY(auto all, co_await Catalog(files_, Catalog::Staged::visible).list({.cancel = cancel_}));
   for (FileSystem& file_system : all) {
     current_ = std::move(file_system);
     Result<void> checked = Errc::unavailable;
     if (current_.available) checked = co_await check_file_system();
     if (cancel_.cancelled()) co_return Error(cancel_.reason());
     if (checked) continue;
+    if (only_permanent_) {
+      CO_TRY(co_await note_if_file_system_lost(checked.code()));
+      continue;
+    }
     LOG(warn, "file system {} can't be checked: {}", current_.config.name, checked.error().to_string());
     report_.unchecked.push_back(current_.config.name);
   }
@@ -66,6 +71,38 @@ Task<Result<LostFileReport>> LostFiles::find_users(CancelToken cancel) {
   finds_users_ = true;
   window_.limit = UINT64_MAX;
   return find(cancel);
+}
+
+Task<Result<LostFileReport>> LostFiles::find_permanent(uint64_t limit, CancelToken cancel) {
+  only_permanent_ = true;
+  window_.limit = limit;
+  return find(cancel);
+}
+
+Task<Result<void>> LostFiles::note_if_file_system_lost(Errc outcome) {
+  const std::string& name = current_.config.name;
+  if (!current_.available) {
+    Catalog catalog(files_, Catalog::Staged::visible);
+    outcome = (co_await catalog.find(name, {.cancel = cancel_})).code();
+  }
+  if (outcome != Errc::not_found) {
+    report_.has_unavailable = true;
+    co_return Result<void>{};
+  }
+  const engine::GroupId system = files_.client().system_group();
+  CO_TRY(const auto entry, co_await files_.client().kv_get(system, catalog_key(name), {.cancel = cancel_}));
+  if (!entry) co_return Result<void>{};  // It has been removed meanwhile.
+  if (report_.unchecked.size() < window_.limit) report_.records.push_back({system, catalog_key(name), *entry});
+  report_.unchecked.push_back(name);
+  co_return Result<void>{};
+}
+
+bool LostFiles::means_lost(Errc outcome) {
+  if (outcome == Errc::ok) return false;
+  if (!only_permanent_ || outcome == Errc::not_found || outcome == Errc::corrupt || outcome == Errc::io_error)
+    return true;
+  report_.has_unavailable = true;
+  return false;
 }
 
 Task<Result<void>> LostFiles::check_file_system() {
@@ -91,8 +128,8 @@ Task<Result<kv::ScanResult>> LostFiles::read_page(std::string begin, std::string
   if (cancel_.cancelled()) co_return Error(cancel_.reason());
   client::Client& client = files_.client();
   const std::string prefix = keys::prefix(current_.id);
-  CO_TRY(auto page,
-         co_await client.kv_scan(client.group_of_key(current_.id), {.begin = prefix + begin, .end = prefix + end}, {}));
+  CO_TRY(auto page, co_await client.kv_scan(client.group_of_key(current_.id),
+                                            {.begin = prefix + begin, .end = prefix + end}, {.cancel = cancel_}));
   for (kv::KeyValue& item : page.items) item.key.erase(0, prefix.size());
   co_return page;
 }
@@ -111,10 +148,13 @@ Task<Result<void>> LostFiles::scan(char kind, Visit visit) {
   co_return Result<void>{};
 }
 
-void LostFiles::note_lost(Node node, engine::ChunkId chunk, uint64_t offset) {
+void LostFiles::note_lost(const kv::KeyValue& record, Node node, engine::ChunkId chunk, uint64_t offset) {
   if (++report_.lost <= window_.skip || report_.lost - window_.skip > window_.limit) return;
   lost_.push_back({.node = node, .chunk = chunk, .offset = offset});
   links_.try_emplace(node);
+  if (!only_permanent_) return;
+  report_.records.push_back(
+      {files_.client().group_of_key(current_.id), keys::prefix(current_.id) + record.key, record.value});
 }
 
 Task<Result<void>> LostFiles::check_inodes(const Page& page) {
@@ -123,7 +163,7 @@ Task<Result<void>> LostFiles::check_inodes(const Page& page) {
     const std::optional<Node> node = owner_of(record, current_.config.snapshots);
     if (!node || inode.chunks == 0 || inode.attributes.links == 0) continue;
     CO_TRY(const bool lost, co_await has_lost_mappings(std::bind_front(&LostFiles::read_page, this), *node));
-    if (lost && incomplete_.insert(*node).second) note_lost(*node);
+    if (lost && incomplete_.insert(*node).second) note_lost(record, *node);
   }
   co_return Result<void>{};
 }
@@ -141,7 +181,7 @@ Task<Result<void>> LostFiles::check_mappings(const Page& page) {
     for (const Probe& probe : probes) {
       const engine::ChunkId chunk = without_version(probe.chunk);
       const uint64_t index = keys::number_at<8>(keys::live_key(probe.record->key), keys::inode(0).size());
-      if (suspects_.contains(chunk)) note_lost(probe.node, chunk, index * engine::kChunkBytes);
+      if (suspects_.contains(chunk)) note_lost(*probe.record, probe.node, chunk, index * engine::kChunkBytes);
     }
     co_return Result<void>{};
   }
@@ -157,28 +197,32 @@ Task<Result<void>> LostFiles::check_mappings(const Page& page) {
     if (!in_use) continue;
     std::erase_if(counted_, [&](Node node) { return node.inode != probe.node.inode; });
     counted_.insert(probe.node);
-    note_lost(probe.node);
+    note_lost(*probe.record, probe.node);
   }
   co_return Result<void>{};
 }
 
 Task<void> LostFiles::check_chunk(Probe* probe) {
   const engine::GroupId group = files_.client().group_of_chunk(probe->chunk);
-  probe->lost = true;
-  if (unavailable_.contains(group)) co_return;
-  const auto read = co_await files_.client().chunk_read(probe->chunk, 0, 0, {});
+  if (unavailable_.contains(group)) {
+    probe->lost = means_lost(Errc::unavailable);
+    co_return;
+  }
+  const auto read = co_await files_.client().chunk_read(probe->chunk, 0, 0, {.cancel = cancel_});
   if (client::is_unreachable(read.code())) unavailable_.insert(group);
-  probe->lost = !read;
-  if (!suspects_.contains(without_version(probe->chunk))) co_return;
-  for (uint32_t offset = 0; offset < probe->length && !probe->lost; offset += engine::kUnitBytes) {
+  probe->lost = means_lost(read.code());
+  if (!read || !suspects_.contains(without_version(probe->chunk))) co_return;
+  for (uint32_t offset = 0; offset < probe->length; offset += engine::kUnitBytes) {
     const uint32_t length = std::min(engine::kUnitBytes, probe->length - offset);
-    const auto bytes = co_await files_.client().chunk_read(probe->chunk, offset, length, {});
-    probe->lost = !bytes;
+    const auto bytes = co_await files_.client().chunk_read(probe->chunk, offset, length, {.cancel = cancel_});
+    probe->lost = means_lost(bytes.code());
+    if (!bytes) co_return;
   }
 }
 
 Task<Result<std::optional<std::string>>> LostFiles::get(const std::string& key) {
-  return files_.client().kv_get(files_.client().group_of_key(current_.id), keys::prefix(current_.id) + key, {});
+  return files_.client().kv_get(files_.client().group_of_key(current_.id), keys::prefix(current_.id) + key,
+                                {.cancel = cancel_});
 }
 
 Task<Result<bool>> LostFiles::is_in_use(const Probe& probe) {

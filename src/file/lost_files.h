@@ -21,10 +21,18 @@ struct LostFileReport {
     engine::ChunkId chunk{};
     uint64_t offset = 0;
   };
+  struct Record {
+    engine::GroupId group{};
+    std::string key{};
+    std::string value{};
+  };
   uint64_t files = 0;  // looked at, with directories
   uint64_t lost = 0;
   std::vector<Name> names{};             // find() lists at most kMaxNames
   std::vector<std::string> unchecked{};  // file systems whose records are lost or can't be read
+  // Only from LostFiles::find_permanent().
+  std::vector<Record> records{};  // one of them changes when something that is named is removed or replaced
+  bool has_unavailable = false;   // some data can't be checked now
 
   static constexpr size_t kMaxNames = 10'000;
 };
@@ -45,6 +53,8 @@ class LostFiles {
   Task<Result<LostFileReport>> find(CancelToken cancel);
   // The same for one file system. Errors also: those of its group.
   Task<Result<LostFileReport>> find_in(FileSystem file_system, Window window, CancelToken cancel);
+  // Instead of find(): leaves out what may return with a node or device, and names at most `limit` files.
+  Task<Result<LostFileReport>> find_permanent(uint64_t limit, CancelToken cancel);
   // Instead of find(): names each use of any version of the suspects, and reads no data.
   Task<Result<LostFileReport>> find_users(CancelToken cancel);
 
@@ -72,7 +82,9 @@ class LostFiles {
   // The records of this kind, and then their earlier values. Keys are given without the file system's prefix.
   Task<Result<void>> scan(char kind, Visit visit);
   Task<Result<kv::ScanResult>> read_page(std::string begin, std::string end);
-  void note_lost(Node node, engine::ChunkId chunk = {}, uint64_t offset = 0);
+  Task<Result<void>> note_if_file_system_lost(Errc outcome);
+  bool means_lost(Errc outcome);
+  void note_lost(const kv::KeyValue& record, Node node, engine::ChunkId chunk = {}, uint64_t offset = 0);
   Task<Result<void>> check_inodes(const Page& page);
   Task<Result<void>> check_mappings(const Page& page);
   Task<void> check_chunk(Probe* probe);
@@ -85,6 +97,7 @@ class LostFiles {
   std::set<engine::GroupId> unavailable_;
   std::set<engine::ChunkId> suspects_;  // without their versions
   bool finds_users_ = false;
+  bool only_permanent_ = false;
   CancelToken cancel_;
   Window window_;
   LostFileReport report_;

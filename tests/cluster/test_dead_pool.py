@@ -69,6 +69,7 @@ class DeadPool(unittest.TestCase):
         eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
         eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
         self.assertTrue(node.answer("check", "lost")["files"]["unchecked_file_systems"])
+        health.wait_for(node, "file_systems_lost", "tmp")
         for name in names:
             node.answer("fs", "remove", name)
             node.answer("bucket", "remove", name)
@@ -76,6 +77,7 @@ class DeadPool(unittest.TestCase):
         node.answer("volume", "remove", "scratch-clone")
         node.answer("volume", "remove", "scratch", "--snapshots")
         eventually(lambda: node.cli("pool", "remove", "scratch").returncode == 0, "the pool is removed")
+        eventually(lambda: not {"files_lost", "file_systems_lost"} & set(health.problems(node)), "health forgets them")
 
     def scratch_cluster(self, settings=None):
         cluster = self.enterContext(Cluster(3, "512MiB", settings))
@@ -138,7 +140,8 @@ class DeadPool(unittest.TestCase):
         eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
         cluster.token = node.answer("cluster", "token")["join_token"]
         cluster.add()
-        cluster.wait_healthy()
+        eventually(lambda: set(health.problems(node)) == {"volume_data_lost"}, "only the loss remains", 150)
+        self.assertFalse(node.health()["healthy"])
 
         def read_all():
             with pools.disk_of(node, volume) as disk:
@@ -188,6 +191,7 @@ class DeadPool(unittest.TestCase):
         gone = node.answer("check", "lost")["buckets"]
         self.assertCountEqual(gone, [name for name in names if node.cli("bucket", "show", name).returncode != 0])
         self.assertEqual(node.answer("check", "lost")["buckets"], gone)
+        health.wait_for(node, "bucket_index_lost", "tmp")
         for name in gone:
             node.answer("bucket", "accept-loss", name)
         self.assertEqual(node.answer("check", "lost")["buckets"], [])
@@ -197,6 +201,7 @@ class DeadPool(unittest.TestCase):
             eventually(lambda: node.answer("bucket", "show", name)["usage"]["objects"] == len(left), "it is counted")
             node.answer("bucket", "accept-loss", name)
         self.assertEqual(node.answer("check", "lost")["key_ranges"], [])
+        eventually(lambda: "bucket_index_lost" not in health.problems(node), "health forgets them")
 
 
 if __name__ == "__main__":

@@ -38,7 +38,9 @@ class HealthMetrics(unittest.TestCase):
         await_metrics(node, unhealthy=True, groups_unavailable=True)
         node.answer("device", "remove", lost["id"], "--lost")
         coded.await_problem(node, "volume_data_lost")
-        await_metrics(node, unhealthy=False, groups_unavailable=False, data_lost=True)
+        await_metrics(node, unhealthy=True, groups_unavailable=False, data_lost=True)
+        node.answer("volume", "accept-loss", "disk")
+        await_metrics(node, unhealthy=False, data_lost=False)
 
     def test_a_cluster_without_a_quorum(self):
         cluster = self.enterContext(Cluster(3, "256MiB"))

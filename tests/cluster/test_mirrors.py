@@ -6,7 +6,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import coded, pools, suite  # noqa: E402
+from cairntest import coded, health, pools, suite  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
 
@@ -75,6 +75,7 @@ class Mirrors(unittest.TestCase):
         node.answer("device", "add", node.new_disk())
         self.assertIn("--lost", node.cli("device", "remove", node.disks[1]).stderr)
         node.answer("device", "remove", node.disks[1], "--lost")
+        health.give_up_lost_objects(node)
         coded.settle(node)
         self.check()
 

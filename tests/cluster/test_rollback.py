@@ -6,7 +6,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import coded, suite  # noqa: E402
+from cairntest import coded, health, suite  # noqa: E402
 from cairntest.cluster import Member, eventually  # noqa: E402
 from cairntest.node import NodeError  # noqa: E402
 from cairntest.recovery import Objects, RecoveryTest, commands_in, copy_directory, problem  # noqa: E402
@@ -116,6 +116,7 @@ class Rollback(RecoveryTest):
         let_nodes_take_note()
         [command] = commands_in(problem(b, "rolled_back")["cure"])
         self.assertEqual([part["loss"] for part in b.answer(*command, "--yes")["losses"]], ["recent_writes"])
+        health.give_up_lost_objects(b)
         cluster.wait_healthy()
 
     def test_nothing_is_freed_while_the_latest_state_can_return(self):

@@ -7,7 +7,7 @@ import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, iscsi, suite, vhost  # noqa: E402
+from cairntest import files, health, iscsi, suite, vhost  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 from cairntest.coded import MIB, Disks  # noqa: E402
 
@@ -76,6 +76,29 @@ class VolumeLossTest(suite.unittest.TestCase):
             self.corrupt(node, data[100 * PAGE:])
             self.assertEqual(node.answer("check", "lost")["files"]["names"],
                              [{"file_system": "home", "path": "/corrupt"}])
+            health.wait_for(node, "files_lost", "1 file has lost data: home:/corrupt")
+
+    @suite.unittest.skipUnless(os.access("/dev/fuse", os.W_OK), "needs FUSE")
+    def test_health_names_a_lost_file_until_it_is_replaced_and_no_snapshot_has_it(self):
+        with Disks(2, 256) as node:
+            node.answer("fs", "create", "home")
+            with files.mounted(node, "home") as (folder, _), open(folder / "wide", "wb", buffering=0) as file:
+                for chunk in range(32):
+                    os.pwrite(file.fileno(), b"x" * PAGE, chunk << 22)
+            node.answer("fs", "snapshot", "create", "home@s")
+            eventually(lambda: all(one["store"]["has_key_copy"] for one in node.answer("status")["devices"]), "copies")
+            node.answer("checkpoint")
+            node.restart_without(1).answer("device", "remove", node.disks[1], "--lost")
+            for _ in range(2):
+                self.assertFalse(node.health()["healthy"])
+                health.wait_for(node, "files_lost", "home:/wide")
+                node.stop()
+                node.start()
+            with files.mounted(node, "home") as (folder, _):
+                (folder / "wide").write_bytes(b"new")
+            health.wait_for(node, "files_lost", "1 file has lost data: home:/.snapshots/s/wide")
+            node.answer("fs", "snapshot", "remove", "home@s")
+            health.wait_until_clean(node)
 
     def test_a_volume_in_an_intact_pool_is_named_when_the_catalog_is_lost(self):
         with Disks(1, 256) as node:

@@ -83,7 +83,7 @@ class SingleNode(unittest.TestCase):
         node.answer("device", "add", str(node.folder / "new"))
         node.answer("device", "drain", self.device)
         node.answer("device", "remove", self.device, "--lost")
-        node.answer("health", "--wait", "60s")
+        eventually(lambda: codes(node) == {"objects_lost"}, "only the loss remains")
         self.assertEqual(unreadable(node), ["20"])
 
     def test_lost_index_entries_are_given_up_only_on_request(self):

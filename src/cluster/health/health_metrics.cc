@@ -19,7 +19,8 @@ constexpr size_t kHealthReporters = 3;
 constexpr size_t kMaxGroupsOnReactor = 64;
 
 bool reports_lost_data(const Problem& problem) {
-  return problem.code == "data_lost" || problem.code == "objects_lost" || problem.code == "volume_data_lost";
+  return problem.code == "data_lost" || problem.code == "objects_lost" || problem.code == "volume_data_lost" ||
+         problem.code == "files_lost" || problem.code == "file_systems_lost" || problem.code == "bucket_index_lost";
 }
 
 }  // namespace

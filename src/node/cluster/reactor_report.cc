@@ -81,6 +81,7 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
     report->alarms.push_back(std::move(alarm));
   }
   if (std::optional<Alarm> lost = node->janitor().losses().alarm()) report->alarms.push_back(*std::move(lost));
+  for (const Alarm& lost : node->janitor().losses().other_alarms()) report->alarms.push_back(lost);
   if (auto alarm = node->index_quota() != nullptr ? index_alarm(*node->index_quota()) : std::nullopt;
       alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0) {
     report->alarms.push_back(*std::move(alarm));

@@ -8,6 +8,7 @@
 #include "engine/recovery.h"
 #include "node/devices/missing_device.h"
 #include "node/faults/fault_detector.h"
+#include "node/faults/file_losses.h"
 #include "replica/key_version.h"
 #include "srpc/inproc/local_connector.h"
 
@@ -151,6 +152,7 @@ StorageNode::StorageNode(const Context& context, Options options)
   audits_.register_with(server_);
   file_service_.register_with(server_);
   fragments_.register_with(server_);
+  janitor_.losses().set_file_search(std::bind_front(&search_lost_files, &files_, &stripes_));
   budget_.set_map_bytes(map_bytes_of_reactor(options_, options_.map));
   options_.shard.budget = &budget_;
   options_.shard.repair = &fragments_;

@@ -176,8 +176,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
         .danger = "I/O to the lost ranges fails; after a recovery they may instead hold older data or zeroes",
         .cure = fmt::format("save what is readable (see cairn volume salvage --help); then let the rest read as "
                             "zeroes: cairn volume accept-loss {}",
-                            name),
-        .unhealthy = false};
+                            name)};
   }
   return of_staged;
 }

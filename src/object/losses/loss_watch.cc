@@ -1,9 +1,11 @@
 #include "object/losses/loss_watch.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <bit>
+#include <set>
 #include <utility>
 
 #include "base/crc32c.h"
@@ -32,8 +34,7 @@ constexpr size_t kNamesInHealth = 10;
 // In L/searched, after the epoch of the last loss.
 constexpr std::string_view kFoundLost = " lost";
 constexpr std::string_view kFoundCoded = " coded";
-
-enum class LossOf : bool { any_pool, coded_pools };
+constexpr std::string_view kCoveredFiles = " files";
 
 bool uses_erasure_code(const client::Client& client) {
   return std::ranges::any_of(client.map().pools,
@@ -46,21 +47,15 @@ Task<Result<bool>> last_search_found_lost(const Base& base) {
   co_return searched.value_or("").contains(kFoundLost);
 }
 
-uint64_t latest_loss(const client::Client& client, LossOf which) {
-  const std::vector<control::PoolEntry>& pools = client.map().pools;
-  const bool has_coded_pool = uses_erasure_code(client);
+uint64_t latest_loss(const client::Client& client) {
   uint64_t latest = 0;
-  for (engine::GroupId group; group.value < client.group_count(); ++group) {
-    if (which == LossOf::any_pool || client.map().is_coded(group))
-      latest = std::max(latest, client::last_loss(client, group));
-    // A recovered index can refer to fragments that have been deleted since, or that a rollback took. A
-    // replicated pool can also hold objects of a coded bucket.
-    const control::GroupEntry* entry = client.map().find_group(group);
-    if (has_coded_pool && !pools[entry->pool.value].removed)
-      latest = std::max(latest, client::last_loss(client, group));
-  }
+  for (engine::GroupId group; group.value < client.group_count(); ++group)
+    latest = std::max(latest, client::last_loss(client, group));
   return latest;
 }
+
+// Otherwise only corruption loses data, and the devices report that themselves.
+bool health_needs_marks(const client::Client& client) { return uses_erasure_code(client) || latest_loss(client) > 0; }
 
 // Changes with the set of disputed stripes. Every reactor knows them, so only the one that searches counts them.
 uint64_t digest_of_disputes(const Base& base) {
@@ -87,7 +82,7 @@ std::string names_of_lost(const LostReport& report) {
 }  // namespace
 
 Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context) {
-  const uint64_t loss = latest_loss(base.client, LossOf::any_pool);
+  const uint64_t loss = latest_loss(base.client);
   // The map does not record corruption, which only a store with a fragment client can list.
   if (loss == 0 && base.stripes == nullptr) co_return false;
   context.deadline = std::min(context.deadline, base.loop.now() + kLossWatchInterval);
@@ -100,12 +95,18 @@ Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext c
   co_return loss > client::loss_in_mark(searched) || searched.value_or("").contains(kFoundLost);
 }
 
+Task<Result<void>> request_loss_search(const Base& base) {
+  Commit commit;
+  commit.put(std::string(keys::kLossSuspected), Id128::random(base.loop.rng()).to_string());
+  CO_TRY(co_await commit.run(base.client, base.client.system_group(), mem::Purpose::internal,
+                             base.loop.now() + kLossWatchInterval));
+  co_return Result<void>();
+}
+
 LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_version)
     : base_(base), signs_(std::move(signs)), key_version_(std::move(key_version)) {}
 
 std::optional<Alarm> LossWatch::alarm() const {
-  // A coded bucket keeps small objects and degraded writes as replicas, and a converted one may have them in any pool.
-  const bool has_coded_pool = uses_erasure_code(base_.client);
   if (const LostReport& found = state_.found; found.lost > 0) {
     // The search does not compare ETags, as a download does.
     if (found.has_coded && base_.stripes != nullptr && !base_.stripes->suspects().fragments().empty()) {
@@ -127,29 +128,30 @@ std::optional<Alarm> LossWatch::alarm() const {
         .cure = fmt::format(
             "{}restore (cairn replication pull), replace or delete what this lists: cairn check lost",
             found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
-        .unhealthy = found.has_coded || has_coded_pool};
+        .unhealthy = true};
   }
   if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
-  if (!state_.marks && has_coded_pool) {
+  if (!state_.marks && health_needs_marks(base_.client)) {
     return Alarm{.code = "objects_unchecked",
-                 .what = "it has not read the result of the last search for lost objects yet",
-                 .danger = "lost objects would not be reported",
+                 .what = "it has not read the result of the last search for lost objects and files yet",
+                 .danger = "lost data would not be reported",
                  .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
   }
   const std::string searched = state_.marks.value_or(Marks()).searched.value_or("");
-  const bool is_coded =
-      latest_loss(base_.client, LossOf::coded_pools) > client::loss_in_mark(searched) || searched.contains(kFoundCoded);
-  if (!is_coded && !searched.contains(kFoundLost)) return std::nullopt;
+  const bool has_new_loss = latest_loss(base_.client) > client::loss_in_mark(searched);
+  const bool lacks_names = searched.contains(kFoundCoded) || (searched.contains(kFoundLost) && other_alarms().empty());
+  if (!has_new_loss && !lacks_names) return std::nullopt;
   return Alarm{.code = "objects_unchecked",
-               .what = is_coded ? "a pool may have lost data, and the search for lost objects has not ended"
-                                : "the last search found lost objects, and the next one has not ended",
-               .danger = "some objects may be lost",
-               .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h",
-               .unhealthy = is_coded || has_coded_pool};
+               .what = has_new_loss
+                           ? "a pool may have lost data, and the search for lost objects and files has not ended"
+                           : "the last search found lost objects or files, and the next one has not ended",
+               .danger = "some objects or files may be lost; cairn check lost lists what is unreadable now",
+               .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
 }
 
 Task<void> LossWatch::refresh() {
-  if (state_.marks || !base_.client.is_near(base_.client.system_group()) || !uses_erasure_code(base_.client)) co_return;
+  if (state_.marks || !base_.client.is_near(base_.client.system_group()) || !health_needs_marks(base_.client))
+    co_return;
   marks_read_.reset();
   wake_.set();
   Deadline soon(base_.loop, base_.loop.now() + kLossLeaderPoll, base_.background.token());
@@ -184,7 +186,7 @@ Task<void> LossWatch::run() {
         LOG(info, "the search for lost objects has failed {} times: {}", failures, done.error().to_string());
     } else if (handover_rounds > 0) {
       --handover_rounds;
-      state_ = {.found = std::move(state_.found)};
+      state_ = {.found = std::move(state_.found), .others = std::move(state_.others)};
     } else {
       state_ = {};
     }
@@ -205,10 +207,7 @@ Task<void> LossWatch::announce() {
     is_requested_ = true;
   }
   if (!std::exchange(is_requested_, false)) co_return;
-  Commit commit;
-  commit.put(std::string(keys::kLossSuspected), Id128::random(base_.loop.rng()).to_string());
-  const auto stored = co_await commit.run(base_.client, base_.client.system_group(), mem::Purpose::internal,
-                                          base_.loop.now() + kLossWatchInterval);
+  const Result<void> stored = co_await request_loss_search(base_);
   is_requested_ |= !stored;
 }
 
@@ -217,7 +216,15 @@ Task<Result<bool>> LossWatch::has_any_changed() {
     CO_TRY(const auto value, co_await base_.client.kv_get(name.group, name.stored_key, base_.background_call()));
     if (!value || crc32c(value->data(), value->size()) != name.record_crc) co_return true;
   }
+  for (const Record& record : state_.others.records) {
+    CO_TRY(const auto value, co_await base_.client.kv_get(record.group, record.key, base_.background_call()));
+    if (!value || crc32c(value->data(), value->size()) != record.crc) co_return true;
+  }
   co_return false;
+}
+
+bool LossWatch::marks_file_searches() const {
+  return file_search_ && base_.client.map().format >= control::kScaleFormat;
 }
 
 Task<Result<void>> LossWatch::lead() {
@@ -235,9 +242,12 @@ Task<Result<void>> LossWatch::lead() {
   }
   const Time began = base_.loop.now();
   if (began < state_.earliest_search) co_return Result<void>();
-  const bool has_lost = state_.found.lost > 0 || marks.searched.value_or("").contains(kFoundLost);
-  bool is_due = marks.suspected || latest_loss(base_.client, LossOf::any_pool) > client::loss_in_mark(marks.searched) ||
+  const bool has_lost =
+      state_.found.lost > 0 || !other_alarms().empty() || marks.searched.value_or("").contains(kFoundLost);
+  bool is_due = marks.suspected || latest_loss(base_.client) > client::loss_in_mark(marks.searched) ||
                 (has_lost && began >= state_.routine_search);
+  // Older releases search only for objects.
+  is_due |= marks_file_searches() && marks.searched && !marks.searched->contains(kCoveredFiles);
   if (!is_due) {
     CO_TRY(is_due, co_await has_any_changed());
   }
@@ -248,17 +258,47 @@ Task<Result<void>> LossWatch::lead() {
   co_return searched;
 }
 
+Task<Result<LossWatch::Findings>> LossWatch::search_others() {
+  Findings findings;
+  if (file_search_) {
+    CO_TRY(findings, co_await file_search_(base_.background.token()));
+  }
+  std::set<std::string> buckets = state_.found.buckets;
+  for (const LostKeys& lost : state_.found.keys) buckets.insert(lost.bucket);
+  if (buckets.empty()) co_return findings;
+  const engine::GroupId system = base_.client.system_group();
+  std::vector<std::string> names;
+  for (const std::string& bucket : buckets) {
+    if (names.size() == kNamesInHealth) break;
+    names.push_back(printable(bucket));
+    const std::string key = keys::bucket_entry(bucket);
+    CO_TRY(const auto entry, co_await base_.client.kv_get(system, key, base_.background_call()));
+    if (entry) findings.records.push_back({system, key, crc32c(entry->data(), entry->size())});
+  }
+  findings.alarms.push_back(
+      {.code = "bucket_index_lost",
+       .what = fmt::format("buckets have lost all or part of their index: {}{}", fmt::join(names, ", "),
+                           buckets.size() > names.size() ? " and more" : ""),
+       .danger = "their objects may be missing",
+       .cure = "write the missing objects again (see cairn check lost); then: cairn bucket accept-loss NAME"});
+  co_return findings;
+}
+
 Task<Result<void>> LossWatch::search(Marks marks) {
-  const uint64_t loss = latest_loss(base_.client, LossOf::any_pool);
+  const uint64_t loss = latest_loss(base_.client);
   LostObjects finder(base_, {.cancel = base_.background.token()});
   CO_TRY(state_.found, co_await finder.find_permanent());
   LostReport& found = state_.found;
   found.names.resize(std::min(found.names.size(), kNamesInHealth));
   if (found.hidden_groups > 0)
     co_return Error(Errc::unavailable, fmt::format("{} groups with indexes are unavailable", found.hidden_groups));
-  if (found.has_unavailable) co_return Error(Errc::unavailable, "the data of some objects is unavailable");
+  CO_TRY(state_.others, co_await search_others());
+  if (found.has_unavailable || state_.others.has_unavailable)
+    co_return Error(Errc::unavailable, "the data of some objects or files is unavailable");
+  const bool has_lost = found.lost > 0 || !other_alarms().empty();
   const std::string searched =
-      fmt::format("{}{}{}", loss, found.lost > 0 ? kFoundLost : "", found.has_coded ? kFoundCoded : "");
+      fmt::format("{}{}{}{}", loss, has_lost ? kFoundLost : "", found.has_coded ? kFoundCoded : "",
+                  marks_file_searches() ? kCoveredFiles : "");
   Commit commit;
   commit.require_unchanged(Guard::record, std::string(keys::kLossSuspected), marks.suspected);
   commit.put(std::string(keys::kLossSearched), searched);
@@ -271,7 +311,7 @@ Task<Result<void>> LossWatch::search(Marks marks) {
   }
   state_.marks = Marks{.searched = searched};
   state_.routine_pause =
-      found.lost == 0 ? Duration{} : std::clamp(state_.routine_pause * 2, kLossWatchInterval * 4, kLongestSearchPause);
+      !has_lost ? Duration{} : std::clamp(state_.routine_pause * 2, kLossWatchInterval * 4, kLongestSearchPause);
   state_.routine_search = base_.loop.now() + state_.routine_pause;
   co_return Result<void>();
 }

@@ -71,6 +71,7 @@ TEST_F(LostState, LostObjectsStayInHealthWhileTheLeaderChanges) {
   };
   background.spawn(&LossWatch::run, &watch);
   EXPECT_EQ(code_after(seconds(5)), "objects_lost");
+  EXPECT_TRUE(watch.alarm().value_or(Alarm()).unhealthy);
   world.client.set_remote({system});
   EXPECT_EQ(code_after(seconds(3)), "objects_lost");
   EXPECT_EQ(code_after(seconds(5)), "");

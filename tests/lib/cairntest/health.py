@@ -40,6 +40,16 @@ def wait_until_clean(node):
         raise AssertionError(node.cli("health").stdout) from error
 
 
+def give_up_lost_objects(node):
+    """Deletes the lost objects, and accepts the loss of indexes."""
+    eventually(lambda: not node.health()["groups"]["unavailable"], "all groups serve")
+    lost = node.answer("check", "lost")
+    for name in lost["names"]:
+        node.s3().delete(name["bucket"], name["key"])
+    for bucket in {*lost["buckets"], *(span["bucket"] for span in lost["key_ranges"])}:
+        node.answer("bucket", "accept-loss", bucket)
+
+
 def readyz(node):
     try:
         with urllib.request.urlopen(f"http://{node.endpoint('admin')}/readyz", timeout=30) as response:

@@ -32,7 +32,14 @@ function Answer({ question, tone, icon: Icon, verdict, children }: AnswerProps):
   );
 }
 
-const LOSSES = ["data_lost", "objects_lost", "volume_data_lost"];
+const LOSSES = [
+  "data_lost",
+  "objects_lost",
+  "volume_data_lost",
+  "files_lost",
+  "file_systems_lost",
+  "bucket_index_lost",
+];
 const OUTAGES = ["groups_unavailable", "sets_unavailable"];
 
 export function Safety(props: { health: Health; problems: Problem[]; isStale: boolean }): ReactNode {

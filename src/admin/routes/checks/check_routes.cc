@@ -10,6 +10,7 @@
 #include "control/pool_names.h"
 #include "control/pools.h"
 #include "file/lost_files.h"
+#include "object/janitor.h"
 #include "object/lost_keys.h"
 
 namespace cairn::admin {
@@ -157,9 +158,11 @@ JsonTask CheckRoutes::accept_bucket_loss(const Call& call) {
   Scope scope(files_->loop());
   const object::Base base = object_base(scope);
   CO_TRY(const bool whole, co_await object::accept_lost_bucket(base, call.name, base.call(call.within())));
+  if (whole) CO_TRY(co_await object::request_loss_search(base));
   if (whole && !bucket) co_return json{{"name", call.name}, {"key_ranges", 1}};
   if (!bucket) co_return naming("bucket", call.name, bucket.error());
   CO_TRY(const uint64_t spans, co_await object::accept_lost_keys(base, (*bucket)->id, base.call(call.within())));
+  if (spans > 0) CO_TRY(co_await object::request_loss_search(base));
   co_return json{{"name", call.name}, {"key_ranges", spans}};
 }
 
