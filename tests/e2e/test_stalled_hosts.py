@@ -3,11 +3,14 @@
 
 No time is measured. The stalled requests complete at the end, so no timeout has made room for the others."""
 
+import concurrent.futures
+import contextlib
 import os
 import pathlib
 import socket
 import struct
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import files, iscsi, nfs, nvme, suite, tenants  # noqa: E402
@@ -20,6 +23,25 @@ DATA = os.urandom(MIB)
 
 def shrink_window(connection):
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 128 << 10)
+
+
+@contextlib.contextmanager
+def kept_alive(initiators):
+    """The target expires the writes of an initiator that is silent for 7 s, because it may have failed over."""
+    done = threading.Event()
+
+    def send_nops():
+        while not done.wait(1):
+            for initiator in initiators:
+                initiator.send_nop()
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        sender = pool.submit(send_nops)
+        try:
+            yield
+        finally:
+            done.set()
+        sender.result()
 
 
 class StalledHosts(files.FileTest):
@@ -67,7 +89,9 @@ class StalledHosts(files.FileTest):
         self.check_block_writers([self.nvme(number) for number in range(WRITERS)], DATA)
 
     def test_iscsi_writers(self):
-        self.check_block_writers([self.iscsi(number) for number in range(4 * WRITERS)], DATA[:PIECE])
+        initiators = [self.iscsi(number) for number in range(4 * WRITERS)]
+        with kept_alive(initiators):
+            self.check_block_writers(initiators, DATA[:PIECE])
 
     def begin_nfs_write(self, client, fragments):
         call = client.message(nfs.WRITE, client.write_arguments(self.file, 20 * MIB, DATA))

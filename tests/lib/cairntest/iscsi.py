@@ -7,6 +7,7 @@ was answered, and how.
 
 import socket
 import struct
+import threading
 
 BLOCK = 512
 PORTION = 65536  # one command's data, which goes with it
@@ -49,6 +50,7 @@ class Initiator:
         host, _, number = endpoint.rpartition(":")
         self.lun, self.tag, self.cmd_sn, self.stat_sn = lun, 0, 1, exp_stat_sn
         self.asked_to_log_out = False
+        self._send_lock = threading.Lock()
         self.attentions = []  # the codes of all that it was told
         self.socket = socket.create_connection((host.strip("[]"), int(number)), timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -98,6 +100,10 @@ class Initiator:
         asked, _ = self._receive()
         assert asked[0] == R2T, asked.hex()
         return lambda: self._send(struct.pack(">BB2xI16s24x", DATA_OUT, 0x80, len(data), asked[8:24]), data)
+
+    def send_nop(self):
+        """A NOP-Out that asks for no response. Any thread may send it."""
+        self._send(struct.pack(">BB14xiiII16x", NOP_OUT, 0x80, -1, -1, self.cmd_sn, self.stat_sn + 1), b"")
 
     def compare_and_write(self, offset, expected, data):
         self._command(struct.pack(">BxQIxx", 0x89, offset // BLOCK, len(data) // BLOCK), 0x20, 2 * len(data), expected + data)
@@ -211,7 +217,8 @@ class Initiator:
 
     def _send(self, header, data):
         assert len(header) == 48, len(header)
-        self.socket.sendall(header + data + bytes(-len(data) % 4))
+        with self._send_lock:
+            self.socket.sendall(header + data + bytes(-len(data) % 4))
 
     def _receive(self):
         header = self._exactly(48)
