@@ -45,7 +45,7 @@ class Libnfs(files.FileTest):
         handle, data = self.nfs.create(self.root, "f"), payload.make(1, MIB)
         self.nfs.write(handle, 0, data)
         self.assertTrue(self.nfs.read(handle, 0) == data)
-        self.assertGreater(self.node.metric("mem_zero_copy_sent_bytes_total"), 0)
+        eventually(lambda: self.node.metric("mem_zero_copy_sent_bytes_total") > 0, "the send is counted")
 
     def test_a_listing_has_each_lasting_name_once(self):
         names = [f"name-{i:04}" for i in range(1200)]
@@ -290,12 +290,14 @@ class Malformed(files.FileTest):
 
     def test_strangers_that_stall_hold_up_no_client(self):
         handle = self.nfs.create(self.root, "f")
-        for _ in range(100):
+        # They take all slots for unadmitted connections. Any further wait for one closes their holders after a second.
+        slots = 64
+        for _ in range(slots):
             stranger = self.connect()
             message = stranger.message(nfs.WRITE, stranger.write_arguments(bytes(44), 0, bytes(MIB)))
             stranger.socket.sendall(words(1 << 31 | len(message)) + message[:200])
         self.nfs.write(handle, 0, bytes(MIB))
-        self.assertEqual(self.node.metric("nfs_connections"), 101)  # None has timed out meanwhile.
+        eventually(lambda: self.node.metric("nfs_connections") == slots + 1, "all are accepted and none is closed", 20)
 
     def test_what_is_no_call_ends_only_its_connection(self):
         for junk in (b"GET / HTTP/1.1\r\n\r\n", words(0xffffffff), words(1 << 31 | 20000) + bytes(20000)):
