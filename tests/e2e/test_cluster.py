@@ -62,14 +62,15 @@ class DataPath(unittest.TestCase):
             target = first.answer("volume", "create", "disk", "1GiB")["targets"][0]
             host = self.enterContext(nvme.Host(first.endpoint("nvmf"), target["nqn"], target["namespace"], 1))
             for size, count in ((4096, 400), (MIB, 48)):
-                data, before = payload.make(size, size), [node.metrics() for node in cluster.nodes]
-                began = time.monotonic()
+                data, began = payload.make(size, size), time.monotonic()
+                before = [node.metrics() for node in cluster.nodes]
                 for number in range(count):
                     host.write(number % 48 * 4 * MIB, data)
+                after = [node.metrics() for node in cluster.nodes]
                 # Control work and checkpoints change threads some times a second, whatever the load.
                 background = 20 * (time.monotonic() - began + 1)
-                for node, was in zip(cluster.nodes, before):
-                    grown = {name: value - was.get(name, 0) for name, value in node.metrics().items()}
+                for now, was in zip(after, before):
+                    grown = {name: value - was.get(name, 0) for name, value in now.items()}
                     self.assertLess(grown["mem_payload_bytes_copied_total"], size * count / 100, size)
                     self.assertLess(grown["reactor_cross_thread_hops_total"], background, size)
 
@@ -195,8 +196,13 @@ class Joining(unittest.TestCase):
         eventually(lambda: "etcd member of node" in single.cli("health").stdout, "health tells of it")
         eventually(lambda: single.cli("cluster", "rebuild-rate", "auto").returncode == 0, "etcd answers")
         single.kill()
-        command = pathlib.Path(f"/proc/{new}/cmdline")
-        eventually(lambda: not command.exists() or not command.read_bytes(), "etcd ends")
+
+        def has_ended():
+            try:
+                return not pathlib.Path(f"/proc/{new}/cmdline").read_bytes()
+            except (FileNotFoundError, ProcessLookupError):
+                return True
+        eventually(has_ended, "etcd ends")
 
 
 class OnThisMachine(unittest.TestCase):

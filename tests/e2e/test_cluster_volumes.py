@@ -269,7 +269,8 @@ class RunningCluster(ClusterTest):
         suite.run(["qemu-img", "compare", "-f", "raw", "-F", "raw", image, urls[2]])
 
     def test_changes_reach_hosts_of_another_node(self):
-        admin, gateway = [node for node in self.nodes if node is not manager_of(self.cluster)][:2]
+        manager = manager_of(self.cluster)
+        admin, gateway = [node for node in self.nodes if node is not manager][:2]
         create(admin, "changing")
         api(admin, "POST", "volumes", name="copy", target="changing", bytes=VOLUME_BYTES)
         with by_iscsi(gateway, "changing") as host, iscsi.Initiator(gateway.endpoint("iscsi"), IQN + "changing", 1,

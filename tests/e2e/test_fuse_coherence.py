@@ -133,6 +133,7 @@ class TwoMounts(files.FileTest):
                 self.assertEqual(os.lseek(reader, 0, os.SEEK_END), 16 * turn + 8)
 
     def test_splices_and_mappings_are_current(self):
+        self.wait_for_leases(self.here)
         self.there.write_bytes(bytes(8))
         reader, writer = self.open(self.here, os.O_RDONLY | os.O_APPEND), self.open(self.there)
         source, sink = (self.enterContext(open(fd, mode, 0)) for fd, mode in zip(os.pipe(), ("rb", "wb")))

@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, suite  # noqa: E402
+from cairntest import files, stalling, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.node import bin_folder  # noqa: E402
 
@@ -30,6 +30,9 @@ MIB = 1 << 20
 def frozen(process):
     process.send_signal(signal.SIGSTOP)
     try:
+        # The other threads run on until the main thread has been scheduled and has taken the signal.
+        status = pathlib.Path(f"/proc/{process.pid}/status")
+        eventually(lambda: "State:\tT" in status.read_text(), "the process stops", interval=0.005)
         yield
     finally:
         process.send_signal(signal.SIGCONT)
@@ -65,13 +68,7 @@ class Leases(files.FileTest):
         super().setUp()
         self.here, self.process = self.enterContext(files.mounted(self.node, self.name, "--write-back"))
         self.there, _ = self.enterContext(files.mounted(self.node, self.name))
-        eventually(lambda: not self.is_local(os.statvfs, self.here), "its requests ask for leases")
-
-    def is_local(self, work, *arguments):
-        """The renewals of sessions don't count."""
-        before = self.node.metric("srpc_server_calls_total", method="leased_file_call")
-        work(*arguments)
-        return self.node.metric("srpc_server_calls_total", method="leased_file_call") == before
+        self.wait_for_leases(self.here)
 
     def await_cached(self, top):
         look_at(top)
@@ -167,6 +164,7 @@ class Leases(files.FileTest):
         for name in "old/moved", "new":
             (self.here / name).mkdir(parents=True)
         third, slow = self.enterContext(files.mounted(self.node, self.name))
+        self.wait_for_leases(third)
         (self.there / "old/moved").rename(self.there / "new/moved")
         self.await_cached(third)
         with concurrent.futures.ThreadPoolExecutor() as threads, frozen(slow):
@@ -561,12 +559,13 @@ class Leases(files.FileTest):
 
     def test_a_mount_that_is_killed_while_it_drops_a_name_ends(self):
         third, slow = self.enterContext(files.mounted(self.node, self.name))
+        self.wait_for_leases(third)
         (self.here / "f").touch()
         self.await_cached(third)
         self.await_cached(self.here)
 
         def waits_in(pid, function):
-            return any(function in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/wchan"))
+            return any(function in wchan for wchan in stalling.read_thread_files(pid, "wchan").values())
 
         with frozen(slow):
             # It holds the directory's lock, which the recall of the name needs.

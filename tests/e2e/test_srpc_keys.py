@@ -10,6 +10,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import payload, srpc  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 
 class Keys(unittest.TestCase):
@@ -48,7 +49,8 @@ class Keys(unittest.TestCase):
         other = node.folder / "other"
         other.write_text(secrets.token_hex(32))
         self.assertIn("don't match the server's", self.ping(node, "--key-file", other).stderr)
-        self.assertGreaterEqual(node.metric("srpc_server_connections_closed_total", reason="not_authenticated"), 2)
+        eventually(lambda: node.metric("srpc_server_connections_closed_total", reason="not_authenticated") >= 2,
+                   "both connections have closed")
 
     def test_the_key_is_changed_in_three_steps(self):
         node = self.start(**{"srpc.keys": "required"})

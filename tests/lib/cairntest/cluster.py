@@ -50,13 +50,13 @@ def free_ports(count=PORTS_PER_NODE):
         return base
 
 
-def eventually(check, what, seconds=120):
+def eventually(check, what, seconds=120, interval=0.2):
     """The first true value of check()."""
     until = time.monotonic() + seconds
     while not (value := check()):
         if time.monotonic() > until:
             raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.2)
+        time.sleep(interval)
     return value
 
 

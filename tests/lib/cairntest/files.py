@@ -59,6 +59,16 @@ class FileTest(suite.NodeTest):
     def connect(self, **who):
         return self.enterContext(nfs.Client(self.node.endpoint("nfs"), **who))
 
+    def is_local(self, work, *arguments):
+        """Whether no FUSE mount sends a request that asks for leases. The renewals of sessions don't count."""
+        before = self.node.metric("srpc_server_calls_total", method="leased_file_call")
+        work(*arguments)
+        return self.node.metric("srpc_server_calls_total", method="leased_file_call") == before
+
+    def wait_for_leases(self, path):
+        """A new FUSE mount serves requests before the leader has accepted it as a lease holder."""
+        cluster.eventually(lambda: not self.is_local(os.statvfs, path), "its requests ask for leases")
+
     def crash(self):
         self.node.kill()
         self.node.start()

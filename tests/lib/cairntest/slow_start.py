@@ -47,7 +47,7 @@ def held_at_file(node, name):
                 os.write(pipes[0], content)
             os.close(pipes.pop())
     with in_background(lambda: node.start(240)):
-        eventually(is_reading, f"the node reads {name}")
+        eventually(lambda: node.process and is_reading(), f"the node reads {name}")
         path.unlink()
         path.write_bytes(content)
         try:

@@ -53,12 +53,20 @@ def hung_store_reads(node):
         tracer.wait()
 
 
+def read_thread_files(pid, name):
+    """This file of /proc for each thread, by thread ID. Threads that end meanwhile are left out."""
+    texts = {}
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            texts[int(task.name)] = (task / name).read_text().strip()
+    return texts
+
+
 @contextlib.contextmanager
 def hung_thread(node, name):
     """As in a system call that never returns. The process's other threads run on."""
     seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), waitpid(2)
-    thread = next(int(task.name) for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-                  if (task / "comm").read_text().strip() == name)
+    thread = next(thread for thread, comm in read_thread_files(node.process.pid, "comm").items() if comm == name)
     libc = ctypes.CDLL(None, use_errno=True)
 
     def ptrace(request):
