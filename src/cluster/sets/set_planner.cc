@@ -131,12 +131,19 @@ class SetPlanner {
     entry_of(id).epoch = map_.epoch + 1;
   }
 
+  // The target of a move was wiped, and the set needs the source once that node stops. Merely keeping the source would
+  // block the drain of the wiped device, which also has newer fragments.
+  bool must_move_back(Set set, const ReplicaCondition& owner, const ReplicaCondition& source) const {
+    return owner.wiped && !source.absent && !source.wiped && !source.lost_keys && !is_safe(set);
+  }
+
   void repair(Set set, engine::GroupId id) {
     const ReplicaCondition& owner = owner_of(id);
     const ReplicaCondition* source = source_of(id);
     if (owner.absent) {
       if (may_replace_absent(set, id)) replace_lost(set, id);
     } else if (entry_of(id).rebuilding && may_drop(id, DropGrounds::surplus)) {
+      if (source != nullptr && must_move_back(set, owner, *source)) return assign(set, id, source->slot, &owner);
       drop_source(id);
       entry_of(id).rebuilding = false;
     } else if (source == nullptr && owner.misplaced) {

@@ -11,6 +11,7 @@
 #include "cluster/sets/set_conditions.h"
 #include "cluster/testing/model_cluster.h"
 #include "control/pool_names.h"
+#include "control/sets.h"
 
 namespace cairn::cluster {
 namespace {
@@ -142,6 +143,30 @@ TEST(CodedPools, AWipedDeviceDoesNotMakeAbsentFragmentsDispensable) {
   }
   EXPECT_FALSE(check_dispensable(survey, absent));
   EXPECT_EQ(pools_losing_fragments(losses_of(survey, {}, {absent})).size(), 1U);
+}
+
+TEST(CodedPools, AMoveToAWipedDeviceKeepsASourceThatIsNeeded) {
+  ModelCluster model = coded_cluster(6);
+  model.add_device(0);
+  const control::DeviceEntry target = model.map.devices.back();
+  const Set set = sets_of(model.map).front();
+  const engine::GroupId id =
+      *std::ranges::find(set, target.node, [&](engine::GroupId one) { return model.map.locate(one)->node; });
+  const control::ReplicaEntry from = model.map.groups[id.value].replicas.front();
+  const control::ReplicaEntry to{.device = target.id};
+  control::replace_position(model.map, id, to, from);
+  ++model.map.epoch;
+  const auto planned_holders = [&] {
+    Survey survey = model.survey();
+    survey.nodes.at(target.node).report->alarms = {{.code = kWipeAlarm, .device = target.id.to_string().substr(0, 8)}};
+    control::ClusterMap next = survey.map;
+    (void)plan_sets(survey, assess(survey), next);
+    return next.groups[id.value].replicas;
+  };
+  model.down[ModelCluster::node_id(4)] = seconds(20);
+  EXPECT_THAT(planned_holders(), testing::ElementsAre(to));
+  model.down[ModelCluster::node_id(5)] = seconds(20);
+  EXPECT_THAT(planned_holders(), testing::ElementsAre(from, to));
 }
 
 TEST(CodedPools, NewVotersCountOnlyWhenTheirMembershipIsCommitted) {
