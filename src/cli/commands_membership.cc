@@ -45,7 +45,7 @@ std::string obstacle_of(const json& health, const json& node) {
                               number_of(node, "replica_bytes") == 0 && text_of(problem, "node") == text_of(node, "id");
     const bool waits = code == "drain_waiting" && text_of(problem, "node") == text_of(node, "id");
     if (keeps_copies || waits || code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable" ||
-        code == "sets_unavailable" || code == "sets_incomplete") {
+        code == "sets_unavailable" || code == "sets_incomplete" || code == "unused_groups_down") {
       return text_of(problem, "what") + "; " + text_of(problem, "cure");
     }
   }

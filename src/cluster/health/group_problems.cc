@@ -130,6 +130,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   // Without the positions of coded pools.
   uint32_t degraded = 0;
   uint32_t unavailable = 0;
+  uint32_t unused = 0;  // of removed pools, without a leader
   bool lacks_quorum = false;
   bool lacks_replicas = false;  // for a quorum
   std::set<std::string> needed;
@@ -143,6 +144,11 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
     if (group.position) continue;
+    const control::PoolId pool = survey.map.groups[id.value].pool;
+    if (!group.leader && pool.value < survey.map.pools.size() && survey.map.pools[pool.value].removed) {
+      ++unused;
+      continue;
+    }
     unavailable += group.leader ? 0 : 1;
     lacks_quorum |= !group.leader && survey.map.groups[id.value].replicated();
     const auto absent = static_cast<size_t>(std::ranges::count(group.replicas, true, &ReplicaCondition::absent));
@@ -182,6 +188,12 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
             ? "reattach the devices listed here; if they are lost: cairn cluster recover"
             : fmt::format("bring back these nodes or their devices: {}; if they are lost: cairn cluster recover",
                           fmt::join(needed, ", ")));
+  }
+  if (unused > 0) {
+    health.problems.emplace_back(
+        "unused_groups_down", fmt::format("removed pools have {} without a leader", count_of(unused, "group")),
+        Duration{}, "drains, the search for lost data and a new pool that reuses them must wait",
+        "repair or replace the nodes and devices listed here");
   }
   if (outlook.outage) {
     health.problems.emplace_back(

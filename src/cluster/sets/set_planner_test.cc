@@ -86,6 +86,15 @@ TEST(CodedPools, ARemovedPoolIsNotUnavailable) {
   const Health health = health_of(survey);
   EXPECT_LT(health.unavailable_groups, before);
   EXPECT_THAT(health.problems, testing::Not(testing::Contains(testing::Field(&Problem::code, "sets_unavailable"))));
+
+  for (control::PoolEntry& pool : survey.map.pools) pool.removed = true;
+  for (auto& [id, node] : survey.nodes) {
+    if (!node.report) continue;
+    for (auto& replica : node.report->replicas) replica.leads = false;
+  }
+  const std::vector<Problem> problems = health_of(survey).problems;
+  EXPECT_THAT(problems, testing::Not(testing::Contains(testing::Field(&Problem::code, "groups_unavailable"))));
+  EXPECT_THAT(problems, testing::Contains(testing::Field(&Problem::code, "unused_groups_down")));
 }
 
 TEST(CodedPools, AnUnavailableIndexOrSystemGroupBlocksThePool) {
