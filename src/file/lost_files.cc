@@ -32,6 +32,13 @@ std::optional<Node> owner_of(const kv::KeyValue& record, const std::vector<Snaps
   return first == snapshots.end() ? std::nullopt : std::optional(Node{inode, first->number});
 }
 
+// A scan can take hours, in which the data of removed snapshots and file systems is deleted.
+Task<Result<std::vector<Snapshot>>> current_snapshots(FileClient* files, Id128 id, CancelToken cancel) {
+  Reply reply = co_await files->call({.file_system = id, .operation = op::Describe()}, {.cancel = cancel});
+  if (!reply.ok()) co_return Error(reply.status == Status::stale ? Errc::not_found : Errc::unavailable);
+  co_return std::move(reply.config->snapshots);
+}
+
 }  // namespace
 
 LostFiles::LostFiles(FileClient& files, std::set<engine::GroupId> unavailable,
@@ -45,11 +52,15 @@ Task<Result<LostFileReport>> LostFiles::find(CancelToken cancel) {
   CO_TRY(auto all, co_await Catalog(files_, Catalog::Staged::visible).list({.cancel = cancel_}));
   for (FileSystem& file_system : all) {
     current_ = std::move(file_system);
+    const uint64_t lost_before = report_.lost;
+    const size_t records_before = report_.records.size();
     Result<void> checked = Errc::unavailable;
     if (current_.available) checked = co_await check_file_system();
     if (cancel_.cancelled()) co_return Error(cancel_.reason());
     if (checked) continue;
     if (only_permanent_) {
+      report_.lost = lost_before;
+      report_.records.resize(records_before);
       CO_TRY(co_await note_if_file_system_lost(checked.code()));
       continue;
     }
@@ -81,19 +92,21 @@ Task<Result<LostFileReport>> LostFiles::find_permanent(uint64_t limit, CancelTok
 
 Task<Result<void>> LostFiles::note_if_file_system_lost(Errc outcome) {
   const std::string& name = current_.config.name;
-  if (!current_.available) {
+  if (!current_.available || outcome == Errc::not_found) {
     Catalog catalog(files_, Catalog::Staged::visible);
     outcome = (co_await catalog.find(name, {.cancel = cancel_})).code();
   }
-  if (outcome != Errc::not_found) {
+  if (outcome == Errc::ok) {  // It is back, or its name has been reused.
     report_.has_unavailable = true;
     co_return Result<void>{};
   }
   const engine::GroupId system = files_.client().system_group();
   CO_TRY(const auto entry, co_await files_.client().kv_get(system, catalog_key(name), {.cancel = cancel_}));
   if (!entry) co_return Result<void>{};  // It has been removed meanwhile.
-  if (report_.unchecked.size() < window_.limit) report_.records.push_back({system, catalog_key(name), *entry});
-  report_.unchecked.push_back(name);
+  if (!means_lost(outcome)) report_.has_unavailable = true;
+  std::vector<std::string>& names = outcome == Errc::not_found ? report_.unchecked : report_.unreadable;
+  if (names.size() < window_.limit) report_.records.push_back({system, catalog_key(name), *entry});
+  names.push_back(name);
   co_return Result<void>{};
 }
 
@@ -118,6 +131,7 @@ Task<Result<void>> LostFiles::check_file_system() {
   for (size_t known = 0; std::exchange(known, links_.size()) != links_.size();) {
     CO_TRY(co_await scan(keys::name(0, "").front(), &LostFiles::note_links));
   }
+  if (only_permanent_ && !lost_.empty()) CO_TRY(co_await current_snapshots(&files_, current_.id, cancel_));
   report_.files += current_.usage.files;
   for (const Finding& one : lost_)
     report_.names.push_back({current_.config.name, path_of(one.node), one.node, one.chunk, one.offset});
@@ -162,7 +176,15 @@ Task<Result<void>> LostFiles::check_inodes(const Page& page) {
     CO_TRY(const Inode inode, unseal_record<Inode>(record.value));
     const std::optional<Node> node = owner_of(record, current_.config.snapshots);
     if (!node || inode.chunks == 0 || inode.attributes.links == 0) continue;
-    CO_TRY(const bool lost, co_await has_lost_mappings(std::bind_front(&LostFiles::read_page, this), *node));
+    CO_TRY(bool lost, co_await has_lost_mappings(std::bind_front(&LostFiles::read_page, this), *node));
+    if (lost && node->snapshot != 0) {
+      CO_TRY(const auto snapshots, co_await current_snapshots(&files_, current_.id, cancel_));
+      const std::optional<Node> owner = owner_of(record, snapshots);
+      if (!owner) continue;
+      if (owner->snapshot != node->snapshot) {
+        CO_TRY(lost, co_await has_lost_mappings(std::bind_front(&LostFiles::read_page, this), *owner));
+      }
+    }
     if (lost && incomplete_.insert(*node).second) note_lost(record, *node);
   }
   co_return Result<void>{};
@@ -228,7 +250,10 @@ Task<Result<std::optional<std::string>>> LostFiles::get(const std::string& key) 
 Task<Result<bool>> LostFiles::is_in_use(const Probe& probe) {
   CO_TRY(const auto now, co_await get(probe.record->key));
   if (now != probe.record->value) co_return false;
-  if (probe.node.snapshot != 0) co_return true;
+  if (probe.node.snapshot != 0) {
+    CO_TRY(const auto snapshots, co_await current_snapshots(&files_, current_.id, cancel_));
+    co_return owner_of(*probe.record, snapshots).has_value();
+  }
   CO_TRY(const auto bytes, co_await get(keys::inode(probe.node.inode)));
   if (!bytes) co_return false;
   CO_TRY(const Inode inode, unseal_record<Inode>(*bytes));

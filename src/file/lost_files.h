@@ -31,8 +31,9 @@ struct LostFileReport {
   std::vector<Name> names{};             // find() lists at most kMaxNames
   std::vector<std::string> unchecked{};  // file systems whose records are lost or can't be read
   // Only from LostFiles::find_permanent().
-  std::vector<Record> records{};  // one of them changes when something that is named is removed or replaced
-  bool has_unavailable = false;   // some data can't be checked now
+  std::vector<Record> records{};          // one of them changes when something that is named is removed or replaced
+  std::vector<std::string> unreadable{};  // instead of `unchecked`, if the records may still exist
+  bool has_unavailable = false;           // some data can't be checked now
 
   static constexpr size_t kMaxNames = 10'000;
 };

@@ -44,6 +44,17 @@ std::vector<Alarm> alarms_of_files(const file::LostFileReport& report) {
                       .danger = "all their files and snapshots are gone",
                       .cure = "remove each one (see cairn check lost), and restore its backup: cairn fs remove NAME"});
   }
+  if (!report.unreadable.empty()) {
+    std::vector<std::string> names = report.unreadable;
+    names.resize(std::min(names.size(), kFilesInHealth));
+    alarms.push_back(
+        {.code = "file_systems_unreadable",
+         .what = fmt::format("some metadata of these file systems can't be read: {}{}", fmt::join(names, ", "),
+                             report.unreadable.size() > names.size() ? " and more" : ""),
+         .danger = "some of their files may be lost, and can't be named",
+         .cure = "repair the nodes and devices listed here; if this remains, copy the readable files "
+                 "or restore a backup"});
+  }
   return alarms;
 }
 

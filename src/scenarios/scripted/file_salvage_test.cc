@@ -5,6 +5,7 @@
 #include "base/units.h"
 #include "control/placement.h"
 #include "file/catalog.h"
+#include "file/leader/keys.h"
 #include "file/salvage/salvage_plan.h"
 #include "file/salvage/salvage_writer.h"
 #include "reactor/scope.h"
@@ -118,6 +119,35 @@ TEST_F(FileSalvageTest, AFileInASnapshotGetsEachOfSeveralSurvivors) {
   EXPECT_EQ(plan.remaining, 0U);
   EXPECT_EQ(saved_byte({"doubtful", ".snapshots", "old", "file"}), "a");
   EXPECT_EQ(saved_byte({"versions", other.to_string()}), "b");
+}
+
+TEST_F(FileSalvageTest, ASnapshotThatIsRemovedDuringTheSearchHasNoLostFiles) {
+  const Id128 chunk = fill("file", 'a');
+  ask_source(file::op::CreateSnapshot{"old"});
+  ask_source(file::op::Remove{"file"});
+  lose(chunk);
+  wait(2);
+  source.config = *ask_source(file::op::Describe()).config;
+  const auto count_lost = [this] {
+    file::LostFiles finder(files(), {}, {});
+    return world.sim.run(a.loop(), &file::LostFiles::find_in, &finder, source, file::LostFiles::Window(), CancelToken())
+        .value()
+        .lost;
+  };
+  EXPECT_EQ(count_lost(), 1U);
+  ask_source(file::op::RemoveSnapshot{"old"});
+  EXPECT_EQ(count_lost(), 0U);
+}
+
+TEST_F(FileSalvageTest, AFileSystemWithUnreadableRecordsIsNamed) {
+  const std::string key = file::keys::prefix(source.id) + file::keys::numbered(file::keys::kMapping, 99);
+  const kv::Batch batch{.conditions = {}, .mutations = {{key, "not a mapping"}}};
+  ASSERT_TRUE(call(&client::Client::kv_batch, files().client().group_of_key(source.id), batch, mem::Purpose::client));
+  file::LostFiles finder(files(), {}, {});
+  const auto report = world.sim.run(a.loop(), &file::LostFiles::find_permanent, &finder, uint64_t{10}, CancelToken());
+  ASSERT_TRUE(report);
+  EXPECT_EQ(report->unreadable, std::vector<std::string>{"source"});
+  EXPECT_TRUE(report->unchecked.empty());
 }
 
 TEST_F(FileSalvageTest, TheWorkerKeepsAnEarlierVersionWhoseSuccessorIsMissing) {
