@@ -226,6 +226,7 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind,
 Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room) {
   if (const auto* one = std::get_if<file::op::GetXattr>(&operation); one != nullptr && file::is_acl_name(one->name))
     kernel_.note_acl(id);
+  unbuffered_.note_xattr_request(thread_of(request));
   RequestWait wait(requests_, request);
   const file::Reply reply = co_await inodes_.call(request_for(request, id, std::move(operation)), wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);

@@ -158,7 +158,7 @@ class Handlers {
   Appends appends_;
   LockOrder lock_order_{files_.loop()};
   Scope requests_;
-  UnbufferedWrites unbuffered_{files_.loop(), pool_, client_, requests_};
+  UnbufferedWrites unbuffered_{files_.loop(), pool_, client_, cache_, requests_};
   RetryingThreads retrying_{files_.loop()};
   uint64_t last_handle_ = 0;
   LockOwners lock_owners_;

@@ -81,6 +81,7 @@ Task<void> Handlers::open(fuse_req_t request, fuse_ino_t id, file::Operation ope
     delivered = ::fuse_reply_open(request, &info) == 0;
   }
   const bool is_mappable = is_cached && access == O_RDWR;
+  if (delivered) unbuffered_.open({reply.node.file_id(), info.fh}, info.flags);
   if (delivered) lock_owners_.open({reply.node.file_id(), info.fh}, is_mappable);
   if (delivered) co_return late_writes_.open({reply.node.file_id(), info.fh}, is_mappable);
   if (is_cached) cache_.close(reply.node.file_id(), false);
@@ -102,7 +103,7 @@ Task<void> Handlers::truncate(fuse_req_t request, fuse_ino_t id, uint64_t handle
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
   cache_.begin_change(id);
   const auto operation =
-      co_await unbuffered_.guard_rollback(wanted, thread_of(request), handle, changes, wait.context());
+      co_await unbuffered_.prepare_truncation(wanted, thread_of(request), handle, changes, wait.context());
   cache_.end_change(id);
   if (!operation || !rely_on_locks(wanted, id, handle)) co_return fail(request, Status::io_error);
   wanted.operation = *operation;
@@ -145,7 +146,7 @@ Task<Status> Handlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_info i
   const bool is_direct = (info.fh & kDirectHandle) != 0;
   // A mapping's pages may come after the last close, when nobody could be told of an error.
   if (write_back_ && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0 &&
-      client_.errors().for_close({id, info.fh}) == Status::ok &&
+      client_.errors().for_close({id, info.fh}) == Status::ok && !unbuffered_.is_writing(id, offset, borrowed.size()) &&
       !(is_direct && client_.may_have_privileges(wanted.node)))
     reply.file.after = client_.buffer(wanted, info.fh, place, borrowed);
   if (reply.file.after) {
@@ -186,7 +187,8 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const Status status = co_await (appends(info) ? appends_.add(part, borrowed, store_data) : store_data(borrowed));
   if (drops_pages) (void)co_await cache_.write_back(id, offset, offset + kept.size() - 1);
   if (info.writepage != 0) late_writes_.note_page_write(id, status);
-  if (status != Status::ok && info.writepage == 0 && (is_direct || is_async)) unbuffered_.note_failure(info.fh);
+  if (status != Status::ok && info.writepage == 0 && (is_direct || is_async))
+    unbuffered_.note_failure(part.thread, info.fh);
   status == Status::ok ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, status);
 }
 
@@ -221,7 +223,7 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
   } else if (lock_owners_.contains({id, lock.owner}) && lock_owners_.was_write_locked(id)) {
     co_await cache_.prepare_unlock(id, lock, wait.context().cancel);
   }
-  const Status flushed = co_await client_.flush(node_of(id), wait.context().cancel);
+  const Status flushed = co_await unbuffered_.flush(node_of(id), wait.context());
   if (flushed != Status::ok || wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
@@ -250,7 +252,8 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
   (void)co_await ticket.wait({});
   if (handle && !lock_owners_.took_latest_through(owner, *handle)) co_return;
   while (!requests_.token().cancelled()) {
-    if (co_await client_.flush(node_of(owner.first), requests_.token()) == Status::ok) break;
+    const auto flush_writes = handle ? &UnbufferedWrites::flush_arrived : &UnbufferedWrites::flush;
+    if (co_await (unbuffered_.*flush_writes)(node_of(owner.first), context()) == Status::ok) break;
   }
   if (lock_owners_.remove(owner))
     (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
@@ -259,7 +262,7 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
 // Closing any descriptor of a file releases the process's locks on it.
 Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle) {
   RequestWait wait(requests_, request);
-  const Status flushed = co_await client_.flush(node_of(owner.first), wait.context().cancel);
+  const Status flushed = co_await unbuffered_.flush(node_of(owner.first), wait.context());
   // A process that is killed or has timed out goes on, but its locks stay until its writes are stored.
   const bool gave_up = flushed != Status::ok || wait.context().cancel.cancelled();
   if (gave_up) fail(request, flushed);
@@ -281,7 +284,7 @@ Task<void> Handlers::release(fuse_req_t request, fuse_ino_t id, uint64_t handle)
   for (const LockOwner& owner : lock_owners_.owners_of({id, handle})) co_await unlock_all(owner, handle);
   lock_owners_.close({id, handle});
   appends_.end_call(handle);
-  unbuffered_.close(handle);
+  unbuffered_.close({id, handle});
   if (!is_broken) fail(request, Status::ok);
   co_await late_writes_.close({id, handle}, requests_.token());
   co_await client_.close_file(node, context());

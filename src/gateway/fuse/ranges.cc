@@ -116,8 +116,7 @@ Task<void> Handlers::allocate(fuse_req_t request, Position from, uint64_t length
                                               : files_.allocate(wanted, range, call);
   };
   RequestWait wait(requests_, request);
-  if (const file::Status status = co_await client_.flush(wanted.node, wait.context().cancel);
-      status != file::Status::ok)
+  if (const file::Status status = co_await unbuffered_.flush(wanted.node, wait.context()); status != file::Status::ok)
     co_return fail(request, status);
   const PageCache::Tick asked = cache_.tick();
   file::Reply reply = co_await repeat_while_unavailable(files_.loop(), wait, change);
@@ -160,7 +159,7 @@ Task<void> Handlers::copy_range(fuse_req_t request, Position from, Position to, 
   const auto change = [&](client::CallContext call) { return files_.clone(wanted, range, call); };
   RequestWait wait(requests_, request);
   for (const file::Node node : {range.source, wanted.node}) {
-    if (const file::Status status = co_await client_.flush(node, wait.context().cancel); status != file::Status::ok)
+    if (const file::Status status = co_await unbuffered_.flush(node, wait.context()); status != file::Status::ok)
       co_return fail(request, status);
   }
   file::Reply reply = co_await client_.call(request_for(request, from.id, file::op::GetAttributes()), wait.context());

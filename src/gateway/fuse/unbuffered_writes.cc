@@ -1,5 +1,6 @@
 #include "gateway/fuse/unbuffered_writes.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
@@ -12,6 +13,7 @@
 #include "engine/geometry.h"
 #include "gateway/fuse/calling_threads.h"
 #include "mem/copy.h"
+#include "reactor/deadline.h"
 
 namespace cairn::fuse {
 
@@ -19,8 +21,7 @@ using file::Status;
 
 namespace {
 
-// Replies arrive in any order, so each write in flight can leave a gap between two runs.
-constexpr size_t kMaxRunsOfHandle = 256;
+constexpr Duration kEarlierWritePollInterval = microseconds(500);
 
 // The kernel does this only before a write that goes through its cache.
 Task<Status> drop_privileges(file::CachingClient& files, file::Request wanted, client::CallContext call) {
@@ -63,16 +64,72 @@ Task<std::optional<bool>> is_write_rollback(Loop& loop, pid_t thread) {
 
 }  // namespace
 
+void UnbufferedWrites::open(file::Descriptor descriptor, int flags) {
+  if ((flags & O_DIRECT) != 0 && (flags & O_ACCMODE) != O_RDONLY) direct_writers_.insert(descriptor);
+}
+
+void UnbufferedWrites::close(file::Descriptor descriptor) {
+  direct_writers_.erase(descriptor);
+  failed_runs_.erase(descriptor.handle);
+  std::erase_if(failed_, [&](const auto& failure) { return failure.second == descriptor.handle; });
+}
+
+bool UnbufferedWrites::has_earlier(const Write& write) const {
+  return std::ranges::any_of(in_flight_, [&](const Write& other) {
+    return other.number < write.number && other.inode == write.inode && other.begin < write.end &&
+           write.begin < other.end;
+  });
+}
+
+Task<bool> UnbufferedWrites::await_earlier(Write write, client::CallContext call) {
+  while (has_earlier(write)) {
+    if (loop_.now() >= call.deadline) co_return false;
+    if (!co_await loop_.sleep(kEarlierWritePollInterval, call.cancel)) co_return false;
+  }
+  co_return true;
+}
+
+Task<bool> UnbufferedWrites::await_kernel_queue(uint64_t inode, client::CallContext call) {
+  const auto first = direct_writers_.lower_bound({inode});
+  if (first == direct_writers_.end() || first->inode != inode) co_return true;
+  Deadline limit(loop_, call.deadline, call.cancel);
+  // Direct writes are in the same queue as page writes.
+  co_await pages_.await_page_writes(inode, limit.token());
+  co_return !limit.token().cancelled();
+}
+
+Task<Status> UnbufferedWrites::flush_arrived(file::Node node, client::CallContext call) {
+  if (!co_await await_earlier({next_number_, node.file_id()}, call)) co_return Status::unavailable;
+  co_return co_await client_.flush(node, call.cancel);
+}
+
+Task<Status> UnbufferedWrites::flush(file::Node node, client::CallContext call) {
+  if (!co_await await_kernel_queue(node.file_id(), call)) co_return Status::unavailable;
+  co_return co_await flush_arrived(node, call);
+}
+
 Task<file::Reply> UnbufferedWrites::write(file::Request wanted, Target target, std::string_view borrowed,
                                           client::CallContext call) {
-  // Buffered writes need the pool too, so this one takes none of it while it waits for them.
+  const Write write{next_number_++, wanted.node.file_id(), target.offset, target.offset + borrowed.size()};
+  // fcntl() may have set O_DIRECT.
+  if (target.may_roll_back && !target.appends) direct_writers_.insert({write.inode, target.handle});
+  if (target.handle != 0) in_flight_.push_back(write);
+  file::Reply reply = co_await write_in_order(write, std::move(wanted), target, borrowed, call);
+  std::erase_if(in_flight_, [&](const Write& other) { return other.number == write.number; });
+  co_return reply;
+}
+
+Task<file::Reply> UnbufferedWrites::write_in_order(Write write, file::Request wanted, Target target,
+                                                   std::string_view borrowed, client::CallContext call) {
+  // Earlier writes need the pool too, so this one takes none of it while it waits for them.
   Result<mem::BufChain> data;
-  if (!client_.is_dirty(wanted.node))
+  if (!client_.is_dirty(wanted.node) && !has_earlier(write))
     data = pool_.try_alloc_blocks(borrowed.size(), mem::kMaxBlock, mem::Purpose::client);
   std::string kept;
   if (data->empty()) {
     kept = borrowed;
     borrowed = kept;
+    if (!co_await await_earlier(write, call)) co_return file::Reply{.status = Status::unavailable};
     if (const Status status = co_await client_.flush(wanted.node, call.cancel); status != Status::ok)
       co_return file::Reply{.status = status};
     data = co_await pool_.alloc_chain(kept.size(), mem::Purpose::client, requests_.token());
@@ -85,7 +142,8 @@ Task<file::Reply> UnbufferedWrites::write(file::Request wanted, Target target, s
     if (const Status status = co_await drop_privileges(client_, wanted, call); status != Status::ok)
       co_return file::Reply{.status = status};
   }
-  if (target.may_roll_back) co_return co_await write_and_record(std::move(wanted), target, *std::move(data), call);
+  if (target.may_roll_back && !target.appends)
+    co_return co_await write_and_record(std::move(wanted), target, *std::move(data), call);
   const std::optional<uint64_t> offset = target.appends ? std::nullopt : std::optional(target.offset);
   co_return co_await client_.write(std::move(wanted), offset, *std::move(data), call);
 }
@@ -93,12 +151,7 @@ Task<file::Reply> UnbufferedWrites::write(file::Request wanted, Target target, s
 Task<file::Reply> UnbufferedWrites::write_and_record(file::Request wanted, Target target, mem::BufChain data,
                                                      client::CallContext call) {
   file::Reply reply;
-  if (target.appends) {
-    reply = co_await client_.write(std::move(wanted), std::nullopt, std::move(data), call);
-    // Otherwise the kernel's size is wrong, and a later rollback to it could cut into this append.
-    if (reply.file.before && reply.file.before->size == target.offset) record(target.handle, reply);
-    co_return reply;
-  }
+  std::optional<Run> run;
   // Only a write within one chunk reports the attributes before it.
   for (uint64_t offset = target.offset; !data.empty() && reply.ok();) {
     uint32_t length = file::bytes_in_chunk(offset, data.size());
@@ -106,53 +159,47 @@ Task<file::Reply> UnbufferedWrites::write_and_record(file::Request wanted, Targe
     if (target.offset % engine::kPageBytes != 0 && (offset | length) % engine::kPageBytes == 0)
       length -= engine::kPageBytes / 2;
     reply = co_await client_.write(wanted, offset, data.split_front(length), call);
-    record(target.handle, reply);
     offset += length;
+    if (!reply.ok() || !reply.file.before || !reply.file.after) continue;
+    if (!run || run->ctime_after != reply.file.before->ctime) run = Run{.size_before = reply.file.before->size};
+    run->ctime_after = reply.file.after->ctime;
+    run->size_after = reply.file.after->size;
   }
+  if (!reply.ok() && run) failed_runs_[target.handle] = *run;
   co_return reply;
 }
 
-void UnbufferedWrites::record(uint64_t handle, const file::Reply& reply) {
-  if (!reply.ok() || !reply.file.before || !reply.file.after) return;
-  Run run{reply.file.before->size, reply.file.before->ctime, reply.file.after->ctime, reply.file.after->size};
-  std::vector<Run>& runs = runs_[handle];
-  auto next = std::ranges::upper_bound(runs, run.ctime_before, {}, &Run::ctime_before);
-  if (next != runs.end() && next->ctime_before == run.ctime_after) {
-    run.ctime_after = next->ctime_after;
-    run.size_after = next->size_after;
-    next = runs.erase(next);
-  }
-  if (next != runs.begin() && std::prev(next)->ctime_after == run.ctime_before) {
-    std::prev(next)->ctime_after = run.ctime_after;
-    std::prev(next)->size_after = run.size_after;
-  } else {
-    runs.insert(next, run);
-  }
-  if (runs.size() > kMaxRunsOfHandle) runs.erase(runs.begin());
+void UnbufferedWrites::note_xattr_request(pid_t thread) {
+  // All threads outside the mount's PID namespace have the number 0.
+  if (thread != 0) failed_.erase(failed_.lower_bound({thread, 0}), failed_.upper_bound({thread, UINT64_MAX}));
 }
 
-Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::guard_rollback(file::Request get_attributes,
-                                                                              pid_t thread, uint64_t handle,
-                                                                              file::AttributeChanges changes,
-                                                                              client::CallContext call) {
-  if (!changes.size || handle == 0) co_return file::op::SetAttributes{changes};
+Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::prepare_truncation(file::Request get_attributes,
+                                                                                  pid_t thread, uint64_t handle,
+                                                                                  file::AttributeChanges changes,
+                                                                                  client::CallContext call) {
+  if (!changes.size) co_return file::op::SetAttributes{changes};
   // This is only a fallback: EFAULT rolls back without a failed WRITE, and a failed overwrite has no rollback.
-  const bool follows_failure = failed_.erase(handle) != 0;
+  const bool follows_failure = failed_.erase({thread, handle}) != 0;
+  const uint64_t inode = get_attributes.node.file_id();
+  if (!co_await await_kernel_queue(inode, call)) co_return std::nullopt;
+  if (!co_await await_earlier({next_number_, inode}, call)) co_return std::nullopt;
+  if (handle == 0) co_return file::op::SetAttributes{changes};
   const std::optional<bool> is_rollback = co_await is_write_rollback(loop_, thread);
   if (!is_rollback.value_or(follows_failure)) co_return file::op::SetAttributes{changes};
   if (!is_rollback.has_value()) {
-    // It may be the program's own ftruncate(), which need not fail if it removes nothing.
+    // It may be the program's own ftruncate(), which need not fail if the size stays.
     if (co_await client_.flush(get_attributes.node, call.cancel) != Status::ok) co_return std::nullopt;
     const file::Reply current = co_await client_.call(std::move(get_attributes), call);
-    if (current.ok() && current.file.after && current.file.after->size <= changes.size)
+    if (current.ok() && current.file.after && current.file.after->size == changes.size)
       co_return file::op::SetAttributes{changes, current.file.after->ctime};
   }
-  // What others stored before the last run is within size_before, and anything later has changed the ctime.
-  const auto found = runs_.find(handle);
-  if (found == runs_.end() || found->second.back().size_before > changes.size) co_return std::nullopt;
+  // What was stored before the run is within size_before, and anything later has changed the ctime.
+  const auto found = failed_runs_.find(handle);
+  if (found == failed_runs_.end() || found->second.size_before > changes.size) co_return std::nullopt;
   // The kernel has missed another client's truncation.
-  if (found->second.back().size_after < changes.size) co_return std::nullopt;
-  co_return file::op::SetAttributes{changes, found->second.back().ctime_after};
+  if (found->second.size_after < changes.size) co_return std::nullopt;
+  co_return file::op::SetAttributes{changes, found->second.ctime_after};
 }
 
 }  // namespace cairn::fuse

@@ -1,4 +1,6 @@
 // UnbufferedWrites: stores the writes that bypass the write buffer, and guards the kernel's rollback of a failed one.
+//
+// The kernel holds no lock while an asynchronous direct write is in flight, so later changes have to wait for it here.
 #pragma once
 
 #include <sys/types.h>
@@ -8,9 +10,11 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "file/cache/caching_client.h"
+#include "gateway/fuse/page_cache.h"
 #include "reactor/scope.h"
 
 namespace cairn::fuse {
@@ -25,41 +29,67 @@ class UnbufferedWrites {
     bool may_roll_back = false;  // O_DIRECT, or an append that bypasses the page cache
   };
 
-  UnbufferedWrites(Loop& loop, mem::Pool& pool, file::CachingClient& client, Scope& requests)
-      : loop_(loop), pool_(pool), client_(client), requests_(requests) {}
+  UnbufferedWrites(Loop& loop, mem::Pool& pool, file::CachingClient& client, PageCache& pages, Scope& requests)
+      : loop_(loop), pool_(pool), client_(client), pages_(pages), requests_(requests) {}
 
-  // Copies `borrowed` before it first suspends.
+  void open(file::Descriptor descriptor, int flags);
+  void close(file::Descriptor descriptor);
+
+  // Copies `borrowed` before it first suspends. It waits for earlier writes to the same bytes.
   Task<file::Reply> write(file::Request wanted, Target target, std::string_view borrowed, client::CallContext call);
-  // For a write that has bypassed the page cache.
-  void note_failure(uint64_t handle) { failed_.insert(handle); }
-  // The operation for a SETATTR. A rollback is made conditional, so that it removes only what this handle has stored.
-  // None: the request must be refused.
-  Task<std::optional<file::op::SetAttributes>> guard_rollback(file::Request get_attributes, pid_t thread,
-                                                              uint64_t handle, file::AttributeChanges changes,
-                                                              client::CallContext call);
-  void close(uint64_t handle) {
-    runs_.erase(handle);
-    failed_.erase(handle);
+  bool is_writing(uint64_t inode, uint64_t offset, uint64_t length) const {
+    return has_earlier({next_number_, inode, offset, offset + length});
   }
+  // Waits for the file's writes that have arrived, and stores its buffered ones.
+  Task<file::Status> flush_arrived(file::Node node, client::CallContext call);
+  // The same, including direct writes in the kernel's queue. Not for READ, WRITE or RELEASE, which hold that queue up.
+  Task<file::Status> flush(file::Node node, client::CallContext call);
+
+  // For a write that has bypassed the page cache.
+  void note_failure(pid_t thread, uint64_t handle) { failed_.emplace(thread, handle); }
+  // A rollback is the thread's next request after its failed write, whereas ftruncate() first reads the file's
+  // capabilities.
+  void note_xattr_request(pid_t thread);
+  // Waits for earlier writes, and returns the operation for a SETATTR. A rollback is made conditional, so that it
+  // removes only what a failed WRITE has stored. One that has succeeded may belong to an earlier, acknowledged call.
+  // None: the request must be refused.
+  Task<std::optional<file::op::SetAttributes>> prepare_truncation(file::Request get_attributes, pid_t thread,
+                                                                  uint64_t handle, file::AttributeChanges changes,
+                                                                  client::CallContext call);
 
  private:
-  // Consecutive changes of a file, all of them writes through one handle.
+  struct Write {
+    uint64_t number = 0;  // in order of arrival
+    uint64_t inode = 0;
+    uint64_t begin = 0;
+    uint64_t end = UINT64_MAX;
+  };
+  // Consecutive changes of a file, all of them parts of one WRITE.
   struct Run {
     uint64_t size_before = 0;
-    int64_t ctime_before = 0;
     int64_t ctime_after = 0;
     uint64_t size_after = 0;
   };
 
   Task<file::Reply> write_and_record(file::Request wanted, Target target, mem::BufChain data, client::CallContext call);
-  void record(uint64_t handle, const file::Reply& reply);
+  Task<file::Reply> write_in_order(Write write, file::Request wanted, Target target, std::string_view borrowed,
+                                   client::CallContext call);
+  bool has_earlier(const Write& write) const;
+  // These two return false if the call is cancelled or times out.
+  Task<bool> await_earlier(Write write, client::CallContext call);
+  Task<bool> await_kernel_queue(uint64_t inode, client::CallContext call);
 
   Loop& loop_;
   mem::Pool& pool_;
   file::CachingClient& client_;
+  PageCache& pages_;
   Scope& requests_;
-  std::map<uint64_t, std::vector<Run>> runs_;  // by handle, oldest first; never empty
-  std::set<uint64_t> failed_;                  // handles with a failed write since their last truncation
+  // A write is listed only while it is being stored. Its request may also wait for pages, which a truncation blocks.
+  std::vector<Write> in_flight_;
+  uint64_t next_number_ = 0;
+  std::set<file::Descriptor> direct_writers_;
+  std::map<uint64_t, Run> failed_runs_;          // the latest of each handle
+  std::set<std::pair<pid_t, uint64_t>> failed_;  // threads and handles whose next truncation may be a rollback
 };
 
 }  // namespace cairn::fuse
