@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, payload, suite, tenants  # noqa: E402
+from cairntest import aio, files, payload, suite, tenants  # noqa: E402
 from cairntest.cluster import FULL, eventually  # noqa: E402
 
 MIB = 1 << 20
@@ -210,10 +210,14 @@ class TwoMounts(files.FileTest):
         os.write(fd, b"!")
         self.assertEqual(self.there.read_bytes(), b"kept!")
 
-    def test_a_failed_direct_write_of_an_untraceable_program_keeps_what_another_mount_has_appended(self):
+    def mount_without_tracing(self):
         # A process can't trace one that has a capability which it lacks.
         wrapper = ("setpriv", "--bounding-set=-sys_ptrace", "--inh-caps=-sys_ptrace")
         top, _ = self.enterContext(files.mounted(self.node, self.name, wrapper=wrapper))
+        return top
+
+    def test_a_failed_direct_write_of_an_untraceable_program_keeps_what_another_mount_has_appended(self):
+        top = self.mount_without_tracing()
         self.fs("quota", self.name, "--size", "256KiB")
         fd = self.open(top / "f", os.O_WRONLY | os.O_DIRECT)
         self.there.write_bytes(b"kept")
@@ -225,6 +229,58 @@ class TwoMounts(files.FileTest):
             self.assertRaisesRegex(OSError, "quota", os.pwrite, fd, data, MIB)
         os.ftruncate(fd, 3 * MIB)
         self.assertTrue(self.there.read_bytes() == b"k".ljust(3 * MIB, b"\0"))
+
+    def test_an_untraceable_programs_truncation_is_told_from_a_rollback(self):
+        path, writer = self.mount_without_tracing() / "f", self.enterContext(aio.Writer())
+        self.fs("quota", self.name, "--size", "256KiB")
+        with self.subTest("a rollback does not grow the file"):
+            fd = self.open(path, os.O_WRONLY | os.O_DIRECT)
+            os.write(fd, bytes(16 * PAGE))
+            self.there.write_bytes(b"kept")
+            writer.submit(fd, bytes(MIB), 16 * PAGE)
+            self.assertEqual(writer.results(), [-errno.EDQUOT])
+            self.assertEqual(self.there.stat().st_size, 4)
+        fd = self.open(path, os.O_WRONLY | os.O_APPEND)
+        self.assertRaisesRegex(OSError, "quota", os.write, fd, bytes(MIB // 2))
+        os.ftruncate(fd, 1)
+        self.assertEqual(self.there.read_bytes(), b"k")
+
+    def test_a_rollback_keeps_an_acknowledged_asynchronous_write(self):
+        self.fs("quota", self.name, "--size", "1MiB")
+        fd, writer = self.open(self.here, os.O_RDWR | os.O_DIRECT), self.enterContext(aio.Writer())
+        data = payload.make(1, MIB // 4)
+        os.write(fd, data)
+        os.truncate(self.there, 0)
+        writer.submit(fd, data, 0)
+        os.fstat(fd)  # The kernel's size falls to 0, and the completion doesn't raise it.
+        self.assertEqual(writer.results(), [len(data)])
+        writer.submit(fd, bytes(MIB), len(data))
+        self.assertEqual(writer.results(), [-errno.EDQUOT])
+        self.assertTrue(self.there.read_bytes() == data)
+
+    def test_later_changes_wait_for_asynchronous_writes(self):
+        fd, writer = self.open(self.here, os.O_RDWR | os.O_DIRECT), self.enterContext(aio.Writer())
+        other, size, punch_hole = self.open(self.here), 2 * MIB, 3
+        data, handle = b"n" * size, self.nfs.lookup(self.root, self.here.name)
+
+        def unlock():
+            fcntl.flock(fd, fcntl.LOCK_UN)
+            self.assertEqual(self.nfs.read(handle, size - 1, 1), b"n")
+
+        def punch():
+            self.assertEqual(ctypes.CDLL(None).fallocate(fd, punch_hole, ctypes.c_long(0), ctypes.c_long(size)), 0)
+
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        for name, change, wanted in (("unlock", unlock, data), ("hole", punch, bytes(size)),
+                                     ("ftruncate", lambda: os.ftruncate(fd, 0), b""),
+                                     ("O_TRUNC", lambda: self.here.write_bytes(b"z"), b"z"),
+                                     ("write", lambda: os.pwrite(other, b"z", size - 1), data[1:] + b"z")):
+            with self.subTest(name):
+                os.ftruncate(fd, size)
+                writer.submit(fd, data, 0)
+                change()
+                self.assertEqual(writer.results(), [size])
+                self.assertTrue(self.there.read_bytes() == wanted)
 
     def test_an_unaligned_direct_write_crosses_chunks(self):
         data, offset = os.urandom(PAGE + 100), 4 * MIB - 100
