@@ -316,6 +316,26 @@ TEST(Planner, ADrainKeepsItsSourceIfTheCopyIsOnAWipedDevice) {
   }
 }
 
+TEST(Planner, AWipedVoterLeavesOnceItIsCopiedAlthoughAnotherIsAbsent) {
+  for (const Duration absent_for : {seconds(5), seconds(36000)}) {
+    ModelCluster model = cluster_of(3, 1);
+    model.add_node();
+    model.map.devices.front().draining = true;
+    for (int round = 0; round < 20 && assess(model.survey()).front().whole_replicas() < 4; ++round) model.step();
+    model.failed[model.map.devices[1].id] = absent_for;
+    const Survey seen = model.survey();
+    std::vector<GroupCondition> groups = assess(seen);
+    std::vector<ReplicaCondition>& replicas = groups.front().replicas;
+    ASSERT_EQ(replicas.size(), 4U);
+    const auto retires_source = [&] { return plan_replicas(seen, groups).groups.front().is_leaving(1); };
+    EXPECT_FALSE(retires_source());
+    std::ranges::find(replicas, 1U, &ReplicaCondition::member)->wiped = true;
+    EXPECT_TRUE(retires_source());
+    std::ranges::max_element(replicas, {}, &ReplicaCondition::member)->corrupt = true;
+    EXPECT_FALSE(retires_source());
+  }
+}
+
 TEST(Planner, TheLastIntactReplicaIsNotDroppedToMoveWithinItsNode) {
   for (const bool draining : {false, true}) {
     ModelCluster model = cluster_of(3, 8);

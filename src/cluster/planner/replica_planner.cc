@@ -217,8 +217,12 @@ class ReplicaPlanner {
       if (successor->absent || successor->misplaced) retire(number, *successor, to_undo);
       return;
     }
+    // Once its copy votes, a wiped voter does not wait for an absent one: a restart would leave both missing.
+    const bool has_spare_voter = group.replicas.size() > group.wanted &&
+                                 2 * group.whole_replicas() >= group.replicas.size() + 2 &&
+                                 std::ranges::all_of(group.replicas, &ReplicaCondition::votes);
     for (const ReplicaCondition& replica : group.replicas) {
-      const bool useless = fate_of(replica) != Fate::stays && !replica.votes;
+      const bool useless = fate_of(replica) != Fate::stays && (!replica.votes || (replica.wiped && has_spare_voter));
       if (useless && may_drop_replica(group, replica, DropGrounds::unreplaced))
         return retire(number, replica, DropGrounds::unreplaced);
     }
