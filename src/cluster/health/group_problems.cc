@@ -193,7 +193,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     health.problems.emplace_back(
         "unused_groups_down", fmt::format("removed pools have {} without a leader", count_of(unused, "group")),
         Duration{}, "drains, the search for lost data and a new pool that reuses them must wait",
-        "repair or replace the nodes and devices listed here");
+        "bring back the nodes and devices listed here; if they are lost: cairn cluster recover, then remove them");
   }
   if (outlook.outage) {
     health.problems.emplace_back(

@@ -94,7 +94,9 @@ TEST(CodedPools, ARemovedPoolIsNotUnavailable) {
   }
   const std::vector<Problem> problems = health_of(survey).problems;
   EXPECT_THAT(problems, testing::Not(testing::Contains(testing::Field(&Problem::code, "groups_unavailable"))));
-  EXPECT_THAT(problems, testing::Contains(testing::Field(&Problem::code, "unused_groups_down")));
+  const auto unused = std::ranges::find(problems, "unused_groups_down", &Problem::code);
+  ASSERT_TRUE(unused != problems.end());
+  EXPECT_THAT(unused->cure, testing::HasSubstr("cairn cluster recover"));
 }
 
 TEST(CodedPools, AnUnavailableIndexOrSystemGroupBlocksThePool) {
