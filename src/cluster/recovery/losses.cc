@@ -79,8 +79,14 @@ bool has_unreadable_keys(const Survey& survey, const Id128& device) {
 
 std::set<LossKind> losses_of_dropped(const GroupCondition& group, const control::GroupEntry& next) {
   if (!drops_replica(group, next)) return {};
-  std::set<LossKind> kinds =
-      shared_defects(group, [&](const ReplicaCondition& one) { return is_kept_by(next, one) && !one.absent; });
+  const auto is_left = [&](const ReplicaCondition& one) { return is_kept_by(next, one) && !one.absent; };
+  const auto is_durable = [&](const ReplicaCondition& one) { return is_left(one) && !one.wiped; };
+  std::set<LossKind> kinds = shared_defects(group, is_durable);
+  if (std::ranges::any_of(group.replicas, is_left) && std::ranges::none_of(group.replicas, is_durable)) {
+    // Any page of a wiped device may be overwritten, and all are lost when its node stops.
+    kinds = shared_defects(group, is_left);
+    kinds.insert(LossKind::corrupt_pages);
+  }
   for (const ReplicaCondition& one : group.replicas) {
     if (one.diverged && !is_kept_by(next, one)) kinds.insert(LossKind::other_history);
   }
@@ -165,7 +171,9 @@ std::set<control::PoolId> unverified_pools(const Survey& survey, const RecoveryP
     const auto is_intact = [&](const ReplicaCondition& one) {
       return (group.leader ? one.is_whole() : !one.absent) && !one.corrupt && !one.lost_keys;
     };
-    if (!group.position && has_absent_on(group, owners) && std::ranges::count_if(group.replicas, is_intact) == 1)
+    const auto is_durable = [&](const ReplicaCondition& one) { return is_intact(one) && !one.wiped; };
+    if (!group.position && has_absent_on(group, owners) && std::ranges::any_of(group.replicas, is_intact) &&
+        std::ranges::count_if(group.replicas, is_durable) <= 1)
       pools.insert(survey.map.groups[number].pool);
   }
   std::erase_if(pools, [&](control::PoolId pool) { return is_removed_pool(survey.map, pool); });

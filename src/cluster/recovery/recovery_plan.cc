@@ -21,6 +21,7 @@ struct Remnant {
   uint32_t member = 0;
   LogReport log{};
   uint64_t bytes = 0;
+  bool wiped = false;
 
   bool is_whole() const { return !log.copying; }
   bool has_diverged() const { return log.diverged; }
@@ -58,7 +59,7 @@ std::optional<Remnant> most_complete_copy(Remnants remnants) {
   std::erase_if(remnants, [](const Remnant& one) { return one.is_whole(); });
   if (remnants.empty()) return std::nullopt;
   return std::ranges::max(remnants, {}, [](const Remnant& one) {
-    return std::tuple(one.log.has_all_keys, one.log.last, one.bytes, one.member);
+    return std::tuple(one.log.has_all_keys, one.log.last, one.bytes, !one.wiped, one.member);
   });
 }
 
@@ -178,7 +179,8 @@ class RecoveryPlanner {
            .node = replica.node,
            .member = replica.member,
            .log = report != nullptr ? report->log.value_or(LogReport{.has_leader = true}) : LogReport{.copying = true},
-           .bytes = report != nullptr ? report->bytes : 0});
+           .bytes = report != nullptr ? report->bytes : 0,
+           .wiped = replica.wiped});
     }
     if (const auto dropped = dropped_.find(group.value); dropped != dropped_.end())
       std::ranges::copy_if(dropped->second, std::back_inserter(remnants), &Remnant::has_diverged);
@@ -231,9 +233,11 @@ class RecoveryPlanner {
     return true;
   }
 
+  // A wiped replica that is ahead still comes first, so that the others get its writes.
   static void put_most_advanced_first(Remnants& remnants) {
-    std::ranges::sort(remnants, std::greater(),
-                      [](const Remnant& one) { return std::tuple(one.log.last, !one.log.lacks_keys, one.member); });
+    std::ranges::sort(remnants, std::greater(), [](const Remnant& one) {
+      return std::tuple(one.log.last, !one.log.lacks_keys, !one.wiped, one.member);
+    });
   }
 
   // A rolled-back replica that is ahead of one that was not rolled back may have been written to since. The other

@@ -82,6 +82,31 @@ std::vector<std::string> nodes_kept(const std::vector<std::string>& groups, cons
 }
 using NodesKept = std::vector<std::string>;
 
+void wipe_device_of(Survey& survey, const Id128& node) {
+  const Id128 device = std::ranges::find(survey.map.devices, node, &control::DeviceEntry::node)->id;
+  survey.nodes.at(node).report->alarms = {{.code = kWipeAlarm, .device = device.to_string().substr(0, 8)}};
+}
+
+TEST(Recovery, RestartsFromAWipedReplicaOnlyIfItIsAhead) {
+  for (uint32_t node = 0; node < 3; ++node) {
+    Survey survey = survey_of_histories({"rrr"});
+    for (auto& [id, seen] : survey.nodes) seen.report->replicas.front().log->last = {2, 9};
+    wipe_device_of(survey, ModelCluster::node_id(node));
+    ReplicaReport& wiped = survey.nodes.at(ModelCluster::node_id(node)).report->replicas.front();
+    EXPECT_NE(plan_recovery(survey, {}).value().groups.at(0).entry.survivor, wiped.member);
+    wiped.log->last = {2, 10};
+    EXPECT_EQ(plan_recovery(survey, {}).value().groups.at(0).entry.survivor, wiped.member);
+  }
+}
+
+TEST(Recovery, NamesALossIfOnlyWipedReplicasAreLeft) {
+  Survey survey = survey_of_last_node();
+  const Losses::key_type loss{survey.map.groups.front().pool, GroupRecovery::Loss::corrupt_pages};
+  EXPECT_FALSE(Recovery::prepare(survey, {}).value().losses.contains(loss));
+  wipe_device_of(survey, kLastNode);
+  EXPECT_TRUE(Recovery::prepare(survey, {}).value().losses.contains(loss));
+}
+
 TEST(Recovery, DiscardingIsRefusedIfItMixesHistories) {
   const Survey survey = survey_of_histories({"--d", "dd-"});
   EXPECT_EQ(plan_recovery(survey, {.discard_diverged = true}).code(), Errc::condition_failed);
