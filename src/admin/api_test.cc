@@ -80,10 +80,14 @@ TEST_F(ApiTest, StatusAddsUp) {
 
 TEST_F(ApiTest, StatusWithoutRedundancyShowsWhyRequestsFail) {
   cluster::Problem& problem = node_.health_in_status.problems.emplace_back();
-  for (const char* code : {"data_lost", "nearly_full"}) {
+  for (const char* code : {"data_lost", "objects_lost", "files_lost", "file_systems_lost", "file_systems_unreadable",
+                           "bucket_index_lost", "volume_data_lost", "objects_unchecked", "nearly_full"}) {
     problem.code = code;
     EXPECT_EQ(json::parse(call("GET", "/v1/status").body)["health"], "degraded") << code;
   }
+  problem.code = "other";
+  EXPECT_EQ(json::parse(call("GET", "/v1/status").body)["warnings"].size(), 1u);
+  problem.code = "nearly_full";
   node_.health_in_status.healthy = true;
   EXPECT_EQ(json::parse(call("GET", "/v1/status").body)["health"], "ok") << "it still takes writes";
 }

@@ -185,6 +185,10 @@ class DeadDevice(Devices):
         self.assertEqual(self.read_all(node), set(self.objects))
         self.assertEqual(self.status(node)["health"], "ok")
 
+    def assert_only_losses(self, node):
+        for problem in self.status(node)["problems"]:
+            self.assertRegex(problem, "lost.*; see cairn health")
+
     def give_up(self, node, gone):
         """Refused until it is meant; then everything but the lost bytes is as it should be."""
         refused = node.cli("device", "remove", str(gone))
@@ -192,7 +196,8 @@ class DeadDevice(Devices):
         self.assertRegex(refused.stderr, r"holds \d+ groups with about \d.* of data")
         self.assertIn("--lost", refused.stderr)
         self.assertIn("were recreated empty", self.cli(node, "device", "remove", str(gone), "--lost"))
-        self.assertEqual(self.status(node)["health"], "ok")
+        self.assert_only_losses(node)
+        self.assertEqual(self.status(node)["health"], "degraded")
         self.assertNotIn(str(gone), self.devices(node))
         self.assertEqual(len(self.status(node)["groups"]), 16)
 
@@ -216,7 +221,7 @@ class DeadDevice(Devices):
         for _ in range(2):
             self.assertEqual(self.read_all(node), set(self.objects) - (lost - {again}))
             node.restart()
-        self.assertEqual(self.status(node)["health"], "ok")
+        self.assert_only_losses(node)
 
     def test_every_kind_of_death(self):
         for kill, why in ((kill_by_cutting, "it was truncated"), (kill_by_garbage, "isn't Cairn's"),
@@ -280,7 +285,7 @@ class DeadDevice(Devices):
         self.assertIn("drain it first, then remove it with --lost", refused.stderr)
         self.cli(node, "device", "drain", "--no-wait", str(half))
         self.wait_for("saving what works", lambda: node.cli("device", "remove", str(half), "--lost").returncode == 0, 120)
-        self.assertEqual(self.status(node)["health"], "ok")
+        self.assert_only_losses(node)
         self.assertLessEqual(served, self.read_all(node), "what could be read still can")
         self.assertEqual(len(self.put_some(node, "after")), BUCKETS)
 
@@ -299,7 +304,7 @@ class DeadDevice(Devices):
         self.assertIn("--format", node.cli("device", "add", str(gone)).stderr)
         self.cli(node, "device", "add", str(gone), "--format")
         self.wait_for("spreading groups", lambda: self.devices(node)[str(gone)]["groups"] > 0, 60)
-        self.assertEqual(self.status(node)["health"], "ok")
+        self.assert_only_losses(node)
 
 
 if __name__ == "__main__":

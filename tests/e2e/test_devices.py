@@ -385,7 +385,8 @@ class BlockDevices(Devices):
         refused = node.cli("device", "remove", str(node.data / "device0"), "--lost")
         self.assertEqual(refused.returncode, 5, "what works is drained, and never given up")
         self.assertIn("were recreated empty", self.cli(node, "device", "remove", device, "--lost"))
-        self.assertEqual(self.status(node)["health"], "ok")
+        for problem in self.status(node)["problems"]:
+            self.assertRegex(problem, "lost.*; see cairn health")
         client = node.s3()
         for again in (False, True):
             if again:

@@ -38,8 +38,9 @@ bool directory_has_metadata(const NodeStatus& status) {
 bool is_known_only_to_health(const std::string& code, const cluster::Health& health) {
   // A device that still takes writes is only a warning.
   if (code == "nearly_full") return !health.healthy;
-  return code == "clock_jumped" || code == "data_lost" || code == "device_wiped" || code == "index_memory" ||
-         code == "memory_stalled" || code == "pool_removed";
+  if (code.ends_with("_lost") || code == "file_systems_unreadable" || code == "objects_unchecked") return true;
+  return code == "clock_jumped" || code == "device_wiped" || code == "index_memory" || code == "memory_stalled" ||
+         code == "pool_removed";
 }
 
 json problems_of(const NodeStatus& status) {
@@ -207,6 +208,10 @@ Task<Response> status_response(NodeView& node) {
   if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status->cluster.is_cluster) {
     answer["problems"].push_back("SMB: " + problem.get<std::string>());
     answer["health"] = "degraded";
+  }
+  if (answer["problems"].empty() && !status->cluster.healthy) {
+    for (const auto& problem : status->cluster.problems)
+      answer["warnings"].push_back(problem.what + "; see cairn health");
   }
   const block::VolumeManager& volumes = node.volumes();
   const auto lost = std::ranges::count_if(volumes.catalog().volumes,
