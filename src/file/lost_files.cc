@@ -39,6 +39,19 @@ Task<Result<std::vector<Snapshot>>> current_snapshots(FileClient* files, Id128 i
   co_return std::move(reply.config->snapshots);
 }
 
+// A record that changes when a snapshot is removed. The settings are the fallback, as they also change with each mount.
+Task<Result<LostFileReport::Record>> record_of_snapshots(client::Client* client, Id128 id, CancelToken cancel) {
+  LostFileReport::Record record{.group = client->group_of_key(id),
+                                .key = keys::prefix(id).append(keys::kSnapshotsChange)};
+  CO_TRY(auto value, co_await client->kv_get(record.group, record.key, {.cancel = cancel}));
+  if (!value) {
+    record.key = keys::prefix(id).append(keys::kSettings);
+    CO_TRY(value, co_await client->kv_get(record.group, record.key, {.cancel = cancel}));
+  }
+  record.value = std::move(value).value_or("");
+  co_return record;
+}
+
 }  // namespace
 
 LostFiles::LostFiles(FileClient& files, std::set<engine::GroupId> unavailable,
@@ -131,7 +144,19 @@ Task<Result<void>> LostFiles::check_file_system() {
   for (size_t known = 0; std::exchange(known, links_.size()) != links_.size();) {
     CO_TRY(co_await scan(keys::name(0, "").front(), &LostFiles::note_links));
   }
-  if (only_permanent_ && !lost_.empty()) CO_TRY(co_await current_snapshots(&files_, current_.id, cancel_));
+  if (only_permanent_ && !lost_.empty()) {
+    std::set<uint32_t> named;
+    for (const Finding& one : lost_) named.insert(one.node.snapshot);
+    named.erase(0);
+    // Before the list of snapshots, so that no removal goes unnoticed.
+    CO_TRY(auto record, co_await record_of_snapshots(&files_.client(), current_.id, cancel_));
+    CO_TRY(const auto snapshots, co_await current_snapshots(&files_, current_.id, cancel_));
+    if (!named.empty()) {
+      for (const Snapshot& snapshot : snapshots) named.erase(snapshot.number);
+      if (!named.empty()) record.value.clear();  // One was removed during the scan, which must be repeated.
+      report_.records.push_back(std::move(record));
+    }
+  }
   report_.files += current_.usage.files;
   for (const Finding& one : lost_)
     report_.names.push_back({current_.config.name, path_of(one.node), one.node, one.chunk, one.offset});
@@ -269,6 +294,10 @@ Task<Result<void>> LostFiles::note_links(const Page& page) {
       if (link.directory != 0 || !snapshot_has(node.snapshot, record)) continue;
       link = {keys::number_at<8>(key, 1), std::string(key.substr(keys::name(0, "").size()))};
       if (link.directory != kRootInode) links_.try_emplace({link.directory, node.snapshot});
+      if (!only_permanent_ || node.snapshot != 0) continue;
+      // A rename of the file or of a directory above it outdates the path.
+      report_.records.push_back(
+          {files_.client().group_of_key(current_.id), keys::prefix(current_.id) + record.key, record.value});
     }
   }
   co_return Result<void>{};

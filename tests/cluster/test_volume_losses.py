@@ -77,6 +77,10 @@ class VolumeLossTest(suite.unittest.TestCase):
             self.assertEqual(node.answer("check", "lost")["files"]["names"],
                              [{"file_system": "home", "path": "/corrupt"}])
             health.wait_for(node, "files_lost", "1 file has lost data: home:/corrupt")
+            self.assertEqual(node.answer("status")["health"], "degraded")
+            with files.mounted(node, "home") as (folder, _):
+                (folder / "corrupt").rename(folder / "renamed")
+            health.wait_for(node, "files_lost", "1 file has lost data: home:/renamed")
 
     @suite.unittest.skipUnless(os.access("/dev/fuse", os.W_OK), "needs FUSE")
     def test_health_names_a_lost_file_until_it_is_replaced_and_no_snapshot_has_it(self):
@@ -86,6 +90,7 @@ class VolumeLossTest(suite.unittest.TestCase):
                 for chunk in range(32):
                     os.pwrite(file.fileno(), b"x" * PAGE, chunk << 22)
             node.answer("fs", "snapshot", "create", "home@s")
+            node.answer("fs", "snapshot", "create", "home@t")
             eventually(lambda: all(one["store"]["has_key_copy"] for one in node.answer("status")["devices"]), "copies")
             node.answer("checkpoint")
             node.restart_without(1).answer("device", "remove", node.disks[1], "--lost")
@@ -98,6 +103,8 @@ class VolumeLossTest(suite.unittest.TestCase):
                 (folder / "wide").write_bytes(b"new")
             health.wait_for(node, "files_lost", "1 file has lost data: home:/.snapshots/s/wide")
             node.answer("fs", "snapshot", "remove", "home@s")
+            health.wait_for(node, "files_lost", "1 file has lost data: home:/.snapshots/t/wide")
+            node.answer("fs", "snapshot", "remove", "home@t")
             health.wait_until_clean(node)
 
     def test_a_volume_in_an_intact_pool_is_named_when_the_catalog_is_lost(self):
