@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <memory>
 
 #include "base/typed_text.h"
@@ -10,6 +11,7 @@
 #include "cli/connected_hosts.h"
 #include "cli/corrupt_ranges.h"
 #include "cli/initiators.h"
+#include "cli/input.h"
 
 namespace cairn::cli {
 namespace {
@@ -228,7 +230,23 @@ void add_widen(CLI::App& volume, Action& chosen) {
   });
 }
 
+// Names what else accept-loss changes. Asks only on a terminal, so that scripts go on.
+std::expected<void, Failure> confirm_shared_losses(const Session& session, const std::string& name) {
+  if (session.json) return {};
+  const auto volume = session.client.get(volume_path(name));
+  if (!volume) return std::unexpected(volume.error());
+  std::string names;
+  for (const auto& other : list_of(*volume, "loss_shared_with")) {
+    if (other.is_string()) names += fmt::format("  {}\n", other.get<std::string>());
+  }
+  if (names.empty()) return {};
+  fmt::print(stderr, "The lost ranges of {} will also read as zeroes in these snapshots and clones:\n{}", name, names);
+  if (!session.asks) return {};
+  return confirm("Accept the loss for them too?");
+}
+
 Outcome accept_volume_loss(Session& session, const std::string& name) {
+  if (const auto agreed = confirm_shared_losses(session, name); !agreed) return std::unexpected(agreed.error());
   const auto volume = session.client.post(volume_path(name) + "/accept-loss", json::object());
   if (volume && volume->contains("corrupt_ranges")) session.exit = Exit::error;
   return show(session, volume, [](const json& answer, const Style&) {

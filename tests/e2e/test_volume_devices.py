@@ -193,7 +193,9 @@ class VolumeDevices(Devices):
             self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], ["vm"])
             node.restart()
         self.assertIn("cairn volume accept-loss vm", self.cli(node, "volume", "show", "vm"))
-        self.cli(node, "volume", "accept-loss", "vm")
+        accepted = node.cli("volume", "accept-loss", "vm")
+        self.assertEqual(accepted.returncode, 0, accepted.stderr)
+        self.assertIn("  vm@old\n", accepted.stderr)
         self.assertEqual(self.read_all(node), [byte or b"\0" for byte in missing])
         self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], [])
 

@@ -165,6 +165,19 @@ Result<NewSnapshots> parse_new_snapshots(const Request& request) {
 }
 
 // As the catalog has it at this moment: somebody else may have removed it.
+// The snapshots and clones whose lost ranges accept-loss of the volume also turns into zeroes.
+void add_shared_losses(json& answer, const block::VolumeManager& volumes, Id128 id) {
+  for (const auto& [name, volume] : volumes.catalog().volumes) {
+    if (volume.id != id && volume.source_id != id) continue;
+    if (volume.id != id && volumes.may_have_lost(volume)) answer["loss_shared_with"].push_back(name);
+    block::VolumeRecord at_snapshot = volume;
+    for (const block::SnapshotRecord* snapshot : volumes.catalog().snapshots_of(volume.id)) {
+      at_snapshot.layer.number = snapshot->layer;
+      if (volumes.may_have_lost(at_snapshot)) answer["loss_shared_with"].push_back(name + "@" + snapshot->name);
+    }
+  }
+}
+
 Result<json> describe_volume(const block::VolumeManager& volumes, const std::string& name) {
   TRY(const block::VolumeRecord volume, block::find_volume(volumes.catalog(), name));
   return record_json(volume, volumes);
@@ -347,6 +360,7 @@ Task<Response> VolumeRoutes::show_volume(const Call& call) {
   if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
   if (volume) {
     const Id128 id = block::find_volume(catalog, name)->id;
+    if ((*volume)["may_have_lost"] == true) add_shared_losses(*volume, node_.volumes(), id);
     const auto at = activities.volumes.find(id);
     (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
     if (activities.may_omit_hosts_of(id)) (*volume)["connected_incomplete"] = true;
@@ -414,11 +428,13 @@ Task<Response> VolumeRoutes::accept_loss_of_volume(const Call& call) {
   const std::string& name = call.name;
   const auto before = block::find_volume(node_.volumes().catalog(), name);
   const bool had_no_loss = before && !node_.volumes().may_have_lost(*before);
+  json answer = json::object();
+  if (before && !had_no_loss) add_shared_losses(answer, node_.volumes(), before->id);
   const auto done = co_await node_.volumes().accept_loss(name, call.client_context());
   if (!done) co_return error_response(done.error());
   const auto volume = block::find_volume(node_.volumes().catalog(), name);
   if (!volume) co_return error_response(volume.error());
-  json answer = record_json(*volume, node_.volumes());
+  answer.update(record_json(*volume, node_.volumes()));
   if (had_no_loss) answer["had_no_loss"] = true;
   // Corrupt pages are only reported. Zeroing one could undo a host's concurrent write, or destroy an intact copy on a
   // device that is away.
