@@ -24,7 +24,9 @@ std::string_view describe_group_loss(std::string_view loss) {
   if (loss == "fragments")
     return "are left with too few fragments, and THEIR OBJECTS ARE LOST, in part or all; keep the disks for cairn "
            "device salvage";
-  if (loss == "corrupt_pages") return "have corrupt pages on all replicas that are left; those pages may be lost";
+  if (loss == "corrupt_pages")
+    return "are left only with replicas that have corrupt pages or are on wiped devices; those pages may be lost, and "
+           "all data of a wiped device is lost if its node stops before the rebuild";
   if (loss == "index")
     return "may lose objects: those of buckets whose index pool loses data; if that is 'default', also recent writes "
            "to volumes";
