@@ -258,6 +258,16 @@ class TwoMounts(files.FileTest):
         self.assertEqual(writer.results(), [-errno.EDQUOT])
         self.assertTrue(self.there.read_bytes() == data)
 
+    def test_a_page_fault_waits_for_an_asynchronous_write(self):
+        fd, writer = self.open(self.here, os.O_RDWR | os.O_DIRECT), self.enterContext(aio.Writer())
+        os.ftruncate(fd, 2 * MIB)
+        with mmap.mmap(self.open(self.here), 2 * MIB) as mapping:
+            mapping.madvise(mmap.MADV_RANDOM)
+            for byte in (b"a", b"b", b"c"):
+                writer.submit(fd, byte * 2 * MIB, 0)
+                self.assertEqual(mapping[-1:], byte)
+                self.assertEqual(writer.results(), [2 * MIB])
+
     def test_later_changes_wait_for_asynchronous_writes(self):
         fd, writer = self.open(self.here, os.O_RDWR | os.O_DIRECT), self.enterContext(aio.Writer())
         other, size, punch_hole = self.open(self.here), 2 * MIB, 3
