@@ -240,7 +240,8 @@ std::expected<void, Failure> confirm_shared_losses(const Session& session, const
     if (other.is_string()) names += fmt::format("  {}\n", other.get<std::string>());
   }
   if (names.empty()) return {};
-  fmt::print(stderr, "The lost ranges of {} will also read as zeroes in these snapshots and clones:\n{}", name, names);
+  fmt::print(stderr, "The lost ranges of {} will also read as zeroes in its snapshots, and may in its clones:\n{}",
+             name, names);
   if (!session.asks) return {};
   return confirm("Accept the loss for them too?");
 }

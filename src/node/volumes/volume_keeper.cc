@@ -175,7 +175,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
         .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
         .danger = "I/O to the lost ranges fails; after a recovery they may instead hold older data or zeroes",
         .cure = fmt::format("save what is readable (see cairn volume salvage --help); then let the rest read as "
-                            "zeroes, also in its snapshots and clones: cairn volume accept-loss {}",
+                            "zeroes, also in its snapshots and possibly its clones: cairn volume accept-loss {}",
                             name)};
   }
   return of_staged;

@@ -165,7 +165,7 @@ Result<NewSnapshots> parse_new_snapshots(const Request& request) {
 }
 
 // As the catalog has it at this moment: somebody else may have removed it.
-// The snapshots and clones whose lost ranges accept-loss of the volume also turns into zeroes.
+// The snapshots and clones whose lost ranges accept-loss of the volume can also turn into zeroes.
 void add_shared_losses(json& answer, const block::VolumeManager& volumes, Id128 id) {
   for (const auto& [name, volume] : volumes.catalog().volumes) {
     if (volume.id != id && volume.source_id != id) continue;
