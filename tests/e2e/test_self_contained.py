@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Self-contained devices: a node is recovered from them when its data directory is gone, and never by accident."""
 
-import json
 import os
 import pathlib
 import shutil
@@ -10,7 +9,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import iscsi, nfs, payload, suite, tenants  # noqa: E402
+from cairntest import health, iscsi, nfs, payload, suite, tenants  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import Member, eventually  # noqa: E402
 
@@ -191,7 +190,8 @@ class Safety(WithDevices):
         self.assertIn(b"kept", node.s3().ok("GET").body)
         node.s3().create_bucket("new")
         node.s3().put("new", "key", payload.make(1, MIB))
-        self.assertEqual(json.loads(node.cli("--json", "status").stdout)["health"], "ok")
+        health.give_up_lost_objects(node)
+        eventually(lambda: node.answer("status")["health"] == "ok", "the loss is dealt with")
 
 
 if __name__ == "__main__":
