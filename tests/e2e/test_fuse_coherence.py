@@ -10,6 +10,7 @@ import mmap
 import os
 import pathlib
 import re
+import signal
 import struct
 import subprocess
 import sys
@@ -291,6 +292,43 @@ class TwoMounts(files.FileTest):
                 change()
                 self.assertEqual(writer.results(), [size])
                 self.assertTrue(self.there.read_bytes() == wanted)
+
+    def test_a_new_time_waits_for_an_asynchronous_write(self):
+        fd, writer = self.open(self.here, os.O_RDWR | os.O_DIRECT), self.enterContext(aio.Writer())
+        os.ftruncate(fd, 2 * MIB)
+        writer.submit(fd, b"n" * 2 * MIB, 0)
+        os.utime(fd, (5, 5))
+        self.assertEqual(writer.results(), [2 * MIB])
+        self.assertEqual(self.there.stat().st_mtime, 5)
+
+    def test_an_untraceable_program_truncates_while_its_writes_are_refused(self):
+        path, writer = self.mount_without_tracing() / "f", self.enterContext(aio.Writer())
+        self.fs("quota", self.name, "--size", "64KiB")
+        fd = self.open(path, os.O_RDWR | os.O_DIRECT)
+        for _ in range(8):
+            os.ftruncate(fd, 32 * MIB)
+            for chunk in range(8):
+                writer.submit(fd, bytes(MIB // 8), chunk * 4 * MIB)
+            os.ftruncate(fd, 0)
+            self.assertEqual(writer.results(), [-errno.EDQUOT] * 8)
+            self.assertEqual(self.there.stat().st_size, 0)
+
+    def test_a_direct_file_is_closed_while_another_fills_the_kernels_queue(self):
+        busy, pages, start_writing = self.open(self.here), 80, 2
+        os.ftruncate(busy, 2 * pages * PAGE)
+        idle = self.open(self.here.with_name("idle"), os.O_CREAT | os.O_WRONLY | os.O_DIRECT)
+        with mmap.mmap(busy, 0) as mapping, concurrent.futures.ThreadPoolExecutor() as threads:
+            mapping[::2 * PAGE] = b"n" * pages  # a request for each page
+            self.node.process.send_signal(signal.SIGSTOP)
+            try:
+                self.node.wait_until_stopped()
+                whole = ctypes.c_long(0), ctypes.c_long(0)
+                self.assertEqual(ctypes.CDLL(None).sync_file_range(busy, *whole, start_writing), 0)
+                threads.submit(os.close, os.dup(idle)).result(20)
+            finally:
+                self.node.process.send_signal(signal.SIGCONT)
+            mapping.flush()
+        self.assertEqual(self.there.read_bytes()[::2 * PAGE], b"n" * pages)
 
     def test_an_unaligned_direct_write_crosses_chunks(self):
         data, offset = os.urandom(PAGE + 100), 4 * MIB - 100

@@ -176,6 +176,7 @@ Task<void> Handlers::call(fuse_req_t request, fuse_ino_t id, file::Operation ope
   file::Request wanted = request_for(request, id, operation);
   file::Reply reply;
   reply.status = co_await late_writes_.prepare(wanted, wait.context());
+  if (reply.ok()) reply.status = co_await unbuffered_.prepare_time_change(wanted, wait.context());
   if (reply.ok()) reply = co_await inodes_.call(std::move(wanted), wait.context());
   kernel_.end_request(id, operation, reply.ok());
   if (kind == Answer::attributes_for_read) {

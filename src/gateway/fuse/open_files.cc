@@ -181,6 +181,7 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const bool is_direct = (info.fh & kDirectHandle) != 0;
   const bool is_async = !is_direct && (info.flags & O_DIRECT) != 0;
   const Appends::Part part{id, info.fh, thread_of(request), offset, is_direct, is_async};
+  if (info.writepage == 0 && (is_direct || is_async)) unbuffered_.note_arrival(request, part.thread);
   // fcntl() has cleared O_APPEND. A dirty page would undo this write, and a page filled meanwhile would hide it.
   const bool drops_pages = !appends(info) && info.writepage == 0 && misses_pages(id, info.fh);
   std::string kept;
@@ -192,8 +193,7 @@ Task<void> Handlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info inf
   const Status status = co_await (appends(info) ? appends_.add(part, borrowed, store_data) : store_data(borrowed));
   if (drops_pages) (void)co_await cache_.write_back(id, offset, offset + kept.size() - 1);
   if (info.writepage != 0) late_writes_.note_page_write(id, status);
-  if (status != Status::ok && info.writepage == 0 && (is_direct || is_async))
-    unbuffered_.note_failure(part.thread, info.fh);
+  unbuffered_.note_result(request, info.fh, status);
   status == Status::ok ? void(::fuse_reply_write(request, borrowed.size())) : fail(request, status);
 }
 
@@ -228,7 +228,8 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
   } else if (lock_owners_.contains({id, lock.owner}) && lock_owners_.was_write_locked(id)) {
     co_await cache_.prepare_unlock(id, lock, wait.context().cancel);
   }
-  const Status flushed = co_await unbuffered_.flush(node_of(id), wait.context());
+  const Status flushed =
+      co_await unbuffered_.flush_for_lock(node_of(id), lock_owners_.contains({id, lock.owner}), wait.context());
   if (flushed != Status::ok || wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
   // The leader keeps no queue, so a waiter asks again and again.
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
@@ -257,8 +258,7 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
   (void)co_await ticket.wait({});
   if (handle && !lock_owners_.took_latest_through(owner, *handle)) co_return;
   while (!requests_.token().cancelled()) {
-    const auto flush_writes = handle ? &UnbufferedWrites::flush_arrived : &UnbufferedWrites::flush;
-    if (co_await (unbuffered_.*flush_writes)(node_of(owner.first), context()) == Status::ok) break;
+    if (co_await unbuffered_.flush_for_lock(node_of(owner.first), !handle, context()) == Status::ok) break;
   }
   if (lock_owners_.remove(owner))
     (void)co_await session_.set_lock(node_of(owner.first), {{.owner = owner.second}}, context());
@@ -267,7 +267,8 @@ Task<void> Handlers::unlock_all(LockOwner owner, std::optional<uint64_t> handle)
 // Closing any descriptor of a file releases the process's locks on it.
 Task<void> Handlers::flush(fuse_req_t request, LockOwner owner, uint64_t handle) {
   RequestWait wait(requests_, request);
-  const Status flushed = co_await unbuffered_.flush(node_of(owner.first), wait.context());
+  const Status flushed =
+      co_await unbuffered_.flush_for_lock(node_of(owner.first), lock_owners_.contains(owner), wait.context());
   // A process that is killed or has timed out goes on, but its locks stay until its writes are stored.
   const bool gave_up = flushed != Status::ok || wait.context().cancel.cancelled();
   if (gave_up) fail(request, flushed);

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "engine/geometry.h"
 #include "gateway/fuse/calling_threads.h"
@@ -108,6 +109,18 @@ Task<Status> UnbufferedWrites::flush(file::Node node, client::CallContext call) 
   co_return co_await flush_arrived(node, call);
 }
 
+Task<Status> UnbufferedWrites::flush_for_lock(file::Node node, bool awaits_queue, client::CallContext call) {
+  if (awaits_queue) co_return co_await flush(node, call);
+  co_return co_await flush_arrived(node, call);
+}
+
+Task<Status> UnbufferedWrites::prepare_time_change(const file::Request& request, client::CallContext call) {
+  const auto* change = std::get_if<file::op::SetAttributes>(&request.operation);
+  if (change == nullptr || !change->changes.mtime) co_return Status::ok;
+  if (!co_await await_earlier({next_number_, request.node.file_id()}, call)) co_return Status::unavailable;
+  co_return Status::ok;
+}
+
 Task<file::Reply> UnbufferedWrites::write(file::Request wanted, Target target, std::string_view borrowed,
                                           client::CallContext call) {
   const Write write{next_number_++, wanted.node.file_id(), target.offset, target.offset + borrowed.size()};
@@ -169,9 +182,18 @@ Task<file::Reply> UnbufferedWrites::write_and_record(file::Request wanted, Targe
   co_return reply;
 }
 
+void UnbufferedWrites::note_result(const void* request, uint64_t handle, Status status) {
+  const auto found = std::ranges::find_if(may_roll_back_, [&](const auto& one) { return one.first == request; });
+  if (found == may_roll_back_.end()) return;
+  if (status != Status::ok) failed_.emplace(found->second, handle);
+  may_roll_back_.erase(found);
+}
+
 void UnbufferedWrites::note_xattr_request(pid_t thread) {
   // All threads outside the mount's PID namespace have the number 0.
-  if (thread != 0) failed_.erase(failed_.lower_bound({thread, 0}), failed_.upper_bound({thread, UINT64_MAX}));
+  if (thread == 0) return;
+  std::erase_if(may_roll_back_, [&](const auto& one) { return one.second == thread; });
+  failed_.erase(failed_.lower_bound({thread, 0}), failed_.upper_bound({thread, UINT64_MAX}));
 }
 
 Task<std::optional<file::op::SetAttributes>> UnbufferedWrites::prepare_truncation(file::Request get_attributes,

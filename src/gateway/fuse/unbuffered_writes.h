@@ -44,11 +44,16 @@ class UnbufferedWrites {
   Task<file::Status> flush_arrived(file::Node node, client::CallContext call);
   // The same, including direct writes in the kernel's queue. Not for READ, WRITE or RELEASE, which hold that queue up.
   Task<file::Status> flush(file::Node node, client::CallContext call);
+  // Other files can keep the kernel's queue full, so only a request that may release a lock waits for it.
+  Task<file::Status> flush_for_lock(file::Node node, bool awaits_queue, client::CallContext call);
+  // If the request sets the mtime, waits for the file's writes that have arrived, because they would replace it.
+  Task<file::Status> prepare_time_change(const file::Request& request, client::CallContext call);
 
-  // For a write that has bypassed the page cache.
-  void note_failure(pid_t thread, uint64_t handle) { failed_.emplace(thread, handle); }
+  // For a WRITE that bypasses the page cache. note_result() ignores other requests.
+  void note_arrival(const void* request, pid_t thread) { may_roll_back_.emplace_back(request, thread); }
+  void note_result(const void* request, uint64_t handle, file::Status status);
   // A rollback is the thread's next request after its failed write, whereas ftruncate() first reads the file's
-  // capabilities.
+  // capabilities. A thread waits for a write that can be rolled back, so its writes still in flight can't be.
   void note_xattr_request(pid_t thread);
   // Waits for earlier writes, and returns the operation for a SETATTR. A rollback is made conditional, so that it
   // removes only what a failed WRITE has stored. One that has succeeded may belong to an earlier, acknowledged call.
@@ -88,6 +93,8 @@ class UnbufferedWrites {
   std::vector<Write> in_flight_;
   uint64_t next_number_ = 0;
   std::set<file::Descriptor> direct_writers_;
+  // WRITE requests in flight, for which their threads may be waiting.
+  std::vector<std::pair<const void*, pid_t>> may_roll_back_;
   std::map<uint64_t, Run> failed_runs_;          // the latest of each handle
   std::set<std::pair<pid_t, uint64_t>> failed_;  // threads and handles whose next truncation may be a rollback
 };
