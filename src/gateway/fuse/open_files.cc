@@ -120,16 +120,12 @@ Task<void> Handlers::read(fuse_req_t request, fuse_ino_t id, fuse_file_info info
   file::Request wanted = request_for(request, id, file::op::GetAttributes());
   if (!rely_on_locks(wanted, id, info.fh)) co_return fail(request, Status::io_error);
   RequestWait wait(requests_, request);
-  // Only a direct read has a lock owner. The kernel may keep a page that it fills during an asynchronous direct write,
-  // and a mapping would write its old bytes back.
-  if (info.lock_owner == 0 && unbuffered_.is_writing(id, offset, size)) {
-    if (const Status status = co_await unbuffered_.flush_arrived(wanted.node, wait.context()); status != Status::ok)
-      co_return fail(request, status);
-  }
-  if (info.lock_owner == 0 && cache_.note_fill(id) && client_.has_leases())
+  const bool is_fill = info.lock_owner == 0;  // Only a direct read has a lock owner.
+  if (is_fill && !co_await unbuffered_.prepare_fill(id, offset, size, wait.context()))
+    co_return fail(request, Status::unavailable);
+  if (is_fill && cache_.note_fill(id) && client_.has_leases())
     (void)co_await client_.lease_data(wanted.node, wait.context());
-  if (info.lock_owner != 0 && misses_pages(id, info.fh))
-    (void)co_await cache_.write_back(id, offset, offset + size - 1);
+  if (!is_fill && misses_pages(id, info.fh)) (void)co_await cache_.write_back(id, offset, offset + size - 1);
   mem::BufChain data;
   const file::Reply reply = co_await client_.read(std::move(wanted), offset, size, data, wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);

@@ -114,6 +114,10 @@ Task<Status> UnbufferedWrites::flush_for_lock(file::Node node, bool awaits_queue
   co_return co_await flush_arrived(node, call);
 }
 
+Task<bool> UnbufferedWrites::prepare_fill(uint64_t inode, uint64_t offset, uint64_t length, client::CallContext call) {
+  return await_earlier({next_number_, inode, offset, offset + length}, call);
+}
+
 Task<Status> UnbufferedWrites::prepare_time_change(const file::Request& request, client::CallContext call) {
   const auto* change = std::get_if<file::op::SetAttributes>(&request.operation);
   if (change == nullptr || !change->changes.mtime) co_return Status::ok;
