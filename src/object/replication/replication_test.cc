@@ -232,6 +232,18 @@ TEST_F(ReplicationTest, MarksMoveWithASplitAndHoldOffLifecycleRules) {
   EXPECT_EQ(far.keys().size(), 30U);
 }
 
+TEST_F(ReplicationTest, AResyncSendsNoMarkerOfAnExpiry) {
+  replicate();
+  for (const char* key : {"deleted", "expired"}) write(key, "x");
+  drain();
+  hide("deleted");
+  ASSERT_TRUE(erase("expired", {.by_lifecycle = true}));
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_EQ(far.keys(), Lines{"expired"});
+  EXPECT_EQ(arrived("expired"), Lines{"x"});
+}
+
 TEST_F(ReplicationTest, AConversionNeitherDropsNorAddsMarks) {
   control::ClusterMap map = world.client.map();
   const std::vector places(2, map.groups[0].replicas);

@@ -39,8 +39,9 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
     if (conditions.only_if_stored && !state.current()) return removed;
     ObjectRecord marker{.modified_unix_ns = latest_unix_ns(core_.wall), .delete_marker = true};
     const VersionId id = conditions.keeps_noncurrent ? state.id_that_keeps_noncurrent() : kNullVersion;
-    // As in S3, the remote has its own lifecycle rules.
-    if (!conditions.by_lifecycle) marker.replication.state = first_replication_state(ref.config(), name.key, marker);
+    // As in S3, the remote has its own lifecycle rules. No rule matches a marker with an edit, even in a later scan.
+    if (conditions.by_lifecycle && !ref.config().replication.rules.empty()) marker.replication.edits = 1;
+    marker.replication.state = first_replication_state(ref.config(), name.key, marker);
     change.usage = state.add(change.commit, marker, id);
     removed.version = marker.version();
     removed.delete_marker = true;
