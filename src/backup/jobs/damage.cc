@@ -4,6 +4,7 @@
 
 #include "backup/jobs/group_census.h"
 #include "backup/jobs/missing_backups.h"
+#include "remote/errors.h"
 
 namespace cairn::backup {
 namespace {
@@ -124,14 +125,8 @@ Task<Result<void>> save_damage(ManagerState& state) {
   co_return Result<void>();
 }
 
-bool prevents_restore(Errc code) {
-  return code == Errc::not_found || code == Errc::io_error || code == Errc::corrupt ||
-         code == Errc::permission_denied || code == Errc::invalid_argument || code == Errc::unsupported;
-}
-
 bool is_access_lost(const Error& error) {
-  if (error.code() == Errc::unauthenticated) return !error.message().contains("the clocks of");
-  return error.message().contains("the bucket does not exist");
+  return remote::is_missing_bucket(error) || remote::are_credentials_refused(error);
 }
 
 void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::string& url) {

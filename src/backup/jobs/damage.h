@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backup/jobs/manager_state.h"
+#include "backup/repository/errors.h"
 
 namespace cairn::backup {
 
@@ -18,8 +19,6 @@ void record_unfinished_verification(ManagerState& state, const remote::Remote& r
                                     const Error& cause);
 Task<Result<void>> save_damage(ManagerState& state);
 
-// Whether a read of the remote that fails with this code would fail again, unlike after an outage.
-bool prevents_restore(Errc code);
 // The bucket is missing, or the credentials are refused. That says nothing about the data.
 bool is_access_lost(const Error& error);
 

@@ -207,8 +207,7 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   }
   if (!chains && !prevents_restore(chains.code()) && !is_access_lost(chains.error())) co_return chains.error();
   // The key has opened these backups before, so a wrong key means that they were overwritten.
-  const bool only_hidden =
-      !chains && chains.code() != Errc::not_found && !chains.error().message().contains("wrong key");
+  const bool only_hidden = !chains && chains.code() != Errc::not_found && !is_wrong_key(chains.error());
 
   Result<void> status;
   if (!chains) status = chains.error();

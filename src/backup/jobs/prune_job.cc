@@ -6,6 +6,7 @@
 
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/source_chain.h"
+#include "backup/repository/errors.h"
 
 namespace cairn::backup {
 namespace {
@@ -16,8 +17,7 @@ Task<Result<void>> remove_own_backup(JobRun& run, Repository& repository, std::s
   if (!run.job.removing) {
     const auto opened = co_await repository.open_backup(id);
     vanished = opened.code() == Errc::not_found && copy != nullptr && copy->backup == id;
-    if (!opened && !vanished && opened.code() != Errc::corrupt && opened.code() != Errc::io_error)
-      co_return opened.error();
+    if (!opened && !vanished && !is_damaged_object(opened.code())) co_return opened.error();
     run.job.removing = true;
     CO_TRY(co_await run.save());
   }

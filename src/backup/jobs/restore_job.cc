@@ -13,6 +13,7 @@
 
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/standby_group.h"
+#include "backup/repository/errors.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
 
@@ -150,9 +151,7 @@ class RestoreJob {
     Result<void> resumed;
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying);
     // Only a backup that has become unreadable is abandoned for another one.
-    if (!resumed && resumed.code() != Errc::not_found && resumed.code() != Errc::corrupt &&
-        resumed.code() != Errc::io_error)
-      co_return resumed;
+    if (!resumed && !is_lost_object(resumed.code())) co_return resumed;
     Deadline poll(state_.loop, last_round ? state_.loop.now() + kPromotionPollTimeout : Time::never(),
                   last_round ? run_.token() : run_.idle_token());
     CO_TRY(const std::string newest, co_await find_newest(poll.token()));
@@ -262,8 +261,7 @@ class RestoreJob {
     if (job_.applied.empty() || job_.replace_all) co_return std::optional<OpenBackup>();
     auto opened = co_await repository.open_backup(job_.applied);
     if (opened) co_return std::optional(*std::move(opened));
-    if (opened.code() != Errc::not_found && opened.code() != Errc::corrupt && opened.code() != Errc::io_error)
-      co_return opened.error();
+    if (!is_lost_object(opened.code())) co_return opened.error();
     CO_TRY(co_await start_over(job_.applying, true));
     co_return std::optional<OpenBackup>();
   }

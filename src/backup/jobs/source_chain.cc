@@ -221,7 +221,7 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
     if (opened) {
       previous = *std::move(opened);
       work.previous = &previous;
-    } else if (opened.code() != Errc::not_found && opened.code() != Errc::corrupt && opened.code() != Errc::io_error) {
+    } else if (!is_lost_object(opened.code())) {
       co_return std::move(opened).error();
     }
   }

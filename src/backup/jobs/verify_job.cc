@@ -26,8 +26,7 @@ Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std
   if (!opened) {
     // A restore of everything fails even if this backup was suspect already, and has been replaced.
     CopyRecord* copy = run.state.find_copy(run.remote.id, id);
-    if ((opened.code() == Errc::corrupt || opened.code() == Errc::io_error) && copy != nullptr)
-      record_hidden_backups(run.state, *copy, opened.error());
+    if (is_damaged_object(opened.code()) && copy != nullptr) record_hidden_backups(run.state, *copy, opened.error());
     co_return std::move(opened).error();
   }
   OpenBackup& backup = *opened;

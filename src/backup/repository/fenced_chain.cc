@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "backup/repository/backup_writer.h"
+#include "backup/repository/errors.h"
 #include "backup/repository/history.h"
 #include "backup/repository/pack_table.h"
 #include "backup/repository/parallel.h"
@@ -292,7 +293,7 @@ Task<Result<void>> FencedChain::distrust() {
 Task<Result<bool>> FencedChain::needs_tombstone(BackupId backup) {
   auto manifest = co_await read_backup(bucket_, backup);
   if (manifest.code() == Errc::not_found) co_return false;
-  if (manifest.code() == Errc::corrupt || manifest.code() == Errc::io_error) co_return true;
+  if (is_damaged_object(manifest.code())) co_return true;
   if (!manifest) co_return std::move(manifest).error();
   CO_TRY(const int64_t until_unix_ns, co_await confirm_lock(bucket_, backup, manifest->locked_until_unix_ns));
   const int64_t now_unix_ns = earliest_unix_ns(wall());

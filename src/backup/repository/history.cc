@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/parallel.h"
 #include "base/bounded_clock.h"
 #include "base/decimal.h"
@@ -36,9 +37,7 @@ Task<Result<void>> write_sealed(Bucket& bucket, std::string name, std::string pl
 Task<Result<Manifest>> read_live_manifest(Bucket& bucket, BackupId id) {
   auto manifest = co_await read_manifest(bucket, id);
   const Errc code = manifest.code();
-  if (code == Errc::corrupt || code == Errc::io_error || code == Errc::permission_denied ||
-      code == Errc::invalid_argument)
-    bucket.report_damage(id.to_string(), manifest.error());
+  if (is_damaged_object(code) || is_refused_object(code)) bucket.report_damage(id.to_string(), manifest.error());
   co_return std::move(manifest);
 }
 
@@ -55,8 +54,7 @@ Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& hi
     }
     BackupInfo info = co_await describe_backup(bucket, id, *manifest, history.at(id.sequence).manifest);
     listing.backups.push_back(std::move(info));
-  } else if (manifest.code() == Errc::corrupt || manifest.code() == Errc::io_error ||
-             manifest.code() == Errc::unsupported) {
+  } else if (is_damaged_object(manifest.code()) || manifest.code() == Errc::unsupported) {
     listing.unreadable.push_back(manifest.error().message());
   } else if (manifest.code() != Errc::not_found) {
     co_return std::move(manifest).error();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/layout.h"
 #include "backup/repository/parallel.h"
 #include "base/sha256_batch.h"
@@ -61,7 +62,7 @@ Task<Result<void>> PackReader::read_range(std::span<const Wanted> blocks) {
       break;
     }
     // An archived pack, or one whose KMS key is disabled, stops a restore just as a missing one does.
-    if ((next.code() == Errc::permission_denied || next.code() == Errc::invalid_argument) && sequence_ != 0)
+    if (is_refused_object(next.code()) && sequence_ != 0)
       bucket_.report_damage(BackupId{chain_, sequence_}.to_string(), next.error());
     if (!next) co_return std::move(next).error();
     const std::optional<std::string>& body = *next;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/pack_table.h"
 #include "backup/repository/parallel.h"
 #include "base/bounded_clock.h"
@@ -78,9 +79,8 @@ class Pruner {
   }
 
   Error blocked_by(const Backup& backup, Error error) const {
-    if (error.code() == Errc::permission_denied || error.code() == Errc::invalid_argument)
-      bucket_.report_damage(BackupId{chain_, backup.sequence}.to_string(), error);
-    if (error.code() != Errc::corrupt && error.code() != Errc::io_error) return error;
+    if (is_refused_object(error.code())) bucket_.report_damage(BackupId{chain_, backup.sequence}.to_string(), error);
+    if (!is_damaged_object(error.code())) return error;
     bucket_.report_damage(BackupId{chain_, backup.sequence}.to_string(), error);
     return {error.code(), fmt::format("{}; pruning cannot continue until you remove backup {}", error.message(),
                                       BackupId{chain_, backup.sequence}.to_string())};
@@ -96,8 +96,7 @@ class Pruner {
     auto manifest = co_await read_manifest(bucket_, id);
     if (manifest) {
       backup.table = std::move(manifest->trees.table);
-    } else if (!backup.removed_unix_ns || (manifest.code() != Errc::corrupt && manifest.code() != Errc::io_error &&
-                                           manifest.code() != Errc::not_found)) {
+    } else if (!backup.removed_unix_ns || !is_lost_object(manifest.code())) {
       co_return blocked_by(backup, std::move(manifest).error());
     }
     co_return Result<void>();

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/fenced_chain.h"
 #include "backup/repository/history.h"
 #include "backup/repository/pack_table.h"
@@ -19,12 +20,6 @@ namespace {
 constexpr std::string_view kDescriptorMagic = "cairn-backup ";
 constexpr uint64_t kRepositoryVersion = 1;
 constexpr size_t kManifestsToTry = 8;
-
-Error wrong_key() {
-  return {Errc::permission_denied,
-          "wrong key: the backups in this bucket were made with another key; use the key file that was saved when the "
-          "remote was first created"};
-}
 
 Error descriptor_mismatch(std::string_view body) {
   uint64_t version = 0;

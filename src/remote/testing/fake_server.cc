@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "remote/errors.h"
+
 namespace cairn::remote {
 namespace {
 
@@ -215,7 +217,7 @@ class FakeClient final : public S3Client {
       return std::move(error).with_context(fmt::format("remote '{}': {}/{}", settings_.name, location_.bucket, key));
     };
     const auto apply = [server = &server_, name = location_.bucket, key, run = std::move(effect)]() -> Result<T> {
-      if (!server->buckets_.contains(name)) return Error(Errc::unavailable, "the bucket does not exist");
+      if (!server->buckets_.contains(name)) return Error(Errc::unavailable, kMissingBucketText);
       return run({server->bucket(name), key, server->now_unix_s()});
     };
     const auto fault = co_await arrive(operation, key, uploaded_bytes, cancel);
