@@ -40,7 +40,8 @@ Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client>
       as_of_unix_ns_(options.as_of_unix_ns),
       cancel_(options.cancel),
       progress_(options.progress),
-      on_damage_(options.on_damage) {}
+      on_damage_(options.on_damage),
+      probe_object_(kDescriptorName) {}
 
 Result<void> Bucket::check_writable() const {
   if (as_of_unix_ns_ != 0) return Error(Errc::invalid_argument, "a past state of a remote is read-only; omit --as-of");
@@ -107,10 +108,10 @@ Task<Result<void>> Bucket::put_if_absent(std::string name, std::string body, rem
 
 Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions options) {
   auto result = co_await client_->get(name, options, cancel_);
-  // Servers report bit rot as a broken connection or a 5xx. Unlike an outage, it spares the descriptor.
-  const bool probes = name.starts_with(kChainsPrefix) && (on_damage_ || !name.contains("/packs/"));
+  // Servers report bit rot as a broken connection or a 5xx. Unlike an outage, it spares other objects.
+  const bool probes = name != probe_object_ && (on_damage_ || !name.contains("/packs/"));
   for (int reads = 1; probes && is_ambiguous_read_failure(result.code()) && !cancel_.cancelled(); ++reads) {
-    const auto probe = co_await client_->get(kDescriptorName, remote::GetOptions(), cancel_);
+    const auto probe = co_await client_->get(probe_object_, remote::GetOptions(), cancel_);
     if (!probe && probe.code() != Errc::not_found) break;
     if (reads == kReadsToConfirmDamage)
       co_return Error(Errc::io_error,

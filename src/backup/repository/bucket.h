@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/repository/crypto.h"
@@ -37,6 +38,9 @@ class Bucket {
   void report_damage(const std::string& backup, const Error& cause) const {
     if (on_damage_) on_damage_(backup, cause);
   }
+
+  // Replaces the descriptor as the small, readable object by which reads tell damage from an outage.
+  void set_probe_object(std::string name) { probe_object_ = std::move(name); }
 
   // Must be the first request.
   Task<Result<void>> connect();
@@ -73,6 +77,7 @@ class Bucket {
   CancelToken cancel_;
   Progress* progress_;
   Repository::DamageHandler on_damage_;
+  std::string probe_object_;
   bool versioned_ = false;
   bool versioning_denied_ = false;
   remote::LockConfiguration lock_;

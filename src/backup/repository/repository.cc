@@ -13,6 +13,7 @@
 #include "backup/repository/verifier.h"
 #include "backup/tree/stored_tree.h"
 #include "base/decimal.h"
+#include "base/log.h"
 
 namespace cairn::backup::repo {
 namespace {
@@ -21,14 +22,27 @@ constexpr std::string_view kDescriptorMagic = "cairn-backup ";
 constexpr uint64_t kRepositoryVersion = 1;
 constexpr size_t kManifestsToTry = 8;
 
-Error descriptor_mismatch(std::string_view body) {
+// The checks of two keys agree in a sixteenth of their digits, and damage leaves most of them.
+bool describes_another_key(std::string_view body, std::string_view expected) {
+  if (body.size() != expected.size()) return false;
+  size_t differences = 0;
+  for (size_t i = 0; i < body.size(); ++i) {
+    if (body[i] == expected[i]) continue;
+    if (!std::string_view("0123456789abcdef").contains(body[i])) return false;
+    ++differences;
+  }
+  return differences > body.size() / 2;
+}
+
+Error descriptor_mismatch(std::string_view body, std::string_view expected) {
+  const bool another_key = describes_another_key(body, expected);
   uint64_t version = 0;
   if (body.starts_with(kDescriptorMagic)) {
     body.remove_prefix(kDescriptorMagic.size());
     version = parse_decimal(body.substr(0, body.find('\n'))).value_or(0);
   }
-  if (version == kRepositoryVersion) return wrong_key();
-  if (version == 0) {
+  if (version == kRepositoryVersion && another_key) return wrong_key();
+  if (version <= kRepositoryVersion) {
     return {Errc::corrupt,
             fmt::format("{} is corrupt, and the key opens no backup; check the URL and the key file", kDescriptorName)};
   }
@@ -49,7 +63,10 @@ class BucketRepository final : public Repository {
     if (described || code == Errc::unsupported || code == Errc::cancelled || code == Errc::unauthenticated)
       co_return std::move(described);
     // The loss of one small object must neither lock the owner out, nor let a second key in.
-    Result<void> proven = co_await check_key_on_manifests();
+    const bool another_key = is_wrong_key(described.error());
+    Result<void> proven = co_await check_key_on_manifests(another_key ? kManifestsToTry : SIZE_MAX);
+    descriptor_suspect_ = proven && !another_key;
+    if (another_key && prevents_restore(proven.code())) co_return std::move(described);
     if (!proven && proven.code() != Errc::not_found) co_return std::move(proven);
     if (create && code == Errc::not_found) co_return co_await create_descriptor();
     co_return proven ? proven : described;
@@ -92,7 +109,8 @@ class BucketRepository final : public Repository {
   }
 
   Task<Result<std::unique_ptr<Chain>>> open_chain(StateCell* state, ChainOwner owner) override {
-    return open_fenced_chain(bucket_, *state, owner);
+    if (std::exchange(descriptor_suspect_, false)) co_await repair_descriptor();
+    co_return co_await open_fenced_chain(bucket_, *state, owner);
   }
 
   Task<Result<void>> delete_chain(std::string chain) override { return delete_whole_chain(bucket_, std::move(chain)); }
@@ -116,31 +134,50 @@ class BucketRepository final : public Repository {
       CO_TRY(const auto body, co_await versions.next());
       if (!body) co_return std::move(error);
       if (*body == descriptor()) co_return Result<void>();
-      error = descriptor_mismatch(*body);
+      error = descriptor_mismatch(*body, descriptor());
       // No format has these numbers, which are one flipped bit away from 1.
       for (const int version : {3, 5, 9}) {
         if (body->starts_with(fmt::format("{}{}\n{}", kDescriptorMagic, version, bucket_.key().check())))
-          error = descriptor_mismatch("");
+          error = descriptor_mismatch("", descriptor());
       }
     }
   }
 
-  // Errors: not_found, if there is no manifest.
-  Task<Result<void>> check_key_on_manifests() {
+  // One authentic manifest among the first `limit` is enough. Errors: not_found, if there is no manifest.
+  Task<Result<void>> check_key_on_manifests(size_t limit) {
     CO_TRY(const auto chains, co_await list_chains());
-    size_t failures = 0;
+    Error failure(Errc::not_found);
+    size_t outages = 0;
     for (const std::string& chain : chains) {
       CO_TRY(const History history, co_await list_history(bucket_, chain));
       for (auto backup = history.rbegin(); backup != history.rend(); ++backup) {
         if (backup->second.manifest.original() == nullptr) continue;
-        auto manifest = co_await read_manifest(bucket_, {chain, backup->first});
-        if (manifest) co_return Result<void>();
+        const BackupId id{chain, backup->first};
+        const auto manifest = co_await read_manifest(bucket_, id);
+        if (manifest) {
+          bucket_.set_probe_object(id.manifest_name());
+          co_return Result<void>();
+        }
         if (manifest.code() == Errc::not_found) continue;
-        if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
-        if (++failures == kManifestsToTry) co_return wrong_key();
+        // A manifest that could not be read might have proven the key.
+        if (manifest.code() != Errc::corrupt && outages == 0) failure = manifest.error();
+        if (failure.code() == Errc::not_found) failure = wrong_key();
+        if (!prevents_restore(manifest.code())) ++outages;
+        if (--limit == 0 || outages == kManifestsToTry) co_return failure;
       }
     }
-    co_return failures > 0 ? wrong_key() : Error(Errc::not_found);
+    co_return failure;
+  }
+
+  // Backups and restores work without the descriptor, so a failure stops neither.
+  Task<void> repair_descriptor() {
+    // Only now is there another object, by which this read can rule out an outage.
+    const Result<void> described = co_await check_descriptor();
+    if (!is_lost_object(described.code())) co_return;
+    const std::string body = descriptor();
+    const auto written = co_await bucket_.put(kDescriptorName, remote::Body(body), {}, bucket_.cancel());
+    const std::string outcome = written ? "it is repaired" : "its repair failed: " + written.error().message();
+    LOG(warn, "a remote has lost or corrupted the object {}; {}", kDescriptorName, outcome);
   }
 
   // Of two creators with different keys, the condition or the second read stops one.
@@ -152,6 +189,7 @@ class BucketRepository final : public Repository {
 
   Bucket bucket_;
   Progress* progress_;
+  bool descriptor_suspect_ = false;  // a manifest had to prove the key
 };
 
 }  // namespace
