@@ -9,6 +9,7 @@
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/damage.h"
 #include "backup/jobs/job_run.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
 #include "backup/schedules/snapshot_set.h"
@@ -110,7 +111,7 @@ class BackupJob {
       if (member.status && later_loss == 0) continue;
       const auto copy = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
       if (copy == state_.copies.end() || copy->second.chain.empty()) continue;
-      const auto listing = co_await repository_->list(copy->second.chain, 0);
+      const auto listing = co_await list_live_backups(state_, *repository_, run_.remote.id, copy->second.chain);
       if (listing.code() == Errc::not_found) continue;
       if (!listing || !listing->unreadable.empty()) co_return std::nullopt;
       for (const BackupInfo& info : std::views::reverse(listing->backups)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backup/jobs/group_census.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "remote/errors.h"
 
@@ -161,7 +162,8 @@ Task<Result<void>> clear_damage(ManagerState& state, Repository& repository, rem
       explain_remaining_damage(state, before, abandoned.error());
       continue;
     }
-    const auto listing = co_await repository.list(before.backup.substr(0, before.backup.find('-')), 0);
+    const auto listing =
+        co_await list_live_backups(state, repository, remote.id, before.backup.substr(0, before.backup.find('-')));
     if (prevents_restore(listing.code())) {
       explain_remaining_damage(state, before, listing.error());
       continue;

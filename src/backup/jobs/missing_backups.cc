@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "backup/jobs/damage.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/repository/layout.h"
 #include "backup/repository/records.h"
 #include "control/cluster_map.h"
@@ -97,7 +98,7 @@ Task<Result<void>> rehearse_restore(ManagerState& state, remote::Remote remote, 
     CO_TRY(const BackupListing last, co_await repository->list(chain, 1));
     const bool foreign = !last.backups.empty() && last.backups.back().cluster != state.context.client.map().cluster;
     if (foreign && last.unreadable.empty()) continue;
-    CO_TRY(const BackupListing all, co_await repository->list(chain, 0));
+    CO_TRY(const BackupListing all, co_await list_live_backups(state, *repository, remote.id, chain));
     if (!foreign) CO_TRY(co_await check_preferred_backup(state, *repository, remote, all.backups));
     if (foreign || all.unreadable.empty()) continue;
     std::string text = all.unreadable.front();
@@ -230,6 +231,9 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
         if (!packs && listing->backups.back().sequence > id.sequence) {
           const auto opened = co_await (*repository)->open_backup(backup);
           if (!opened) complete = opened.error();
+          // The later one may be a removed backup, which a restore would prefer.
+          const auto live = co_await list_live_backups(state, **repository, remote.id, id.chain);
+          if (!live) status = live.error();
         }
         if (complete) continue;
         if (!prevents_restore(complete.code())) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/jobs/job_run.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/source_chain.h"
 #include "backup/repository/errors.h"
 
@@ -16,7 +17,10 @@ Task<Result<void>> remove_own_backup(JobRun& run, Repository& repository, std::s
   bool vanished = false;  // its removal ends the warning
   if (!run.job.removing) {
     const auto opened = co_await repository.open_backup(id);
-    vanished = opened.code() == Errc::not_found && copy != nullptr && copy->backup == id;
+    if (opened.code() == Errc::not_found && copy != nullptr) {
+      CO_TRY(const repo::ChainState known, co_await load_chain_state(run.state, *copy));
+      vanished = copy->backup == id || known.is_live(copy->sequence_of(id));
+    }
     if (!opened && !vanished && !is_damaged_object(opened.code())) co_return opened.error();
     run.job.removing = true;
     CO_TRY(co_await run.save());

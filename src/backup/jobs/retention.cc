@@ -10,6 +10,7 @@
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/configuration_watch.h"
 #include "backup/jobs/damage.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/schedules/calendar.h"
 #include "base/bounded_clock.h"
@@ -95,7 +96,7 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   for (const CopyRecord* copy : copies) {
     const bool selected = retention.sources.contains(copy->source.id);
     if (!selected && std::ranges::none_of(groups, lacks_members)) break;
-    CO_TRY(BackupListing listing, co_await repository.list(copy->chain, 0));
+    CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote.id, copy->chain));
     if (!listing.unreadable.empty())
       co_return Error(
           Errc::condition_failed,
@@ -203,10 +204,7 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
   if (schedule.empty() && !(is_configuration && run.job.automatic)) co_return none;
   if (!schedule.empty() && is_configuration && !retention.has_all_kept_snapshots) co_return none;
 
-  CO_TRY(BackupListing listing, co_await repository.list(copy.chain, 0));
-  // A restore of everything fails even if that backup was suspect already, and has been replaced.
-  if (!listing.unreadable.empty() && !copy.damaged)
-    record_hidden_backups(run.state, run.state.copies.at(copy.key()), Error(Errc::corrupt, listing.unreadable.front()));
+  CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote.id, copy.chain));
   std::vector<BackupInfo>& own = listing.backups;
   std::erase_if(own, [&](const BackupInfo& info) {
     return info.schedule != schedule ||

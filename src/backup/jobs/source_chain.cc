@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "backup/jobs/damage.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/retention.h"
 #include "backup/schedules/snapshot_set.h"
@@ -122,7 +123,8 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
   const std::optional<BackupInfo>& head = chain_->head();
   if (head && suffices(*head)) co_return head;
   if (copy_.backup.empty() || copy_.snapshot_unix_ns < wanted_ns) co_return found;
-  CO_TRY(const BackupListing listing, co_await repository_.list(copy_.backup.substr(0, copy_.backup.find('-')), 0));
+  CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote.id,
+                                                                 copy_.backup.substr(0, copy_.backup.find('-'))));
   for (const BackupInfo& other : listing.backups) {
     if (suffices(other)) found = other;
   }
@@ -185,10 +187,9 @@ Task<Result<Upload>> SourceChain::begin_upload(Snapshot snapshot, bool full) {
     co_await chain_->close();
   }
   CO_TRY(co_await chain_->distrust());
-  // Only after this is the head known: a full remote may have refused its manifest.
   CO_TRY(Upload fresh, co_await chain_->begin(std::move(snapshot), full));
-  const uint64_t last = std::max(chain_->head() ? chain_->head()->sequence : 0, copy_.sequence_of(copy_.backup));
-  copy_.suspect_sequence = std::max(copy_.suspect_sequence, last);
+  CO_TRY(const repo::ChainState known, co_await load_chain_state(state_, copy_));
+  copy_.suspect_sequence = std::max(copy_.suspect_sequence, known.sequence);
   copy_.distrust_pending = false;
   CO_TRY(co_await state_.store.save(copy_));
   co_return fresh;
@@ -309,7 +310,7 @@ Task<Result<bool>> SourceChain::has_packs(std::string backup) {
 Task<Result<std::optional<BackupInfo>>> SourceChain::find_replacement(std::string backup) {
   std::optional<BackupInfo> newest;
   if (copy_.backup != backup) co_return newest;
-  CO_TRY(const BackupListing listing, co_await repository_.list(copy_.chain, 0));
+  CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote.id, copy_.chain));
   newest.emplace();
   for (const BackupInfo& info : listing.backups) {
     if (info.id != backup && info.snapshot.created_unix_ns >= newest->snapshot.created_unix_ns) newest = info;

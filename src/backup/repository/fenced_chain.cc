@@ -38,6 +38,7 @@ class FencedChain final : public Chain {
 
  private:
   Task<Result<bool>> matches(const History& history);
+  void repeat_lost_removals(const History& history);
   Task<Result<History>> list_own_history();
   Task<Result<bool>> has_packs(const Trees& trees, int64_t retain_until_unix_s);
   Task<Result<bool>> can_reuse(const Trees& trees);
@@ -69,6 +70,7 @@ Task<Result<void>> FencedChain::open(ChainOwner owner) {
   if (continues) {
     CO_TRY(const History history, co_await list_history(bucket_, id()));
     CO_TRY(continues, co_await matches(history));
+    if (continues) repeat_lost_removals(history);
   }
   if (continues && state_.head_pending) {
     // The remote may be another bucket by now, which lacks the packs or their locks.
@@ -97,7 +99,7 @@ Task<Result<void>> FencedChain::open(ChainOwner owner) {
 // Whether the remote's history ends as the cell says. A corrupt head becomes pending, since the cell can repair it.
 Task<Result<bool>> FencedChain::matches(const History& history) {
   if (history.upper_bound(state_.sequence) != history.end()) co_return false;
-  if (!state_.head) co_return true;
+  if (!state_.head) co_return !history.empty() || state_.removed.others(state_.sequence).empty();
   const auto listed = history.find(state_.sequence);
   if (listed == history.end()) co_return state_.head_pending;
   if (listed->second.tombstone.original() != nullptr) co_return false;
@@ -117,6 +119,17 @@ Task<Result<bool>> FencedChain::matches(const History& history) {
   if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
   state_.head_pending = true;
   co_return true;
+}
+
+// Other clusters know of a removal only by its tombstone.
+void FencedChain::repeat_lost_removals(const History& history) {
+  std::vector<uint64_t>& pending = state_.pending_removals;
+  for (const auto& [sequence, listed] : history) {
+    if (listed.manifest.original() == nullptr || listed.tombstone.original() != nullptr) continue;
+    if (state_.removed.contains(sequence) && pending.size() < kRemovalsPerStore &&
+        std::ranges::count(pending, sequence) == 0)
+      pending.push_back(sequence);
+  }
 }
 
 Task<Result<History>> FencedChain::list_own_history() {
@@ -292,7 +305,7 @@ Task<Result<void>> FencedChain::distrust() {
 
 Task<Result<bool>> FencedChain::needs_tombstone(BackupId backup) {
   auto manifest = co_await read_backup(bucket_, backup);
-  if (manifest.code() == Errc::not_found) co_return false;
+  if (manifest.code() == Errc::not_found) co_return state_.is_live(backup.sequence);
   if (is_damaged_object(manifest.code())) co_return true;
   if (!manifest) co_return std::move(manifest).error();
   CO_TRY(const int64_t until_unix_ns, co_await confirm_lock(bucket_, backup, manifest->locked_until_unix_ns));
@@ -326,6 +339,7 @@ Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
     }
     for (; next != sequences.end() && state_.pending_removals.size() < kRemovalsPerStore; ++next) {
       state_.pending_removals.push_back(*next);
+      state_.removed.add(*next);
       if (*next != state_.sequence) continue;
       state_.head.reset();
       state_.head_pending = false;

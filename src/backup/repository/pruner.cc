@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
@@ -43,6 +44,7 @@ class Pruner {
         reader_(bucket, chain_) {}
 
   Task<Result<PruneResult>> run() {
+    CO_TRY(co_await check_live_backups_are_listed());
     Loop& loop = bucket_.environment().loop;
     std::vector<StoredObject> old_tombstones;
     for (const auto& [sequence, listed] : history_) {
@@ -86,12 +88,38 @@ class Pruner {
                                       BackupId{chain_, backup.sequence}.to_string())};
   }
 
+  // A missing manifest may return, for example while the bucket is being copied, and then needs its packs.
+  Task<Result<void>> check_live_backups_are_listed() {
+    const ChainState& state = cell_.state();
+    const std::vector<uint64_t> live = state.removed.others(state.sequence - (state.head_pending ? 1 : 0));
+    for (const uint64_t sequence : live) {
+      if (history_.contains(sequence) && history_.at(sequence).manifest.original() != nullptr) continue;
+      CO_TRY(const auto removed, co_await find_removal(sequence));
+      if (removed) continue;
+      const std::string name = BackupId{chain_, sequence}.manifest_name();
+      co_return blocked_by({.sequence = sequence}, Error(Errc::corrupt, "the manifest " + name + " is missing"));
+    }
+    co_return Result<void>();
+  }
+
+  // Returns its time. The cell learns of a removal by a copy of this cluster before anything is deleted.
+  Task<Result<std::optional<int64_t>>> find_removal(uint64_t sequence) {
+    ChainState& state = cell_.state();
+    std::optional<int64_t> unix_ns;
+    if (state.removed.contains(sequence)) unix_ns = state.removed_unix_ns;
+    if (!history_.contains(sequence) || history_.at(sequence).tombstone.original() == nullptr) co_return unix_ns;
+    const auto tombstone = co_await read_tombstone(bucket_, {chain_, sequence});
+    if (!tombstone && !(unix_ns && is_damaged_object(tombstone.code()))) co_return tombstone.error();
+    if (!tombstone || !tombstone->has_value()) co_return unix_ns;
+    state.removed.add(sequence);
+    state.removed_unix_ns = std::max(state.removed_unix_ns, **tombstone);
+    co_return *tombstone;
+  }
+
   Task<Result<void>> load(Backup& backup) {
     const BackupId id{chain_, backup.sequence};
     const ListedBackup& listed = history_.at(backup.sequence);
-    if (listed.tombstone.original() != nullptr) {
-      CO_TRY(backup.removed_unix_ns, co_await read_tombstone(bucket_, id));
-    }
+    CO_TRY(backup.removed_unix_ns, co_await find_removal(backup.sequence));
     if (listed.manifest.original() == nullptr) co_return Result<void>();
     auto manifest = co_await read_manifest(bucket_, id);
     if (manifest) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "backup/repository/layout.h"
+#include "backup/repository/removals.h"
 #include "backup/types.h"
 
 namespace cairn::backup::repo {
@@ -100,14 +101,19 @@ struct ChainState {
   std::vector<uint64_t> pending_removals{};  // the remote may not have their tombstones yet
   int64_t removed_unix_ns = 0;
   std::string repack_key{};  // where the search for blocks in sparse packs continues
+  Removals removed{};        // including the pending ones
 
   static std::optional<ChainState> decode(std::string_view bytes);
   std::string encode() const;
   BackupId head_id() const { return {chain, sequence}; }
+  // Whether that backup is known to be committed and not removed, whatever the remote has of it.
+  bool is_live(uint64_t backup) const {
+    return backup > removed.forgotten && backup <= sequence && !removed.contains(backup);
+  }
   auto fields(this auto& self) {
     return std::tie(self.key_check, self.cluster, self.last_loss, self.chain, self.writer, self.sequence, self.head,
                     self.head_pending, self.head_distrusted, self.checkpoint, self.pending_removals,
-                    self.removed_unix_ns, self.repack_key);
+                    self.removed_unix_ns, self.repack_key, self.removed);
   }
 };
 
