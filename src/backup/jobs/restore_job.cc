@@ -170,10 +170,7 @@ class RestoreJob {
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain)) continue;
       CO_TRY(const BackupListing listing, co_await repository->list(chain, 1));
-      if (!listing.unreadable.empty() && job_.applied.starts_with(chain)) {
-        co_return Error(Errc::corrupt, listing.unreadable.front());
-      }
-      // The chain may be another source's, so the update goes on, and fails afterwards.
+      // A newer backup may still be readable, so the update goes on, and fails afterwards.
       if (!listing.unreadable.empty() &&
           (listing.backups.empty() || listing.backups.back().source.id == job_.source.id))
         unreadable_head_ = listing.unreadable.front();

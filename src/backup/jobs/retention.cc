@@ -67,13 +67,17 @@ void add_groups_before_loss(JobRun& run, const CopyRecord& copy, const std::vect
 }
 
 // Nothing records the damage of an abandoned chain, so any of its backups from before a loss may be the last intact
-// one.
+// one. A chain that is unreadable, and may be another cluster's, can matter only to the `incomplete` groups.
 Task<Result<void>> add_abandoned_groups_before_loss(JobRun& run, Repository& repository,
-                                                    std::map<Id128, uint64_t> last_losses) {
+                                                    std::map<Id128, uint64_t> last_losses,
+                                                    std::set<std::string> incomplete) {
   auto& groups = run.retention.groups_before_loss;
+  if (!groups || incomplete.empty()) co_return Result<void>();
   const auto abandoned = co_await list_abandoned_backups(run.state, repository, run.remote.id);
-  if (prevents_restore(abandoned.code())) groups.reset();
-  if (!groups) co_return Result<void>();
+  if (prevents_restore(abandoned.code())) {
+    groups->merge(incomplete);
+    co_return Result<void>();
+  }
   if (!abandoned) co_return abandoned.error();
   for (const BackupInfo& info : *abandoned)
     last_losses[info.source.id] = std::max(last_losses[info.source.id], last_loss_of_backup(info));
@@ -113,8 +117,11 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   }
   // The volume that lost data may have been removed since.
   for (const auto& [copy, backups] : chains_with_loss) add_groups_before_loss(run, *copy, backups, intact);
-  if (std::ranges::any_of(groups, lacks_members))
-    CO_TRY(co_await add_abandoned_groups_before_loss(run, repository, std::move(last_losses)));
+  std::set<std::string> incomplete;
+  for (const auto& entry : groups) {
+    if (lacks_members(entry)) incomplete.insert(entry.second.group);
+  }
+  CO_TRY(co_await add_abandoned_groups_before_loss(run, repository, std::move(last_losses), std::move(incomplete)));
   co_return intact;
 }
 
