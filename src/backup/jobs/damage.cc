@@ -6,9 +6,18 @@
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "remote/errors.h"
+#include "remote/settings.h"
 
 namespace cairn::backup {
 namespace {
+
+// One server can have several names, ports and schemes, so only the bucket and the prefix tell remotes apart.
+bool may_be_stored_on(const CopyRecord& copy, const remote::Remote& remote) {
+  if (copy.remote_id == remote.id) return true;
+  const auto stored = remote::parse_url(copy.url);
+  const auto read = remote::parse_url(remote.settings.url);
+  return stored && read && stored->bucket == read->bucket && stored->prefix == read->prefix;
+}
 
 void mark_copy_damaged(ManagerState& state, CopyRecord& copy, const Error& cause, bool distrust) {
   copy.last_error = job_error_text(cause);
@@ -83,17 +92,36 @@ Task<Result<void>> verify_deleted_source(ManagerState& state, Repository& reposi
 
 }  // namespace
 
-void record_damage(ManagerState& state, const remote::Remote& remote, const std::string& backup, const Error& cause) {
-  const std::string chain = backup.substr(0, backup.find('-'));
-  ASSERT(!chain.empty());
+CopyRecord* find_affected_copy(ManagerState& state, const remote::Remote& remote, const std::string& backup) {
+  const auto id = repo::BackupId::parse(backup);
+  if (!id) return nullptr;
+  CopyRecord* found = nullptr;
   for (auto& [key, copy] : state.copies) {
-    if (copy.chain != chain && !copy.backup.starts_with(chain)) continue;
-    // Two remotes may name one bucket.
-    if (copy.remote_id != remote.id && !copy.has_backup_at(remote.settings.url)) continue;
-    // Uploads after the last known damage share nothing with earlier backups, even while they are still running.
-    const bool may_be_reused = copy.sequence_of(backup) > copy.suspect_sequence;
-    if (!may_be_reused && copy.sequence_of(copy.backup) > copy.suspect_sequence) continue;
-    mark_copy_damaged(state, copy, cause, may_be_reused);
+    if (copy.chain != id->chain && !copy.backup.starts_with(id->chain)) continue;
+    if (copy.remote_id == remote.id) return &copy;
+    if (may_be_stored_on(copy, remote)) found = &copy;
+  }
+  return found;
+}
+
+void record_damage(ManagerState& state, const remote::Remote& remote, const std::string& backup, const Error& cause) {
+  CopyRecord* const copy = find_affected_copy(state, remote, backup);
+  if (copy == nullptr) return;
+  // Uploads after the last known damage share nothing with earlier backups, even while they are still running.
+  const bool may_be_reused = copy->sequence_of(backup) > copy->suspect_sequence;
+  if (!may_be_reused && copy->sequence_of(copy->backup) > copy->suspect_sequence) return;
+  mark_copy_damaged(state, *copy, cause, may_be_reused);
+  // This record ends when its remote moves or is removed, but the backup stays in the bucket.
+  record_preferred_damage(state, remote, newest_backup_on_record(*copy), cause);
+}
+
+void record_preferred_damage(ManagerState& state, const remote::Remote& remote, const BackupInfo& damaged,
+                             const Error& cause) {
+  for (auto& [key, copy] : state.copies) {
+    if (copy.source.kind != damaged.source.kind || copy.source.id != damaged.source.id) continue;
+    if (copy.damaged || !copy.has_backup_at(remote.settings.url) || copy.sequence_of(damaged.id) != 0) continue;
+    if (copy.snapshot_unix_ns > damaged.snapshot.created_unix_ns) continue;
+    record_hidden_backups(state, copy, Error(cause).with_context("a restore may choose backup " + damaged.id));
   }
 }
 
@@ -105,11 +133,7 @@ void record_unfinished_verification(ManagerState& state, const remote::Remote& r
                                     const Error& cause) {
   const Errc code = cause.code();
   if (code == Errc::corrupt || code == Errc::not_found || code == Errc::invalid_argument) return;
-  CopyRecord* copy = state.find_copy(remote.id, backup);
-  // Two remotes may name one bucket.
-  for (auto& [key, other] : state.copies) {
-    if (copy == nullptr && other.sequence_of(backup) != 0 && other.has_backup_at(remote.settings.url)) copy = &other;
-  }
+  CopyRecord* const copy = find_affected_copy(state, remote, backup);
   if (copy == nullptr || (code == Errc::permission_denied && copy->damaged && copy->distrust_pending)) return;
   copy->verification_error = job_error_text(cause);
   state.unsaved_damage.insert(copy->key());
@@ -131,12 +155,16 @@ bool is_access_lost(const Error& error) {
 }
 
 void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::string& url) {
-  if (!is_same_remote_url(copy.url, url)) copy.verified_unix_ns = 0;
+  const bool moved = !copy.url.empty() && !is_same_remote_url(copy.url, url);
+  if (moved) copy.verified_unix_ns = 0;
   copy.backup = info.id;
   copy.url = url;
   copy.group = info.group;
   copy.group_size = info.group_size;
   copy.snapshot_unix_ns = info.snapshot.created_unix_ns;
+  if (!moved || info.id.empty() || copy.damaged || !is_newest_backup_suspect(copy)) return;
+  copy.damaged = true;
+  copy.last_error = "backup " + info.id + " may be damaged at this URL; run cairn backup verify";
 }
 
 BackupInfo newest_backup_on_record(const CopyRecord& copy) {

@@ -9,11 +9,17 @@
 
 namespace cairn::backup {
 
+// The copy that damage of `backup` on this remote concerns, or null. Two remotes may name one bucket.
+CopyRecord* find_affected_copy(ManagerState& state, const remote::Remote& remote, const std::string& backup);
+
 // Takes effect at once for retention and the status; save_damage() makes it durable. Ignores chains without a record.
 // Reporting the same backup again causes no further full upload.
 void record_damage(ManagerState& state, const remote::Remote& remote, const std::string& backup, const Error& cause);
 // For chains that cannot be listed. Their data stays in use, because a full upload would be hidden too.
 void record_hidden_backups(ManagerState& state, CopyRecord& copy, const Error& cause);
+// Marks the source's copies in other chains of the bucket, if a restore would prefer the `damaged` backup to theirs.
+void record_preferred_damage(ManagerState& state, const remote::Remote& remote, const BackupInfo& damaged,
+                             const Error& cause);
 // Ignores failures that are a result: damage, or a wrong id.
 void record_unfinished_verification(ManagerState& state, const remote::Remote& remote, const std::string& backup,
                                     const Error& cause);
@@ -23,7 +29,7 @@ Task<Result<void>> save_damage(ManagerState& state);
 bool is_access_lost(const Error& error);
 
 // The one place that gives a copy its backup and URL. The caller has uploaded the backup to `url` or checked its packs
-// there, or else marks the copy as damaged.
+// there, or else marks the copy as damaged. At another URL, a suspect backup is damaged until it is verified there.
 void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::string& url);
 BackupInfo newest_backup_on_record(const CopyRecord& copy);
 

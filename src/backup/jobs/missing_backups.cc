@@ -62,6 +62,7 @@ Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repos
     co_return Result<void>();
   Result<void> complete = co_await repository.check_packs_of(newest.id);
   if (complete) co_return complete;
+  if (is_damaged_object(complete.code())) record_preferred_damage(state, remote, newest, complete.error());
   co_return std::move(complete).error().with_context("a restore would choose backup " + newest.id);
 }
 
@@ -176,11 +177,6 @@ Task<Result<void>> find_moved_backups(ManagerState& state, remote::Remote remote
     const auto found = state.copies.find(key);
     if (!complete || found == state.copies.end() || found->second.backup != backup) continue;
     if (found->second.has_backup_at(remote.settings.url)) continue;  // verified meanwhile
-    // A verification vouches only for the URL that it has read.
-    if (is_newest_backup_suspect(found->second) && !found->second.damaged) {
-      found->second.damaged = true;
-      found->second.last_error = fmt::format("backup {} may be damaged at this URL; run cairn backup verify", backup);
-    }
     set_newest_backup(found->second, newest_backup_on_record(found->second), remote.settings.url);
     state.protection_changed = true;
     CO_TRY(co_await state.store.write({FencedStore::put(found->second)}));

@@ -10,6 +10,7 @@
 #include "backup/jobs/missing_backups.h"
 #include "backup/volumes/volume_backup.h"
 #include "backup/volumes/volume_format.h"
+#include "control/cluster_map.h"
 
 namespace cairn::backup {
 namespace {
@@ -25,7 +26,7 @@ Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std
   auto opened = co_await repository.open_backup(id);
   if (!opened) {
     // A restore of everything fails even if this backup was suspect already, and has been replaced.
-    CopyRecord* copy = run.state.find_copy(run.remote.id, id);
+    CopyRecord* copy = find_affected_copy(run.state, run.remote, id);
     if (is_damaged_object(opened.code()) && copy != nullptr) record_hidden_backups(run.state, *copy, opened.error());
     co_return std::move(opened).error();
   }
@@ -44,6 +45,8 @@ Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std
     run.job.items.push_back(
         {.kind = job_item_kind(source.kind), .name = source.name, .backup = id, .state = "failed", .message = message});
   }
+  if (backup.info.cluster == run.state.context.client.map().cluster)
+    record_preferred_damage(run.state, run.remote, backup.info, Error(Errc::corrupt, first));
   co_return Error(Errc::corrupt, fmt::format("backup {} of {} is damaged: {}", id, source_title(source), first));
 }
 
@@ -73,14 +76,18 @@ Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::stri
 }
 
 Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<void> result) {
-  CopyRecord* copy = run.state.find_copy(run.remote.id, backup);
+  CopyRecord* copy = find_affected_copy(run.state, run.remote, backup);
   if (copy == nullptr) co_return result;
+  // Another remote may be a mirror, or have fewer rights.
+  if (copy->remote_id != run.remote.id && !is_lost_object(result.code())) co_return result;
   // A backup that was intact or absent in the past may be neither now.
   if (run.job.request.as_of_unix_ns != 0 && result.code() != Errc::corrupt) co_return result;
   const bool is_newest = copy->backup == backup;
   if (result.code() == Errc::corrupt || (is_newest && prevents_restore(result.code()))) {
     record_damage(run.state, run.remote, backup, result.error());
   } else if (result && is_newest) {
+    // At a new URL, clear_damage() must first confirm that a restore would find and choose the backup.
+    if (!copy->has_backup_at(run.remote.settings.url)) copy->damaged = true;
     set_newest_backup(*copy, newest_backup_on_record(*copy), run.remote.settings.url);
     copy->verified_unix_ns = run.state.now_unix_ns();
     copy->verification_error.clear();
