@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/layout.h"
 #include "block/edit_steps.h"
 #include "file/catalog.h"
@@ -35,6 +36,7 @@ class BackupChecks {
     const uint64_t ending = cluster_.rng.below(4);
     if (ending == 0) return damage_pack(chosen);
     if (ending == 1) return remove_all(chosen.chain);
+    if (ending == 2) return fail_reads_of_object(chosen);
     return {};
   }
 
@@ -166,12 +168,36 @@ class BackupChecks {
       cluster_.check.that(verified.error == Errc::corrupt, "a verification misses the damage of {}", pack);
       cluster_.coverage.hit("backups.damage_found");
     }
-    // The job may fail after its commit, because a damaged backup blocks pruning.
-    TRY(const Job next, run_to_end(new_backup()));
+    TRY(back_up_after_damage());
+    return {};
+  }
+
+  // The job may fail after its commit, because a damaged backup blocks pruning.
+  Result<Job> back_up_after_damage() {
+    TRY(Job next, run_to_end(new_backup()));
     world_.audit(Audit::new_backups);
     const auto is_listed = [this](const backup::JobItem& item) { return model_.listed().contains(item.backup); };
     cluster_.check.that(std::ranges::count_if(next.items, is_listed) == std::ssize(newest_),
                         "no backup succeeds after damage: {}", next.error_message);
+    return next;
+  }
+
+  // MinIO answers every read of a corrupt object with a 5xx, which must not pass for an outage.
+  Result<void> fail_reads_of_object(const backup::BackupInfo& newest) {
+    using Remote = remote::FakeServer;
+    const std::vector<std::string> keys = world_.bucket().keys(backup::repo::kChainsPrefix + newest.chain);
+    const std::string& name = cluster_.any_of(keys);
+    std::set<std::string> failing{name};
+    if (name.contains("/packs/") && cluster_.rng.chance(1, 2)) failing.insert(backup::repo::kDescriptorName);
+    world_.server.set_fault_hook([failing](Remote::Operation operation, const std::string& key) {
+      return operation == Remote::Operation::get && failing.contains(key) ? Remote::Fault::refuse : Remote::Fault::none;
+    });
+    TRY(const Job verified, run_to_end(request(backup::VerifyRequest{newest.id})));
+    cluster_.check.that(verified.error == Errc::ok || backup::is_damaged_object(verified.error),
+                        "a verification takes the damage of {} for an outage: {}", name, verified.error_message);
+    TRY(const Job next, back_up_after_damage());
+    for (const backup::JobItem& item : next.items) TRY(complete(request(backup::VerifyRequest{item.backup})));
+    world_.audit(Audit::all_backups);
     return {};
   }
 
