@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/repository/records.h"
+
 namespace cairn::scenarios {
 
 class SecondCluster::Cell final : public backup::StateCell {
@@ -43,8 +45,11 @@ void SecondCluster::start_backup() {
 }
 
 void SecondCluster::roll_back() {
+  // A full remote may have deleted a manifest without a tombstone. Once that removal is forgotten, it is damage.
+  const auto state = backup::repo::ChainState::decode(stored_.empty() ? "" : stored_.back());
+  const bool is_removing = state && !state->pending_removals.empty();
   stored_.resize(stored_.size() - rng_.below(std::min<size_t>(stored_.size(), 16)));
-  if (leaders_.running() > 0) {
+  if (leaders_.running() > 0 || is_removing) {
     ++owner_.last_loss;
   } else {
     world_.server.land_late_requests();
