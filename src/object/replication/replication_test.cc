@@ -104,6 +104,31 @@ TEST_F(ReplicationTest, AScanLastsUntilItsVersionsAreSent) {
   EXPECT_FALSE(status().scanning);
 }
 
+TEST_F(ReplicationTest, AnEmptyBucketIsCoveredWithoutAScan) {
+  replicate({{.enabled = true, .named_key_objects = true}});
+  EXPECT_TRUE(status().covers_all);
+  EXPECT_FALSE(status().scanning);
+}
+
+TEST_F(ReplicationTest, AWriteJustBeforeTheRulesOfAnEmptyBucketIsSent) {
+  using Client = client::MemoryClient;
+  set_versioning(Versioning::enabled);
+  write("k", "x");
+  // Listings miss the write until the rules are committed.
+  world.client.set_scan_hook([](const kv::ScanOptions& options, kv::ScanResult& result) {
+    if (options.begin.starts_with(keys::kObjects) || options.begin.starts_with(keys::kVersions)) result.items.clear();
+  });
+  world.client.set_fault_hook([this](Client::Operation operation) {
+    if (operation == Client::Operation::kv_batch) world.client.set_scan_hook({});
+    return Client::Fault::none;
+  });
+  const Replication::Rules rules{"far", "", {{.enabled = true, .named_key_objects = true}}, true};
+  ASSERT_TRUE(ask(&Replication::configure, "b", rules));
+  drain();
+  EXPECT_TRUE(status().covers_all);
+  EXPECT_EQ(arrived("k"), Lines{"x"});
+}
+
 TEST_F(ReplicationTest, ALostBucketIsListedUntilItExistsAgain) {
   const auto listed = [&] { return run(&Replication::statuses, store->replication(), CallContext{}).value(); };
   const Id128 id = run(&Store::find_bucket, store.get(), std::string("b"), CallContext{}).value()->id;

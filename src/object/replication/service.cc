@@ -107,6 +107,22 @@ Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, cons
                   link->remote, foreign_key));
 }
 
+// For a bucket that was empty just before it got the `committed` rules. It needs a scan only if a write has come
+// between. If this is interrupted, the bucket shows as partly covered.
+Task<Result<void>> cover_empty_bucket(ReplicationContext* context, std::string bucket, ReplicationConfig committed,
+                                      CallContext call) {
+  // Their commit has fenced off the writes that follow the old rules.
+  CO_TRY(const ListResult first, co_await context->store.list_versions(bucket, {.max_keys = 1}, call));
+  const auto cover = [&](BucketInfo& /*info*/, BucketConfig& config) -> Result<void> {
+    if (config.replication != committed) return {};
+    config.replication.scans_all = true;
+    if (!first.objects.empty() || first.truncated) ++config.replication.scan;
+    return {};
+  };
+  CO_TRY(co_await context->store.update_bucket(bucket, cover, call));
+  co_return Result<void>();
+}
+
 }  // namespace
 
 void ReplicationService::start(const ReplicationOptions& options, LocalGroups local_groups) {
@@ -362,21 +378,25 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
   if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
+  const bool asks = std::ranges::any_of(
+      rules.rules, [](const ReplicationRule& rule) { return rule.enabled && rule.existing_objects == true; });
+  ReplicationConfig committed;
   const auto edit = [&](ReplicationConfig& config) -> Result<void> {
     if (!rules.by_administrator && config.allowed_remote != remote) return remote_not_allowed(bucket);
     config.role = rules.role;
-    if (config.remote == remote && config.rules == rules.rules) return {};
-    const bool resyncs = scan && config.scans_all && config.remote == remote;
-    const bool asks = std::ranges::any_of(
-        rules.rules, [](const ReplicationRule& rule) { return rule.enabled && rule.existing_objects == true; });
-    if (resyncs || asks) ++config.scan;
-    // An empty bucket is covered without a scan.
-    config.scans_all = resyncs || (!asks && first.objects.empty());
-    config.allowed_remote = config.remote = remote;
-    config.rules = rules.rules;
+    if (config.remote != remote || config.rules != rules.rules) {
+      const bool resyncs = scan && config.scans_all && config.remote == remote;
+      if (resyncs || asks) ++config.scan;
+      config.scans_all = resyncs;
+      config.allowed_remote = config.remote = remote;
+      config.rules = rules.rules;
+    }
+    committed = config;
     return {};
   };
-  co_return co_await change(bucket, edit, context);
+  CO_TRY(co_await change(bucket, edit, context));
+  if (asks || committed.scans_all || !first.objects.empty()) co_return Result<void>();
+  co_return co_await cover_empty_bucket(&context_, std::move(bucket), std::move(committed), context);
 }
 
 // Any new revision of the configuration makes the failed marks due.
