@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
+#include <set>
 #include <utility>
 
 #include "backup/repository/layout.h"
@@ -24,12 +26,68 @@ bool is_ambiguous_read_failure(Errc code) {
          code != Errc::invalid_argument && code != Errc::too_large && code != Errc::cancelled;
 }
 
+// The sender of a replica chooses its modification time, and its place among the versions.
+int64_t arrival_unix_s(const remote::ListEntry& version) {
+  return std::max(version.modified_unix_s, version.received_unix_s);
+}
+
+// Whether the whole repository came to this bucket after that time. Added versions can't make it seem so.
+Task<Result<bool>> repository_arrived_after(remote::S3Client& client, int64_t unix_s, CancelToken cancel) {
+  remote::ListOptions options{.prefix = kDescriptorName};
+  bool found = false;
+  do {
+    CO_TRY(remote::ListPage page, co_await client.list_versions(options, cancel));
+    for (const remote::ListEntry& entry : page.entries) {
+      if (entry.key != kDescriptorName || entry.is_delete_marker) continue;
+      if (arrival_unix_s(entry) <= unix_s) co_return false;
+      found = true;
+    }
+    options.cursor = std::move(page.cursor);
+  } while (!options.cursor.empty());
+  co_return found;
+}
+
+Task<Result<void>> drop_versions_after(remote::S3Client& client, std::vector<remote::ListEntry>& entries,
+                                       int64_t unix_s, CancelToken cancel) {
+  std::erase_if(entries, [&](const remote::ListEntry& entry) { return entry.modified_unix_s > unix_s; });
+  std::set<std::string> present;
+  for (const remote::ListEntry& entry : entries) {
+    if (entry.received_unix_s <= unix_s) present.insert(entry.key);
+  }
+  const auto is_late = [&](const remote::ListEntry& entry) {
+    // A pack may be replicated after its manifest, whose hashes authenticate it.
+    return entry.received_unix_s > unix_s && (!entry.key.contains("/packs/") || present.contains(entry.key));
+  };
+  if (std::ranges::none_of(entries, is_late)) co_return Result<void>();
+  // A later copy has only its sender's dates to go by.
+  CO_TRY(const bool is_later_copy, co_await repository_arrived_after(client, unix_s, cancel));
+  if (!is_later_copy) std::erase_if(entries, is_late);
+  co_return Result<void>();
+}
+
+// True also if the server does not tell, so that one held version can't stop the pruning of all others.
+Task<bool> may_be_locked_at(remote::S3Client& client, const remote::ListEntry& version, int64_t unix_s,
+                            CancelToken cancel) {
+  constexpr int64_t kClockMarginS = 900;  // between the remote's servers
+  if (version.is_delete_marker) co_return false;
+  const auto retention = co_await client.get_retention(version.key, version.version_id, cancel);
+  if (!retention || retention->value_or(remote::Retention()).until_unix_s >= unix_s - kClockMarginS) co_return true;
+  const auto held = co_await client.get_legal_hold(version.key, version.version_id, cancel);
+  co_return !held.has_value() || *held;
+}
+
 }  // namespace
 
 const remote::ListEntry* StoredObject::original() const {
-  const auto found =
-      std::find_if(versions.rbegin(), versions.rend(), [](const auto& version) { return !version.is_delete_marker; });
-  return found == versions.rend() ? nullptr : &*found;
+  const remote::ListEntry* first = nullptr;
+  const auto rank = [](const remote::ListEntry& entry) {
+    return std::pair(arrival_unix_s(entry), entry.received_unix_s != 0);
+  };
+  for (const remote::ListEntry& version : std::views::reverse(versions)) {
+    if (version.is_delete_marker) continue;
+    if (first == nullptr || (first->received_unix_s != 0 && rank(version) < rank(*first))) first = &version;
+  }
+  return first;
 }
 
 Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client> client, const MasterKey& key,
@@ -127,8 +185,7 @@ Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
   const bool lists_folders = !options.delimiter.empty();  // an object of any date can hide one
   auto page = co_await (*client_.*list)(std::move(options), cancel_);
   if (page && as_of_unix_ns_ != 0 && !lists_folders) {
-    std::erase_if(page->entries,
-                  [&](const auto& entry) { return entry.modified_unix_s > as_of_unix_ns_ / seconds(1).ns; });
+    CO_TRY(co_await drop_versions_after(*client_, page->entries, as_of_unix_ns_ / seconds(1).ns, cancel_));
   }
   co_return std::move(page);
 }
@@ -166,8 +223,15 @@ Task<Result<StoredObject>> Bucket::find(std::string name) {
 Task<Result<bool>> Bucket::remove(const StoredObject& object) {
   CO_TRY(check_writable());
   for (const remote::ListEntry& version : object.versions) {
+    const int64_t asked_unix_s = server_unix_s();
     auto removed = co_await client_->remove(object.name, {.version_id = version.version_id}, cancel_);
-    if (removed.code() == Errc::permission_denied && lock_.enabled) co_return false;
+    if (removed.code() == Errc::permission_denied && lock_.enabled) {
+      // Most servers name the lock, which saves the requests.
+      if (removed.error().message().contains("object lock protects")) co_return false;
+      if (co_await may_be_locked_at(*client_, version, asked_unix_s, cancel_)) co_return false;
+      co_return std::move(removed).error().with_context(
+          "cannot delete an unlocked version; allow s3:DeleteObjectVersion");
+    }
     if (!removed) co_return std::move(removed).error();
   }
   co_return true;

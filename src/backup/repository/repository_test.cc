@@ -1,3 +1,4 @@
+#include "backup/repository/bucket.h"
 #include "backup/repository/records.h"
 #include "backup/testing/repository_rig.h"
 #include "backup/tree/node.h"
@@ -251,6 +252,55 @@ TEST_F(BackupRepository, APastViewIgnoresLaterRemovalsAndBackups) {
   EXPECT_TRUE(restores(first));
   EXPECT_EQ(code_of([&] { return try_restore(second.id); }), Errc::not_found);
   EXPECT_EQ(code_of([&] { return repository_->open_chain(&cell_, {}); }), Errc::invalid_argument);
+}
+
+TEST_F(BackupRepository, APastViewIgnoresBackdatedRemovalsButReadsLateReplicas) {
+  bucket_.versioning = remote::Versioning::enabled;
+  restart();
+  const BackupInfo info = back_up(random_content(5));
+  const int64_t then_unix_s = server_.now_unix_s();
+  loop_.advance(kDay);
+  remove_backup(info);
+  const int64_t now_unix_s = server_.now_unix_s();
+  remote::FakeVersion* const tombstone = bucket_.find(BackupId::parse(info.id)->tombstone_name());
+  ASSERT_NE(tombstone, nullptr);
+  tombstone->modified_unix_s = then_unix_s;
+  tombstone->received_unix_s = now_unix_s;
+  for (const std::string& name : pack_names()) bucket_.find(name)->received_unix_s = now_unix_s;
+  close_chain();
+  repository_ = must([&] { return open({.as_of_unix_ns = seconds(then_unix_s).ns}); });
+  EXPECT_TRUE(restores(info));
+
+  tombstone->modified_unix_s = now_unix_s;
+  for (auto& [name, versions] : bucket_.objects) {
+    for (remote::FakeVersion& version : versions) version.received_unix_s = now_unix_s;
+  }
+  repository_ = must([&] { return open({.as_of_unix_ns = seconds(then_unix_s).ns}); });
+  EXPECT_TRUE(restores(info));
+}
+
+TEST_F(BackupRepository, TheOriginalIsTheVersionThatArrivedFirst) {
+  for (const int64_t received_unix_s : {0, 25}) {
+    const StoredObject object{.versions = {{.modified_unix_s = 30},
+                                           {.modified_unix_s = 20, .received_unix_s = received_unix_s},
+                                           {.modified_unix_s = 10, .received_unix_s = 40}}};
+    EXPECT_EQ(object.original(), &object.versions[1]);
+  }
+}
+
+TEST_F(BackupRepository, ADeniedDeletionIsAnErrorOnlyWithoutALock) {
+  bucket_.enable_lock(1);
+  restart();
+  const BackupInfo info = back_up(random_content(1));
+  const auto deletion = [&] { return code_of([&] { return repository_->delete_chain(info.chain); }); };
+  bucket_.denies_delete_version = true;
+  EXPECT_EQ(deletion(), Errc::condition_failed);
+  loop_.advance(kDay * 3);
+  EXPECT_EQ(deletion(), Errc::permission_denied);
+  bucket_.find(BackupId::parse(info.id)->manifest_name())->legal_hold = true;
+  EXPECT_EQ(deletion(), Errc::condition_failed);
+  bucket_.denies_get_legal_hold = true;
+  EXPECT_EQ(deletion(), Errc::condition_failed);
 }
 
 TEST_F(BackupRepository, CancellingEndsSlowUploads) {

@@ -114,6 +114,7 @@ Result<WriteResult> FakeBucket::remove(const std::string& key, const DeleteOptio
     return add_version(*this, key,
                        {.is_delete_marker = true, .modified_unix_s = now_unix_s, .headers = options.headers});
   }
+  if (denies_delete_version) return Error(Errc::permission_denied, "access denied");
   const std::string id = options.version_id.empty() ? "null" : options.version_id;
   if (const FakeVersion* const version = find(key, id)) {
     if (version->legal_hold || (version->retention && version->retention->until_unix_s > now_unix_s)) {

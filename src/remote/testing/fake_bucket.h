@@ -41,6 +41,7 @@ struct FakeBucket {
   bool honors_conditions = true;  // of writes; false: they are ignored
   bool denies_get_versioning = false;
   bool denies_get_legal_hold = false;
+  bool denies_delete_version = false;
   bool objects_hide_folders = false;  // as in MinIO: an object "a" empties the listing of "a/"
 
   std::map<std::string, std::vector<FakeVersion>> objects{};  // oldest version first; never empty
