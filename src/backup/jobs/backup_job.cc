@@ -111,7 +111,7 @@ class BackupJob {
       if (member.status && later_loss == 0) continue;
       const auto copy = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
       if (copy == state_.copies.end() || copy->second.chain.empty()) continue;
-      const auto listing = co_await list_live_backups(state_, *repository_, run_.remote.id, copy->second.chain);
+      const auto listing = co_await list_live_backups(state_, *repository_, run_.remote, copy->second.chain);
       if (listing.code() == Errc::not_found) continue;
       if (!listing || !listing->unreadable.empty()) co_return std::nullopt;
       for (const BackupInfo& info : std::views::reverse(listing->backups)) {

@@ -12,10 +12,9 @@ namespace cairn::backup {
 namespace {
 
 // One server can have several names, ports and schemes, so only the bucket and the prefix tell remotes apart.
-bool may_be_stored_on(const CopyRecord& copy, const remote::Remote& remote) {
-  if (copy.remote_id == remote.id) return true;
-  const auto stored = remote::parse_url(copy.url);
-  const auto read = remote::parse_url(remote.settings.url);
+bool names_same_bucket(const std::string& stored_url, const std::string& read_url) {
+  const auto stored = remote::parse_url(stored_url);
+  const auto read = remote::parse_url(read_url);
   return stored && read && stored->bucket == read->bucket && stored->prefix == read->prefix;
 }
 
@@ -76,6 +75,17 @@ Result<void> check_restore_choice(const CopyRecord& copy, const std::vector<Back
   return {};
 }
 
+// Until its tombstone is written, other clusters still see a removed backup.
+Task<Result<void>> check_removals_are_published(ManagerState& state, Repository& repository, const CopyRecord& copy) {
+  CO_TRY(const repo::ChainState known, co_await load_chain_state(state, copy));
+  for (const uint64_t sequence : known.pending_removals) {
+    const std::string id = repo::BackupId{known.chain, sequence}.to_string();
+    if ((co_await repository.open_backup(id)).code() == Errc::not_found) continue;
+    co_return Error(Errc::condition_failed, "the removal of backup " + id + " is unfinished; run cairn backup prune");
+  }
+  co_return Result<void>();
+}
+
 // A deleted source cannot be backed up again, so only reading its suspect backups can clear its damage.
 Task<Result<void>> verify_deleted_source(ManagerState& state, Repository& repository, const CopyRecord& copy,
                                          const std::vector<BackupInfo>& backups, Error if_it_exists) {
@@ -99,7 +109,7 @@ CopyRecord* find_affected_copy(ManagerState& state, const remote::Remote& remote
   for (auto& [key, copy] : state.copies) {
     if (copy.chain != id->chain && !copy.backup.starts_with(id->chain)) continue;
     if (copy.remote_id == remote.id) return &copy;
-    if (may_be_stored_on(copy, remote)) found = &copy;
+    if (names_same_bucket(copy.url, remote.settings.url)) found = &copy;
   }
   return found;
 }
@@ -119,7 +129,8 @@ void record_preferred_damage(ManagerState& state, const remote::Remote& remote, 
                              const Error& cause) {
   for (auto& [key, copy] : state.copies) {
     if (copy.source.kind != damaged.source.kind || copy.source.id != damaged.source.id) continue;
-    if (copy.damaged || !copy.has_backup_at(remote.settings.url) || copy.sequence_of(damaged.id) != 0) continue;
+    if (copy.damaged || copy.backup.empty() || copy.sequence_of(damaged.id) != 0) continue;
+    if (!names_same_bucket(copy.url, remote.settings.url)) continue;
     if (copy.snapshot_unix_ns > damaged.snapshot.created_unix_ns) continue;
     record_hidden_backups(state, copy, Error(cause).with_context("a restore may choose backup " + damaged.id));
   }
@@ -191,13 +202,14 @@ Task<Result<void>> clear_damage(ManagerState& state, Repository& repository, rem
       continue;
     }
     const auto listing =
-        co_await list_live_backups(state, repository, remote.id, before.backup.substr(0, before.backup.find('-')));
+        co_await list_live_backups(state, repository, remote, before.backup.substr(0, before.backup.find('-')));
     if (prevents_restore(listing.code())) {
       explain_remaining_damage(state, before, listing.error());
       continue;
     }
     if (!listing) co_return listing.error();
     Result<void> chosen = check_restore_choice(before, *abandoned, newest, state.now_unix_ns());
+    if (chosen) chosen = co_await check_removals_are_published(state, repository, before);
     if (chosen) {
       chosen = check_restore_choice(before, listing->backups, newest, state.now_unix_ns());
       if (!chosen && reason == IntactBecause::verified)

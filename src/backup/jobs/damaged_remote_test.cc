@@ -17,6 +17,7 @@ class DamagedRemoteTest : public BackupManagerTest {
   void SetUp() override {
     BackupManagerTest::SetUp();
     server_.set_fault_hook([this](Server::Operation operation, const std::string& key) {
+      if (operation == Server::Operation::put && unwritable_.contains(key)) return Server::Fault::refuse;
       if (operation == Server::Operation::put) written_.insert(key);
       return operation == Server::Operation::get && failing_.contains(key) ? Server::Fault::refuse
                                                                            : Server::Fault::none;
@@ -86,6 +87,7 @@ class DamagedRemoteTest : public BackupManagerTest {
   }
 
   std::set<std::string> failing_;  // keys whose reads get a 5xx
+  std::set<std::string> unwritable_;
   std::set<std::string> written_;
 };
 
@@ -112,6 +114,65 @@ TEST_F(DamagedRemoteTest, AMissingManifestKeepsItsPacksUntilItsBackupIsRemoved) 
   EXPECT_TRUE(restores(first));
   bucket().lose(manifest(first));
   EXPECT_EQ(wait(submit(PruneRequest{first})).state, JobState::done);
+}
+
+TEST_F(DamagedRemoteTest, AGroupOutlastsTheAbsenceOfAManifest) {
+  volumes_.add("wal", "log");
+  create_schedule(true);
+  const Job first = wait(call(&BackupManager::run_schedule, "s")->id);
+  run_schedule();
+  bucket().lose(manifest(first.items.at(0).backup));
+  run_schedule();
+  EXPECT_TRUE(restores(first.items.at(1).backup));
+  EXPECT_TRUE(protection().damaged);
+  wait(submit(PruneRequest{first.items.at(0).backup}));
+  run_schedule();
+  EXPECT_FALSE(restores(first.items.at(1).backup));
+  EXPECT_FALSE(protection().damaged);
+}
+
+TEST_F(DamagedRemoteTest, AnOlderCopyOfTheBucketKeepsItsExpiredBackups) {
+  create_schedule();
+  const std::string first = run_schedule();
+  const auto older = bucket().objects;
+  run_schedule();
+  wait(submit(PruneRequest{run_schedule()}));
+  bucket().objects = older;
+  prune_after_grace();
+  EXPECT_TRUE(restores(first));
+}
+
+TEST_F(DamagedRemoteTest, AnUnfinishedRemovalKeepsTheDamage) {
+  const std::string first = back_up();
+  const auto intact = bucket().objects;
+  db().text = "two";
+  const std::string second = back_up();
+  for (const std::string& key : bucket().keys(repo::packs_prefix(second.substr(0, 16)))) {
+    if (!intact.contains(key)) bucket().corrupt(key, 0);
+  }
+  ASSERT_EQ(wait(submit(VerifyRequest{second})).error, Errc::corrupt);
+  unwritable_.insert(tombstone(second));
+  submit(PruneRequest{second});
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(wait(submit(VerifyRequest{first})).error, Errc::ok);
+  EXPECT_TRUE(protection().damaged);
+}
+
+TEST_F(DamagedRemoteTest, AStandbyAppliesNoRemovedBackup) {
+  const std::string first = back_up();
+  db().text = "unwanted";
+  const std::string second = back_up();
+  const auto promoted_text = [&](const std::string& name) {
+    const Id128 standby = wait(submit(RestoreRequest{first, {.name = name}, true})).id;
+    EXPECT_TRUE(call(&BackupManager::promote, standby));
+    wait(standby);
+    return volumes_.items.at(name).text;
+  };
+  ASSERT_TRUE(bucket().put(tombstone(second), "corrupt", {}, server_.now_unix_s()));
+  EXPECT_EQ(promoted_text("spare"), "one");
+  wait(submit(PruneRequest{second}));
+  bucket().lose(tombstone(second));
+  EXPECT_EQ(promoted_text("spare2"), "one");
 }
 
 TEST_F(DamagedRemoteTest, AnUnreadableDescriptorHidesNoDamage) {

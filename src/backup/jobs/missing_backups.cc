@@ -99,12 +99,12 @@ Task<Result<void>> rehearse_restore(ManagerState& state, remote::Remote remote, 
     CO_TRY(const BackupListing last, co_await repository->list(chain, 1));
     const bool foreign = !last.backups.empty() && last.backups.back().cluster != state.context.client.map().cluster;
     if (foreign && last.unreadable.empty()) continue;
-    CO_TRY(const BackupListing all, co_await list_live_backups(state, *repository, remote.id, chain));
+    CO_TRY(const BackupListing all, co_await list_live_backups(state, *repository, remote, chain));
     if (!foreign) CO_TRY(co_await check_preferred_backup(state, *repository, remote, all.backups));
     if (foreign || all.unreadable.empty()) continue;
     std::string text = all.unreadable.front();
     // The other errors name their cure.
-    if (text.ends_with("is corrupt") || text.contains("is unreadable")) {
+    if (text.ends_with("is corrupt") || text.ends_with("is missing") || text.contains("is unreadable")) {
       text +=
           state.find_copy(remote.id, chain) != nullptr
               ? fmt::format("; repair it, or run cairn backup remove ID --remote {}", remote.settings.name)
@@ -228,7 +228,7 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
           const auto opened = co_await (*repository)->open_backup(backup);
           if (!opened) complete = opened.error();
           // The later one may be a removed backup, which a restore would prefer.
-          const auto live = co_await list_live_backups(state, **repository, remote.id, id.chain);
+          const auto live = co_await list_live_backups(state, **repository, remote, id.chain);
           if (!live) status = live.error();
         }
         if (complete) continue;

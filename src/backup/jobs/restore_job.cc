@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "backup/jobs/job_run.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/standby_group.h"
 #include "backup/repository/errors.h"
 #include "base/log.h"
@@ -165,6 +166,7 @@ class RestoreJob {
     CO_TRY(const auto chains, co_await repository->list_chains());
     std::optional<BackupInfo> newest;
     GroupSearch search;
+    std::map<std::string, std::vector<uint64_t>> tombstones;  // by chain
     unreadable_head_.clear();
     skipped_manifest_.clear();
     for (const std::string& chain : chains) {
@@ -185,6 +187,7 @@ class RestoreJob {
         continue;
       }
       search.own_chains.push_back(chain);
+      tombstones[chain] = listing.tombstones;
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
       if (!newest || backup_times(info) > backup_times(*newest)) newest = info;
     }
@@ -196,7 +199,13 @@ class RestoreJob {
     // If the remote has never had the whole group, there is no consistent state to keep.
     if (!job_.group_peers.empty()) newest = group_.backup;
     const std::pair applied_times(job_.applied_snapshot_unix_ns, job_.applied_completed_unix_ns);
-    co_return newest&& backup_times(*newest) > applied_times ? newest->id : job_.applied;
+    if (!newest || backup_times(*newest) <= applied_times) co_return job_.applied;
+
+    // A standby never goes back, so it must not apply data that a user has rejected.
+    CO_TRY(const bool removed, co_await is_removal_on_record(state_, *newest));
+    if (!removed && !std::ranges::binary_search(tombstones[newest->chain], newest->sequence)) co_return newest->id;
+    unreadable_head_ = "backup " + newest->id + " is not applied, because it may have been removed; remove it again";
+    co_return job_.applied;
   }
 
   // Updates `group_` and the job's peers.

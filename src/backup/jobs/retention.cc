@@ -100,7 +100,7 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   for (const CopyRecord* copy : copies) {
     const bool selected = retention.sources.contains(copy->source.id);
     if (!selected && std::ranges::none_of(groups, lacks_members)) break;
-    CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote.id, copy->chain));
+    CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote, copy->chain));
     if (!listing.unreadable.empty())
       co_return Error(
           Errc::condition_failed,
@@ -211,7 +211,7 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
   if (schedule.empty() && !(is_configuration && run.job.automatic)) co_return none;
   if (!schedule.empty() && is_configuration && !retention.has_all_kept_snapshots) co_return none;
 
-  CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote.id, copy.chain));
+  CO_TRY(BackupListing listing, co_await list_live_backups(run.state, repository, run.remote, copy.chain));
   std::vector<BackupInfo>& own = listing.backups;
   std::erase_if(own, [&](const BackupInfo& info) {
     return info.schedule != schedule ||

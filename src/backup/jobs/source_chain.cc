@@ -123,8 +123,8 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
   const std::optional<BackupInfo>& head = chain_->head();
   if (head && suffices(*head)) co_return head;
   if (copy_.backup.empty() || copy_.snapshot_unix_ns < wanted_ns) co_return found;
-  CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote.id,
-                                                                 copy_.backup.substr(0, copy_.backup.find('-'))));
+  CO_TRY(const BackupListing listing,
+         co_await list_live_backups(state_, repository_, run_.remote, copy_.backup.substr(0, copy_.backup.find('-'))));
   for (const BackupInfo& other : listing.backups) {
     if (suffices(other)) found = other;
   }
@@ -310,7 +310,7 @@ Task<Result<bool>> SourceChain::has_packs(std::string backup) {
 Task<Result<std::optional<BackupInfo>>> SourceChain::find_replacement(std::string backup) {
   std::optional<BackupInfo> newest;
   if (copy_.backup != backup) co_return newest;
-  CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote.id, copy_.chain));
+  CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote, copy_.chain));
   newest.emplace();
   for (const BackupInfo& info : listing.backups) {
     if (info.id != backup && info.snapshot.created_unix_ns >= newest->snapshot.created_unix_ns) newest = info;

@@ -7,6 +7,7 @@
 #include "backup/files/format.h"
 #include "backup/jobs/damage.h"
 #include "backup/jobs/job_run.h"
+#include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/volumes/volume_backup.h"
 #include "backup/volumes/volume_format.h"
@@ -28,6 +29,9 @@ Task<Result<void>> report_backup_damage(JobRun& run, Repository& repository, std
     // A restore of everything fails even if this backup was suspect already, and has been replaced.
     CopyRecord* copy = find_affected_copy(run.state, run.remote, id);
     if (is_damaged_object(opened.code()) && copy != nullptr) record_hidden_backups(run.state, *copy, opened.error());
+    // The listing tells a missing manifest from a wrong id, and records it.
+    if (opened.code() == Errc::not_found && copy != nullptr && run.job.request.as_of_unix_ns == 0)
+      (void)co_await list_live_backups(run.state, repository, run.remote, copy->chain);
     co_return std::move(opened).error();
   }
   OpenBackup& backup = *opened;

@@ -169,6 +169,9 @@ Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size
   CO_TRY(const History history, co_await list_history(bucket, chain));
   const size_t limit = newest == 0 ? history.size() : newest;
   BackupListing listing;
+  for (const auto& [sequence, listed] : history) {
+    if (listed.tombstone.original() != nullptr) listing.tombstones.push_back(sequence);
+  }
   if (history.empty()) {
     const Result<void> visible = co_await bucket.check_not_hidden(backups_prefix(chain));
     if (!visible && visible.code() != Errc::corrupt) co_return visible.error();

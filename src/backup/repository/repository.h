@@ -29,6 +29,8 @@ struct OpenBackup {
 struct BackupListing {
   std::vector<BackupInfo> backups{};      // oldest first
   std::vector<std::string> unreadable{};  // a message for each corrupt manifest
+  // Ascending sequences, of the whole chain. If a listed backup has a tombstone, that tombstone is corrupt.
+  std::vector<uint64_t> tombstones{};
 };
 
 struct Damage {
