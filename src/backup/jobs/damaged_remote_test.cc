@@ -57,6 +57,7 @@ class DamagedRemoteTest : public BackupManagerTest {
     remote::Registry remotes(client_);
     remote::Remote twin{Id128{{8}}, Server::settings("far"), std::string(64, 'a')};
     twin.settings.name = "twin";
+    twin.settings.url = "http://alias.invalid/far";
     ASSERT_TRUE(loop_.run([&] { return remotes.create(twin, {}); }));
   }
   Job run_on_twin(decltype(JobRequest::what) what) {
