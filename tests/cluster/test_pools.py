@@ -41,6 +41,8 @@ class Pools(unittest.TestCase):
         self.assertIn("needs 3 racks", self.refusal(admin, "pool", "set", "default", "--failure-domain", "rack"))
         for node in racks[2]:
             admin.answer("node", "set", node.id, "--rack", "r2")
+        # A node that takes longer than rebuild_after to start is out for a moment.
+        eventually(lambda: {one["state"] for one in admin.answer("node", "list")["nodes"]} == {"up"}, "all are up")
         admin.answer("pool", "set", "default", "--failure-domain", "rack")
         groups = cluster.wait_healthy(SETTLE_SECONDS)["groups"]["total"]
         listed = cluster.listed()
