@@ -171,6 +171,7 @@ TEST_F(DamagedRemoteTest, AStandbyAppliesNoRemovedBackup) {
   };
   ASSERT_TRUE(bucket().put(tombstone(second), "corrupt", {}, server_.now_unix_s()));
   EXPECT_EQ(promoted_text("spare"), "one");
+  bucket().lose(tombstone(second));
   wait(submit(PruneRequest{second}));
   bucket().lose(tombstone(second));
   EXPECT_EQ(promoted_text("spare2"), "one");

@@ -103,8 +103,9 @@ Task<Result<void>> rehearse_restore(ManagerState& state, remote::Remote remote, 
     if (!foreign) CO_TRY(co_await check_preferred_backup(state, *repository, remote, all.backups));
     if (foreign || all.unreadable.empty()) continue;
     std::string text = all.unreadable.front();
+    if (text.ends_with("is missing")) continue;  // It fails no restore of another backup, and the source is damaged.
     // The other errors name their cure.
-    if (text.ends_with("is corrupt") || text.ends_with("is missing") || text.contains("is unreadable")) {
+    if (text.ends_with("is corrupt") || text.contains("is unreadable")) {
       text +=
           state.find_copy(remote.id, chain) != nullptr
               ? fmt::format("; repair it, or run cairn backup remove ID --remote {}", remote.settings.name)
