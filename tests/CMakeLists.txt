@@ -61,6 +61,8 @@ if(TARGET cairnd)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
     set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
   endforeach()
+  # Each forms twenty clusters or more, which takes minutes apiece in `make test-shapes`.
+  set_tests_properties(cluster_faults cluster_suites PROPERTIES TIMEOUT 10800)
 
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
   set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")

@@ -63,7 +63,8 @@ story("an administrator's tasks", (it) => {
 
   it("manages pools", async () => {
     await go(page, "pools");
-    const refused = await submit(page, "Create pool", { Name: "archive", Protection: "erasure" });
+    const tooWide = { Name: "archive", Protection: "erasure", "Data and parity fragments": "5+1" };
+    const refused = await submit(page, "Create pool", tooWide);
     await sees(refused.getByRole("alert"), /6/);
     await inspect(page, "dialog-refused");
     await button(refused, "Cancel").click();

@@ -41,8 +41,7 @@ class Pools(unittest.TestCase):
         self.assertIn("needs 3 racks", self.refusal(admin, "pool", "set", "default", "--failure-domain", "rack"))
         for node in racks[2]:
             admin.answer("node", "set", node.id, "--rack", "r2")
-        # A node that takes longer than rebuild_after to start is out for a moment.
-        eventually(lambda: {one["state"] for one in admin.answer("node", "list")["nodes"]} == {"up"}, "all are up")
+        cluster.wait_healthy(SETTLE_SECONDS)  # The rule counts only devices that respond.
         admin.answer("pool", "set", "default", "--failure-domain", "rack")
         groups = cluster.wait_healthy(SETTLE_SECONDS)["groups"]["total"]
         listed = cluster.listed()
@@ -59,8 +58,8 @@ class Pools(unittest.TestCase):
             eventually(lambda: all(cluster.listed()[node.id]["state"] == "out" for node in racks[0]), "the rack is out")
             load.wait_for_progress(10)
             eventually(lambda: "etcd_unavailable" not in {one["code"] for one in admin.health()["problems"]}, "etcd")
-            health = admin.health()
-            self.assertEqual((health["groups"]["unavailable"], health["groups"]["degraded"]), (0, groups))
+            counts = admin.health()["groups"]  # The pool may have gained groups under load.
+            self.assertEqual((counts["unavailable"], counts["degraded"]), (0, counts["total"]))
             for node in racks[0]:
                 node.start()
                 node.generation += 1
