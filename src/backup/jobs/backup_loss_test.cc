@@ -20,6 +20,27 @@ TEST_F(BackupManagerTest, AnExistingSnapshotIsMarkedAfterALoss) {
   EXPECT_TRUE(stored.value().info.snapshot.labels.contains(kUploadedAfterLossLabel));
 }
 
+TEST_F(BackupManagerTest, AStandbyKeepsItsSnapshotFromBeforeALoss) {
+  db().snapshots.push_back({.name = "old", .identity = "old", .created_unix_ns = wall_.unix_ns()});
+  volumes_.frozen["old"] = "intact";
+  const BackupRequest request{.selection = {.volumes = {"db"}}, .snapshot = "old"};
+  const Id128 standby =
+      wait(submit(RestoreRequest{wait(submit(request)).items.at(0).backup, {.name = "spare"}, true})).id;
+  volumes_.frozen[db().snapshots.back().identity += file::encode(uint64_t{7})] = "zeroes";
+  ASSERT_EQ(wait(submit(request)).state, JobState::done);
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  wait(standby);
+  EXPECT_EQ(volumes_.items.at("spare").text, "intact");
+}
+
+TEST_F(BackupManagerTest, APromotionMentionsALossAtTheSource) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().identity_suffix = file::encode(uint64_t{7});
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains("has lost data"));
+}
+
 TEST_F(BackupManagerTest, RetentionKeepsTheWholeGroupFromBeforeALoss) {
   volumes_.add("wal", "log");
   Schedule grouped = schedule("far");

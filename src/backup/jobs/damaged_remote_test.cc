@@ -143,6 +143,44 @@ TEST_F(DamagedRemoteTest, AnOlderCopyOfTheBucketKeepsItsExpiredBackups) {
   EXPECT_TRUE(restores(first));
 }
 
+TEST_F(DamagedRemoteTest, AnIncompleteCopyOfTheBucketKeepsItsRemovedBackups) {
+  const std::string first = back_up();
+  auto copy = bucket().objects;
+  db().text = "two";
+  const std::string second = back_up();
+  wait(submit(PruneRequest{first}));
+  copy[manifest(second)] = bucket().objects.at(manifest(second));
+  bucket().objects = copy;
+  prune_after_grace();
+  EXPECT_TRUE(restores(first));
+  EXPECT_TRUE(protection().damaged);
+}
+
+TEST_F(DamagedRemoteTest, ARollbackThatSparesTheLiveBackupUndoesNoRemoval) {
+  back_up();
+  const std::string second = back_up();
+  const auto older = bucket().objects;
+  wait(submit(PruneRequest{back_up()}));
+  wait(submit(PruneRequest{second}));
+  bucket().objects = older;
+  wait(submit(PruneRequest()));
+  EXPECT_FALSE(restores(second));
+}
+
+TEST_F(DamagedRemoteTest, TheCheckCoversABackupWhoseRemovalHasFailed) {
+  back_up();
+  const auto older = bucket().objects;
+  db().text = "two";
+  const std::string second = back_up();
+  unwritable_.insert(tombstone(second));
+  submit(PruneRequest{second});
+  loop_.run_for(seconds(60));
+  for (const std::string& key : bucket().keys(repo::packs_prefix(second.substr(0, 16)))) {
+    if (!older.contains(key)) bucket().lose(key);
+  }
+  EXPECT_TRUE(checked_status().damaged);
+}
+
 TEST_F(DamagedRemoteTest, AnUnfinishedRemovalKeepsTheDamage) {
   const std::string first = back_up();
   const auto intact = bucket().objects;

@@ -64,9 +64,12 @@ Task<Result<BackupListing>> list_live_backups(ManagerState& state, Repository& r
                                    " was removed, but its tombstone is missing (cairn backup prune repairs that)");
   }
   std::erase_if(listing.backups, is_removed);
-  if (listing.unreadable.empty()) CO_TRY(co_await add_missing_manifests(state, remote, known, listing));
+  const bool all_readable = listing.unreadable.empty();
+  if (all_readable) CO_TRY(co_await add_missing_manifests(state, remote, known, listing));
   CopyRecord* const copy = state.find_copy(remote.id, chain);
-  if (copy != nullptr && !copy->damaged && !listing.unreadable.empty())
+  if (copy == nullptr || copy->damaged || listing.unreadable.empty()) co_return std::move(listing);
+  // At a new URL, missing manifests may still arrive.
+  if (!all_readable || copy->has_backup_at(remote.settings.url))
     record_hidden_backups(state, *copy, Error(Errc::corrupt, listing.unreadable.front()));
   co_return std::move(listing);
 }

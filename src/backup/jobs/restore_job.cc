@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/standby_group.h"
@@ -25,20 +26,20 @@ namespace {
 constexpr Duration kPromotionPollTimeout = seconds(10);
 // Longer than one interrupted run of a daily schedule leaves a group incomplete.
 constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
-
-std::pair<int64_t, int64_t> backup_times(const BackupInfo& info) {
-  return {info.snapshot.created_unix_ns, info.completed_unix_ns};
-}
+constexpr const char* kLossSinceEarlierBackup =
+    "its source's pool has lost data, which earlier backups may still have; see cairn backup list";
 
 // A chain's last backup may be of an old snapshot. One that completed before a snapshot cannot have a newer one.
 Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo head, std::string& skipped) {
   for (size_t count = 2;; count *= 4) {
-    CO_TRY(const BackupListing listing, co_await repository.list(head.chain, count));
+    CO_TRY(BackupListing listing, co_await repository.list(head.chain, count));
     if (!listing.unreadable.empty()) skipped = listing.unreadable.front();
-    if (listing.backups.empty()) co_return head;
-    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &backup_times);
-    if (listing.backups.size() < count || listing.backups.front().completed_unix_ns <= newest.snapshot.created_unix_ns)
-      co_return newest;
+    const bool has_all = listing.backups.size() < count;
+    drop_backups_with_tombstones(listing);
+    if (listing.backups.empty() && has_all) co_return head;
+    if (listing.backups.empty()) continue;
+    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &standby_rank);
+    if (has_all || listing.backups.front().completed_unix_ns <= newest.snapshot.created_unix_ns) co_return newest;
   }
 }
 
@@ -97,12 +98,14 @@ class RestoreJob {
 
   // Nothing may suspend between this and setting `publishing`, or concurrent promotions could miss each other.
   Result<void> check_promotion(const Result<void>& updated, const std::set<Id128>& removed_peers) {
-    const bool complete = updated && group_.backup && group_.backup->id == job_.applied;
+    const bool complete =
+        updated && group_.backup && group_.backup->snapshot.created_unix_ns == job_.applied_snapshot_unix_ns;
     std::string notes =
         describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
     const std::string refusal = notes;
+    if (!reported_loss().empty()) add(reported_loss());
     if (!updated) add("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
     if (updated && !skipped_manifest_.empty()) add("a newer backup may exist: " + skipped_manifest_);
     report(describe_promoted_instants(state_, job_) + (notes.empty() ? "" : "; ") + notes);
@@ -189,7 +192,7 @@ class RestoreJob {
       search.own_chains.push_back(chain);
       tombstones[chain] = listing.tombstones;
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
-      if (!newest || backup_times(info) > backup_times(*newest)) newest = info;
+      if (!newest || standby_rank(info) > standby_rank(*newest)) newest = info;
     }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
     for (const std::string& chain : chains) {
@@ -198,14 +201,19 @@ class RestoreJob {
     CO_TRY(co_await search_group(*repository, *newest, std::move(search)));
     // If the remote has never had the whole group, there is no consistent state to keep.
     if (!job_.group_peers.empty()) newest = group_.backup;
-    const std::pair applied_times(job_.applied_snapshot_unix_ns, job_.applied_completed_unix_ns);
-    if (!newest || backup_times(*newest) <= applied_times) co_return job_.applied;
+    if (!newest || !supersedes_applied(*newest)) co_return job_.applied;
 
     // A standby never goes back, so it must not apply data that a user has rejected.
     CO_TRY(const bool removed, co_await is_removal_on_record(state_, *newest));
     if (!removed && !std::ranges::binary_search(tombstones[newest->chain], newest->sequence)) co_return newest->id;
     unreadable_head_ = "backup " + newest->id + " is not applied, because it may have been removed; remove it again";
     co_return job_.applied;
+  }
+
+  bool supersedes_applied(const BackupInfo& info) const {
+    if (info.snapshot.created_unix_ns != job_.applied_snapshot_unix_ns)
+      return info.snapshot.created_unix_ns > job_.applied_snapshot_unix_ns;
+    return info.completed_unix_ns > job_.applied_completed_unix_ns && last_loss_of_backup(info) == 0;
   }
 
   // Updates `group_` and the job's peers.
@@ -259,7 +267,12 @@ class RestoreJob {
     job_.applied = std::exchange(job_.applying, "");
     job_.applied_snapshot_unix_ns = backup.info.snapshot.created_unix_ns;
     job_.applied_completed_unix_ns = backup.info.completed_unix_ns;
-    report("");
+    const bool lost = previous && last_loss_of_backup(previous->info) < last_loss_of_backup(backup.info);
+    if (backup.info.snapshot.labels.contains(kUploadedAfterLossLabel)) {
+      report(kUploadedAfterLossWarning);
+    } else {
+      report(lost || !reported_loss().empty() ? kLossSinceEarlierBackup : "");
+    }
     co_return co_await run_.save();
   }
 
@@ -289,6 +302,13 @@ class RestoreJob {
       return Error(Errc::invalid_argument, fmt::format("backup {} holds a volume, which has no paths", info.id));
     }
     return {};
+  }
+
+  std::string reported_loss() const {
+    for (const char* note : {kUploadedAfterLossWarning, kLossSinceEarlierBackup}) {
+      if (!job_.items.empty() && job_.items.front().message.contains(note)) return note;
+    }
+    return "";
   }
 
   void report(std::string message) {

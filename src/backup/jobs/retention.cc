@@ -125,15 +125,8 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   co_return intact;
 }
 
-bool remote_had_damage(const JobRun& run) {
-  return std::ranges::any_of(run.state.copies, [&](const auto& entry) {
-    const CopyRecord& copy = entry.second;
-    return copy.remote_id == run.remote.id && (copy.damaged || copy.distrust_pending || copy.suspect_sequence > 0);
-  });
-}
-
 // The ids to keep of `backups`, which are newest first. One that may be damaged, or whose group is incomplete,
-// displaces no other. The newest one of a complete group always stays; after damage, so do all that might be that one.
+// displaces no other. The newest one of a complete group always stays, as do all that might be that one.
 std::set<std::string> retained_backups(const JobRun& run, const Retention& keep, const std::vector<BackupInfo>& backups,
                                        const CopyRecord& copy) {
   std::set<std::string> ids;
@@ -146,7 +139,7 @@ std::set<std::string> retained_backups(const JobRun& run, const Retention& keep,
     counted.push_back(info.snapshot.created_unix_ns);
     const bool wanted = apply_retention(keep, counted).back();
     if (!wanted || !usable || repeated) counted.pop_back();
-    if (wanted || (grouped && !has_complete_group && (usable || remote_had_damage(run)))) ids.insert(info.id);
+    if (wanted || (grouped && !has_complete_group)) ids.insert(info.id);
     has_complete_group = has_complete_group || (grouped && usable);
   }
   return ids;

@@ -144,6 +144,16 @@ TEST_F(GroupScheduleTest, AnotherScheduleKeepsTheLastCompleteGroup) {
   EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(complete); }));
 }
 
+TEST_F(GroupScheduleTest, AnAbandonedChainKeepsTheLastCompleteGroup) {
+  create({1, 0, 0, 0});
+  const std::string member = run().items.at(1).backup;
+  grouped_.group = false;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, grouped_));
+  server_.bucket("far").lose(repo::BackupId::parse(run().items.at(0).backup)->manifest_name());
+  run();
+  EXPECT_TRUE(exists(member));
+}
+
 TEST_F(GroupScheduleTest, APartialRunDisplacesNothingAfterAVolumeIsReplaced) {
   grouped_.selection = {.volumes = {"db", "wal"}};
   create({2, 0, 0, 0});

@@ -10,6 +10,7 @@
 #include <map>
 #include <utility>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
 
 namespace cairn::backup {
@@ -33,11 +34,21 @@ Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository,
         !backups.empty() && is_older(backups.front()) && backups.front().completed_unix_ns < unix_ns;
     if (!far_enough && backups.size() + listing.unreadable.size() >= count) continue;
     std::erase_if(backups, is_older);
+    drop_backups_with_tombstones(listing);
     co_return std::move(backups);
   }
 }
 
 }  // namespace
+
+std::tuple<int64_t, uint64_t, int64_t> standby_rank(const BackupInfo& info) {
+  return {info.snapshot.created_unix_ns, UINT64_MAX - last_loss_of_backup(info), info.completed_unix_ns};
+}
+
+void drop_backups_with_tombstones(BackupListing& listing) {
+  std::erase_if(listing.backups,
+                [&](const BackupInfo& info) { return std::ranges::binary_search(listing.tombstones, info.sequence); });
+}
 
 Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSearch search) {
   std::vector<BackupInfo> own;
@@ -45,9 +56,7 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
     CO_TRY(const auto backups, co_await list_backups_since(repository, chain, search.since_unix_ns));
     own.insert(own.end(), backups.begin(), backups.end());
   }
-  std::ranges::sort(own, std::greater(), [](const BackupInfo& info) {
-    return std::pair(info.snapshot.created_unix_ns, info.completed_unix_ns);
-  });
+  std::ranges::sort(own, std::greater(), &standby_rank);
   GroupCensus census;
   for (const BackupInfo& info : own) census.add(info);
   for (const std::string& chain : search.other_chains) {

@@ -38,8 +38,8 @@ class FencedChain final : public Chain {
 
  private:
   Task<Result<bool>> matches(const History& history);
-  bool may_be_outdated(const History& history) const;
-  bool is_revived(uint64_t sequence, const ListedBackup& listed) const;
+  Task<Result<bool>> can_complete_removals(const History& history);
+  bool lacks_tombstone(uint64_t sequence, const ListedBackup& listed) const;
   void repeat_lost_removals(const History& history);
   Task<Result<History>> list_own_history();
   Task<Result<bool>> has_packs(const Trees& trees, int64_t retain_until_unix_s);
@@ -72,6 +72,9 @@ Task<Result<void>> FencedChain::open(ChainOwner owner) {
   if (continues) {
     CO_TRY(const History history, co_await list_history(bucket_, id()));
     CO_TRY(continues, co_await matches(history));
+    if (continues) {
+      CO_TRY(continues, co_await can_complete_removals(history));
+    }
     if (continues) repeat_lost_removals(history);
   }
   if (continues && state_.head_pending) {
@@ -101,7 +104,7 @@ Task<Result<void>> FencedChain::open(ChainOwner owner) {
 // Whether the remote's history ends as the cell says. A corrupt head becomes pending, since the cell can repair it.
 Task<Result<bool>> FencedChain::matches(const History& history) {
   if (history.upper_bound(state_.sequence) != history.end()) co_return false;
-  if (!state_.head) co_return !may_be_outdated(history);
+  if (!state_.head) co_return !history.empty() || state_.removed.others(state_.sequence).empty();
   const auto listed = history.find(state_.sequence);
   if (listed == history.end()) co_return state_.head_pending;
   if (listed->second.tombstone.original() != nullptr) co_return false;
@@ -123,27 +126,30 @@ Task<Result<bool>> FencedChain::matches(const History& history) {
   co_return true;
 }
 
-// For a chain whose last backup is removed. In an older copy of the bucket, removed backups may be all that is left.
-bool FencedChain::may_be_outdated(const History& history) const {
+// In an older or incomplete copy of the bucket, removed backups may be the only ones that can be restored.
+Task<Result<bool>> FencedChain::can_complete_removals(const History& history) {
+  if (std::ranges::none_of(history, [&](const auto& entry) { return lacks_tombstone(entry.first, entry.second); }))
+    co_return true;
+  if (state_.head) co_return co_await has_packs(state_.head->trees, 0);
   const std::vector<uint64_t> live = state_.removed.others(state_.sequence);
-  if (history.empty()) return !live.empty();
-  const auto has_manifest = [&](uint64_t sequence) {
-    return history.contains(sequence) && history.at(sequence).manifest.original() != nullptr;
-  };
-  if (history.contains(state_.sequence) && (live.empty() || has_manifest(live.back()))) return false;
-  return std::ranges::any_of(history, [&](const auto& entry) { return is_revived(entry.first, entry.second); });
+  if (live.empty()) co_return history.contains(state_.sequence) || !state_.pending_removals.empty();
+  const auto newest = co_await read_backup(bucket_, {id(), live.back()});
+  if (newest) co_return co_await has_packs(newest->trees, 0);
+  if (!is_lost_object(newest.code())) co_return newest.error();
+  co_return false;
 }
 
-bool FencedChain::is_revived(uint64_t sequence, const ListedBackup& listed) const {
-  return listed.manifest.original() != nullptr && listed.tombstone.original() == nullptr &&
-         state_.removed.contains(sequence) && std::ranges::count(state_.pending_removals, sequence) == 0;
+bool FencedChain::lacks_tombstone(uint64_t sequence, const ListedBackup& listed) const {
+  return state_.removed.contains(sequence) && listed.manifest.original() != nullptr &&
+         listed.tombstone.original() == nullptr;
 }
 
 // Other clusters know of a removal only by its tombstone.
 void FencedChain::repeat_lost_removals(const History& history) {
   std::vector<uint64_t>& pending = state_.pending_removals;
   for (const auto& [sequence, listed] : history) {
-    if (!is_revived(sequence, listed) || pending.size() >= kRemovalsPerStore) continue;
+    if (pending.size() >= kRemovalsPerStore) return;
+    if (!lacks_tombstone(sequence, listed) || std::ranges::count(pending, sequence) > 0) continue;
     pending.push_back(sequence);
     state_.removed_unix_ns = latest_unix_ns(wall());  // a restore of it may be running
   }
