@@ -225,9 +225,11 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
         complete = listing.error();  // for example, the manifest is archived, or its KMS key is disabled
       } else if (!listing->backups.empty() && listing->backups.back().sequence >= id.sequence) {
         if (packs) complete = co_await (*repository)->check_packs_of(backup);
-        // A restore may choose the later one, for example if its removal has failed. The check records any damage.
-        if (packs && listing->backups.back().sequence > id.sequence)
-          (void)co_await (*repository)->check_packs_of(listing->backups.back().id);
+        // A restore may choose the later one, for example if its removal has failed.
+        if (packs && complete && listing->backups.back().sequence > id.sequence) {
+          const Result<void> later = co_await (*repository)->check_packs_of(listing->backups.back().id);
+          if (is_damaged_object(later.code())) complete = later;
+        }
         if (!packs && listing->backups.back().sequence > id.sequence) {
           const auto opened = co_await (*repository)->open_backup(backup);
           if (!opened) complete = opened.error();

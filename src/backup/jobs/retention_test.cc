@@ -140,7 +140,7 @@ TEST_F(GroupScheduleTest, AnotherScheduleKeepsTheLastCompleteGroup) {
   local.group = false;
   ASSERT_TRUE(call(&BackupManager::update_schedule, local));
   run();
-  EXPECT_EQ(count_backups(complete), 2U);
+  EXPECT_EQ(count_backups(complete), 3U);  // The incomplete group stays too, since no later group counts.
   EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(complete); }));
 }
 
