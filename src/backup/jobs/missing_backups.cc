@@ -66,6 +66,19 @@ Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repos
   co_return std::move(complete).error().with_context("a restore would choose backup " + newest.id);
 }
 
+// A restore can choose a removed backup until its tombstone is written.
+Task<Result<void>> check_unfinished_removals(ManagerState& state, Repository& repository, CopyRecord copy) {
+  CO_TRY(const repo::ChainState known, co_await load_chain_state(state, copy));
+  for (const uint64_t sequence : known.pending_removals) {
+    const std::string id = repo::BackupId{known.chain, sequence}.to_string();
+    const auto opened = co_await repository.open_backup(id);
+    if (opened && opened->info.snapshot.created_unix_ns < copy.snapshot_unix_ns) continue;
+    const Result<void> complete = co_await repository.check_packs_of(id);
+    if (!complete && complete.code() != Errc::not_found) co_return complete;
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 Task<Result<std::vector<BackupInfo>>> list_abandoned_backups(ManagerState& state, Repository& repository, Id128 remote,
@@ -225,11 +238,8 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
         complete = listing.error();  // for example, the manifest is archived, or its KMS key is disabled
       } else if (!listing->backups.empty() && listing->backups.back().sequence >= id.sequence) {
         if (packs) complete = co_await (*repository)->check_packs_of(backup);
-        // A restore may choose the later one, for example if its removal has failed.
-        if (packs && complete && listing->backups.back().sequence > id.sequence) {
-          const Result<void> later = co_await (*repository)->check_packs_of(listing->backups.back().id);
-          if (is_damaged_object(later.code())) complete = later;
-        }
+        if (packs && complete && state.copies.contains(key))
+          complete = co_await check_unfinished_removals(state, **repository, state.copies.at(key));
         if (!packs && listing->backups.back().sequence > id.sequence) {
           const auto opened = co_await (*repository)->open_backup(backup);
           if (!opened) complete = opened.error();

@@ -96,6 +96,39 @@ TEST_F(MovedRemoteTest, AnOldSnapshotHidesNoNewerBackupWithoutPacks) {
   EXPECT_EQ(protection().backup, "");
 }
 
+TEST_F(MovedRemoteTest, AFullPartialCopyExpiresNothing) {
+  Schedule paused = schedule("far");
+  paused.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id); };
+  const std::string first = run().items.at(0).backup;
+  const auto older = server_.bucket("far").objects;
+  db().text = "two";
+  run();
+  wait(submit(PruneRequest{back_up()}));
+  remote::FakeBucket& part = server_.create_bucket("part") = server_.bucket("far");
+  std::erase_if(part.objects,
+                [&](const auto& one) { return one.first.contains("/packs/") && !older.contains(one.first); });
+  part.capacity_bytes = 0;
+  set_bucket("part");
+  paused.keep.last = 1;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
+  EXPECT_EQ(run().error, Errc::no_space);
+  EXPECT_EQ(wait(submit(VerifyRequest{first})).state, JobState::done);
+}
+
+TEST_F(MovedRemoteTest, TheBackupOfADeletedSourceIsMissed) {
+  const std::string backup = back_up();
+  volumes_.items.erase("db");
+  volumes_.add("web", "pages");
+  volumes_.items.at("web").id = Id128{{99}};
+  server_.create_bucket("empty");
+  set_bucket("empty");
+  EXPECT_TRUE(alarms().contains("backup_remote_failed"));
+  wait(submit(PruneRequest{backup}));
+  EXPECT_FALSE(alarms().contains("backup_remote_failed"));
+}
+
 TEST_F(MovedRemoteTest, OnlyACompleteCopyCounts) {
   const std::string backup = back_up();
   server_.create_bucket("whole") = server_.bucket("far");

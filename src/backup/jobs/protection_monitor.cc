@@ -77,10 +77,11 @@ void describe_copy_warnings(const ManagerState& state, const remote::Remote& rem
     if (copy.remote_id != remote.id || copy.backup.empty()) continue;
     if (!copy.verification_error.empty() && copy.has_backup_at(remote.settings.url))
       unverified.push_back(source_title(copy.source) + ": " + unfinished_verification_text(copy, remote));
-    if (!copy.damaged || existing.contains(std::pair(copy.source.kind, copy.source.id))) continue;
+    if (existing.contains(std::pair(copy.source.kind, copy.source.id))) continue;
+    if (!copy.damaged && copy.has_backup_at(remote.settings.url)) continue;
     damaged_deleted.push_back(fmt::format("remote {} (deleted {}: {}; verify or remove backup {})",
-                                          remote.settings.name, source_title(copy.source), copy.last_error,
-                                          copy.backup));
+                                          remote.settings.name, source_title(copy.source),
+                                          copy.damaged ? copy.last_error : "not found at the new URL", copy.backup));
   }
 }
 

@@ -47,9 +47,10 @@ Task<Result<void>> remove_foreign_chain(JobRun& run, Repository& repository, std
   // Of all remotes, since two may name one bucket.
   for (const auto& [key, copy] : run.state.copies) {
     if (copy.chain != chain && !copy.backup.starts_with(chain)) continue;
-    co_return Error(Errc::condition_failed,
-                    fmt::format("chain {} holds this cluster's current backups of {}: use cairn backup remove", chain,
-                                source_title(copy.source)));
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("chain {} holds this cluster's current backups of {}: {}", chain, source_title(copy.source),
+                    copy.chain == chain ? "use cairn backup remove" : "back it up again first"));
   }
   if (run.state.restores_all() ||
       std::ranges::any_of(run.state.backups_in_use(), [&](const std::string& id) { return id.starts_with(chain); })) {

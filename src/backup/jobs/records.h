@@ -57,6 +57,7 @@ struct JobRecord : Job {
   std::string applying{};  // the backup that the checkpoint belongs to
   int64_t applied_snapshot_unix_ns = 0;
   int64_t applied_completed_unix_ns = 0;
+  uint64_t applied_last_loss = 0;
   bool replace_all = false;  // the difference from `applied` is not enough
   bool promoting = false;
   bool publishing = false;

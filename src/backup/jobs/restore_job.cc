@@ -213,7 +213,8 @@ class RestoreJob {
   bool supersedes_applied(const BackupInfo& info) const {
     if (info.snapshot.created_unix_ns != job_.applied_snapshot_unix_ns)
       return info.snapshot.created_unix_ns > job_.applied_snapshot_unix_ns;
-    return info.completed_unix_ns > job_.applied_completed_unix_ns && last_loss_of_backup(info) == 0;
+    return info.completed_unix_ns > job_.applied_completed_unix_ns &&
+           last_loss_of_backup(info) <= job_.applied_last_loss;
   }
 
   // Updates `group_` and the job's peers.
@@ -264,10 +265,11 @@ class RestoreJob {
     if (restored.code() == Errc::corrupt && !previous) co_return co_await record_backup_check(run_, id, restored);
     if (!restored) co_return restored;
 
+    const bool lost = !job_.applied.empty() && job_.applied_last_loss < last_loss_of_backup(backup.info);
     job_.applied = std::exchange(job_.applying, "");
     job_.applied_snapshot_unix_ns = backup.info.snapshot.created_unix_ns;
     job_.applied_completed_unix_ns = backup.info.completed_unix_ns;
-    const bool lost = previous && last_loss_of_backup(previous->info) < last_loss_of_backup(backup.info);
+    job_.applied_last_loss = last_loss_of_backup(backup.info);
     if (backup.info.snapshot.labels.contains(kUploadedAfterLossLabel)) {
       report(kUploadedAfterLossWarning);
     } else {

@@ -32,6 +32,11 @@ std::vector<const CopyRecord*> volume_copies_of_remote(const JobRun& run) {
   return copies;
 }
 
+// At a new URL, manifests may have arrived without their packs.
+bool is_copy_unconfirmed(const JobRun& run, const CopyRecord& copy) {
+  return !copy.verification_error.empty() || !copy.has_backup_at(run.remote.settings.url);
+}
+
 // `intact` is needed only for the backup of a group.
 bool is_usable_backup(const CopyRecord& copy, const BackupInfo& info, const GroupCensus* intact) {
   return !may_be_damaged(copy, info) && (info.group.empty() || !intact->lacks_members(info));
@@ -108,7 +113,7 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
     for (const BackupInfo& info : listing.backups) {
       listed.add(info);
       last_losses[info.source.id] = std::max(last_losses[info.source.id], last_loss_of_backup(info));
-      if (!may_be_damaged(*copy, info) && copy->verification_error.empty()) intact.add(info);
+      if (!may_be_damaged(*copy, info) && !is_copy_unconfirmed(run, *copy)) intact.add(info);
       if (info.schedule != run.job.schedule) continue;
       if (selected && !info.group.empty()) groups.try_emplace({info.snapshot.created_unix_ns, info.group_size}, info);
     }
@@ -237,7 +242,7 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
         record->last_success_unix_ns != 0 ? record->last_success_unix_ns : record->active_since_unix_ns;
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > limit; });
   }
-  const bool keep_all = hidden || !copy.verification_error.empty() || (!schedule.empty() && record == nullptr) ||
+  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || (!schedule.empty() && record == nullptr) ||
                         run.state.restores_all() || (grouped && retention.damage_count != run.state.damage_count);
   co_return choose_expired_backups(run, record != nullptr ? record->schedule.keep : kAutomaticConfigurations, own, copy,
                                    keep_all);
