@@ -98,11 +98,7 @@ std::string date_text(int64_t unix_ns) {
 }
 
 ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
-  std::ranges::sort(backups, std::greater(), [](const BackupInfo& info) {
-    // Of two backups of one snapshot, that from before a loss wins.
-    return std::tuple(info.snapshot.created_unix_ns, UINT64_MAX - backup::last_loss_of_backup(info),
-                      info.completed_unix_ns, info.sequence, std::string_view(info.chain));
-  });
+  std::ranges::sort(backups, std::greater(), &backup::restore_rank);
   GroupCensus available;
   for (const BackupInfo& info : backups) available.add(info);
   struct Candidates {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <tuple>
 
 #include "backup/types.h"
 #include "file/codec.h"
@@ -19,6 +20,12 @@ inline uint64_t last_loss_of_backup(const BackupInfo& info) {
   uint64_t epoch = 0;
   if (info.source.kind == SourceKind::configuration || identity.size() < sizeof(epoch)) return 0;
   return file::decode(identity.substr(identity.size() - sizeof(epoch)), epoch) ? epoch : 0;
+}
+
+// A restore prefers the highest. Of two backups of one snapshot, that is the one from before a loss.
+inline auto restore_rank(const BackupInfo& info) {
+  return std::tuple(info.snapshot.created_unix_ns, UINT64_MAX - last_loss_of_backup(info), info.completed_unix_ns,
+                    info.sequence, std::string_view(info.chain));
 }
 
 }  // namespace cairn::backup

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
@@ -60,11 +61,13 @@ std::vector<CopyRecord> damaged_copies_of(const ManagerState& state, const remot
 Result<void> check_restore_choice(const CopyRecord& copy, const std::vector<BackupInfo>& others,
                                   const GroupCensus& newest, int64_t now_unix_ns) {
   const bool incomplete = newest.lacks_members(newest_backup_on_record(copy));
+  const auto recorded = std::ranges::find(others, copy.backup, &BackupInfo::id);
   for (const BackupInfo& info : others) {
     if (info.source.kind != copy.source.kind || info.source.id != copy.source.id || info.id == copy.backup) continue;
     const bool abandoned = info.chain != copy.chain;
     const int64_t unix_ns = info.snapshot.created_unix_ns;
-    const bool newer = unix_ns > copy.snapshot_unix_ns || (abandoned && unix_ns == copy.snapshot_unix_ns);
+    const bool wins_tie = abandoned || (recorded != others.end() && restore_rank(info) > restore_rank(*recorded));
+    const bool newer = unix_ns > copy.snapshot_unix_ns || (wins_tie && unix_ns == copy.snapshot_unix_ns);
     const char* cure = nullptr;
     if (newer && unix_ns <= now_unix_ns) cure = "a new snapshot";
     // A restore passes over an incomplete group.

@@ -6,6 +6,7 @@
 
 #include "backup/repository/layout.h"
 #include "backup/testing/manager_fixture.h"
+#include "file/codec.h"
 
 namespace cairn::backup {
 namespace {
@@ -179,6 +180,21 @@ TEST_F(DamagedRemoteTest, TheCheckCoversABackupWhoseRemovalHasFailed) {
     if (!older.contains(key)) bucket().lose(key);
   }
   EXPECT_TRUE(checked_status().damaged);
+}
+
+TEST_F(DamagedRemoteTest, TheCheckCoversTheBackupThatARestoreWouldChoose) {
+  db().snapshots.push_back({.name = "old", .identity = "old", .created_unix_ns = wall_.unix_ns()});
+  volumes_.frozen["old"] = "intact";
+  const BackupRequest request{.selection = {.volumes = {"db"}}, .snapshot = "old", .full = true};
+  const auto packs = bucket().keys(repo::packs_prefix(wait(submit(request)).items.at(0).backup.substr(0, 16)));
+  volumes_.frozen[db().snapshots.back().identity += file::encode(uint64_t{7})] = "zeroes";
+  wait(submit(request));
+  for (const std::string& key : packs) bucket().lose(key);
+  EXPECT_TRUE(checked_status().damaged);
+  wait(submit(request));
+  EXPECT_TRUE(protection().damaged);
+  back_up();
+  EXPECT_FALSE(protection().damaged);
 }
 
 TEST_F(DamagedRemoteTest, AnUnfinishedRemovalKeepsTheDamage) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/damage.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/repository/layout.h"
@@ -50,19 +51,22 @@ Task<Result<std::string>> find_listed_chain(ManagerState& state, Repository& rep
   co_return state.listed_chains[url][{source.kind, source.id}];
 }
 
-// A restore prefers an abandoned chain's newest snapshot to an older one on record.
+// A restore may prefer another backup to the one on record: that of an abandoned chain, of a job that failed after its
+// commit, or of the same snapshot before a loss.
 Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repository, const remote::Remote& remote,
                                           const std::vector<BackupInfo>& backups) {
   if (backups.empty()) co_return Result<void>();
-  const auto times = [](const BackupInfo& info) { return std::pair(info.snapshot.created_unix_ns, info.sequence); };
-  const BackupInfo& newest = *std::ranges::max_element(backups, {}, times);
+  const BackupInfo& newest = *std::ranges::max_element(backups, {}, &restore_rank);
   const auto found = state.copies.find(CopyRecord{.remote_id = remote.id, .source = newest.source}.key());
   if (found == state.copies.end() || !found->second.has_backup_at(remote.settings.url) ||
-      found->second.chain == newest.chain || found->second.snapshot_unix_ns >= newest.snapshot.created_unix_ns)
+      found->second.backup == newest.id || found->second.snapshot_unix_ns > newest.snapshot.created_unix_ns)
     co_return Result<void>();
   Result<void> complete = co_await repository.check_packs_of(newest.id);
-  if (complete) co_return complete;
-  if (is_damaged_object(complete.code())) record_preferred_damage(state, remote, newest, complete.error());
+  if (complete || complete.code() == Errc::not_found) co_return Result<void>();  // or removed meanwhile
+  if (is_damaged_object(complete.code())) {
+    record_damage(state, remote, newest.id, complete.error());
+    record_preferred_damage(state, remote, newest, complete.error());
+  }
   co_return std::move(complete).error().with_context("a restore would choose backup " + newest.id);
 }
 

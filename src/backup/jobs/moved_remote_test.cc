@@ -1,4 +1,5 @@
 #include "backup/testing/manager_fixture.h"
+#include "file/codec.h"
 
 namespace cairn::backup {
 namespace {
@@ -127,6 +128,23 @@ TEST_F(MovedRemoteTest, TheBackupOfADeletedSourceIsMissed) {
   EXPECT_TRUE(alarms().contains("backup_remote_failed"));
   wait(submit(PruneRequest{backup}));
   EXPECT_FALSE(alarms().contains("backup_remote_failed"));
+}
+
+TEST_F(MovedRemoteTest, AGroupFromBeforeALossWaitsForItsOtherChain) {
+  volumes_.add("wal", "log");
+  Schedule grouped = schedule("far");
+  grouped.group = grouped.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, grouped));
+  const auto run = [&] { return wait(call(&BackupManager::run_schedule, "s")->id); };
+  const Job intact = run();
+  volumes_.items.at("wal").identity_suffix = file::encode(uint64_t{7});
+  run();
+  remote::FakeBucket& part = server_.create_bucket("part") = server_.bucket("far");
+  std::erase_if(part.objects,
+                [&](const auto& one) { return one.first.contains(intact.items.at(1).backup.substr(0, 16)); });
+  set_bucket("part");
+  for (int i = 0; i < 3; ++i) run();
+  EXPECT_EQ(wait(submit(VerifyRequest{intact.items.at(0).backup})).state, JobState::done);
 }
 
 TEST_F(MovedRemoteTest, OnlyACompleteCopyCounts) {

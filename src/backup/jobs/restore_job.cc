@@ -38,7 +38,7 @@ Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo
     drop_backups_with_tombstones(listing);
     if (listing.backups.empty() && has_all) co_return head;
     if (listing.backups.empty()) continue;
-    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &standby_rank);
+    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &restore_rank);
     if (has_all || listing.backups.front().completed_unix_ns <= newest.snapshot.created_unix_ns) co_return newest;
   }
 }
@@ -192,7 +192,7 @@ class RestoreJob {
       search.own_chains.push_back(chain);
       tombstones[chain] = listing.tombstones;
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
-      if (!newest || standby_rank(info) > standby_rank(*newest)) newest = info;
+      if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
     for (const std::string& chain : chains) {

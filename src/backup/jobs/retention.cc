@@ -92,6 +92,19 @@ Task<Result<void>> add_abandoned_groups_before_loss(JobRun& run, Repository& rep
   co_return Result<void>();
 }
 
+// Up to this time, the backup that shows a group to be from before a loss may be absent, and arrive later.
+int64_t losses_unknown_until(const JobRun& run, const std::vector<const CopyRecord*>& copies,
+                             const std::map<Id128, uint64_t>& last_losses) {
+  int64_t unix_ns = 0;
+  for (const CopyRecord* copy : copies) {
+    const auto loss = last_losses.find(copy->source.id);
+    if (loss != last_losses.end() && loss->second == 0 && copy->has_backup_at(run.remote.settings.url)) continue;
+    unix_ns = std::max(unix_ns, copy->chain_lost_unix_ns);
+    if (!copy->has_backup_at(run.remote.settings.url)) unix_ns = std::max(unix_ns, copy->snapshot_unix_ns);
+  }
+  return unix_ns;
+}
+
 // Omits backups that may be damaged. Reads the chains of other volumes only while a group lacks a member.
 Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository) {
   const RetentionState& retention = run.retention;
@@ -123,8 +136,12 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   // The volume that lost data may have been removed since.
   for (const auto& [copy, backups] : chains_with_loss) add_groups_before_loss(run, *copy, backups, intact);
   std::set<std::string> incomplete;
+  const int64_t unknown_until_ns = losses_unknown_until(run, copies, last_losses);
   for (const auto& entry : groups) {
-    if (lacks_members(entry)) incomplete.insert(entry.second.group);
+    if (!lacks_members(entry)) continue;
+    incomplete.insert(entry.second.group);
+    if (retention.groups_before_loss && entry.second.snapshot.created_unix_ns <= unknown_until_ns)
+      run.retention.groups_before_loss->insert(entry.second.group);
   }
   CO_TRY(co_await add_abandoned_groups_before_loss(run, repository, std::move(last_losses), std::move(incomplete)));
   co_return intact;

@@ -86,7 +86,9 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
   CO_TRY(chain_, co_await repository_.open_chain(&cell_, owner));
   if (!copy_.backup.empty() && !copy_.backup.starts_with(chain_->id())) {
     // One cause of a new chain is that the remote has lost the old one.
-    if ((co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found) {
+    const bool vanished = (co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found;
+    if (vanished || !copy_.has_backup_at(run_.remote.settings.url)) copy_.chain_lost_unix_ns = state_.now_unix_ns();
+    if (vanished) {
       const auto* pruning = run_.job.as<PruneRequest>();
       if (pruning != nullptr && pruning->backup != copy_.backup) {
         // Without the record, nothing would warn about a deleted source.
@@ -142,6 +144,9 @@ bool SourceChain::is_committed(const BackupInfo& info) const {
 }
 
 Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
+  // The upload makes the whole chain count at a new URL, even if it has no base to check.
+  if (copy_.sequence_of(copy_.backup) != 0 && !copy_.has_backup_at(run_.remote.settings.url))
+    CO_TRY(co_await has_packs(copy_.backup));
   CO_TRY(auto earlier, co_await find_earlier_upload(info));
   if (!earlier && is_committed(info)) earlier = chain_->head();
   if (earlier && (earlier->id != copy_.backup || !copy_.has_backup_at(run_.remote.settings.url))) {
@@ -266,8 +271,8 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
   const CopyRecord before = copy_;
   bool marked_damaged = false;
   if (replacement) {
-    set_newest_backup(copy_, *replacement, run_.remote.settings.url);
     const bool suspect = may_be_damaged(copy_, *replacement);
+    set_newest_backup(copy_, *replacement, suspect ? before.url : run_.remote.settings.url);
     marked_damaged = suspect && !copy_.damaged;
     if (suspect) copy_.damaged = true;
   }
@@ -316,7 +321,6 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_replacement(std::strin
     if (info.id != backup && info.snapshot.created_unix_ns >= newest->snapshot.created_unix_ns) newest = info;
   }
   if (!newest->id.empty() && !may_be_damaged(copy_, *newest)) CO_TRY(co_await has_packs(newest->id));
-  if (may_be_damaged(copy_, *newest) && !copy_.has_backup_at(run_.remote.settings.url)) newest.reset();
   co_return newest;
 }
 

@@ -41,10 +41,6 @@ Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository,
 
 }  // namespace
 
-std::tuple<int64_t, uint64_t, int64_t> standby_rank(const BackupInfo& info) {
-  return {info.snapshot.created_unix_ns, UINT64_MAX - last_loss_of_backup(info), info.completed_unix_ns};
-}
-
 void drop_backups_with_tombstones(BackupListing& listing) {
   std::erase_if(listing.backups,
                 [&](const BackupInfo& info) { return std::ranges::binary_search(listing.tombstones, info.sequence); });
@@ -56,7 +52,7 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
     CO_TRY(const auto backups, co_await list_backups_since(repository, chain, search.since_unix_ns));
     own.insert(own.end(), backups.begin(), backups.end());
   }
-  std::ranges::sort(own, std::greater(), &standby_rank);
+  std::ranges::sort(own, std::greater(), &restore_rank);
   GroupCensus census;
   for (const BackupInfo& info : own) census.add(info);
   for (const std::string& chain : search.other_chains) {

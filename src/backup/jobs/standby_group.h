@@ -4,15 +4,12 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "backup/jobs/manager_state.h"
 
 namespace cairn::backup {
 
-// A standby prefers the highest. Of two backups of one snapshot, that is the one from before a data loss.
-std::tuple<int64_t, uint64_t, int64_t> standby_rank(const BackupInfo& info);
 // Their tombstones are corrupt, so they may have been removed.
 void drop_backups_with_tombstones(BackupListing& listing);
 
