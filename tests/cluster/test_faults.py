@@ -80,9 +80,9 @@ class ThreeNodes(unittest.TestCase):
         with self.loaded(**{"cluster.rebuild_after": "5s"}) as (cluster, load):
             survivor, *others = cluster.nodes
             survivor.s3().put(BUCKET, "probe", b"old")
-            epoch = survivor.health()["epoch"]
             for node in others:
                 node.kill()
+            epoch = survivor.health()["epoch"]  # The balancer may change it while there is a quorum.
             eventually(lambda: {"groups_unavailable", "rebuild_paused"} <= codes(survivor), "the alarm")
             for method in ("GET", "PUT"):
                 self.assertEqual(survivor.s3(120).request(method, BUCKET, "probe").status, 503)
