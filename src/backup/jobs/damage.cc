@@ -59,7 +59,7 @@ std::vector<CopyRecord> damaged_copies_of(const ManagerState& state, const remot
 
 // Fails if a restore may choose one of `others` that is not known to be intact, in place of the copy's backup.
 Result<void> check_restore_choice(const CopyRecord& copy, const std::vector<BackupInfo>& others,
-                                  const GroupCensus& newest, int64_t now_unix_ns) {
+                                  const GroupCensus& newest) {
   const bool incomplete = newest.lacks_members(newest_backup_on_record(copy));
   const auto recorded = std::ranges::find(others, copy.backup, &BackupInfo::id);
   for (const BackupInfo& info : others) {
@@ -69,7 +69,7 @@ Result<void> check_restore_choice(const CopyRecord& copy, const std::vector<Back
     const bool wins_tie = abandoned || (recorded != others.end() && restore_rank(info) > restore_rank(*recorded));
     const bool newer = unix_ns > copy.snapshot_unix_ns || (wins_tie && unix_ns == copy.snapshot_unix_ns);
     const char* cure = nullptr;
-    if (newer && unix_ns <= now_unix_ns) cure = "a new snapshot";
+    if (newer) cure = "a new snapshot";
     // A restore passes over an incomplete group.
     if (incomplete && (abandoned || may_be_damaged(copy, info))) cure = "the whole group";
     if (cure != nullptr)
@@ -211,10 +211,10 @@ Task<Result<void>> clear_damage(ManagerState& state, Repository& repository, rem
       continue;
     }
     if (!listing) co_return listing.error();
-    Result<void> chosen = check_restore_choice(before, *abandoned, newest, state.now_unix_ns());
+    Result<void> chosen = check_restore_choice(before, *abandoned, newest);
     if (chosen) chosen = co_await check_removals_are_published(state, repository, before);
     if (chosen) {
-      chosen = check_restore_choice(before, listing->backups, newest, state.now_unix_ns());
+      chosen = check_restore_choice(before, listing->backups, newest);
       if (!chosen && reason == IntactBecause::verified)
         chosen = co_await verify_deleted_source(state, repository, before, listing->backups, chosen.error());
     }

@@ -193,8 +193,24 @@ TEST_F(DamagedRemoteTest, TheCheckCoversTheBackupThatARestoreWouldChoose) {
   EXPECT_TRUE(checked_status().damaged);
   wait(submit(request));
   EXPECT_TRUE(protection().damaged);
-  back_up();
+  const std::string later = back_up();
   EXPECT_FALSE(protection().damaged);
+  wait(submit(PruneRequest{later}));
+  EXPECT_TRUE(protection().damaged);
+}
+
+TEST_F(DamagedRemoteTest, ABackupFromAClockThatWasAheadIsNamed) {
+  db().snapshots.push_back(
+      {.name = "ahead", .identity = "ahead", .created_unix_ns = wall_.unix_ns() + seconds(600).ns});
+  volumes_.frozen["ahead"] = "stale";
+  const Job ahead = wait(submit(BackupRequest{.selection = {.volumes = {"db"}}, .snapshot = "ahead"}));
+  back_up();
+  loop_.run_for(seconds(15));
+  EXPECT_EQ(alarms(), "backup_remote_failed");
+  EXPECT_TRUE(protection().last_error.contains(ahead.items.at(0).backup));
+  wait(submit(PruneRequest{ahead.items.at(0).backup}));
+  checked_status();
+  EXPECT_EQ(alarms(), "");
 }
 
 TEST_F(DamagedRemoteTest, AnUnfinishedRemovalKeepsTheDamage) {

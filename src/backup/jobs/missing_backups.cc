@@ -51,18 +51,28 @@ Task<Result<std::string>> find_listed_chain(ManagerState& state, Repository& rep
   co_return state.listed_chains[url][{source.kind, source.id}];
 }
 
-// A restore may prefer another backup to the one on record: that of an abandoned chain, of a job that failed after its
-// commit, or of the same snapshot before a loss.
+// The status describes the backup on record, so it is an error if a restore prefers another: that of an abandoned
+// chain, of a job that failed after its commit, of a clock that was ahead, or of the same snapshot before a loss.
 Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repository, const remote::Remote& remote,
                                           const std::vector<BackupInfo>& backups) {
   if (backups.empty()) co_return Result<void>();
   const BackupInfo& newest = *std::ranges::max_element(backups, {}, &restore_rank);
-  const auto found = state.copies.find(CopyRecord{.remote_id = remote.id, .source = newest.source}.key());
-  if (found == state.copies.end() || !found->second.has_backup_at(remote.settings.url) ||
-      found->second.backup == newest.id || found->second.snapshot_unix_ns > newest.snapshot.created_unix_ns)
+  const std::string key = CopyRecord{.remote_id = remote.id, .source = newest.source}.key();
+  if (!state.copies.contains(key)) co_return Result<void>();
+  const CopyRecord copy = state.copies.at(key);
+  if (!copy.has_backup_at(remote.settings.url) || copy.backup == newest.id ||
+      copy.snapshot_unix_ns > newest.snapshot.created_unix_ns)
     co_return Result<void>();
+  const auto recorded = co_await repository.open_backup(copy.backup);
+  if (recorded && restore_rank(recorded->info) > restore_rank(newest)) co_return Result<void>();
   Result<void> complete = co_await repository.check_packs_of(newest.id);
-  if (complete || complete.code() == Errc::not_found) co_return Result<void>();  // or removed meanwhile
+  if (complete.code() == Errc::not_found) co_return Result<void>();  // removed meanwhile
+  if (complete) {
+    // A job may have recorded it meanwhile, or record it for another remote of this bucket.
+    const auto covers = [&](const auto& entry) { return entry.second.backup == newest.id; };
+    if (std::ranges::any_of(state.copies, covers)) co_return complete;
+    complete = Error(Errc::condition_failed, "the status is that of " + copy.backup + "; back up a new snapshot");
+  }
   if (is_damaged_object(complete.code())) {
     record_damage(state, remote, newest.id, complete.error());
     record_preferred_damage(state, remote, newest, complete.error());
@@ -95,7 +105,7 @@ Task<Result<std::vector<BackupInfo>>> list_abandoned_backups(ManagerState& state
   std::vector<BackupInfo> backups;
   for (const std::string& chain : chains) {
     const auto last = co_await repository.list(chain, 1);
-    if (prevents_restore(last.code())) continue;  // It may be another cluster's.
+    if (unreadable == Unreadable::skip && prevents_restore(last.code())) continue;  // It may be another cluster's.
     if (!last) co_return last.error();
     if (unreadable == Unreadable::fail && last->backups.empty() && !last->unreadable.empty())
       co_return Error(Errc::corrupt, last->unreadable.front());

@@ -95,8 +95,8 @@ struct CopyRecord {
   uint64_t suspect_sequence = 0;  // the chain's backups up to this one may be damaged; later ones reuse nothing
   std::string group{};            // of `backup`
   uint32_t group_size = 0;
-  std::string verification_error{};  // of one that did not finish; stops retention until `backup` is verified
-  int64_t chain_lost_unix_ns = 0;    // when a chain last replaced one that the remote may not have in full
+  std::string verification_error{};    // of one that did not finish; stops retention until `backup` is verified
+  int64_t chain_replaced_unix_ns = 0;  // when a chain last replaced another
 };
 
 bool is_same_remote_url(const std::string& first, const std::string& second);

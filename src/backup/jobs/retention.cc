@@ -99,7 +99,7 @@ int64_t losses_unknown_until(const JobRun& run, const std::vector<const CopyReco
   for (const CopyRecord* copy : copies) {
     const auto loss = last_losses.find(copy->source.id);
     if (loss != last_losses.end() && loss->second == 0 && copy->has_backup_at(run.remote.settings.url)) continue;
-    unix_ns = std::max(unix_ns, copy->chain_lost_unix_ns);
+    unix_ns = std::max(unix_ns, copy->chain_replaced_unix_ns);
     if (!copy->has_backup_at(run.remote.settings.url)) unix_ns = std::max(unix_ns, copy->snapshot_unix_ns);
   }
   return unix_ns;

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "backup/jobs/backup_loss.h"
 #include "backup/jobs/damage.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
@@ -24,6 +25,8 @@ CopyRecord& find_or_add_copy(JobRun& run, const Source& source) {
   copy.source = fresh.source;
   return copy;
 }
+
+void request_remote_check(JobRun& run) { run.state.remote_checks[run.job.request.remote].requested = true; }
 
 bool needs_fresh_upload(const CopyRecord& copy) { return copy.damaged && is_newest_backup_suspect(copy); }
 
@@ -86,9 +89,7 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
   CO_TRY(chain_, co_await repository_.open_chain(&cell_, owner));
   if (!copy_.backup.empty() && !copy_.backup.starts_with(chain_->id())) {
     // One cause of a new chain is that the remote has lost the old one.
-    const bool vanished = (co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found;
-    if (vanished || !copy_.has_backup_at(run_.remote.settings.url)) copy_.chain_lost_unix_ns = state_.now_unix_ns();
-    if (vanished) {
+    if ((co_await repository_.open_backup(copy_.backup)).code() == Errc::not_found) {
       const auto* pruning = run_.job.as<PruneRequest>();
       if (pruning != nullptr && pruning->backup != copy_.backup) {
         // Without the record, nothing would warn about a deleted source.
@@ -100,8 +101,10 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
     }
   }
   // Whatever made the old chain unusable may also fail a restore.
-  if (!copy_.chain.empty() && copy_.chain != chain_->id())
-    state_.remote_checks[run_.job.request.remote].requested = true;
+  if (!copy_.chain.empty() && copy_.chain != chain_->id()) {
+    request_remote_check(run_);
+    copy_.chain_replaced_unix_ns = state_.now_unix_ns();
+  }
   if (copy_.chain != chain_->id()) copy_.suspect_sequence = 0;
   copy_.chain = chain_->id();
   copy_.base_snapshot = chain_->head() ? chain_->head()->snapshot.name : "";
@@ -169,6 +172,7 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
   const bool has_newer = copy_.backup.starts_with(info.chain) &&
                          copy_.snapshot_unix_ns > info.snapshot.created_unix_ns &&
                          copy_.snapshot_unix_ns <= state_.now_unix_ns();
+  if (!has_newer && copy_.snapshot_unix_ns >= info.snapshot.created_unix_ns) request_remote_check(run_);
   if (!has_newer) set_newest_backup(copy_, info, run_.remote.settings.url);
   copy_.chain = info.chain;
   copy_.base_snapshot = info.snapshot.name;
@@ -286,6 +290,7 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
     CO_TRY(co_await state_.store.save(copy_));
   }
   if (!removed) co_return removed;
+  if (replacement) request_remote_check(run_);  // A restore may now prefer another chain.
 
   if (!chain_->head()) copy_.base_snapshot.clear();
   CO_TRY(co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
@@ -318,7 +323,7 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_replacement(std::strin
   CO_TRY(const BackupListing listing, co_await list_live_backups(state_, repository_, run_.remote, copy_.chain));
   newest.emplace();
   for (const BackupInfo& info : listing.backups) {
-    if (info.id != backup && info.snapshot.created_unix_ns >= newest->snapshot.created_unix_ns) newest = info;
+    if (info.id != backup && (newest->id.empty() || restore_rank(info) > restore_rank(*newest))) newest = info;
   }
   if (!newest->id.empty() && !may_be_damaged(copy_, *newest)) CO_TRY(co_await has_packs(newest->id));
   co_return newest;
