@@ -66,27 +66,6 @@ Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) 
                "the remote has backups of several clusters; choose one with --cluster: " + clusters);
 }
 
-// Each manifest costs a request, so older ones are read only if they can be chosen.
-Task<Result<void>> list_older(backup::Repository& repository, BackupLimits limits, Listings& listings) {
-  GroupCensus census;
-  for (const auto& [chain, listing] : listings) {
-    if (!listing.backups.empty()) census.add(listing.backups.back());
-  }
-  const bool needs_older = std::ranges::any_of(listings, [&](const auto& entry) {
-    const std::vector<BackupInfo>& backups = entry.second.backups;
-    return !backups.empty() && (!is_within(backups.back(), limits) || census.lacks_members(backups.back()));
-  });
-  for (auto& [chain, listing] : listings) {
-    if (listing.backups.empty()) continue;
-    // A manual or delayed backup may have an older snapshot than its predecessor.
-    const BackupInfo& head = listing.backups.back();
-    const bool delayed = head.completed_unix_ns - head.snapshot.created_unix_ns > seconds(5).ns;
-    if (!needs_older && !delayed && !head.schedule.empty()) continue;
-    CO_TRY(listing, co_await repository.list(chain, 0));
-  }
-  co_return Result<void>();
-}
-
 }  // namespace
 
 std::string date_text(int64_t unix_ns) {
@@ -150,7 +129,11 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
   std::erase_if(listings, [&](const auto& entry) {
     return !entry.second.backups.empty() && entry.second.backups.back().cluster != limits.cluster;
   });
-  CO_TRY(co_await list_older(repository, limits, listings));
+  // Jobs can overtake each other, so a chain's last backup need not have its newest snapshot.
+  for (auto& [chain, listing] : listings) {
+    if (listing.backups.empty()) continue;
+    CO_TRY(listing, co_await repository.list(chain, 0));
+  }
 
   BackupChoice choice{.limits = limits};
   std::vector<BackupInfo> eligible;

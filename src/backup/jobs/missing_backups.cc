@@ -69,8 +69,9 @@ Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repos
   if (complete.code() == Errc::not_found) co_return Result<void>();  // removed meanwhile
   if (complete) {
     // A job may have recorded it meanwhile, or record it for another remote of this bucket.
-    const auto covers = [&](const auto& entry) { return entry.second.backup == newest.id; };
-    if (std::ranges::any_of(state.copies, covers)) co_return complete;
+    const CopyRecord* const writer = find_affected_copy(state, remote, newest.id);
+    if (writer != nullptr && writer->backup == newest.id && !writer->damaged && !is_newest_backup_suspect(*writer))
+      co_return complete;
     complete = Error(Errc::condition_failed, "the status is that of " + copy.backup + "; back up a new snapshot");
   }
   if (is_damaged_object(complete.code())) {
