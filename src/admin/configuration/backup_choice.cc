@@ -10,6 +10,7 @@
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
+#include "backup/repository/errors.h"
 
 namespace cairn::admin::configuration {
 namespace {
@@ -64,6 +65,41 @@ Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) 
   if (newest.size() == 1) return newest.begin()->first;
   return Error(Errc::invalid_argument,
                "the remote has backups of several clusters; choose one with --cluster: " + clusters);
+}
+
+// Whether another job committed between the head's snapshot and its commit.
+Task<Result<bool>> was_overtaken(backup::Repository& repository, const BackupInfo& head) {
+  const auto last = co_await repository.list(head.chain, 2);
+  if (backup::is_refused_object(last.code())) co_return false;  // An archived predecessor must not stop the restore.
+  if (!last) co_return last.error();
+  co_return std::ranges::any_of(last->backups, [&](const BackupInfo& info) {
+    return info.sequence < head.sequence && info.completed_unix_ns >= head.snapshot.created_unix_ns &&
+           info.completed_unix_ns <= head.completed_unix_ns;
+  });
+}
+
+// Each manifest costs a request, so older ones are read only if they can be chosen.
+Task<Result<void>> list_older(backup::Repository& repository, BackupLimits limits, Listings& listings) {
+  GroupCensus census;
+  for (const auto& [chain, listing] : listings) {
+    if (!listing.backups.empty()) census.add(listing.backups.back());
+  }
+  const bool needs_older = std::ranges::any_of(listings, [&](const auto& entry) {
+    const std::vector<BackupInfo>& backups = entry.second.backups;
+    return !backups.empty() && (!is_within(backups.back(), limits) || census.lacks_members(backups.back()));
+  });
+  for (auto& [chain, listing] : listings) {
+    if (listing.backups.empty()) continue;
+    // A manual or delayed backup may have an older snapshot than its predecessor.
+    const BackupInfo& head = listing.backups.back();
+    const bool delayed = head.completed_unix_ns - head.snapshot.created_unix_ns > seconds(5).ns;
+    if (!needs_older && !delayed && !head.schedule.empty()) {
+      CO_TRY(const bool overtaken, co_await was_overtaken(repository, head));
+      if (!overtaken) continue;
+    }
+    CO_TRY(listing, co_await repository.list(chain, 0));
+  }
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -129,11 +165,7 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
   std::erase_if(listings, [&](const auto& entry) {
     return !entry.second.backups.empty() && entry.second.backups.back().cluster != limits.cluster;
   });
-  // Jobs can overtake each other, so a chain's last backup need not have its newest snapshot.
-  for (auto& [chain, listing] : listings) {
-    if (listing.backups.empty()) continue;
-    CO_TRY(listing, co_await repository.list(chain, 0));
-  }
+  CO_TRY(co_await list_older(repository, limits, listings));
 
   BackupChoice choice{.limits = limits};
   std::vector<BackupInfo> eligible;

@@ -51,6 +51,14 @@ Task<Result<std::string>> find_listed_chain(ManagerState& state, Repository& rep
   co_return state.listed_chains[url][{source.kind, source.id}];
 }
 
+bool is_checked_and_intact(const ManagerState& state, const CopyRecord& copy) {
+  const auto checks_it = [&](const auto& entry) {
+    const auto& remote = entry.second.checked;
+    return remote.id == copy.remote_id && copy.has_backup_at(remote.settings.url);
+  };
+  return !copy.damaged && !is_newest_backup_suspect(copy) && std::ranges::any_of(state.remote_checks, checks_it);
+}
+
 // The status describes the backup on record, so it is an error if a restore prefers another: that of an abandoned
 // chain, of a job that failed after its commit, of a clock that was ahead, or of the same snapshot before a loss.
 Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repository, const remote::Remote& remote,
@@ -68,11 +76,10 @@ Task<Result<void>> check_preferred_backup(ManagerState& state, Repository& repos
   Result<void> complete = co_await repository.check_packs_of(newest.id);
   if (complete.code() == Errc::not_found) co_return Result<void>();  // removed meanwhile
   if (complete) {
-    // A job may have recorded it meanwhile, or record it for another remote of this bucket.
+    // It may be on record by now, or for another remote of this bucket.
     const CopyRecord* const writer = find_affected_copy(state, remote, newest.id);
-    if (writer != nullptr && writer->backup == newest.id && !writer->damaged && !is_newest_backup_suspect(*writer))
-      co_return complete;
-    complete = Error(Errc::condition_failed, "the status is that of " + copy.backup + "; back up a new snapshot");
+    if (writer != nullptr && writer->backup == newest.id && is_checked_and_intact(state, *writer)) co_return complete;
+    complete = Error(Errc::condition_failed, "the status is that of " + copy.backup + "; back up a later snapshot");
   }
   if (is_damaged_object(complete.code())) {
     record_damage(state, remote, newest.id, complete.error());
