@@ -1,4 +1,4 @@
-// A text is named by its English. zh.ts has the Chinese for each, so tsc finds one that is not translated.
+// A text is named by its English. zh/ has the Chinese for each, so tsc finds one that is not translated.
 import { createSetting } from "../app/store";
 import { zh } from "./zh";
 
