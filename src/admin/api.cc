@@ -20,7 +20,7 @@ Api::Api(Context context, std::string admin_token)
                                   .access = {*authenticator_, context.node},
                                   .forwarder = {*authenticator_, context.nodes, context.forwarder},
                                   .idempotent = {context.client, context.clock, context.wall_clock, context.rng},
-                                  .peers = {context.node, context.monitor}};
+                                  .peers = {context.node, context.monitor, context.audit}};
   dispatcher_ = std::make_unique<Dispatcher>(stages, context.node, context.clock, context.rng, context.cancel);
   fan_out_ = std::make_unique<FanOut>(*dispatcher_, context.nodes, *authenticator_, context.clock);
   add_route_groups(*routes_, context, *fan_out_);

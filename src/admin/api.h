@@ -33,6 +33,7 @@ class FileClient;
 
 namespace cairn::admin {
 
+class AuditSource;
 class Authenticator;
 class Dispatcher;
 class FanOut;
@@ -59,6 +60,7 @@ class Api {
     CancelToken cancel{};  // ends the requests that wait for a group
     backup::BackupManager* backups = nullptr;
     remote::ClientFactory* remotes = nullptr;
+    AuditSource* audit = nullptr;
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.

@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "base/usage_error.h"
+#include "cli/audit.h"
 #include "cli/backup/commands.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
@@ -112,6 +113,7 @@ int run(int argc, char** argv) {
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);
   add_console_commands(app, chosen);
+  add_audit_command(app, chosen);
   add_kms_commands(app, chosen);
   add_webhook_commands(app, chosen);
   add_migrate_commands(app, chosen);

@@ -20,6 +20,7 @@ STORAGE = "(volumes|snapshots|targets|file-systems)"
 RIGHTS = [
     (r"GET (config|tokens.*|webhooks|support-bundle)", ""),
     (r"GET backups/x/files", "operator"),
+    (r"GET audit", ""),
     (r"GET file-systems/x/nlm-clients", "viewer operator"),
     (rf"GET (openapi.json|identity|pools.*|gateways|addresses|activity/volumes|{STORAGE}.*)",
      "viewer provisioner operator"),

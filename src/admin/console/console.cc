@@ -10,6 +10,7 @@
 #include "admin/http_handler.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
+#include "base/audit_log.h"
 #include "base/log.h"
 #include "version/build_version.h"
 
@@ -89,8 +90,9 @@ Task<Result<std::optional<Response>>> Console::serve(http::Request* request, htt
     response->set_header("Cache-Control", "no-store");
     CO_TRY(co_await browser_.forward(&login, request, response));
     if (request->method() != http::Method::get && request->method() != http::Method::head && !login.is_user()) {
-      LOG(info, "admin: {} at {}: console {} {} ({})", login.describe(), request->peer(), request->head().method_text,
-          request->query().substr(0, kMaxCredentialBytes), response->status());
+      log::audit(fmt::format("admin: {} at {}: console {} {} ({})", login.describe(), request->peer(),
+                             request->head().method_text, request->query().substr(0, kMaxCredentialBytes),
+                             response->status()));
     }
     co_return std::optional<Response>();
   }
@@ -119,7 +121,7 @@ Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, 
     CO_TRY(co_await authorize_objects(session));
     CO_TRY(const nlohmann::json link, browser_.presign(session->login, call));
     if (!session->login.is_user())
-      LOG(info, "admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body);
+      log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
     co_return json_response(link);
   }
   if (session->login.is_user()) co_return Error(Errc::permission_denied, "a user can only browse objects");
@@ -145,7 +147,7 @@ Task<Result<Response>> Console::log_in(const Request* call, http::Request* reque
     co_return login.error();
   }
   limiter_.refund(call->peer);
-  LOG(info, "admin: {} at {}: logged in to the console", login->describe(), call->peer);
+  log::audit(fmt::format("admin: {} at {}: logged in to the console", login->describe(), call->peer));
   if (const SessionPtr earlier = find_session(*request)) sessions_.close(earlier);
   const SessionPtr session = sessions_.open(*std::move(login));
   response->set_header("Set-Cookie", session_cookie(*request, session->id));

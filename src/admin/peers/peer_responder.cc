@@ -40,6 +40,11 @@ Task<Response> PeerResponder::respond(const Request* request) {
   ASSERT(request->forwarded);
   if (request->path == kPeerSupport && request->principal->role == Role::administrator)
     co_return co_await own_support_bundle();
+  if (AuditSearch search; request->path == kPeerAudit && request->principal->role == Role::administrator &&
+                          audit_ != nullptr && file::decode(request->body, search)) {
+    const auto entries = co_await audit_->find(std::move(search));
+    co_return entries ? encoded_response(file::encode(*entries)) : error_response(entries.error());
+  }
   if (monitor_ == nullptr) co_return error_response(Error(Errc::unsupported, "it measures no load"));
   uint8_t range = 0;
   int64_t first = 0;

@@ -5,6 +5,7 @@
 #include "admin/routes/access_keys/access_key_routes.h"
 #include "admin/routes/activity/activity_routes.h"
 #include "admin/routes/addresses/address_routes.h"
+#include "admin/routes/audit/audit_routes.h"
 #include "admin/routes/backups/job_routes.h"
 #include "admin/routes/backups/protection_routes.h"
 #include "admin/routes/backups/repository_routes.h"
@@ -51,6 +52,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<PoolRoutes>(context.node, context.objects, context.files, context.wall_clock));
   table.add(std::make_unique<TokenRoutes>(context.client, context.wall_clock, context.rng));
   table.add(std::make_unique<OverviewRoutes>(context.node, fan_out, context.wall_clock));
+  table.add(std::make_unique<AuditRoutes>(fan_out));
   table.add(std::make_unique<SampleRoutes>(context.node, fan_out, context.clock));
   table.add(std::make_unique<BucketRoutes>(context.objects));
   table.add(std::make_unique<BucketSettingRoutes>(context.objects));

@@ -6,7 +6,7 @@
 
 #include "admin/requests/input.h"
 #include "admin/serving/audit.h"
-#include "base/log.h"
+#include "base/audit_log.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::admin {
@@ -77,7 +77,8 @@ Task<Response> Dispatcher::dispatch(Request request) {
   if (found.route == nullptr) co_return no_route(request, found.allow);
   Response response = co_await serve(found.route, &request, found.argument, std::move(node));
   request.path = std::move(path_as_sent);
-  if (request.method != "GET" && !request.forwarded) LOG(info, "admin: {}", describe_change(request, response));
+  if (request.method != "GET" && !request.forwarded)
+    log::audit(fmt::format("admin: {}", describe_change(request, response)));
   co_return response;
 }
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/audit_log.h"
 #include "base/decimal.h"
-#include "base/log.h"
 #include "client/outages.h"
 #include "gateway/swift/listing.h"
 #include "gateway/swift/metadata.h"
@@ -121,8 +121,8 @@ Answer post_account(Call& call) {
   const auto updated = co_await call.store().directory().update_user(call.account, edit, call.requester.context());
   CO_TRY(applied);
   if (!updated) co_return call.failure(updated.error());
-  LOG(info, "swift: user {} at {} changed the metadata of account {}", call.requester.principal().user,
-      call.request.peer(), call.account);
+  log::audit(fmt::format("swift: user {} at {} changed the metadata of account {}", call.requester.principal().user,
+                         call.request.peer(), call.account));
   co_return co_await send(call, 204);
 }
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <utility>
 
-#include "base/log.h"
+#include "base/audit_log.h"
 #include "gateway/http/date.h"
 #include "gateway/objects/manifest.h"
 #include "gateway/swift/limits.h"
@@ -130,8 +130,8 @@ Answer change_container(Call& call, ContainerChange change) {
   if (only_time) co_return Outcome<void>();  // The time alone is no reason to fail an upload.
   CO_TRY(applied);
   if (!updated) co_return call.failure(updated.error());
-  LOG(info, "swift: user {} at {} changed the metadata of bucket {}", call.requester.principal().user,
-      call.request.peer(), call.bucket->info.name);
+  log::audit(fmt::format("swift: user {} at {} changed the metadata of bucket {}", call.requester.principal().user,
+                         call.request.peer(), call.bucket->info.name));
   co_return Outcome<void>();
 }
 
@@ -257,7 +257,8 @@ Task<Outcome<bool>> create_container(Call& call, std::string name, object::Bucke
   }
   if (created.code() == Errc::already_exists) co_return false;
   if (!created) co_return call.failure(created.error());
-  LOG(info, "swift: user {} at {} created bucket {}", call.requester.principal().user, call.request.peer(), info.name);
+  log::audit(fmt::format("swift: user {} at {} created bucket {}", call.requester.principal().user, call.request.peer(),
+                         info.name));
   co_return true;
 }
 
@@ -291,8 +292,8 @@ Answer remove_container(Call& call, object::BucketPtr bucket) {
   if (removed.code() == Errc::condition_failed)
     co_return Failure{409, "The container is not empty: delete all objects and versions first."};
   if (!removed) co_return call.failure(removed.error());
-  LOG(info, "swift: user {} at {} deleted bucket {}", call.requester.principal().user, call.request.peer(),
-      bucket->info.name);
+  log::audit(fmt::format("swift: user {} at {} deleted bucket {}", call.requester.principal().user, call.request.peer(),
+                         bucket->info.name));
   co_return Outcome<void>();
 }
 

@@ -34,6 +34,7 @@ class AdminService final : public NodeService {
     SmbService& smb;
     BackupService& backups;
     admin::Monitor& monitor;
+    admin::AuditSource& audit;
   };
   explicit AdminService(const Context& context) : AdminService(context, context.node, context.node.parts.first()) {}
 

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "node/admin/admin_service.h"
+#include "node/audit/audit_recorder.h"
 #include "node/backup/backup_service.h"
 #include "node/cluster/agent.h"
 #include "node/devices/device_keeper.h"
@@ -38,8 +39,9 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& backups = services.add<BackupService>(node, cluster, volumes);
 
   auto& monitor = services.add<LoadMonitor>(node, volumes, web);
+  auto& audit = services.add<AuditRecorder>(node);
   services.add<AdminService>(AdminService::Context{node, line_.settings, started_, ports_.admin.address(), keeper,
-                                                   cluster, volumes, web, nfs, smb, backups, monitor});
+                                                   cluster, volumes, web, nfs, smb, backups, monitor, audit});
 }
 
 }  // namespace cairn::node

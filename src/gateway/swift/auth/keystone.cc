@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "access/strict_json.h"
+#include "base/audit_log.h"
 #include "base/iso8601.h"
 #include "base/log.h"
 
@@ -80,7 +81,8 @@ Answer Keystone::sign_in(Call& call, std::string_view token) {
       const auto added = co_await call.store().directory().add_user(
           {.name = project, .display_name = identity.project_name.substr(0, 128)}, call.requester.context());
       if (!added && added.code() != Errc::already_exists) co_return call.failure(added.error());
-      if (added) LOG(info, "swift: created user {} for the Keystone project {}", project, identity.project_name);
+      if (added)
+        log::audit(fmt::format("swift: created user {} for the Keystone project {}", project, identity.project_name));
     }
   }
   if (!principal) co_return call.failure(principal.error());
