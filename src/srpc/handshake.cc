@@ -14,6 +14,7 @@ constexpr std::string_view kTranscriptLabel = "srpc 1 transcript";
 constexpr std::string_view kSessionLabel = "srpc 1 session";
 constexpr std::string_view kClientLabel = "srpc 1 client proof";
 constexpr std::string_view kServerLabel = "srpc 1 server proof";
+constexpr std::string_view kFingerprintLabel = "srpc 1 fingerprint";
 
 std::string_view text_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -34,7 +35,10 @@ Sha256 handshake_transcript(std::span<const std::byte> hello, std::span<const st
   return sha256(text);
 }
 
-SessionKey::SessionKey(const SharedKey& key, const Sha256& transcript, bool guest) : secret_({}), guest_(guest) {
+Sha256 fingerprint_of(const SharedKey& key) { return hmac_sha256(key.bytes(), kFingerprintLabel); }
+
+SessionKey::SessionKey(const SharedKey& key, const Sha256& transcript, bool guest)
+    : secret_({}), guest_(guest), fingerprint_(fingerprint_of(key)) {
   Sha256 secret = hmac_sha256(key.bytes(), std::string(kSessionLabel).append(text_of(transcript)));
   secret_ = SharedKey(secret);
   wipe(secret);

@@ -29,6 +29,9 @@ namespace cairn::srpc {
 // The bodies as they stood in the messages, with whatever is behind the fields that this version knows.
 Sha256 handshake_transcript(std::span<const std::byte> hello, std::span<const std::byte> challenge);
 
+// Tells keys apart without revealing them.
+Sha256 fingerprint_of(const SharedKey& key);
+
 // What a connection's two ends have in common: made of the key and the transcript, of use for this connection only. So
 // it may travel to the poll group that answers the hello.
 class SessionKey {
@@ -37,6 +40,8 @@ class SessionKey {
 
   // Made of the ring's guest key.
   bool guest() const { return guest_; }
+  // Of the key that it was made of.
+  const Sha256& fingerprint() const { return fingerprint_; }
 
   Sha256 client_proof() const;
   // `hello_reply`: at least a HelloReplyBody; its field `proof` counts as zero.
@@ -45,6 +50,7 @@ class SessionKey {
  private:
   SharedKey secret_;
   bool guest_;
+  Sha256 fingerprint_;
 };
 
 // For the server: the key of the ring with which the client has made its proof. Takes the same time whichever it is.

@@ -182,6 +182,28 @@ Task<void> Server::expel(Id128 client) {
   while (std::ranges::any_of(connections_, is_his)) (void)co_await loop_.sleep(milliseconds(1));
 }
 
+void Server::drain_superseded() {
+  for (auto& [number, connection] : connections_) {
+    if (connection->has_superseded_key()) connection->announce_drain();
+  }
+}
+
+void Server::close_superseded() {
+  for (auto& [number, connection] : connections_) {
+    if (!connection->has_superseded_key()) continue;
+    connection->lose_calls();
+    connection->close({CloseReason::connection_lost, "the cluster key has changed"});
+  }
+}
+
+std::vector<std::string> Server::superseded_peers() const {
+  std::vector<std::string> peers;
+  for (const auto& [number, connection] : connections_) {
+    if (connection->has_superseded_key()) peers.push_back(connection->peer());
+  }
+  return peers;
+}
+
 Task<void> Server::hand_over(Time deadline) {
   draining_ = handing_over_ = true;
   count_served(0);

@@ -34,6 +34,7 @@
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "base/id.h"
 #include "base/log_gate.h"
@@ -178,6 +179,12 @@ class Server {
   // Doesn't serve it any more. Returns when all its calls have ended: what those change that can't be given up has been
   // changed then.
   Task<void> expel(Id128 client);
+
+  // For a change of keys. These concern connections from other processes whose key is no longer the first of the ring.
+  // Asks their clients to finish the calls in flight and to reconnect.
+  void drain_superseded();
+  void close_superseded();
+  std::vector<std::string> superseded_peers() const;
 
   size_t connections() const { return connections_.size(); }
   size_t calls_running() const { return calls_running_; }

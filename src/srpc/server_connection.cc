@@ -376,6 +376,13 @@ void ServerConnection::announce_drain() {
   say_goodbye(CloseReason::draining, "the server is stopping");
 }
 
+bool ServerConnection::has_superseded_key() const {
+  const KeyRing* ring = server_.options_.keys;
+  if (state_ != State::open || !key_fingerprint_ || ring == nullptr || endpoint_->caps().by_reference) return false;
+  if (ring->guest() && *key_fingerprint_ == fingerprint_of(*ring->guest())) return false;
+  return *key_fingerprint_ != fingerprint_of(ring->proving());
+}
+
 void ServerConnection::cancel_calls(Errc reason) {
   // Cancelling runs callbacks, which only post; no call ends inside this loop.
   for (ServerCall* call = calls_.first(); call != nullptr; call = ServerCallTable::next(*call)) call->cancel(reason);

@@ -36,6 +36,8 @@ class ServerConnection final : private EndpointEvents {
   void close(Close close);
   // Tells the client to send nothing new; it closes when it has its answers.
   void announce_drain();
+  // Open, from outside this process, and by a key that is no longer the ring's first key or its guest key.
+  bool has_superseded_key() const;
   void cancel_calls(Errc reason);
   // The same for those without a sequence; the others go on.
   void lose_calls();
@@ -115,6 +117,7 @@ class ServerConnection final : private EndpointEvents {
   Id128 client_id_;
   Time served_until_ = Time::never();
   Time began_;
+  std::optional<Sha256> key_fingerprint_;
 
   // While `challenged`.
   HelloBody hello_;

@@ -144,6 +144,7 @@ void ServerConnection::welcome(const Introduction& introduction) {
   body.idle_timeout_ms = static_cast<uint32_t>(options.idle_timeout.ms());
   auto bytes = std::as_bytes(std::span(&body, 1));
   if (introduction.session) {
+    key_fingerprint_ = introduction.session->fingerprint();
     body.proof = introduction.session->server_proof(bytes);
   } else {
     bytes = bytes.first(kOpenHelloReplyBytes);
