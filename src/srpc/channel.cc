@@ -67,6 +67,7 @@ Task<void> Channel::keep_connected() {
     const uint64_t connects_before = metrics_.connects.value();
     Result<void> ended = co_await connect_once();
     if (closing_) break;
+    if (std::exchange(retries_at_once_, false)) continue;
     last_error_ = ended.error().to_string();
     failure_ = ended.error();
     attempt_event_.set();
@@ -96,15 +97,17 @@ Task<Result<void>> Channel::connect_once() {
   reached_peer_ = true;
   detail::ClientConnection connection(*this, *std::move(endpoint));
   auto greeted = co_await connection.hello(deadline.token());
-  poll_group_lost_ = !greeted;
   if (!greeted) {
     metrics_.connect_failures.add();
     last_error_ = "hello to " + connector_->address() + ": " + greeted.error().to_string();
     connection.close({CloseReason::hello_timeout, "the server sent no hello"});
     (void)co_await connection.closed().wait();
     metrics_.closed[static_cast<size_t>(connection.why_closed().reason)]->add();
+    retries_at_once_ = connector_->retry_after(connection.why_closed().reason);
+    if (!retries_at_once_) poll_group_lost_ = true;
     co_return std::move(greeted).error().with_context("hello to " + connector_->address());
   }
+  poll_group_lost_ = false;
   metrics_.connects.add();
   metrics_.connected.add(1);
   attempts_ = 0;

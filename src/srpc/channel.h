@@ -214,6 +214,7 @@ class Channel {
   detail::Sequencer sequencer_;
   // The poll group that the last hello asked for, for the sake of a call to be repeated, could not be had.
   bool poll_group_lost_ = false;
+  bool retries_at_once_ = false;  // see Connector::retry_after()
 
   // Calls that wait: first those that are sent again, in the order in which they were sent first; then first come first
   // served.

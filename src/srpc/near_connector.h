@@ -22,6 +22,7 @@ class NearConnector final : public Connector {
       : shm_(shm, to), far_(std::move(far)) {}
 
   Task<Result<std::unique_ptr<Endpoint>>> connect(CancelToken token) override;
+  bool retry_after(CloseReason refusal) override { return far_->retry_after(refusal); }
   const std::string& address() const override { return far_->address(); }
 
  private:

@@ -128,6 +128,14 @@ void Server::close_connections(const Close& why) {
   }
 }
 
+void Server::close_plain() {
+  for (auto& [number, connection] : connections_) {
+    if (!connection->is_plain_beyond_loopback()) continue;
+    connection->lose_calls();
+    connection->close({CloseReason::tls_failed, "this server now requires TLS"});
+  }
+}
+
 void Server::close_unauthenticated() {
   for (auto& [number, connection] : connections_) {
     if (!connection->is_unauthenticated()) continue;

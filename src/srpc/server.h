@@ -172,6 +172,8 @@ class Server {
   void close_connections(const Close& why);
   // The same for connections from other processes that began before the key ring was enabled.
   void close_unauthenticated();
+  // Closes the connections that use plain TCP, except over loopback.
+  void close_plain();
 
   // A client with a name of limited_client() is served until then, and no longer; one that was never named here isn't.
   // Each call counts anew, so what was sent long ago isn't served either when this reactor has stood still meanwhile.

@@ -16,6 +16,7 @@
 #include <optional>
 #include <string>
 
+#include "reactor/address.h"
 #include "reactor/timer.h"
 #include "srpc/push_target.h"
 #include "srpc/server.h"
@@ -51,6 +52,10 @@ class ServerConnection final : private EndpointEvents {
   void serve_until(Time until) { served_until_ = until; }
   // Served, from outside this process, and without a key.
   bool is_unauthenticated() const { return served_ && !authenticated_ && !endpoint_->caps().by_reference; }
+  bool is_plain_beyond_loopback() const {
+    return served_ && endpoint_->caps().name == "tcp" &&
+           !Address::parse(endpoint_->peer()).value_or(Address()).is_loopback();
+  }
 
  private:
   friend class ServerCall;

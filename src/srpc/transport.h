@@ -143,6 +143,8 @@ class Connector {
   virtual ~Connector() = default;
   // An endpoint that isn't started yet.
   virtual Task<Result<std::unique_ptr<Endpoint>>> connect(CancelToken token) = 0;
+  // The last connection ended during its hello. True: connect() now takes another way, which is to be tried at once.
+  virtual bool retry_after(CloseReason /*refusal*/) { return false; }
   // Where to, for messages: "10.0.0.7:7400".
   virtual const std::string& address() const = 0;
 };

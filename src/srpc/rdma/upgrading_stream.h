@@ -42,6 +42,7 @@
 #include "srpc/rdma/upgrades.h"
 #include "srpc/stream/byte_stream.h"
 #include "srpc/tcp/tcp_stream.h"
+#include "srpc/tcp/tls_over_tcp.h"
 
 namespace cairn::srpc::rdma {
 
@@ -50,6 +51,8 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   // `upgrades` outlives it.
   UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<UpgradeHistory> history,
                   std::unique_ptr<tcp::TcpStream> tcp);
+  UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<UpgradeHistory> history,
+                  std::unique_ptr<tcp::TlsOverTcp> encrypted);
   ~UpgradingStream() override;
 
   void start(stream::StreamEvents& events) override;
@@ -59,7 +62,9 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   void want_flush() override;
   void shutdown_send() override;
   const std::string& peer() const override { return peer_; }
-  std::string_view transport() const override { return state_ == State::upgraded ? "rdma" : "tcp"; }
+  std::string_view transport() const override {
+    return state_ == State::upgraded ? std::string_view("rdma") : tcp_->transport();
+  }
   stream::OneSided* one_sided() override;
   stream::Control* control() override { return this; }
   std::unique_ptr<DetachedEndpoint> detach() override;
@@ -112,6 +117,8 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   void on_rdma_sendable();
   void link_lost(const std::string& problem);
   void when_both_left();
+  void hand_over_socket();
+  tcp::TcpStream& socket();
   static void on_timer(void* self) { static_cast<UpgradingStream*>(self)->timed_out(); }
   void timed_out();
 
@@ -123,9 +130,10 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   std::string peer_;
   TcpEvents tcp_events_{*this};
   RdmaEvents rdma_events_{*this};
-  // Invariant: tcp_ is there until upgraded; rdma_ while proving, leaving and upgraded, and while accepted unless
-  // broken_ says why not.
-  std::unique_ptr<tcp::TcpStream> tcp_;
+  tcp::TlsOverTcp* tls_ = nullptr;  // tcp_, if that is encrypted
+  // Invariant: tcp_ is there until upgraded and flushed; rdma_ while proving, leaving and upgraded, and while accepted
+  // unless broken_ says why not.
+  std::unique_ptr<stream::ByteStream> tcp_;
   std::unique_ptr<PendingLink> link_;
   std::unique_ptr<RdmaStream> rdma_;
   std::string rail_;
@@ -145,6 +153,7 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   Duration offer_wait_;
   Time upgraded_at_;
   // plain, client: the next attempt. proving: its end. leaving, server: at once, if the link is broken.
+  // upgraded: the next attempt to hand over the socket.
   Timer timer_;
 };
 

@@ -26,6 +26,10 @@ class SingleUseConnector final : public Connector {
     Event never(scope_.loop());
     co_return (co_await never.wait(token)).error();
   }
+  bool retry_after(CloseReason refusal) override {
+    is_used_ = !connector_->retry_after(refusal);
+    return !is_used_;
+  }
   const std::string& address() const override { return connector_->address(); }
 
  private:

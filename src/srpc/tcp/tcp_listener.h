@@ -14,7 +14,9 @@
 #include "reactor/address.h"
 #include "reactor/listener.h"
 #include "reactor/scope.h"
+#include "reactor/socket.h"
 #include "srpc/server.h"
+#include "srpc/tcp/auto_tls.h"
 #include "srpc/tcp/tcp_poll_group.h"
 #include "srpc/tls/tls_policy.h"
 
@@ -23,9 +25,9 @@ namespace cairn::srpc::tcp {
 class TcpListener {
  public:
   // Group and server outlive it. Port 0: any; the other poll groups then take port(). TLS goes by the server's keys:
-  // without any it is invalid_argument.
+  // without any it is invalid_argument. `automatic` applies with Tls::off, and outlives the listener.
   static Result<std::unique_ptr<TcpListener>> open(TcpPollGroup& group, Server& server, const Address& at,
-                                                   Tls tls = Tls::off);
+                                                   Tls tls = Tls::off, const AutoTls* automatic = nullptr);
   TcpListener(const TcpListener&) = delete;
   TcpListener& operator=(const TcpListener&) = delete;
 
@@ -35,12 +37,15 @@ class TcpListener {
  private:
   TcpListener(TcpPollGroup& group, Server& server, Listener listener, Tls tls);
   Task<void> accept();
+  Task<void> serve(Socket socket);
+  Task<bool> needs_auto_tls(Socket* socket);
   std::unique_ptr<Endpoint> make_endpoint(Fd fd, std::string peer);
 
   TcpPollGroup& group_;
   Server& server_;
   Listener listener_;
   Tls tls_;
+  const AutoTls* automatic_ = nullptr;
   LogGate refusals_;
   Scope scope_;
 };

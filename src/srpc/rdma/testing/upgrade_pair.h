@@ -87,9 +87,11 @@ class UpgradeTest : public ::testing::Test {
     serve();
   }
   void serve() {
-    server = std::make_unique<Server>(*there->host->reactor, there->host->registry, there->host->pool, ServerOptions{});
+    server = std::make_unique<Server>(*there->host->reactor, there->host->registry, there->host->pool,
+                                      ServerOptions{.keys = server_keys});
     methods = std::make_unique<Methods>(*server);
-    listener = std::move(*tcp::TcpListener::open(*there->host->tcp, *server, Address::loopback(0)));
+    listener = std::move(
+        *tcp::TcpListener::open(*there->host->tcp, *server, Address::loopback(0), server_tls, &server_auto_tls));
     address = Address::loopback(listener->port());
     there->host->start_thread();
     client->host->start_thread();
@@ -192,6 +194,9 @@ class UpgradeTest : public ::testing::Test {
   QueueOptions client_queues{};
   Network client_network{};
   Network server_network{};
+  const KeyRing* server_keys = nullptr;
+  Tls server_tls = Tls::off;
+  tcp::AutoTls server_auto_tls;
   std::unique_ptr<Process> client;
   std::unique_ptr<Process> there;  // where the server is
   std::unique_ptr<Server> server;
