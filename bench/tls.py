@@ -1,0 +1,35 @@
+"""The cost of TLS between nodes: three replicas over loopback, with TLS and with plain TCP.
+
+Loopback is not encrypted by default, so one side sets srpc.tls=required. The host's NVMe/TCP is plain on both sides."""
+
+import contextlib
+
+import lib
+from replication import SMALL_DEVICE_MIB, SMALL_SPAN_MIB, WIDE, Case
+from replication_sides import Cairn, Figures, fast_devices
+from storage import KIB, MIB
+
+WORKLOADS = {"write 4 KiB depth 1": ("write", 4 * KIB, 1), "write 4 KiB depth 32": ("write", 4 * KIB, 32),
+             "write 1 MiB depth 8": ("write", MIB, 8), "read 1 MiB depth 8": ("read", MIB, 8)}
+METRICS = (("", "op/s", "higher", "iops"), (", CPU of the servers", "us/op", "lower", "server_cpu_us"))
+
+
+def measure(cairn: Cairn) -> Figures:
+    runs = {name: cairn.run(*load, 0.2 if cairn.ctx.quick else 1.0) for name, load in WORKLOADS.items()}
+    return {name + suffix: figures[key] for name, figures in runs.items() for suffix, _, _, key in METRICS}
+
+
+def run(ctx: lib.Context) -> list[Case]:
+    with fast_devices(1, 1) as probe:
+        if not probe:
+            print("  no right to make loop devices: nothing to measure on")
+            return []
+    with contextlib.ExitStack() as stack:
+        def cluster(tls: str) -> Cairn:
+            devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
+            # A wide volume, so that reads cross the network too.
+            return Cairn(ctx, devices, stack, SMALL_SPAN_MIB,
+                         {"srpc.keys": "required", "srpc.tls": tls, "srpc.rdma": "off"}, volumes=WIDE)
+        encrypted, plain = cluster("required"), cluster("off")
+        cases = [(name + suffix, unit, better) for name in WORKLOADS for suffix, unit, better, _ in METRICS]
+        return list(ctx.compare_many(cases, lambda: measure(encrypted), lambda: measure(plain), "plain TCP"))
