@@ -148,6 +148,7 @@ struct NodeStatus {
   std::vector<GroupStatus> groups;
   std::vector<GatewayStatus> gateways;
   std::vector<cluster::LinkStatus> links;
+  std::string network_encryption = "off";  // or "tcp", "all"
 };
 
 struct ConfigRow {

@@ -33,8 +33,11 @@ std::string render_token(const json& answer, const Style& style) {
     return fmt::format(
         "To add a node, run on its machine, with that machine's address:\n\n"
         "  cairnd --data DIR --set cluster.address=IP --join {}\n\n"
-        "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n",
-        token, until);
+        "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n{}\n",
+        token, until,
+        is_set(answer, "encrypted")
+            ? "TCP between machines is encrypted; RDMA is not."
+            : "Traffic between machines is not encrypted, unless the nodes have srpc.tls=required.");
   }
   return fmt::format(
       "To add a node on this machine, run:\n\n"
@@ -187,12 +190,14 @@ std::vector<std::string> init_warnings(const Session& session, uint64_t replicas
       number_of(*pool, "replicas"), replicas)};
 }
 
-Outcome init_cluster(const Session& session, uint64_t replicas) {
+Outcome init_cluster(const Session& session, uint64_t replicas, bool trusted_network) {
   const std::vector<std::string> warnings = init_warnings(session, replicas);
   if (!session.json) {
     for (const std::string& warning : warnings) fmt::print(stderr, "{}\n", warning);
   }
-  auto answer = session.client.post("/v1/cluster/init", {{"replicas", replicas}});
+  json body = {{"replicas", replicas}};
+  if (trusted_network) body["trusted_network"] = true;  // Earlier releases refuse the member.
+  auto answer = session.client.post("/v1/cluster/init", body);
   if (answer && answer->is_object() && !warnings.empty()) (*answer)["warnings"] = warnings;
   return show(session, answer, &render_token);
 }
@@ -231,6 +236,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
     std::string rate;
     std::string wait = "0";
     bool force = false;
+    bool trusted_network = false;
   };
   const auto given = std::make_shared<Arguments>();
 
@@ -248,6 +254,8 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   init->add_option("--replicas", given->replicas,
                    "number of copies of all data, each on a different node (3); 2 tolerate no failure")
       ->type_name("N");
+  init->add_flag("--trusted-network", given->trusted_network,
+                 "do not encrypt TCP between machines, which saves CPU time");
   init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
   init->callback([&chosen, given] {
     chosen = [given](Session& s) -> Outcome {
@@ -255,7 +263,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
         if (const auto verified = scrub_before_last_copy(s, "default"); !verified)
           return std::unexpected(verified.error());
       }
-      return init_cluster(s, given->replicas);
+      return init_cluster(s, given->replicas, given->trusted_network);
     };
   });
 

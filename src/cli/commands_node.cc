@@ -41,6 +41,17 @@ std::string render_gateways(const json& status, const Style& style) {
   return table.render(style);
 }
 
+// Nothing for a single node with the default settings.
+std::string network_line(const json& status) {
+  const std::string encryption = text_of(status, "network_encryption");
+  const auto& links = list_of(status, "links");
+  if (encryption == "all") return "network  all TCP is encrypted, and RDMA is not used\n";
+  if (encryption != "tcp") return encryption.empty() || links.empty() ? "" : "network  encryption is not required\n";
+  const auto rdma = std::ranges::count_if(links, [](const json& link) { return text_of(link, "transport") == "rdma"; });
+  return fmt::format("network  TCP between machines is encrypted; RDMA is not ({} of {} links to nodes)\n", rdma,
+                     links.size());
+}
+
 }  // namespace
 
 std::string render_status(const json& answer, const Style& style) {
@@ -55,6 +66,7 @@ std::string render_status(const json& answer, const Style& style) {
     out += fmt::format("format   {}{}\n", format, behind ? " (a newer one exists: cairn cluster upgrade)" : "");
   }
   out += fmt::format("groups   {} replicas and positions on this node\n", list_of(answer, "groups").size());
+  out += network_line(answer);
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);
   for (const auto& problem : list_of(answer, "problems")) {

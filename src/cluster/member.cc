@@ -212,7 +212,7 @@ Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Sur
   co_return Result<void>();
 }
 
-Task<Result<void>> Member::init(uint32_t replicas) {
+Task<Result<void>> Member::init(uint32_t replicas, bool trusted_network) {
   ASSERT(replicas >= 1 && replicas <= kMaxReplicas);
   CO_TRY(co_await founding_.take());
   const Turn turn(founding_);
@@ -231,6 +231,7 @@ Task<Result<void>> Member::init(uint32_t replicas) {
   CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
   control::ClusterMap map = with_new_etcd(local_.map(), prepared.own.node);
   set_cluster_replicas(map, replicas);
+  map.encrypts_network = !trusted_network && !prepared.trusts_network && map.format >= control::kScaleFormat;
   const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
   co_await context_.founder.conclude();
   CO_TRY(founded);
@@ -269,7 +270,8 @@ Result<IssuedToken> Member::token(Duration valid_for) {
   const bool loopback = Address::parse(addresses_.own().node.address).value_or(Address()).is_loopback();
   const uint64_t expires = now_unix_s() + static_cast<uint64_t>((valid_for.ms() + 999) / 1000);
   const JoinToken token = JoinToken::issue(context_.watch.keys.proving(), map.cluster, std::move(addresses), expires);
-  return IssuedToken{.text = token.to_string(), .expires_unix_s = expires, .loopback = loopback};
+  return IssuedToken{
+      .text = token.to_string(), .expires_unix_s = expires, .loopback = loopback, .encrypted = map.encrypts_network};
 }
 
 Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& context,

@@ -25,6 +25,7 @@ class Founder {
   struct Prepared {
     ControlPlane* plane = nullptr;  // outlives the member
     OwnAddress own;
+    bool trusts_network = false;  // by the node's settings
   };
   // The node stops changing its map by itself, and stores the cluster's new secrets.
   virtual Task<Result<Prepared>> prepare() = 0;
@@ -69,7 +70,7 @@ class Member final : public Operations {
   Task<Survey> survey() override { return controller_.survey(); }
   Task<Survey> survey_with_buckets() override;
   Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) override;
-  Task<Result<void>> init(uint32_t replicas) override;
+  Task<Result<void>> init(uint32_t replicas, bool trusted_network) override;
   Task<Result<uint32_t>> upgrade(bool force) override;
   Result<IssuedToken> token(Duration valid_for) override;
   Task<Result<Departed>> depart(std::string node, Departure how) override;

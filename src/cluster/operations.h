@@ -16,7 +16,8 @@ namespace cairn::cluster {
 struct IssuedToken {
   std::string text;
   uint64_t expires_unix_s = 0;
-  bool loopback = false;  // only nodes on this machine can join
+  bool loopback = false;   // only nodes on this machine can join
+  bool encrypted = false;  // ClusterMap::encrypts_network
 };
 
 struct Departed {
@@ -35,7 +36,7 @@ class Operations {
   // new groups have leaders.
   virtual Task<Result<void>> reconfigure(std::function<Result<MapChange>(const Survey&)> prepare) = 0;
   // Turns this single node into a cluster of one. Errors: already_exists.
-  virtual Task<Result<void>> init(uint32_t replicas) = 0;
+  virtual Task<Result<void>> init(uint32_t replicas, bool trusted_network) = 0;
   // Raises the cluster format to the latest, and returns the one before. Errors: as check_format_step().
   virtual Task<Result<uint32_t>> upgrade(bool force) = 0;
 

@@ -253,6 +253,7 @@ proto::Map to_proto(const ClusterMap& map) {
   if (map.format > kFirstFormat) message.set_format(map.format);
   message.set_first_groups(map.first_groups);
   message.set_bucket_pool(map.bucket_pool.value);
+  message.set_encrypts_network(map.encrypts_network);
   for (const PoolEntry& pool : map.pools) {
     proto::Pool& out = *message.add_pools();
     out.set_name(pool.name);
@@ -354,6 +355,7 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
   map.first_groups = message.first_groups();
   const auto pool_number = [](uint32_t stored) { return PoolId(static_cast<uint8_t>(std::min(stored, kMaxPools))); };
   map.bucket_pool = pool_number(message.bucket_pool());
+  map.encrypts_network = message.encrypts_network();
   for (const proto::Pool& pool : message.pools()) {
     if (pool.domain() >= kStoredDomains.size())
       return Error(Errc::corrupt, "cluster map: a pool has an unknown failure domain");

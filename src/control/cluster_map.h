@@ -206,6 +206,8 @@ struct ClusterMap {
   uint32_t first_groups = 0;
   // From format 3 on: the pool of new buckets that name none.
   PoolId bucket_pool = {};
+  // From format 4 on: TCP between machines uses TLS. It is decided when the cluster is formed.
+  bool encrypts_network = false;
 
   bool is_cluster() const { return replicas != 0; }
   bool is_single_node() const { return !is_cluster() && nodes.size() == 1; }

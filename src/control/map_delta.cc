@@ -132,7 +132,8 @@ std::string encode_delta(const ClusterMap& map, uint32_t checksum, const MapChan
                   .format = map.format,
                   .pools = map.pools,
                   .first_groups = map.first_groups,
-                  .bucket_pool = map.bucket_pool};
+                  .bucket_pool = map.bucket_pool,
+                  .encrypts_network = map.encrypts_network};
   proto::Delta delta;
   for (const uint32_t group : changes.groups) {
     if (group >= map.group_count()) break;

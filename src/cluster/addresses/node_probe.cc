@@ -9,6 +9,7 @@
 #include "replica/map_transfer.h"
 #include "replica/old_clients.h"
 #include "srpc/reactor_host.h"
+#include "srpc/tcp/auto_tls.h"
 
 namespace cairn::cluster {
 namespace {
@@ -108,8 +109,11 @@ Result<ProbeFindings> probe_before_start(std::set<std::string> addresses, const 
   if (addresses.empty()) return ProbeFindings();
   TRY(const auto host,
       srpc::ReactorHost::create({.mode = Mode::economy, .wake_cost = microseconds(50), .memory = size_t{16} << 20}));
-  const auto connect = [&](const std::string& address) {
-    return host->connector(Address::parse(address).value_or(Address()), srpc::Way::tcp, tls ? &keys : nullptr);
+  srpc::tcp::AutoTls automatic{.required = map.encrypts_network};
+  const auto connect = [&](const std::string& address) -> std::unique_ptr<srpc::Connector> {
+    const Address to = Address::parse(address).value_or(Address());
+    if (tls) return host->connector(to, srpc::Way::tcp, &keys);
+    return std::make_unique<srpc::tcp::AutoTlsConnector>(host->tcp(), keys, automatic, to);
   };
   NodeProbe probe({.loop = host->reactor(), .metrics = host->metrics(), .keys = keys, .connect = connect});
   return host->run(&NodeProbe::ask, &probe, std::move(addresses), &map, timeout, CancelToken());

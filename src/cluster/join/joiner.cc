@@ -8,6 +8,7 @@
 #include "replica/old_clients.h"
 #include "replica/small_or_data.h"
 #include "srpc/reactor_host.h"
+#include "srpc/tcp/auto_tls.h"
 
 namespace cairn::cluster {
 namespace {
@@ -27,7 +28,10 @@ Task<Result<Invitation>> call_join(srpc::ReactorHost* host, srpc::Channel* chann
 
 Task<Result<Invitation>> ask_node(srpc::ReactorHost* host, const JoinToken* token, Address node, bool tls) {
   const srpc::KeyRing keys({token->guest_key});
-  srpc::Channel channel(host->reactor(), host->metrics(), host->connector(node, srpc::Way::tcp, tls ? &keys : nullptr),
+  srpc::tcp::AutoTls automatic;
+  auto connector = tls ? host->connector(node, srpc::Way::tcp, &keys)
+                       : std::make_unique<srpc::tcp::AutoTlsConnector>(host->tcp(), keys, automatic, node);
+  srpc::Channel channel(host->reactor(), host->metrics(), std::move(connector),
                         {.poll_group = 0,
                          .client_id = Id128::random(host->reactor().rng()),
                          .keys = &keys,

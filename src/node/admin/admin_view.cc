@@ -15,6 +15,7 @@
 #include "node/directory/files.h"
 #include "node/faults/fault_detector.h"
 #include "node/monitoring/metrics_page.h"
+#include "node/network/srpc_transports.h"
 #include "node/reactors/part_status.h"
 #include "version/build_version.h"
 
@@ -209,6 +210,7 @@ Task<Result<admin::NodeStatus>> AdminView::status() {
   }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);
   for (const auto& [service, address] : node_.endpoints) status.gateways.push_back({service, address});
+  status.network_encryption = network_encryption(node_.settings, node_.parts.first().storage().client().map());
   status.links = node_.parts.first().storage().faults().links();
   co_return status;
 }

@@ -240,7 +240,9 @@ Task<Result<cluster::Founder::Prepared>> ClusterAgent::prepare() {
   const control::NodeEntry own = *map().find_node(identity.node_id);
   auto self = co_await offload(enrolment_.thread(), reactor(),
                                [&] { return enrolment_.prepare_founding(identity.cluster_id, own); });
-  if (self) co_return Prepared{.plane = enrolment_.plane(), .own = enrolment_.own_address()};
+  const bool trusts_network = node_.settings.srpc_tls == "off" || node_.settings.srpc_tls == "allowed";
+  if (self)
+    co_return Prepared{.plane = enrolment_.plane(), .own = enrolment_.own_address(), .trusts_network = trusts_network};
   co_await conclude();
   co_return std::move(self).error();
 }

@@ -316,10 +316,11 @@ const Setting kTable[] = {
              "port has full access. Always required in a cluster"},
     {.name = "srpc.tls",
      .member = &S::srpc_tls,
-     .default_text = "off",
-     .choices = "off|allowed|required",
-     .help = "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; allowed: optional for "
-             "clients, for migrating a cluster; required: all connections use it. TLS connections don't use RDMA"},
+     .default_text = "auto",
+     .choices = "auto|off|allowed|required",
+     .help = "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; auto: required between "
+             "machines if the cluster was formed with encryption, while RDMA stays unencrypted; allowed: optional for "
+             "clients, for migrating a cluster; required: all connections use it, and none uses RDMA"},
     {.name = "srpc.rdma",
      .member = &S::srpc_rdma,
      .default_text = "auto",

@@ -8,10 +8,8 @@
 namespace cairn::node {
 namespace {
 
-constexpr RemoteCluster::MapRequest kFileMapRequest{.call = &RemoteCluster::call_method<file::FetchMap>,
-                                                    .poll_group = srpc::kAnyPollGroup,
-                                                    .timeout = seconds(10),
-                                                    .try_tls_after_timeout = true};
+constexpr RemoteCluster::MapRequest kFileMapRequest{
+    .call = &RemoteCluster::call_method<file::FetchMap>, .poll_group = srpc::kAnyPollGroup, .timeout = seconds(10)};
 constexpr Duration kFormatCheckInterval = seconds(2);
 
 }  // namespace

@@ -36,6 +36,11 @@ Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at
   return {};
 }
 
+std::string_view network_encryption(const NodeSettings& settings, const control::ClusterMap& map) {
+  if (settings.srpc_tls == "required") return "all";
+  return settings.srpc_tls == "auto" && map.encrypts_network ? "tcp" : "off";
+}
+
 srpc::rdma::Rails open_srpc_rails(const NodeSettings& settings, srpc::rdma::Verbs& verbs, const mem::Arena& arena) {
   if (settings.srpc_rdma != "auto") return {};
   const std::span<std::byte> memory = arena.memory();
@@ -53,6 +58,12 @@ SrpcTransports::SrpcTransports(const Context& context)
 }
 
 SrpcTransports::~SrpcTransports() = default;
+
+void SrpcTransports::follow(const control::ClusterMap& map) {
+  // Also with srpc.tls=off, since the other nodes have no other way to call this one.
+  auto_tls_.accepted = map.encrypts_network;
+  auto_tls_.required = map.encrypts_network && context_.settings.srpc_tls == "auto";
+}
 
 void SrpcTransports::open_rdma() {
   const srpc::rdma::Rails& rails = *context_.rails;
@@ -81,7 +92,7 @@ Task<Result<void>> SrpcTransports::open(srpc::ReactorPlacement& placement, srpc:
   placement_ = &placement;
   placement.open(context_.poll_group, server, {&tcp_, &shm_});
   server.set_placement(&placement);
-  auto listener = srpc::tcp::TcpListener::open(tcp_, server, at, tls_of(context_.settings));
+  auto listener = srpc::tcp::TcpListener::open(tcp_, server, at, tls_of(context_.settings), &auto_tls_);
   if (!listener) co_return listen_error(listener.error(), Service::srpc, at);
   tcp_listener_ = *std::move(listener);
   // One for the process: the hello moves connections to the other reactors.
@@ -119,6 +130,8 @@ std::unique_ptr<srpc::Connector> SrpcTransports::make(const control::NodeEntry& 
   // With "allowed" the others may not take TLS yet.
   if (tls_of(context_.settings) == srpc::Tls::required) {
     far = std::make_unique<srpc::tcp::TlsConnector>(tcp_, *context_.keys, to);
+  } else if (context_.keys != nullptr) {
+    far = std::make_unique<srpc::tcp::AutoTlsConnector>(tcp_, *context_.keys, auto_tls_, to);
   } else {
     far = std::make_unique<srpc::tcp::TcpConnector>(tcp_, to);
   }

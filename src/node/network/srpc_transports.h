@@ -3,7 +3,7 @@
 //   to                  by
 //   this process        reference (srpc/inproc/hub.h): no socket, no copy, one hop each way
 //   this machine        shared memory where the other node takes it
-//   anywhere            TCP, and RDMA as soon as both ends can; or TLS, which stays TCP
+//   anywhere            TCP or TLS, and RDMA as soon as both ends can; with srpc.tls=required only TLS
 //
 //   SrpcTransports transports({...});                    // registers metrics: before the reactor runs
 //   transports.set_hub(hub);
@@ -14,6 +14,7 @@
 #pragma once
 
 #include <memory>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -33,6 +34,7 @@
 #include "srpc/relay/relay.h"
 #include "srpc/shm/shm_listener.h"
 #include "srpc/shm/shm_poll_group.h"
+#include "srpc/tcp/auto_tls.h"
 #include "srpc/tcp/tcp_listener.h"
 #include "srpc/tcp/tcp_poll_group.h"
 #include "srpc/tls/tls_context.h"
@@ -41,6 +43,9 @@ namespace cairn::node {
 
 // What the settings srpc.* contradict each other in, with what to do. `at`: where SRPC is to listen.
 Result<void> check_srpc_settings(const NodeSettings& settings, const Address& at);
+
+// What a process with these settings insists on between machines: "off", "tcp" (RDMA stays unencrypted) or "all".
+std::string_view network_encryption(const NodeSettings& settings, const control::ClusterMap& map);
 
 // The RDMA devices of a process, shared by its reactors. They know the whole arena: a leader sends payload that is on
 // loan from the reactor that received it, and its followers can READ only what is registered.
@@ -69,6 +74,9 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
   void set_hub(srpc::inproc::Hub& hub) { hub_ = &hub; }
   // Likewise: the transports of all reactors, in their order, with which this one shares connections.
   void set_siblings(std::vector<SrpcTransports*> siblings) { siblings_ = std::move(siblings); }
+  // Applies the map's `encrypts_network` to later connections.
+  void follow(const control::ClusterMap& map);
+  bool requires_auto_tls() const { return auto_tls_.required; }
   // On the reactor's thread: serves `server` there, and to the other reactors of the process. Hub and placement outlive
   // the reactors' run. Errors: those of TcpListener::open.
   Task<Result<void>> open(srpc::ReactorPlacement& placement, srpc::Server& server, Address at);
@@ -84,6 +92,7 @@ class SrpcTransports final : public client::SrpcClient::Connectors {
 
   Context context_;
   srpc::tls::TlsContext tls_context_;
+  srpc::tcp::AutoTls auto_tls_;
   srpc::tcp::TcpPollGroup tcp_;
   srpc::shm::ShmPollGroup shm_;
   std::unique_ptr<srpc::rdma::RdmaPollGroup> rdma_;

@@ -93,14 +93,14 @@ Result<void> GatewayProcess::start() {
   if (!node) return Error(Errc::invalid_argument, "gateway.node: " + node.error().message());
   node_ = *node;
   TRY(check_srpc_settings(settings(), Address::loopback(0)));
-  if (settings().srpc_tls != "required" && !node_.is_loopback()) {
-    LOG(warn,
-        "the node sends host secrets to this gateway unencrypted; set srpc.tls=required to protect them from "
-        "eavesdropping");
-  }
   wait_for(std::async(std::launch::async, [this] { wait_for_last_run(*directory_, settings()); }));
   TRY(take_ports());
   TRY(find_place());
+  if (network_encryption(settings(), place_.map) == "off" && !node_.is_loopback()) {
+    LOG(warn,
+        "the node may send host secrets to this gateway unencrypted; set srpc.tls=required to protect them from "
+        "eavesdropping");
+  }
   TRY(make_parts());
   TRY(serve());
   return announce();

@@ -53,6 +53,7 @@ GatewayPart::GatewayPart(Shared& shared, uint32_t index, std::span<std::byte> me
       volumes_({worker_.reactor(), volume_client_, pool_, *this, &doubts_, shared.volume_front.write_order, Id128{},
                 &voider_}),
       volume_front_(shared.volume_front, index, worker_.reactor(), pool_, zero_copy_, registry_, volumes_, *rng_) {
+  transports_.follow(shared.map);
   if (index > 0) return;
   links_.emplace(
       cluster::LinkWatch::Context{worker_.reactor(), registry_, to_node_, keys(), client_.map(), shared.gateway},
@@ -106,6 +107,7 @@ Task<Result<void>> GatewayPart::enter_cluster(control::ClusterMap map) {
 }
 
 Task<Result<void>> GatewayPart::set_map(control::ClusterMap map) {
+  transports_.follow(map);
   volume_client_.set_map(map);
   client_.set_map(std::move(map));
   co_return Result<void>();

@@ -72,6 +72,7 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
       storage_(
           {worker_.reactor(), *registry_, pool_, shared.wall_clock, transports_, &lease_clock_, &shared.file_cache},
           storage_options(shared, index, &keys_)) {
+  transports_.follow(shared.map);
   key_copy_ = shared.store.view("flush/", shared.helpers, worker_.reactor(), key_copy_registry_, "");
   storage_.set_key_copy(*key_copy_);
 }
@@ -80,6 +81,8 @@ void Part::require_keys() {
   keys_.set_enabled(true);
   keys_.set_guest(cluster::guest_key_of(keys_.proving()));
   storage_.server().close_unauthenticated();
+  transports_.follow(storage_.client().map());
+  if (transports_.requires_auto_tls()) storage_.server().close_plain();
 }
 
 }  // namespace cairn::node

@@ -69,7 +69,8 @@ class Part {
   StorageNode& storage() { return storage_; }
   ReactorDevices& devices() { return devices_; }
 
-  // The node has become part of a cluster: SRPC authenticates from now on, and lets nodes ask to join.
+  // The node has become part of a cluster: SRPC authenticates from now on, and lets nodes ask to join. It also
+  // encrypts, if the map says so.
   void require_keys();
 
  private:

@@ -63,18 +63,12 @@ Task<Result<control::ClusterMap>> RemoteCluster::fetch_map(CancelToken cancel) {
 
 Task<Result<control::ClusterMap>> RemoteCluster::fetch_first_map(Address seed, CancelToken cancel) {
   seed_ = seed;
-  Result<control::ClusterMap> map = co_await fetch_map(cancel);
-  if (map || settings_.srpc_tls == "required") co_return map;
-  if (map.code() == Errc::timed_out && !request_.try_tls_after_timeout) co_return map;
-  // The node may insist on TLS. If that fails too, the first error says more.
-  const std::string without = std::exchange(settings_.srpc_tls, "required");
-  if (Result<control::ClusterMap> again = co_await fetch_map(cancel); again) co_return again;
-  settings_.srpc_tls = without;
-  co_return map;
+  return fetch_map(cancel);
 }
 
 void RemoteCluster::start_client(control::ClusterMap map) {
   ASSERT(!client_);
+  transports_.follow(map);
   client_.emplace(client::SrpcClient::Context{context_.reactor, context_.registry, context_.pool, *this,
                                               Id128::random(context_.reactor.rng())},
                   std::move(map), client::SrpcClient::Options{.keys = &keys_, .suspects = &suspects_});

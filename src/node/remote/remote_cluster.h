@@ -37,12 +37,11 @@ class RemoteCluster final : public client::SrpcClient::Connectors {
     Task<MapReply> (*call)(srpc::Channel*, Time, CancelToken);  // an instance of call_method
     uint16_t poll_group;
     Duration timeout;
-    bool try_tls_after_timeout;
   };
 
   RemoteCluster(const Context& context, const std::vector<srpc::SharedKey>& keys, bool tls, const MapRequest& request);
 
-  // Sets the seed, and switches to TLS if the seed requires it.
+  // Sets the seed.
   Task<Result<control::ClusterMap>> fetch_first_map(Address seed, CancelToken cancel);
   Task<Result<control::ClusterMap>> fetch_map(CancelToken cancel);
   void start_client(control::ClusterMap map);

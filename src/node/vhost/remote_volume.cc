@@ -13,10 +13,8 @@ namespace {
 
 constexpr const char* kCatalogUnreadable = "can't read the volume catalog (see 'cairn health')";
 constexpr uint16_t kDefaultSrpcPort = 7400;
-constexpr RemoteCluster::MapRequest kVolumeMapRequest{.call = &RemoteCluster::call_method<block::methods::VolumesMap>,
-                                                      .poll_group = 0,
-                                                      .timeout = seconds(5),
-                                                      .try_tls_after_timeout = false};
+constexpr RemoteCluster::MapRequest kVolumeMapRequest{
+    .call = &RemoteCluster::call_method<block::methods::VolumesMap>, .poll_group = 0, .timeout = seconds(5)};
 
 }  // namespace
 

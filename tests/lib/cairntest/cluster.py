@@ -120,12 +120,14 @@ class Member(nodes.Node):
 
 
 class Cluster:
-    def __init__(self, count=3, device_size="1GiB", settings=None, replicas=3, first=None, command=None):
+    def __init__(self, count=3, device_size="1GiB", settings=None, replicas=3, first=None, command=None,
+                 init_options=()):
         """`first`: a running Member that becomes the first node. `command`: in place of this build's cairnd."""
         self._command = command
         self.nodes = [first] if first else []
         self.token = None
         self._count = count
+        self._init_options = init_options
         self._replicas = replicas
         self._device_size = device_size
         self._settings = settings or {}
@@ -139,7 +141,8 @@ class Cluster:
 
     def start(self):
         first = self.nodes[0] if self.nodes else self.add()
-        self.token = first.answer("cluster", "init", "--replicas", str(self._replicas))["join_token"]
+        self.token = first.answer("cluster", "init", "--replicas", str(self._replicas),
+                                  *self._init_options)["join_token"]
         while len(self.nodes) < self._count:
             self.add()
         if self._count >= self._replicas:

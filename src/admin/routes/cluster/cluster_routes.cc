@@ -72,6 +72,20 @@ Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t 
   return Error(Errc::invalid_argument, fmt::format("'{}' must be from {} to {}", name, least, most));
 }
 
+struct InitRequest {
+  uint32_t replicas = 0;
+  bool trusted_network = false;
+};
+
+Result<InitRequest> init_request(const Request& request) {
+  TRY(const json body, parse_body(request, {"replicas", "trusted_network"}));
+  TRY(const uint64_t replicas, number_member(body, "replicas", kDefaultReplicas));
+  TRY(const bool trusted_network, flag_member(body, "trusted_network"));
+  if (replicas < 1 || replicas > cluster::kMaxReplicas)
+    return Error(Errc::invalid_argument, fmt::format("'replicas' must be from 1 to {}", cluster::kMaxReplicas));
+  return InitRequest{.replicas = static_cast<uint32_t>(replicas), .trusted_network = trusted_network};
+}
+
 // Zero: the maintenance is to end.
 Result<Duration> maintenance_length(const Request& request) {
   TRY(const json body, parse_body(request, {"seconds", "stop"}));
@@ -85,8 +99,11 @@ Result<Duration> maintenance_length(const Request& request) {
 
 Response token_response(const Result<cluster::IssuedToken>& token, int status) {
   if (!token) return error_response(token.error());
-  return json_response(
-      {{"join_token", token->text}, {"expires_unix_s", token->expires_unix_s}, {"loopback", token->loopback}}, status);
+  return json_response({{"join_token", token->text},
+                        {"expires_unix_s", token->expires_unix_s},
+                        {"loopback", token->loopback},
+                        {"encrypted", token->encrypted}},
+                       status);
 }
 
 }  // namespace
@@ -150,9 +167,9 @@ Task<Response> ClusterRoutes::list_nodes(const Call& /*call*/) {
 }
 
 Task<Response> ClusterRoutes::init_cluster(const Call& call) {
-  const auto replicas = sole_number(call.request, "replicas", kDefaultReplicas, 1, cluster::kMaxReplicas);
-  if (!replicas) co_return error_response(replicas.error());
-  const auto formed = co_await node_.cluster().init(static_cast<uint32_t>(*replicas));
+  const auto wanted = init_request(call.request);
+  if (!wanted) co_return error_response(wanted.error());
+  const auto formed = co_await node_.cluster().init(wanted->replicas, wanted->trusted_network);
   if (!formed) co_return error_response(formed.error());
   co_return token_response(node_.cluster().token(seconds(kDefaultTokenSeconds)), 201);
 }

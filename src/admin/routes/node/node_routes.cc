@@ -195,6 +195,7 @@ json to_json(const NodeStatus& status) {
           {"reactors", std::move(reactors)},
           {"groups", std::move(groups)},
           {"gateways", std::move(gateways)},
+          {"network_encryption", status.network_encryption},
           {"links", std::move(links)}};
 }
 
