@@ -53,7 +53,7 @@ class ServerConnection final : private EndpointEvents {
   // Served, from outside this process, and without a key.
   bool is_unauthenticated() const { return served_ && !authenticated_ && !endpoint_->caps().by_reference; }
   bool is_plain_beyond_loopback() const {
-    return served_ && endpoint_->caps().name == "tcp" &&
+    return state_ != State::closed && endpoint_->caps().name == "tcp" &&
            !Address::parse(endpoint_->peer()).value_or(Address()).is_loopback();
   }
 
