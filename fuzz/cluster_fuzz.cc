@@ -9,6 +9,7 @@
 #include "cluster/health.h"
 #include "cluster/join/token.h"
 #include "cluster/recovery/journal_marks.h"
+#include "cluster/rotation/rotation.h"
 #include "control/sealed.h"
 #include "reactor/host_name.h"
 #include "replica/recovery/term_history.h"
@@ -45,6 +46,9 @@ void check_recovery_records(std::string_view input) {
 void run(std::string_view input) {
   check_token(input);
   check_recovery_records(input);
+  if (const auto message = RotationMessage::decode(control::seal(0x7d, 1, input))) {
+    ASSERT(RotationMessage::decode(message->encode())->encode() == message->encode());
+  }
   const std::string token = control::seal(0x71, 1, input);
   check_token("cairn1_" + to_base64(std::as_bytes(std::span(token))));
   if (const auto report = NodeReport::decode(control::seal(0x70, 1, input))) {

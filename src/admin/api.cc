@@ -41,6 +41,10 @@ Task<std::string> Api::answer_forwarded(std::string bytes) {
   co_return pack_response(co_await handle(*std::move(request)));
 }
 
+void Api::set_admin_tokens(std::string own, std::string other) {
+  authenticator_->set_admin_tokens(std::move(own), std::move(other));
+}
+
 std::span<const Route> Api::routes() const { return routes_->routes(); }
 
 }  // namespace cairn::admin

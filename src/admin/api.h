@@ -37,6 +37,7 @@ class AuditSource;
 class Authenticator;
 class Dispatcher;
 class FanOut;
+class KeyRotator;
 class Monitor;
 class RouteTable;
 struct Route;
@@ -60,6 +61,7 @@ class Api {
     CancelToken cancel{};  // ends the requests that wait for a group
     backup::BackupManager* backups = nullptr;
     remote::ClientFactory* remotes = nullptr;
+    KeyRotator* rotator = nullptr;
     AuditSource* audit = nullptr;
   };
 
@@ -72,6 +74,9 @@ class Api {
   Task<Result<Principal>> authenticate(std::string token);
   // The other end of VolumeForwarder::forward() and NodeForwarder::forward().
   Task<std::string> answer_forwarded(std::string bytes);
+
+  // See Authenticator::set_admin_tokens().
+  void set_admin_tokens(std::string own, std::string other);
 
   std::span<const Route> routes() const;
 

@@ -57,6 +57,15 @@ std::expected<HttpResponse, Failure> send_to(const Target& target, HttpRequest r
 
 }  // namespace
 
+AdminClient AdminClient::with_token(std::string token) const {
+  const auto locate = [inner = locate_, replacement = std::move(token)] {
+    auto target = inner();
+    if (target) target->token = replacement;
+    return target;
+  };
+  return {locate, timeout_};
+}
+
 AdminClient::Answer AdminClient::call(std::string_view method, std::string_view path, std::string body) const {
   const auto target = locate_();
   if (!target) return std::unexpected(target.error());

@@ -23,6 +23,7 @@ class AdminClient {
   std::string endpoint() const { return locate_().value_or(Target{}).endpoint; }
 
   AdminClient with_timeout(Duration timeout) const { return {locate_, timeout}; }
+  AdminClient with_token(std::string token) const;
 
   using Answer = std::expected<nlohmann::json, Failure>;
   Answer get(std::string_view path) const { return call("GET", path, ""); }

@@ -67,7 +67,8 @@ void report(const Failure& failure, bool json) {
 bool is_long_request(const CLI::App& app) {
   const CLI::App* check = app.get_subcommand("check");
   return check->got_subcommand("lost") || check->got_subcommand("orphans") || check->got_subcommand("repairs") ||
-         app.got_subcommand("checkpoint") || app.get_subcommand("fs")->got_subcommand("salvage");
+         app.got_subcommand("checkpoint") || app.get_subcommand("fs")->got_subcommand("salvage") ||
+         app.get_subcommand("cluster")->got_subcommand("rotate-keys");
 }
 
 int run(int argc, char** argv) {
@@ -97,7 +98,8 @@ int run(int argc, char** argv) {
       "don't ask before destroying an encryption key, a backup, a file system, or data that a connected host may be "
       "using, or before a migration that replaces or leaves out something");
   app.add_option("--timeout", timeout_text,
-                 "how long to wait for a response (60s; 24h for check lost, check orphans, check repairs, checkpoint "
+                 "how long to wait for a response (60s; 24h for check lost, check orphans, check repairs, checkpoint, "
+                 "cluster rotate-keys "
                  "and fs salvage)")
       ->type_name("TIME");
 

@@ -43,6 +43,8 @@ void add_target_commands(CLI::App& app, Action& chosen);
 void add_gateway_commands(CLI::App& app, Action& chosen);
 // "show" for the nouns whose list says all there is. After the others.
 void add_show_commands(CLI::App& app, Action& chosen);
+// "cluster rotate-keys", below "cluster".
+void add_rotation_command(CLI::App& cluster, Action& chosen);
 // "check scrub", below "check".
 void add_scrub_command(CLI::App& check, Action& chosen);
 void add_repairs_command(CLI::App& check, Action& chosen);

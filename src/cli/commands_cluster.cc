@@ -288,6 +288,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
     chosen = [](Session& s) { return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored); };
   });
   add_recovery_commands(*cluster, chosen);
+  add_rotation_command(*cluster, chosen);
 }
 
 }  // namespace cairn::cli

@@ -17,6 +17,8 @@ class LocalNode {
   virtual Task<Result<void>> adopt(control::ClusterMap map) = 0;
   virtual Task<NodeReport> report() = 0;
   virtual Secrets secrets() const = 0;
+  // secrets() must not be called meanwhile.
+  virtual bool is_rotating_keys() const { return false; }
 
  protected:
   ~LocalNode() = default;

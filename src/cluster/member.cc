@@ -30,6 +30,9 @@ constexpr Duration kElectionPoll = milliseconds(100);
 
 Result<void> no_change(control::ClusterMap&) { return {}; }
 
+constexpr const char* kNoJoinInRotation =
+    "no node can join during a rotation of the keys; finish it with: cairn cluster rotate-keys";
+
 // The nodes that are up have the epoch, and the groups of all but the first `old_pools` have leaders.
 bool has_spread(const Survey& survey, uint64_t epoch, size_t old_pools) {
   const std::vector<GroupCondition> groups = assess(survey);
@@ -111,7 +114,9 @@ void Member::register_with(srpc::Server& server) {
   peers_.register_with(server);
   witness_.register_with(server);
   addresses_.register_with(server);
-  server.register_method<methods::Join>(*this, &Member::on_join, {.max_concurrent = 16, .max_data = 0, .guests = true});
+  server.register_method<methods::Join>(
+      *this, &Member::on_join,
+      {.max_concurrent = 16, .max_data = 0, .max_tail = methods::kRenewTail.size(), .guests = true});
 }
 
 void Member::start(ControlPlane* plane, const OwnAddress& own, std::string_view marks) {
@@ -258,6 +263,7 @@ Task<Result<uint32_t>> Member::upgrade(bool force) {
 
 Result<IssuedToken> Member::token(Duration valid_for) {
   TRY(require_cluster());
+  if (local_.is_rotating_keys()) return Error(Errc::condition_failed, kNoJoinInRotation);
   const control::ClusterMap& map = local_.map();
   std::vector<std::string> addresses;
   for (const control::NodeEntry& node : map.nodes) {
@@ -269,7 +275,8 @@ Result<IssuedToken> Member::token(Duration valid_for) {
   }
   const bool loopback = Address::parse(addresses_.own().node.address).value_or(Address()).is_loopback();
   const uint64_t expires = now_unix_s() + static_cast<uint64_t>((valid_for.ms() + 999) / 1000);
-  const JoinToken token = JoinToken::issue(context_.watch.keys.proving(), map.cluster, std::move(addresses), expires);
+  JoinToken token = JoinToken::issue(context_.watch.keys.proving(), map.cluster, std::move(addresses), expires);
+  token.key_generation = local_.secrets().key_generation;
   return IssuedToken{
       .text = token.to_string(), .expires_unix_s = expires, .loopback = loopback, .encrypted = map.encrypts_network};
 }
@@ -285,13 +292,18 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
                                 "the other nodes run, and join again",
                                 local_.map().format));
   }
+  // The quorum of etcd may depend on the member that returns.
+  const bool needs_etcd = request.tail != methods::kRenewTail;
   // Said now, the joiner has changed nothing yet.
-  for (const Time until = context_.reactor.now() + kEtcdGraceTime; !controller_.etcd_problem().empty();) {
+  for (const Time until = context_.reactor.now() + kEtcdGraceTime; needs_etcd && !controller_.etcd_problem().empty();) {
     if (context_.reactor.now() >= until || plane_ == nullptr) {
       co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
     }
     CO_TRY(co_await context_.reactor.sleep(kEtcdRetryPause, context.cancel));
   }
+  if (local_.is_rotating_keys()) co_return Error(Errc::permission_denied, kNoJoinInRotation);
+  // The keys may have changed during the wait.
+  CO_TRY(check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
   LOG(info, "a node at {} has presented a join token", context.peer);
   CO_TRY(const std::string sealed,
          seal_invitation({local_.secrets(), local_.map()}, secret, request.meta.nonce, context_.reactor.rng()));

@@ -46,6 +46,8 @@ struct JoinRequest {
   Sha256 proof{};
 };
 static_assert(sizeof(JoinRequest) == 56);
+// The tail of a request from a member that only needs the current secrets.
+inline constexpr std::string_view kRenewTail = "renew";
 // The only method that the guest key opens.
 struct Join {
   static constexpr srpc::MethodId kId{0x0703};
@@ -67,6 +69,14 @@ struct Identify {
   static constexpr srpc::MethodId kId{0x0711};
   static constexpr std::string_view kName = "cluster_identify";
   using Request = srpc::None;
+  using Reply = srpc::None;
+};
+
+// The data of both directions is an encrypted RotationMessage (rotation/rotation.h).
+struct Rotate {
+  static constexpr srpc::MethodId kId{0x0720};
+  static constexpr std::string_view kName = "cluster_rotate";
+  using Request = Id128;  // the node that is meant
   using Reply = srpc::None;
 };
 

@@ -33,7 +33,7 @@ std::optional<std::string_view> bearer_token(std::string_view authorization) {
 
 Task<Result<Principal>> Authenticator::authenticate(const Request* request, InOutage in_outage) {
   const std::optional<std::string_view> text = bearer_token(request->authorization);
-  if (text && equal_in_constant_time(*text, admin_token_)) co_return Principal{.role = Role::administrator};
+  if (text && is_admin_token(*text)) co_return Principal{.role = Role::administrator};
   const std::optional<std::string_view> name = name_in_token(text.value_or(""));
   if (!name) co_return wrong_admin_token();
 
@@ -79,6 +79,11 @@ Task<Result<TokenRecord>> Authenticator::find_token(std::string name, InOutage i
   co_return record;
 }
 
+bool Authenticator::is_admin_token(std::string_view token) const {
+  return !token.empty() &&
+         (equal_in_constant_time(token, admin_token_) || equal_in_constant_time(token, other_admin_token_));
+}
+
 std::string Authenticator::delegate(const Principal& principal) const {
   if (principal.name.empty()) return "Bearer " + admin_token_;
   return std::string(kDelegationScheme) + file::encode(admin_token_, principal);
@@ -91,7 +96,7 @@ Result<Principal> Authenticator::accept_delegation(std::string_view credential) 
       !file::decode(credential.substr(kDelegationScheme.size()), token, principal)) {
     return Error(Errc::protocol_error, "the principal of a forwarded admin request can't be parsed");
   }
-  if (token.empty() || !equal_in_constant_time(token, admin_token_)) return wrong_admin_token();
+  if (!is_admin_token(token)) return wrong_admin_token();
   return principal;
 }
 

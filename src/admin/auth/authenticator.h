@@ -37,6 +37,12 @@ class Authenticator {
   // Only for requests that come from other nodes.
   Result<Principal> accept_delegation(std::string_view credential) const;
 
+  // Both are accepted, and `own` is sent to other nodes. `other` is empty except during a rotation.
+  void set_admin_tokens(std::string own, std::string other) {
+    admin_token_ = std::move(own);
+    other_admin_token_ = std::move(other);
+  }
+
  private:
   struct Remembered {
     TokenRecord record;
@@ -44,8 +50,10 @@ class Authenticator {
   };
 
   Task<Result<TokenRecord>> find_token(std::string name, InOutage in_outage);
+  bool is_admin_token(std::string_view token) const;
 
   std::string admin_token_;
+  std::string other_admin_token_;
   client::Client& client_;
   Clock& clock_;
   const WallClock& wall_clock_;

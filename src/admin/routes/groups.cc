@@ -27,6 +27,7 @@
 #include "admin/routes/recovery/recovery_routes.h"
 #include "admin/routes/remotes/remote_routes.h"
 #include "admin/routes/replication/replication_routes.h"
+#include "admin/routes/rotation/rotation_routes.h"
 #include "admin/routes/samples/sample_routes.h"
 #include "admin/routes/schedules/schedule_routes.h"
 #include "admin/routes/shares/share_routes.h"
@@ -49,6 +50,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<CheckRoutes>(context.node, context.objects, context.files, context.wall_clock));
   table.add(std::make_unique<ClusterRoutes>(context.node));
   table.add(std::make_unique<RecoveryRoutes>(context.node));
+  table.add(std::make_unique<RotationRoutes>(context.rotator, context.objects));
   table.add(std::make_unique<PoolRoutes>(context.node, context.objects, context.files, context.wall_clock));
   table.add(std::make_unique<TokenRoutes>(context.client, context.wall_clock, context.rng));
   table.add(std::make_unique<OverviewRoutes>(context.node, fan_out, context.wall_clock));

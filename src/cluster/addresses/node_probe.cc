@@ -82,6 +82,8 @@ Task<void> NodeProbe::ask_one(std::string address, Id128 cluster, Time deadline,
   const std::unique_ptr<srpc::Channel> channel = open(address);
   Deadline until(context_.loop, deadline, cancel);
   auto identity = co_await identify(channel.get(), address, cluster, deadline, until.token());
+  // With TLS, a wrong key is a protocol error.
+  if (identity.code() == Errc::unauthenticated || identity.code() == Errc::protocol_error) ++findings->refusals;
   if (identity && identity->cluster == cluster) findings->nodes[address] = *std::move(identity);
   co_await channel->close();
 }

@@ -27,6 +27,7 @@ struct NodeIdentity {
 struct ProbeFindings {
   std::map<std::string, NodeIdentity> nodes{};  // of this cluster, by the address that was asked
   std::optional<control::ClusterMap> newer_map{};
+  size_t refusals = 0;  // of this node's key
 
   // Whether a process with the id of `self` runs at another address.
   bool has_twin_of(const control::NodeEntry& self) const;

@@ -84,7 +84,12 @@ curl_blob blob_of(std::string& pem) { return {.data = pem.data(), .len = pem.siz
 
 void EtcdClient::Cleanup::operator()(void* curl) const { curl_easy_cleanup(curl); }
 
-EtcdClient::EtcdClient(std::string authority_certificate, Certificate own) : curl_(curl_easy_init()) {
+EtcdClient::EtcdClient(std::string authority_certificate, Certificate own) {
+  set_credentials(std::move(authority_certificate), std::move(own));
+}
+
+void EtcdClient::set_credentials(std::string authority_certificate, Certificate own) {
+  curl_.reset(curl_easy_init());
   if (!curl_) return;
   const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl_.get(), option, value); };
   curl_blob authority = blob_of(authority_certificate);

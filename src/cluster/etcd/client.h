@@ -30,6 +30,8 @@ class EtcdClient {
   };
 
   EtcdClient(std::string authority_certificate, Certificate own);
+  // Drops the open connections.
+  void set_credentials(std::string authority_certificate, Certificate own);
 
   // host:port each, the preferred one first.
   void set_endpoints(std::vector<std::string> endpoints);

@@ -37,12 +37,22 @@ Result<std::unique_ptr<ControlPlane>> ControlPlane::create(const Options& option
 ControlPlane::ControlPlane(const Options& options, const Certificate& own)
     : cluster_(options.cluster),
       node_(options.node),
+      host_(options.host),
+      authority_(options.authority),
       client_(options.authority.certificate, own),
       supervisor_(client_, {.node = options.node,
                             .directory = options.directory,
                             .program = options.program,
                             .authority_certificate = options.authority.certificate,
                             .own = own}) {}
+
+Result<bool> ControlPlane::set_authority(const Certificate& authority) {
+  if (authority == authority_) return false;
+  TRY(const Certificate own, issue_certificate(authority, host_));
+  authority_ = authority;
+  client_.set_credentials(authority.certificate, own);
+  return supervisor_.set_credentials(authority.certificate, own);
+}
 
 Result<void> ControlPlane::discard_member(const control::ClusterMap& map) {
   constexpr int kFewestWithOneToSpare = 3;

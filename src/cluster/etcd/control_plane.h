@@ -41,6 +41,10 @@ class ControlPlane {
   static Result<std::unique_ptr<ControlPlane>> create(const Options& options);
   ControlPlane(const Options& options, const Certificate& own);
 
+  // Trusts all certificates in `authority`, and has the first sign its own. Returns whether its member was stopped for
+  // that; follow() starts it again.
+  Result<bool> set_authority(const Certificate& authority);
+
   // For a node that has no map yet.
   void use_endpoints(std::vector<std::string> endpoints) { client_.set_endpoints(std::move(endpoints)); }
   // Finds etcd by this node's map from now on, and brings its own member a step toward it.
@@ -83,6 +87,8 @@ class ControlPlane {
 
   const Id128 cluster_;
   const Id128 node_;
+  const std::string host_;
+  Certificate authority_;
   EtcdClient client_;
   EtcdSupervisor supervisor_;
   StoredMap stored_{client_};

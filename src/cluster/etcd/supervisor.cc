@@ -63,6 +63,15 @@ bool EtcdSupervisor::is_distrusted(const control::ClusterMap& map) const {
       fmt::format("{}/{}{}{}", options_.directory, kGenerationPrefix, map.etcd_generation, kDistrustedMark), ignored);
 }
 
+bool EtcdSupervisor::set_credentials(std::string authority_certificate, Certificate own) {
+  options_.authority_certificate = std::move(authority_certificate);
+  options_.own = std::move(own);
+  if (!process_.running()) return false;
+  process_.stop();
+  next_start_ = {};  // not a failure
+  return true;
+}
+
 void EtcdSupervisor::switch_generation(uint32_t generation) {
   if (generation_ == generation) return;
   process_.stop();

@@ -42,6 +42,9 @@ class EtcdSupervisor {
   // It has had to be started again a moment ago, has failed to join, or hangs.
   bool failing() const { return clock_.now() < failing_until_; }
   void stop() { process_.stop(); }
+  // Stops the member, because etcd reads its authorities only at a start. The next step starts it again. Returns
+  // whether it was running.
+  bool set_credentials(std::string authority_certificate, Certificate own);
   void switch_generation(uint32_t generation);
   void discard_data();
   // A mark that lasts as long as the data, also across restarts.
@@ -58,7 +61,7 @@ class EtcdSupervisor {
   Result<void> start(const control::ClusterMap& map, const std::vector<EtcdMember>& others, bool founds);
 
   EtcdClient& client_;
-  const Options options_;
+  Options options_;
   SystemClock clock_;
   ChildProcess process_;
   uint32_t generation_ = 0;

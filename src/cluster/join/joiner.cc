@@ -21,8 +21,10 @@ Task<Result<Invitation>> call_join(srpc::ReactorHost* host, srpc::Channel* chann
   Deadline connecting(reactor, reactor.now() + kJoinConnectTimeout);
   CO_TRY(co_await channel->wait_attempt(connecting.token()));
   const methods::JoinRequest request = token->request(reactor.rng());
+  srpc::Message<methods::JoinRequest> message{.meta = request};
+  if (token->renews) message.tail = methods::kRenewTail;
   CO_TRY(const auto reply,
-         co_await channel->call<methods::Join>({.meta = request}, {.deadline = reactor.now() + kJoinCallTimeout}));
+         co_await channel->call<methods::Join>(std::move(message), {.deadline = reactor.now() + kJoinCallTimeout}));
   co_return open_invitation(replica::metadata_bytes(reply.data), token->secret, request.nonce);
 }
 
@@ -53,9 +55,10 @@ Result<Invitation> fetch_invitation(const JoinToken& token, bool tls) {
     if (invitation || invitation.code() == Errc::permission_denied) return invitation;
     const Error& error = invitation.error();
     failures.push_back(fmt::format("{}: {}", address,
-                                   error.code() == Errc::unauthenticated ? "not a node of the token's cluster"
-                                   : error.code() == Errc::timed_out     ? "no response"
-                                                                         : error.message()));
+                                   error.code() == Errc::unauthenticated
+                                       ? "not a node of the token's cluster, or its keys were rotated"
+                                   : error.code() == Errc::timed_out ? "no response"
+                                                                     : error.message()));
   }
   return Error(Errc::unavailable,
                fmt::format("can't join through any address in the token ({}); check that the cluster is running and "

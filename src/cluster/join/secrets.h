@@ -1,6 +1,7 @@
 // What all nodes of a cluster share, and a joining node must be given.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "cluster/etcd/certificates.h"
@@ -14,6 +15,7 @@ struct Secrets {
   std::string access_key{};
   std::string secret_key{};
   Certificate authority{};
+  uint64_t key_generation = 0;  // the number of rotations
 
   bool operator==(const Secrets&) const = default;
 };

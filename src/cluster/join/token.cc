@@ -129,6 +129,7 @@ std::string JoinToken::to_string() const {
   message.set_guest_key(key_bytes(guest_key));
   message.set_secret(key_bytes(secret));
   message.set_expires_unix_s(expires_unix_s);
+  message.set_key_generation(key_generation);
   const std::string sealed = control::seal_message(kTokenSeal, kJoinVersion, message);
   std::string text = to_base64(std::as_bytes(std::span(sealed)));
   std::erase(text, '=');
@@ -157,7 +158,7 @@ Result<JoinToken> JoinToken::parse(std::string_view text) {
   }
   TRY(const srpc::SharedKey guest_key, key_from(message->guest_key()));
   TRY(const srpc::SharedKey secret, key_from(message->secret()));
-  return JoinToken{*cluster, addresses, guest_key, secret, message->expires_unix_s()};
+  return JoinToken{*cluster, addresses, guest_key, secret, message->expires_unix_s(), message->key_generation()};
 }
 
 methods::JoinRequest JoinToken::request(Rng& rng) const {
@@ -179,6 +180,21 @@ Result<srpc::SharedKey> check_request(const methods::JoinRequest& request,
   return Error(Errc::permission_denied, "the join token is wrong; get a new one with: cairn cluster token");
 }
 
+Result<std::string> encrypt_secrets(std::string_view plain, const srpc::SharedKey& secret, const Id128& nonce,
+                                    Rng& rng) {
+  std::string sealed(kIvBytes, '\0');
+  rng.fill(std::as_writable_bytes(std::span(sealed)));
+  sealed.append(plain).append(kTagBytes, '\0');
+  if (!apply_cipher(sealed, secret, nonce, true)) return Error(Errc::unsupported, "OpenSSL has no AES-256-GCM");
+  return sealed;
+}
+
+std::optional<std::string> decrypt_secrets(std::string_view sealed, const srpc::SharedKey& secret, const Id128& nonce) {
+  std::string plain(sealed);
+  if (plain.size() < kIvBytes + kTagBytes || !apply_cipher(plain, secret, nonce, false)) return std::nullopt;
+  return plain.substr(kIvBytes, plain.size() - kIvBytes - kTagBytes);
+}
+
 Result<std::string> seal_invitation(const Invitation& invitation, const srpc::SharedKey& secret, const Id128& nonce,
                                     Rng& rng) {
   proto::Secrets message;
@@ -189,26 +205,21 @@ Result<std::string> seal_invitation(const Invitation& invitation, const srpc::Sh
   message.set_authority_certificate(invitation.secrets.authority.certificate);
   message.set_authority_key(invitation.secrets.authority.key);
   message.set_map(encode_for_joiner(invitation.map));
-  std::string sealed(kIvBytes, '\0');
-  rng.fill(std::as_writable_bytes(std::span(sealed)));
-  sealed.append(control::seal_message(kSecretsSeal, kJoinVersion, message)).append(kTagBytes, '\0');
-  if (!apply_cipher(sealed, secret, nonce, true)) return Error(Errc::unsupported, "OpenSSL has no AES-256-GCM");
-  return sealed;
+  message.set_key_generation(invitation.secrets.key_generation);
+  return encrypt_secrets(control::seal_message(kSecretsSeal, kJoinVersion, message), secret, nonce, rng);
 }
 
 Result<Invitation> open_invitation(std::string_view sealed, const srpc::SharedKey& secret, const Id128& nonce) {
-  std::string plain(sealed);
-  if (plain.size() < kIvBytes + kTagBytes || !apply_cipher(plain, secret, nonce, false)) {
-    return Error(Errc::corrupt, "the cluster's reply does not match the join token");
-  }
-  const std::string_view body = std::string_view(plain).substr(kIvBytes, plain.size() - kIvBytes - kTagBytes);
-  TRY(const auto message, control::unseal_message<proto::Secrets>(kSecretsSeal, kJoinVersion, "invitation", body));
+  const std::optional<std::string> body = decrypt_secrets(sealed, secret, nonce);
+  if (!body) return Error(Errc::corrupt, "the cluster's reply does not match the join token");
+  TRY(const auto message, control::unseal_message<proto::Secrets>(kSecretsSeal, kJoinVersion, "invitation", *body));
   TRY(control::ClusterMap map, control::ClusterMap::decode(message.map()));
   return Invitation{.secrets = {.cluster_keys = message.cluster_keys(),
                                 .admin_token = message.admin_token(),
                                 .access_key = message.access_key(),
                                 .secret_key = message.secret_key(),
-                                .authority = {message.authority_certificate(), message.authority_key()}},
+                                .authority = {message.authority_certificate(), message.authority_key()},
+                                .key_generation = message.key_generation()},
                     .map = std::move(map)};
 }
 

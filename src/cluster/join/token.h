@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -37,6 +38,8 @@ struct JoinToken {
   srpc::SharedKey guest_key;
   srpc::SharedKey secret;
   uint64_t expires_unix_s = 0;
+  uint64_t key_generation = 0;  // as in Secrets
+  bool renews = false;          // not part of the text: its holder is a member that has missed a rotation
 
   static JoinToken issue(const srpc::SharedKey& cluster_key, Id128 cluster, std::vector<std::string> addresses,
                          uint64_t expires_unix_s);
@@ -52,6 +55,12 @@ struct Invitation {
   Secrets secrets;
   control::ClusterMap map;  // of a large map, only the nodes arrive
 };
+
+// AES-256-GCM under a key that is derived from `secret` and `nonce`.
+Result<std::string> encrypt_secrets(std::string_view plain, const srpc::SharedKey& secret, const Id128& nonce,
+                                    Rng& rng);
+// None: they were encrypted under another key, or have been altered.
+std::optional<std::string> decrypt_secrets(std::string_view sealed, const srpc::SharedKey& secret, const Id128& nonce);
 
 // On a node of the cluster: the token's secret. Errors: permission_denied (wrong, or expired).
 Result<srpc::SharedKey> check_request(const methods::JoinRequest& request,

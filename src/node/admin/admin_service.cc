@@ -28,7 +28,8 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
                     part.storage().client(), &context.volumes, &part.storage().files(),
                     [&nfs = context.nfs] { return nfs.address(); },
                     [&nfs = context.nfs](Address address) { return nfs.check_floating_address(address); }, &relay_,
-                    &context.monitor, stopping_.token(), &context.backups.manager(), &part.remotes(), &context.audit}),
+                    &context.monitor, stopping_.token(), &context.backups.manager(), &part.remotes(), &context.rotator,
+                    &context.audit}),
       api_(api_context_, node.directory.admin_token()),
       console_({.api = api_,
                 .rng = part.rng(),
@@ -44,6 +45,8 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
       restorer_(admin::make_cluster_restorer(context.backups.manager().environment(), api_context_)) {
   context.backups.set_configuration(*configuration_, *restorer_);
   context.web.front_of(part).share_certificate_with(front_.server());
+  context.secrets.send_admin_tokens_to(
+      [this](std::string own, std::string other) { api_.set_admin_tokens(std::move(own), std::move(other)); });
   context.volumes.handle_forwarded_with([this](std::string bytes) { return api_.answer_forwarded(std::move(bytes)); });
 }
 

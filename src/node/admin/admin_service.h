@@ -11,6 +11,7 @@
 #include "node/file/nfs_service.h"
 #include "node/file/smb_service.h"
 #include "node/network/front.h"
+#include "node/rotation/node_secrets.h"
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
 #include "node/volumes/volume_keeper.h"
@@ -34,6 +35,8 @@ class AdminService final : public NodeService {
     SmbService& smb;
     BackupService& backups;
     admin::Monitor& monitor;
+    NodeSecrets& secrets;
+    admin::KeyRotator& rotator;
     admin::AuditSource& audit;
   };
   explicit AdminService(const Context& context) : AdminService(context, context.node, context.node.parts.first()) {}

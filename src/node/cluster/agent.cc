@@ -229,7 +229,8 @@ cluster::Secrets ClusterAgent::secrets() const {
   cluster::Secrets secrets{.admin_token = directory.admin_token(),
                            .access_key = directory.credentials().access_key,
                            .secret_key = directory.credentials().secret_key,
-                           .authority = enrolment_.authority()};
+                           .authority = enrolment_.authority(),
+                           .key_generation = enrolment_.key_generation()};
   for (const srpc::SharedKey& key : directory.cluster_keys()) secrets.cluster_keys += to_hex(key.bytes()) + "\n";
   return secrets;
 }

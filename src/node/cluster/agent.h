@@ -38,6 +38,7 @@ class ClusterAgent final : public NodeService,
 
   cluster::Operations& operations() { return member_; }
   ClockMonitor& clock() { return clock_; }
+  void set_rotating_keys(bool on) { is_rotating_keys_ = on; }
   // DeviceRemover::remove(). With redundancy, `lost` first gives up the groups that have no other replica.
   Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost);
 
@@ -47,6 +48,7 @@ class ClusterAgent final : public NodeService,
   Task<Result<void>> adopt(control::ClusterMap map) override;
   Task<cluster::NodeReport> report() override;
   cluster::Secrets secrets() const override;
+  bool is_rotating_keys() const override { return is_rotating_keys_; }
   Task<Result<Prepared>> prepare() override;
   Task<void> conclude() override;
   Task<Result<void>> change_alone(std::function<void(control::ClusterMap&)> change) override;
@@ -73,6 +75,7 @@ class ClusterAgent final : public NodeService,
   std::map<std::pair<Id128, uint64_t>, Time> failed_since_;
   bool removed_ = false;
   bool stopping_ = false;
+  bool is_rotating_keys_ = false;
 };
 
 }  // namespace cairn::node

@@ -6,6 +6,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "base/decimal.h"
 #include "node/directory/files.h"
 #include "reactor/address.h"
 
@@ -32,7 +33,8 @@ Result<std::optional<ClusterFile>> ClusterFile::load(const std::string& director
                    .etcd_client = text("etcd_client"),
                    .etcd_peer = text("etcd_peer"),
                    .authority = {text("authority_certificate"), text("authority_key")},
-                   .host = text("host")};
+                   .host = text("host"),
+                   .key_generation = parse_decimal(text("key_generation")).value_or(0)};
   if (file.cluster.is_zero() || stage == kStageNames.end() || !Address::parse(file.address) ||
       !Address::parse(file.etcd_client) || !Address::parse(file.etcd_peer)) {
     return Error(Errc::corrupt, fmt::format("{} is corrupt; restore it from a backup, or remove this node from the "
@@ -55,6 +57,7 @@ Result<void> ClusterFile::save(const std::string& directory) const {
                              {"authority_certificate", authority.certificate},
                              {"authority_key", authority.key}};
   if (!host.empty()) document["host"] = host;
+  if (key_generation > 0) document["key_generation"] = std::to_string(key_generation);
   // So that no change by the node is one of a single bit, which would be taken for corruption.
   document["digest"] = std::hash<std::string>()(document.dump());
   return write_file_durably(path_in(directory), document.dump(2) + "\n", 0600);

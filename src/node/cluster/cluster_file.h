@@ -24,7 +24,8 @@ struct ClusterFile {
   std::string etcd_peer{};
   std::vector<std::string> seeds{};  // where etcd is, for a join that has no map yet
   cluster::Certificate authority{};
-  std::string host{};  // cluster.address, if that was a name
+  std::string host{};           // cluster.address, if that was a name
+  uint64_t key_generation = 0;  // as in cluster::Secrets
 
   bool operator==(const ClusterFile&) const = default;
 

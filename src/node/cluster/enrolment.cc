@@ -15,6 +15,7 @@
 #include "node/network/listen_error.h"
 #include "reactor/held_port.h"
 #include "reactor/host_name.h"
+#include "srpc/key_file.h"
 
 namespace cairn::node {
 namespace {
@@ -54,6 +55,11 @@ Result<void> Enrolment::read_token() {
   auto token = token_of(*line_.join);
   const std::string& directory = line_.data_directory;
   if (file_ && file_->stage != ClusterFile::Stage::founding) {
+    if (token && token->cluster == file_->cluster && token->key_generation > file_->key_generation) {
+      renewal_token_ = *std::move(token);
+      renewal_token_->renews = true;
+      return {};
+    }
     // A member has no use for the token, whose file may be long gone.
     if (!token || token->cluster == file_->cluster) return {};
     return Error(Errc::condition_failed,
@@ -156,10 +162,38 @@ Result<void> Enrolment::redeem(const Address& srpc) {
   file_ = ClusterFile{.cluster = invitation.map.cluster,
                       .stage = ClusterFile::Stage::joining,
                       .seeds = cluster::etcd_endpoints(invitation.map, {}),
-                      .authority = secrets.authority};
+                      .authority = secrets.authority,
+                      .key_generation = secrets.key_generation};
   remember(self);
   LOG(info, "joining cluster {}", file_->cluster.to_string());
   return file_->save(line_.data_directory);
+}
+
+Result<void> Enrolment::renew_secrets(DataDirectory& directory) {
+  if (!renewal_token_) return {};
+  TRY(const auto invitation,
+      cluster::fetch_invitation(*renewal_token_, line_.settings.values().srpc_tls == "required"));
+  if (file_->stage == ClusterFile::Stage::member && invitation.map.find_node(directory.identity().node_id) == nullptr) {
+    return Error(Errc::condition_failed,
+                 "this node was removed from its cluster; join with an empty data directory and blank devices");
+  }
+  const cluster::Secrets& secrets = invitation.secrets;
+  TRY(auto keys, srpc::parse_keys(secrets.cluster_keys, "the cluster's reply"));
+  remove_file(directory.rotation_path());
+  TRY(directory.replace_secrets(std::move(keys), secrets.admin_token));
+  // Last, so that the start after a crash repeats this.
+  file_->authority = secrets.authority;
+  file_->key_generation = secrets.key_generation;
+  LOG(info, "this node had missed a rotation of the keys, and has fetched the current ones");
+  return file_->save(line_.data_directory);
+}
+
+Result<bool> Enrolment::rotate_authority(const cluster::Rotation& step) {
+  if (!file_ || plane_ == nullptr) return false;
+  file_->authority = step.authority_after(file_->authority);
+  if (step.phase >= cluster::RotationPhase::retired) file_->key_generation = step.generation;
+  TRY(file_->save(line_.data_directory));
+  return plane_->set_authority(file_->authority);
 }
 
 void Enrolment::abandon() {
@@ -199,6 +233,12 @@ Result<control::ClusterMap> Enrolment::ask_other_nodes(const control::ClusterMap
   }
   TRY(cluster::ProbeFindings findings,
       cluster::probe_before_start(std::move(others), stored, keys, tls, kAskOthersTime));
+  if (findings.refusals > 0) {
+    LOG(error,
+        "{} nodes refuse this node's connections. If it has missed a rotation of the keys, restart it with --join and "
+        "a new token from: cairn cluster token",
+        findings.refusals);
+  }
   control::ClusterMap newest = std::move(findings.newer_map).value_or(stored);
   const control::NodeEntry* mapped = newest.find_node(self.id);
   if (mapped == nullptr || mapped->address == self.address) return newest;

@@ -17,6 +17,7 @@
 #include "cluster/addresses/own_address.h"
 #include "cluster/etcd/control_plane.h"
 #include "cluster/join/token.h"
+#include "cluster/rotation/rotation.h"
 #include "node/cluster/cluster_file.h"
 #include "node/config/command_line.h"
 #include "node/directory/data_directory.h"
@@ -39,6 +40,11 @@ class Enrolment {
   Result<void> redeem(const Address& srpc);
   // Takes back redeem(), when the devices turn out to be unusable.
   void abandon();
+  // A member whose token is newer than its secrets has missed a rotation, and fetches the current ones.
+  Result<void> renew_secrets(DataDirectory& directory);
+  // On thread(). Returns whether this node's etcd member is being restarted for it.
+  Result<bool> rotate_authority(const cluster::Rotation& step);
+  uint64_t key_generation() const { return file_ ? file_->key_generation : 0; }
   // Zero: a single node.
   Id128 cluster() const { return file_ ? file_->cluster : Id128{}; }
 
@@ -82,6 +88,7 @@ class Enrolment {
   CommandLine& line_;
   std::optional<ClusterFile> file_;
   std::optional<cluster::JoinToken> token_;
+  std::optional<cluster::JoinToken> renewal_token_;
   cluster::OwnAddress own_;
   std::string marks_;
   OffloadPool thread_;  // outlives the plane: etcd is its child

@@ -241,6 +241,16 @@ Result<void> DataDirectory::forget_device(Id128 device) {
   return saved;
 }
 
+Result<void> DataDirectory::replace_secrets(std::vector<srpc::SharedKey> cluster_keys, std::string admin_token) {
+  std::string lines;
+  for (const srpc::SharedKey& key : cluster_keys) lines += to_hex(key.bytes()) + "\n";
+  TRY(write_file_durably(path_ + "/cluster_key", lines, 0600));
+  cluster_keys_ = std::move(cluster_keys);
+  TRY(write_file_durably(admin_token_path(path_), admin_token + "\n", 0600));
+  admin_token_ = std::move(admin_token);
+  return {};
+}
+
 std::string DataDirectory::absolute_path() const {
   std::error_code error;
   const auto absolute = std::filesystem::canonical(path_, error);

@@ -7,6 +7,7 @@
 //   ├── admin_token       0600  the bearer token of the admin API
 //   ├── cluster_key       0600  keys that prove to other nodes that this one belongs to the cluster (srpc/key_file.h)
 //   ├── cluster.json      0600  in a cluster: see cluster/cluster_file.h
+//   ├── rotation          0600  during a rotation of the secrets: see rotation/node_secrets.h
 //   ├── etcd/             in a cluster: data, certificates and log of this node's etcd member
 //   ├── device0           the default device file
 //   └── store/            RocksDB: the cluster map, and the metadata of devices that aren't self-contained
@@ -78,12 +79,15 @@ class DataDirectory {
 
   std::string default_device_path() const { return path_ + "/device0"; }
   static std::string journal_marks_in(const std::string& path) { return path + "/journal_marks"; }
+  std::string rotation_path() const { return path_ + "/rotation"; }
   std::string store_path() const { return path_ + "/store"; }
 
   // Durable when it returns: where a start looks for the device, unless it is told otherwise. From the first one on,
   // the node has been used, and a start makes nothing anew.
   Result<void> remember_device(KnownDevice device);
   Result<void> forget_device(Id128 device);
+  // Durable when it returns.
+  Result<void> replace_secrets(std::vector<srpc::SharedKey> cluster_keys, std::string admin_token);
 
  private:
   Result<void> lock();

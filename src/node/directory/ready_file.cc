@@ -33,6 +33,13 @@ Result<void> write_ready_file(const std::string& path, const Endpoints& endpoint
   return write_file_durably(path, document.dump(2) + "\n", 0600);
 }
 
+Result<void> update_ready_file(const std::string& path, const std::string& admin_token) {
+  auto document = nlohmann::json::parse(read_small_file(path).value_or(""), nullptr, false);
+  if (!document.contains("admin_token")) return {};
+  document["admin_token"] = admin_token;
+  return write_file_durably(path, document.dump(2) + "\n", 0600);
+}
+
 std::string endpoints_path(const std::string& data_directory) { return data_directory + "/endpoints.json"; }
 
 Result<void> write_endpoints(const Endpoints& endpoints, const DataDirectory& directory,

@@ -18,6 +18,9 @@ using Endpoints = std::map<std::string, std::string>;
 Result<void> write_ready_file(const std::string& path, const Endpoints& endpoints, const DataDirectory& directory,
                               bool access_key_valid, const std::string& tls_certificate = "");
 
+// Does nothing unless `path` is a ready file.
+Result<void> update_ready_file(const std::string& path, const std::string& admin_token);
+
 // Where the CLI finds the endpoints of the node that uses a data directory; without secrets.
 std::string endpoints_path(const std::string& data_directory);
 Result<void> write_endpoints(const Endpoints& endpoints, const DataDirectory& directory,

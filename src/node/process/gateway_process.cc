@@ -169,6 +169,7 @@ Result<void> GatewayProcess::make_parts() {
       .rails = rails_,
       .connection_manager = *connection_manager_,
       .cluster_keys = directory_->cluster_keys(),
+      .key_file = directory_->path() + "/cluster_key",
       .gateway = directory_->identity().node_id,
       .map = place_.map,
       .node = node_.to_string(),

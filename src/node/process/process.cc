@@ -65,6 +65,7 @@ Result<void> Process::prepare() {
     TRY(enrolment_.redeem(ports_.srpc.address()));
   }
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_, enrolment_.cluster()));
+  TRY(enrolment_.renew_secrets(*directory_));
   if (!enrolment_.has_token()) {
     wait_for_last_run(*directory_, line_.settings.values(), &hung_disks_);
     TRY(ports_.take(line_.settings.values(), line_.data_directory));

@@ -13,6 +13,7 @@
 #include "node/groups/storage_service.h"
 #include "node/monitoring/load_monitor.h"
 #include "node/process/process.h"
+#include "node/rotation/rotation_coordinator.h"
 #include "node/volumes/volume_keeper.h"
 #include "node/web/web_service.h"
 
@@ -38,10 +39,13 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& nfs = services.add<NfsService>(node, ports_.nfs, smb);
   auto& backups = services.add<BackupService>(node, cluster, volumes);
 
+  auto& secrets = services.add<NodeSecrets>(node, enrolment_, cluster, map.records(), line_.ready_file);
+  auto& rotator = services.add<RotationCoordinator>(node, secrets);
   auto& monitor = services.add<LoadMonitor>(node, volumes, web);
   auto& audit = services.add<AuditRecorder>(node);
   services.add<AdminService>(AdminService::Context{node, line_.settings, started_, ports_.admin.address(), keeper,
-                                                   cluster, volumes, web, nfs, smb, backups, monitor, audit});
+                                                   cluster, volumes, web, nfs, smb, backups, monitor, secrets, rotator,
+                                                   audit});
 }
 
 }  // namespace cairn::node

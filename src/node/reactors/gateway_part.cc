@@ -5,6 +5,7 @@
 #include "node/config/reactor_settings.h"
 #include "node/faults/lost_data.h"
 #include "node/network/listen_error.h"
+#include "node/rotation/key_file_watch.h"
 
 namespace cairn::node {
 namespace {
@@ -69,6 +70,7 @@ std::unique_ptr<srpc::Connector> GatewayPart::ToNode::make(const control::NodeEn
 Task<Result<void>> GatewayPart::open() {
   pool_.bind_to_this_thread();
   background_.spawn(&announce_lost_data, &worker_.reactor(), &client_, background_.token());
+  if (keys_) background_.spawn(&watch_key_file, &worker_.reactor(), &*keys_, shared_.key_file, background_.token());
   co_return Result<void>();
 }
 

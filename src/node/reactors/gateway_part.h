@@ -44,6 +44,7 @@ class GatewayPart final : private block::CatalogKeeper {
     const srpc::rdma::Rails& rails;
     srpc::rdma::ConnectionManager& connection_manager;
     std::vector<srpc::SharedKey> cluster_keys;
+    std::string key_file;
     Id128 gateway;  // its identity
     control::ClusterMap map;
     std::string node;  // where it is reached; what the map says may be an address of its own machine alone

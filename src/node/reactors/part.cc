@@ -77,6 +77,11 @@ Part::Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, st
   storage_.set_key_copy(*key_copy_);
 }
 
+void Part::replace_keys(std::vector<srpc::SharedKey> keys) {
+  keys_.replace(std::move(keys));
+  if (keys_.guest()) keys_.set_guest(cluster::guest_key_of(keys_.proving()));
+}
+
 void Part::require_keys() {
   keys_.set_enabled(true);
   keys_.set_guest(cluster::guest_key_of(keys_.proving()));

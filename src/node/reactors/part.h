@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "base/boot_clock.h"
 #include "base/metrics.h"
@@ -72,6 +73,8 @@ class Part {
   // The node has become part of a cluster: SRPC authenticates from now on, and lets nodes ask to join. It also
   // encrypts, if the map says so.
   void require_keys();
+  // From the next connection on.
+  void replace_keys(std::vector<srpc::SharedKey> keys);
 
  private:
   Part(const Shared& shared, uint32_t index, std::span<std::byte> memory, std::unique_ptr<SystemRng> rng,

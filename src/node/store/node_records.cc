@@ -97,6 +97,23 @@ Task<void> NodeRecords::remove(const OwnDevice* device) {
   epochs_.erase(device);
 }
 
+Task<Result<void>> NodeRecords::rewrite() {
+  CO_TRY(co_await writing_.take());
+  const Turn turn(writing_);
+  const auto not_stored = [](const OwnDevice* device) {
+    return Error(Errc::unavailable,
+                 "device " + device->disk.path() + " has not stored the secrets; if it hangs, detach it");
+  };
+  // That write has read the files before the change.
+  if (!in_flight_.empty()) co_return not_stored(*in_flight_.begin());
+  for (auto& item : epochs_) item.second = UINT64_MAX;
+  co_await write_outdated();
+  for (const auto& [device, epoch] : epochs_) {
+    if (epoch != record_.map_epoch && device->store->files().health()) co_return not_stored(device);
+  }
+  co_return Result<void>{};
+}
+
 Task<void> NodeRecords::catch_up() {
   (void)co_await writing_.take();
   const Turn turn(writing_);

@@ -30,6 +30,8 @@ class NodeRecords final : public control::MapStore {
   Task<Result<void>> add(const OwnDevice* device);
   Task<void> remove(const OwnDevice* device);
   Task<void> catch_up();
+  // After the data directory's secrets have changed. Errors: unavailable (a device that has not failed lacks them).
+  Task<Result<void>> rewrite();
   // Waits for the writes in flight.
   Task<void> close() { co_await writers_.join(); }
 

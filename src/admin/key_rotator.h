@@ -1,0 +1,34 @@
+// KeyRotator: replaces the secrets that all nodes share. The module `node` implements it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "cluster/rotation/rotation.h"
+#include "reactor/task.h"
+
+namespace cairn::admin {
+
+class KeyRotator {
+ public:
+  struct Options {
+    std::vector<std::string> without{};  // nodes that are down, by name, id or address
+    bool force = false;                  // also if that locks clients out
+  };
+  struct Progress {
+    cluster::RotationPhase phase = cluster::RotationPhase::prepared;  // which all nodes have completed
+    bool is_cluster = false;
+    std::string admin_token{};  // the new one
+    std::string first_access_key{};
+    std::vector<std::string> left_out{};  // the names of the nodes in `without`
+  };
+
+  // Takes all nodes through the next phase, and begins a rotation if there is none. It can be repeated after any error.
+  virtual Task<Result<Progress>> advance(Options options) = 0;
+
+ protected:
+  ~KeyRotator() = default;
+};
+
+}  // namespace cairn::admin

@@ -1,0 +1,88 @@
+// cluster rotate-keys.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/printable.h"
+#include "cli/commands.h"
+#include "cli/input.h"
+#include "cli/progress_line.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+using Outcome = std::expected<std::string, Failure>;
+
+struct RotationArguments {
+  std::vector<std::string> without;
+  bool force = false;
+};
+
+std::string rotation_list(const json& answer, const char* name) {
+  std::vector<std::string> texts;
+  for (const json& text : list_of(answer, name)) {
+    if (text.is_string()) texts.push_back(printable(text.get<std::string>()));
+  }
+  return fmt::format("{}", fmt::join(texts, ", "));
+}
+
+std::string render_rotated(const json& answer, const Style& style) {
+  Table kept({{"NOT REPLACED"}, {"IF AN OLD SECRET WAS EXPOSED"}});
+  for (const json& one : list_of(answer, "not_replaced")) kept.add({text_of(one, "secret"), text_of(one, "cure")});
+  std::string out =
+      fmt::format("Replaced: {}.\nThe new admin token is in the file admin_token in each node's data directory.\n\n{}",
+                  rotation_list(answer, "replaced"), kept.render(style));
+  if (const std::string nodes = rotation_list(answer, "left_out"); !nodes.empty()) {
+    out += "\n" + style(Tone::warning, "These nodes are locked out: " + nodes) +
+           "\nTo bring one back with its data, run cairn cluster token, and start its cairnd once with --join TOKEN.\n";
+  }
+  return out;
+}
+
+// What the nodes do after they have completed this phase.
+const char* rotation_work_after(const std::string& phase) {
+  if (phase.empty()) return "contacting the nodes";
+  if (phase == "prepared") return "step 1 of 3: adding the new secrets";
+  if (phase == "added") return "step 2 of 3: switching to the new secrets";
+  return "step 3 of 3: retiring the old secrets";
+}
+
+Outcome rotate_cluster_keys(const Session& session, const RotationArguments& given) {
+  if (session.asks) {
+    const auto agreed =
+        confirm("Copies of the admin token, the cluster key and join tokens will stop working. Continue?");
+    if (!agreed) return std::unexpected(agreed.error());
+  }
+  const json body = {{"without", given.without}, {"force", given.force}};
+  const ProgressLine progress(!session.json);
+  AdminClient client = session.client;
+  for (std::string phase;;) {
+    progress.show(rotation_work_after(phase));
+    const auto answer = client.post("/v1/cluster/rotate-keys", body);
+    if (!answer) return std::unexpected(answer.error());
+    phase = text_of(*answer, "phase");
+    if (phase == "finished") return show(session, answer, &render_rotated);
+    if (answer->contains("admin_token")) client = session.client.with_token(text_of(*answer, "admin_token"));
+  }
+}
+
+}  // namespace
+
+void add_rotation_command(CLI::App& cluster, Action& chosen) {
+  const auto given = std::make_shared<RotationArguments>();
+  auto* rotate = cluster.add_subcommand(
+      "rotate-keys", "replace the cluster key, join tokens, admin token and etcd's authority while clients work");
+  rotate
+      ->add_option("--without", given->without,
+                   "go on without this node, which is down; it returns with a new join token")
+      ->type_name("NODE");
+  rotate->add_flag("--force", given->force, "lock out the mounts and gateway processes that still use the old key");
+  rotate->footer("If it is interrupted, run it again on any node. It also works on a single node.");
+  rotate->callback([&chosen, given] { chosen = [given](Session& s) { return rotate_cluster_keys(s, *given); }; });
+}
+
+}  // namespace cairn::cli
