@@ -19,7 +19,7 @@ Rotation rotation_to(char digit, RotationPhase phase) {
           .authority = {std::string(1, digit), std::string(1, digit)}};
 }
 
-TEST(RotationTest, NoRepeatedPhaseBringsAnOldSecretBack) {
+TEST(KeyRotationTest, NoRepeatedPhaseBringsAnOldSecretBack) {
   using enum RotationPhase;
   std::vector<srpc::SharedKey> keys{rotation_to('a', finished).cluster_key};
   Certificate authority{"a", "a"};
@@ -38,7 +38,7 @@ TEST(RotationTest, NoRepeatedPhaseBringsAnOldSecretBack) {
   EXPECT_EQ(history, "a ab ab ba ba ba b b b ");
 }
 
-TEST(RotationTest, APhaseIsRepeatedUntilAllNodesHaveIt) {
+TEST(KeyRotationTest, APhaseIsRepeatedUntilAllNodesHaveIt) {
   using enum RotationPhase;
   const auto next = [](const std::optional<Rotation>& first, const std::optional<Rotation>& second) -> std::string {
     const std::vector<std::optional<Rotation>> completed{first, second};

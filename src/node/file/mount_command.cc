@@ -78,6 +78,7 @@ class MountProcess {
     pool_.bind_to_this_thread();
     CO_TRY(co_await remote_.connect());
     has_connected_ = true;
+    remote_.follow_key_file(options->key_file);
     CO_TRY(file::FileSystem found, co_await file::Catalog(remote_.files()).find(options->file_system, {}));
     mount_.emplace(worker_.reactor(), pool_, remote_.files());
     co_return co_await mount_->open(std::move(found), options->mount);

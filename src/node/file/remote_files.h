@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "file/file_client.h"
@@ -25,6 +26,7 @@ class RemoteFiles {
   Task<Result<void>> connect();
   file::FileClient& files() { return *files_; }
   Id128 cluster() const { return cluster_.map().cluster; }
+  void follow_key_file(const std::string& path) { cluster_.follow_key_file(path); }
   // Also after a failed connect().
   Task<void> close();
 

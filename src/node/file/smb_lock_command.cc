@@ -34,9 +34,9 @@ class LockProcess {
         pool_(worker_.reactor(), registry, arena.memory(), reserve_of(kLockMemoryBytes)),
         remote_({worker_.reactor(), registry, pool_, arena}, remote) {}
 
-  Result<void> run(StopSignals& signals) {
+  Result<void> run(StopSignals& signals, const std::string& key_file) {
     worker_.start("cairn-smb-lock");
-    auto held = worker_.call(&LockProcess::hold, this);
+    auto held = worker_.call(&LockProcess::hold, this, &key_file);
     while (held.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
       if (signals.wait(milliseconds(100))) worker_.reactor().post_from_any_thread([this] { stop_.cancel(); });
     }
@@ -45,10 +45,11 @@ class LockProcess {
   }
 
  private:
-  Task<Result<void>> hold() {
+  Task<Result<void>> hold(const std::string* key_file) {
     pool_.bind_to_this_thread();
     Result<void> connected = co_await remote_.connect();
     if (connected) {
+      remote_.follow_key_file(*key_file);
       smb::ClusterLock lock(remote_.files(), remote_.cluster());
       const file::Status status =
           co_await lock.take({.deadline = worker_.reactor().now() + kLockTakeTime, .cancel = stop_});
@@ -83,7 +84,7 @@ Result<void> hold_smb_lock(const std::string& node, const std::string& key_file)
   Registry registry;
   TRY(const mem::Arena arena, mem::Arena::create(kLockMemoryBytes));
   TRY(auto reactor, Reactor::create({.index = 0, .mode = Mode::economy, .rng = rng, .registry = registry}));
-  return LockProcess(std::move(reactor), registry, arena, remote).run(signals);
+  return LockProcess(std::move(reactor), registry, arena, remote).run(signals, key_file);
 }
 
 }  // namespace

@@ -1,9 +1,11 @@
 #include "node/remote/remote_cluster.h"
 
+#include <filesystem>
 #include <string>
 #include <utility>
 
 #include "base/assert.h"
+#include "node/rotation/key_file_watch.h"
 #include "reactor/deadline.h"
 #include "replica/map_transfer.h"
 
@@ -82,11 +84,19 @@ void RemoteCluster::watch_links(std::function<void(control::ClusterMap)> take_ma
   links_.emplace(watch, &suspects_).start();
 }
 
+void RemoteCluster::follow_key_file(const std::string& path) {
+  std::error_code ignored;
+  Scope& scope = key_file_watch_.emplace(context_.reactor);
+  scope.spawn(&watch_key_file, &context_.reactor, &keys_, std::filesystem::absolute(path, ignored).string(),
+              scope.token());
+}
+
 Task<void> RemoteCluster::stop_watching() {
   if (links_) co_await links_->close();
 }
 
 Task<void> RemoteCluster::close() {
+  if (key_file_watch_) co_await key_file_watch_->close();
   if (client_) co_await client_->close();
   co_await transports_.close();
 }

@@ -8,11 +8,13 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "client/srpc_client.h"
 #include "cluster/links/client_watch.h"
 #include "node/network/srpc_transports.h"
+#include "reactor/scope.h"
 
 namespace cairn::node {
 
@@ -47,6 +49,8 @@ class RemoteCluster final : public client::SrpcClient::Connectors {
   void start_client(control::ClusterMap map);
   // `take_map` is optional, and receives the newer maps that the watch finds.
   void watch_links(std::function<void(control::ClusterMap)> take_map = {});
+  // Takes new cluster keys from this file until close(). Call it before the working directory changes.
+  void follow_key_file(const std::string& path);
   // Call both in this order, even after a failure.
   Task<void> stop_watching();
   Task<void> close();
@@ -69,6 +73,7 @@ class RemoteCluster final : public client::SrpcClient::Connectors {
   std::set<Id128> suspects_;
   std::optional<client::SrpcClient> client_;
   std::optional<cluster::ClientWatch> links_;
+  std::optional<Scope> key_file_watch_;
 };
 
 }  // namespace cairn::node

@@ -21,6 +21,7 @@ class RemoteVolume {
   Task<Result<Id128>> find(std::string name, std::optional<Id128> in_use, CancelToken cancel);
   Task<Result<void>> open(block::DirectClient own, bool incoming, CancelToken cancel);
   block::GuestSession& session() { return *session_; }
+  void follow_key_file(const std::string& path) { cluster_.follow_key_file(path); }
   // Also after a failure. No request is left.
   Task<void> close();
 

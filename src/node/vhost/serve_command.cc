@@ -73,6 +73,7 @@ class VolumeDaemon {
 
   Task<Result<void>> open(CancelToken stop) {
     CO_TRY(socket_.claim(options_.socket, options_.group));
+    remote_.follow_key_file(options_.key_file);
     CO_TRY(co_await remote_.connect(options_.nodes, stop));
     utsname machine{};
     ::uname(&machine);
