@@ -98,9 +98,13 @@ struct SalvageStatus {
   std::string problem{};  // why it is incomplete, or ""
 };
 
+// Of a whole device. `failed` also if it was not attempted.
+enum class DeviceErasure : uint8_t { failed, running, done };
+
 struct DeviceRemoved {
   bool blank = false;        // it was there, and nothing is on it now
   uint32_t lost_groups = 0;  // that began anew without their data
+  DeviceErasure erasure = DeviceErasure::failed;
 };
 
 struct DeviceCheck {

@@ -117,6 +117,13 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
                              name)
                : fmt::format("node {} was removed and stops automatically\n", name);
   }
+  if (removes) {
+    text += given.dead || given.lost
+                ? "Its disks are not erased, and hold the cluster's secrets. Zero or destroy them after the rebuild.\n"
+                : "Before it exits it zeroes its devices, and logs the outcome for each. Its data directory keeps\n"
+                  "the cluster's secrets: wipe that, and any device that the log does not report as erased.\n";
+    text += "If you can't: cairn cluster rotate-keys\n";
+  }
   if (const uint64_t lost = number_of(*answer, "lost_groups"); lost > 0) {
     text +=
         fmt::format("{} groups had no other replica and are empty now; cairn check lost names what is damaged\n", lost);

@@ -13,6 +13,7 @@
 #include "node/cluster/cluster_setup.h"
 #include "node/cluster/reactor_report.h"
 #include "node/devices/changes/device_remover.h"
+#include "node/devices/changes/zero_device.h"
 #include "node/directory/files.h"
 #include "node/faults/fault_detector.h"
 #include "node/groups/node_map.h"
@@ -170,8 +171,25 @@ Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
   removed_ = true;
   LOG(warn, "this node was removed from the cluster and is stopping");
   const Result<void> stored = co_await map_.store_only(std::move(next));
+  if (stored) may_erase_devices_ = co_await is_drained();
+  if (!may_erase_devices_) {
+    LOG(warn, "its devices are not erased, because a rebuild may need them. Each still holds secrets: {}",
+        kUnerasedDeviceCure);
+  }
   stop_process();
   co_return stored;
+}
+
+// A node that was given up for dead, or a device that has failed, may have the last good copy of something.
+Task<bool> ClusterAgent::is_drained() {
+  if (!map().find_node(node_.id())->removing) co_return false;
+  for (const control::DeviceEntry& device : devices_of(map(), node_.id())) {
+    if (map_.groups_on(device.id) > 0) co_return false;
+  }
+  const cluster::NodeReport last = co_await report();
+  co_return last.dropped.empty() && std::ranges::all_of(last.shards, [](const cluster::ShardReport& shard) {
+    return shard.problem.empty() && !shard.hangs;
+  });
 }
 
 Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::ClusterMap&)> change) {

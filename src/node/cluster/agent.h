@@ -38,6 +38,8 @@ class ClusterAgent final : public NodeService,
 
   cluster::Operations& operations() { return member_; }
   ClockMonitor& clock() { return clock_; }
+  // The node has been removed, and nothing needs what is on its devices.
+  bool may_erase_devices() const { return may_erase_devices_; }
   void set_rotating_keys(bool on) { is_rotating_keys_ = on; }
   // DeviceRemover::remove(). With redundancy, `lost` first gives up the groups that have no other replica.
   Task<Result<admin::DeviceRemoved>> remove_device(Id128 device, bool lost);
@@ -59,6 +61,7 @@ class ClusterAgent final : public NodeService,
 
   Reactor& reactor() const { return node_.home(); }
   Task<void> on_other_reactors(std::function<Task<Result<void>>(StorageNode&)> step);
+  Task<bool> is_drained();
   // Reactors know what has failed; since when is remembered here.
   void add_failure_times(cluster::NodeReport& report);
 
@@ -74,6 +77,7 @@ class ClusterAgent final : public NodeService,
   // By device and shard; for a replica, by zero, and member and group.
   std::map<std::pair<Id128, uint64_t>, Time> failed_since_;
   bool removed_ = false;
+  bool may_erase_devices_ = false;
   bool stopping_ = false;
   bool is_rotating_keys_ = false;
 };

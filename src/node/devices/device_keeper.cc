@@ -25,6 +25,7 @@ Task<Result<void>> DeviceKeeper::start() {
   ASSERT(devices_.has_started());
   corruption_.start_directory_scrubber();
   corruption_.raise_alarms();
+  co_await eraser_.start();
   {
     CO_TRY(co_await devices_.lock());
     const Turn turn(devices_.changing());
@@ -48,6 +49,7 @@ Task<void> DeviceKeeper::stop() {
   co_await node_.parts.visit([](Part& part) { part.storage().stop_moves(); });
   map_.cancel();
   co_await salvager_.close();
+  co_await eraser_.close();
   co_await map_.rebalancer().close();
   co_await scope_.join();
   if (!devices_.has_started()) co_return;

@@ -38,6 +38,8 @@
 
 namespace cairn::node {
 
+class ClusterAgent;
+
 class Process {
  public:
   // `signals` outlives the process.
@@ -115,6 +117,7 @@ class Process {
   std::optional<NodeContext> context_;
   std::optional<ServiceList> services_;
   const FirstAccessKey* access_key_ = nullptr;  // one of them
+  const ClusterAgent* agent_ = nullptr;         // another
   Endpoints endpoints_;
   std::atomic<bool> serving_{false};  // read by reactor 0
 };

@@ -25,6 +25,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
+  agent_ = &cluster;
   cluster.add_health_source([&devices](cluster::NodeReport& report) {
     for (cluster::ShardReport& shard : report.shards) {
       const auto own = devices.find(shard.place.device);

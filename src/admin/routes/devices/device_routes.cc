@@ -152,8 +152,11 @@ Task<Response> DeviceRoutes::remove_device(const Call& call) {
   if (!lost) co_return error_response(lost.error());
   const auto removed = co_await node_.remove_device(*id, *lost);
   if (!removed) co_return error_response(removed.error());
-  co_return json_response(
-      {{"removed", id->to_string()}, {"blank", removed->blank}, {"lost_groups", removed->lost_groups}});
+  co_return json_response({{"removed", id->to_string()},
+                           {"blank", removed->blank},
+                           {"lost_groups", removed->lost_groups},
+                           {"erased", removed->erasure == DeviceErasure::done},
+                           {"erasing", removed->erasure == DeviceErasure::running}});
 }
 
 }  // namespace cairn::admin

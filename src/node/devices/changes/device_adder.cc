@@ -89,6 +89,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
         fmt::format("{} has been deleted, so this node can't take a device; see cairn health before you stop it",
                     node_.directory.store_path()));
   }
+  co_await eraser_.abandon(path);
   CO_TRY(co_await devices_.wait_until_released(path));
   if (!format) {
     CO_TRY(co_await close_if_replugged(path));

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "node/devices/changes/device_eraser.h"
 #include "node/devices/changes/device_growth.h"
 #include "node/devices/changes/device_moves.h"
 #include "node/devices/device_set.h"
@@ -23,7 +24,7 @@ class DeviceAdder {
  public:
   DeviceAdder(const NodeContext& node, NodeMap& map, DeviceSet& devices, MissingDeviceSearch& search,
               DeviceGrowth& growth, DeviceMoves& moves, WipeDetector& wipes, const DeviceSalvager& salvager,
-              SharedDiskWatch& shared_disks)
+              SharedDiskWatch& shared_disks, DeviceEraser& eraser)
       : node_(node),
         map_(map),
         devices_(devices),
@@ -32,7 +33,8 @@ class DeviceAdder {
         moves_(moves),
         wipes_(wipes),
         salvager_(salvager),
-        shared_disks_(shared_disks) {}
+        shared_disks_(shared_disks),
+        eraser_(eraser) {}
 
   Task<Result<admin::DeviceAdded>> add(std::string path, bool format);
 
@@ -53,6 +55,7 @@ class DeviceAdder {
   WipeDetector& wipes_;
   const DeviceSalvager& salvager_;
   SharedDiskWatch& shared_disks_;
+  DeviceEraser& eraser_;
 };
 
 }  // namespace cairn::node

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -94,11 +95,12 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
       std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
     }));
   }
-  const bool erased = co_await release(entry, path, erases);
+  admin::DeviceRemoved removed = co_await release(entry, path, erases);
+  removed.lost_groups = groups;
   LOG(info, "device {} was removed", path);
   corruption_.raise_alarms();
   map_.rebalancer().wake();
-  co_return admin::DeviceRemoved{.blank = erased, .lost_groups = groups};
+  co_return removed;
 }
 
 Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string path) {
@@ -114,21 +116,25 @@ Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string 
   }
 }
 
-Task<bool> DeviceRemover::release(control::DeviceEntry entry, std::string path, bool erases) {
+Task<admin::DeviceRemoved> DeviceRemover::release(control::DeviceEntry entry, std::string path, bool erases) {
   const Id128 device = entry.id;
-  const std::unique_ptr<OwnDevice> own = co_await devices_.detach(device);
+  std::unique_ptr<OwnDevice> own = co_await devices_.detach(device);
   ASSERT(own != nullptr || !erases);
   const Result<void> cleared = co_await clear_directory_keys(node_, entry.first_shard, entry.shards);
   if (!cleared)
     LOG(warn, "device {}: can't delete its records from the metadata store: {}", path, cleared.error().message());
   (void)co_await CompleteKeys(map_.control_store()).withdraw({device});
   (void)co_await NoKeyCopy(map_.control_store()).withdraw({device});
+  bool zeroes = false;
+  if (erases) zeroes = co_await offload(node_.helpers, node_.home(), [&own] { return has_own_header(*own); });
   const Result<void> blank = erases ? co_await devices_.erase(own.get()) : Result<void>();
   if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
   const Result<void> forgotten =
       co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.forget_device(device); });
   if (!forgotten) LOG(warn, "device {}: {}", path, forgotten.error().message());
-  co_return blank.has_value() && erases;
+  admin::DeviceRemoved removed{.blank = blank.has_value() && erases};
+  if (removed.blank && zeroes) removed.erasure = co_await eraser_.erase(std::move(own));
+  co_return removed;
 }
 
 // Whoever gives up data must mean it.

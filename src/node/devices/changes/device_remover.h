@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "node/devices/changes/device_eraser.h"
 #include "node/devices/changes/lossy_drain.h"
 #include "node/devices/device_set.h"
 #include "node/devices/health/corruption_watch.h"
@@ -20,8 +21,14 @@ namespace cairn::node {
 class DeviceRemover {
  public:
   DeviceRemover(const NodeContext& node, NodeMap& map, DeviceSet& devices, const UsageRecords& usage,
-                LossyDrain& lossy_drain, CorruptionWatch& corruption)
-      : node_(node), map_(map), devices_(devices), usage_(usage), lossy_drain_(lossy_drain), corruption_(corruption) {}
+                LossyDrain& lossy_drain, CorruptionWatch& corruption, DeviceEraser& eraser)
+      : node_(node),
+        map_(map),
+        devices_(devices),
+        usage_(usage),
+        lossy_drain_(lossy_drain),
+        corruption_(corruption),
+        eraser_(eraser) {}
 
   Task<Result<void>> drain(Id128 device, bool on);
   // `lost`: also if it holds data that has no other copy and can't be read.
@@ -36,7 +43,7 @@ class DeviceRemover {
   // Until the groups do without the replicas on a device that has failed.
   Task<Result<void>> give_up_replicas(Id128 device, std::string path, bool lost);
   // For a device that has left the map, so errors are only logged. Returns whether it is erased.
-  Task<bool> release(control::DeviceEntry entry, std::string path, bool erases);
+  Task<admin::DeviceRemoved> release(control::DeviceEntry entry, std::string path, bool erases);
 
   const NodeContext& node_;
   NodeMap& map_;
@@ -44,6 +51,7 @@ class DeviceRemover {
   const UsageRecords& usage_;
   LossyDrain& lossy_drain_;
   CorruptionWatch& corruption_;
+  DeviceEraser& eraser_;
 };
 
 }  // namespace cairn::node

@@ -1,0 +1,31 @@
+// Zeroes a whole device. Journals and the metadata store may have left secrets on any of its pages.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "base/status.h"
+#include "node/devices/own_device.h"
+
+namespace cairn::node {
+
+// Shared with the thread that zeroes.
+struct ZeroProgress {
+  std::atomic<uint64_t> done_bytes{0};
+  std::atomic<bool> cancelled{false};
+};
+
+// All of these block.
+
+// False also if another program has taken the disk over: its data is not Cairn's to destroy.
+bool has_own_header(const OwnDevice& device);
+// Durable when it returns. It can take hours. Errors: io_error, cancelled.
+Result<void> zero_device(const engine::DiskFile& disk, ZeroProgress& progress);
+// For a node that has been removed. The outcome of each device goes to the log.
+void zero_devices(const OwnDevices& devices);
+
+inline constexpr const char* kUnerasedDeviceCure =
+    "zero it with blkdiscard --zeroout once no rebuild needs it, or destroy it; if that is impossible, run: cairn "
+    "cluster rotate-keys";
+
+}  // namespace cairn::node
