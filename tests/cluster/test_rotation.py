@@ -1,0 +1,217 @@
+#!/usr/bin/env python3
+"""`cairn cluster rotate-keys` while clients work, and the secrets on devices that leave the cluster."""
+
+import json
+import mmap
+import os
+import pathlib
+import shutil
+import ssl
+import sys
+import unittest
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import files, health, srpc, suite, vhost  # noqa: E402
+from cairntest import node as nodes  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.checked_load import CheckedLoad, Snapshots, Worker, require  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+
+ROTATE = ("cluster", "rotate-keys")
+
+
+class Guest(Worker):
+    def __init__(self, cluster, disk):
+        super().__init__(cluster, "guest")
+        self.disk = disk
+
+    def step(self):
+        offset, data = self.rng.randrange(64) << 20, self.rng.randbytes(4096)
+        self.disk.write(offset, data)
+        require(self.disk.read(offset, len(data)) == data, "the guest reads other data")
+
+
+class FileWriter(Worker):
+    def __init__(self, cluster, top):
+        super().__init__(cluster, top.name)
+        self.path = top / top.name
+
+    def step(self):
+        data = self.rng.randbytes(100_000)
+        with open(self.path, "xb", buffering=0) as file:
+            file.write(data)
+            os.fsync(file.fileno())
+        require(self.path.read_bytes() == data, "the mount reads other data")
+        self.path.unlink()
+
+
+def reread_ready_files(*members):
+    for member in members:
+        member.ready = json.loads(member.ready_path.read_text())
+
+
+def etcd_accepts(node, secrets):
+    context = ssl.create_default_context(cafile=node.data / "etcd/authority.crt")
+    context.load_cert_chain(secrets / "etcd/node.crt", secrets / "etcd/node.key")
+    address = json.loads((node.data / "cluster.json").read_text())["etcd_client"]
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    try:
+        opener.open(f"https://{address}/version", timeout=30).close()
+    except OSError:
+        return False
+    return True
+
+
+def opened_by(node, secrets):
+    """The services of `node` that accept the secrets in a data directory."""
+    api = AdminApi(node)
+    api.token = (secrets / "admin_token").read_text().strip()
+    ping = srpc.run("srpc-ping", node.endpoint("srpc"), "-c", 1, "--key-file", secrets / "cluster_key")
+    accepted = {"admin": api.call("GET", "/v1/identity").status == 200, "srpc": ping.returncode == 0,
+                "etcd": (secrets / "etcd").exists() and etcd_accepts(node, secrets)}
+    return {service for service, accepts in accepted.items() if accepts}
+
+
+class Rotation(vhost.VhostMixin, unittest.TestCase):
+    def copy_secrets(self, node):
+        folder = pathlib.Path(self.folder())
+        for name in ("cluster_key", "admin_token", "etcd/node.crt", "etcd/node.key"):
+            if (node.data / name).exists():
+                (folder / name).parent.mkdir(exist_ok=True)
+                shutil.copy(node.data / name, folder / name)
+        return folder
+
+    def assert_fails(self, node, words, text):
+        done = node.cli(*words, timeout=600)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        self.assertIn(text, done.stderr)
+
+    def assert_only_new_secrets_work(self, node, old):
+        eventually(lambda: opened_by(node, node.data) == {"admin", "srpc", "etcd"}, "the new secrets work")
+        self.assertEqual(opened_by(node, old), set())
+
+    def test_under_load_with_a_node_down(self):
+        cluster = self.enterContext(Cluster(3))
+        first, second, down = cluster.nodes
+        self.members = [first, second]
+        old, copied = self.copy_secrets(first), self.copy_secrets(first) / "cluster_key"
+        self.assertEqual(opened_by(second, old), {"admin", "srpc", "etcd"})
+        self.assert_fails(first, [*ROTATE, "--without", down.id], "is up")
+        down.stop()
+        self.assert_fails(first, ROTATE, f"--without {down.id[:8]}")
+
+        first.answer("fs", "create", "f")
+        first.answer("volume", "create", "guest", "64MiB")
+        load = CheckedLoad(cluster)
+        # That worker uses the admin token.
+        load.workers = [worker for worker in load.workers if not isinstance(worker, Snapshots)]
+        load.workers.append(Guest(cluster, self.serve("guest")[1]))
+        for options in ((), ("--key-file", copied)):
+            load.workers.append(FileWriter(cluster, self.enterContext(files.mounted(first, "f", *options))[0]))
+        with load:
+            failed = {worker.name: worker.failed for worker in load.workers}
+            self.assert_fails(first, [*ROTATE, "--without", down.id], "still use the old cluster key")
+            self.assertIn("rotation_unfinished", health.problems(second))
+            self.assert_fails(second, ["cluster", "token"], "during a rotation")
+            load.wait_for_progress()
+            shutil.copy(first.data / "cluster_key", copied)
+            answer = second.answer(*ROTATE, "--without", down.id, timeout=600)
+            reread_ready_files(first, second)
+            load.wait_for_progress()
+            self.assertEqual({worker.name: worker.failed for worker in load.workers}, failed, load.failures())
+            self.assertEqual(answer["admin_token"], first.ready["admin_token"])
+            self.assertEqual(answer["left_out"], [down.id[:8]])
+            self.assertIn(first.access_key, answer["not_replaced"][0]["cure"])
+
+            joiner = cluster.make_node()
+            self.addCleanup(joiner.close)
+            self.assertRaisesRegex(nodes.NodeError, "keys were rotated", joiner.start)
+            down.token = first.answer("cluster", "token")["join_token"]
+            down.start()
+            cluster.wait_healthy()
+            load.wait_for_progress()
+        for node in cluster.nodes:
+            self.assert_only_new_secrets_work(node, old)
+
+    def test_a_crash_after_each_phase(self):
+        cluster = self.enterContext(Cluster(3))
+        first = cluster.nodes[0]
+        old = self.copy_secrets(first)
+        for number, phase in enumerate(("prepared", "added", "switched", "retired")):
+            node = cluster.nodes[number % 3]
+            request = urllib.request.Request(f"http://{node.endpoint('admin')}/v1/cluster/rotate-keys", b"{}",
+                                             {"Authorization": "Bearer " + node.ready["admin_token"],
+                                              "Content-Type": "application/json"})
+            with urllib.request.urlopen(request, timeout=600) as reply:
+                self.assertEqual(json.load(reply)["phase"], phase)
+            node.kill()
+            node.start()
+            reread_ready_files(*cluster.nodes)
+            cluster.wait_healthy()
+            self.assertEqual(len({one["node"] for one in node.answer("device", "list", "--all")["devices"]}), 3)
+        self.assertEqual(first.answer(*ROTATE, timeout=600)["admin_token"], first.ready["admin_token"])
+        cluster.nodes[1].restart()  # with its outdated join token
+        cluster.wait_healthy()
+        self.assertNotIn("rotation_unfinished", health.problems(first))
+        for node in cluster.nodes:
+            self.assert_only_new_secrets_work(node, old)
+
+    def test_a_single_node_recovers_the_new_secrets_from_its_device(self):
+        node = Member(settings={"srpc.keys": "required"})
+        node.settings["device.path"] = node.folder / "disk"
+        self.enterContext(node)
+        old = self.copy_secrets(node)
+        self.assertIn("NOT REPLACED", node.cli(*ROTATE, timeout=600).stdout)
+        new = self.copy_secrets(node)
+        node.kill()
+        shutil.rmtree(node.data)
+        node.start()
+        self.assertEqual((opened_by(node, new), opened_by(node, old)), ({"admin", "srpc"}, set()))
+
+
+def secrets_on(path, secrets):
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
+        return {secret for secret in secrets if content.find(secret.encode()) >= 0}
+
+
+def secrets_of(node):
+    """Two from the node record, and a new one that only the system group has."""
+    stored = node.answer("key", "create")["secret_key"]
+    return {(node.data / "cluster_key").read_text().strip(), node.ready["admin_token"], stored}
+
+
+class Erasure(unittest.TestCase):
+    def test_a_removed_device(self):
+        node = self.enterContext(Member("512MiB"))
+        path, secrets = str(node.data / "device0"), secrets_of(node)
+        self.assertEqual(secrets_on(path, secrets), secrets)
+        node.answer("checkpoint")
+        node.answer("device", "add", str(node.folder / "second"))
+        node.answer("device", "drain", path)
+        removed = node.answer("device", "remove", path)
+        self.assertTrue(removed["erased"] or removed["erasing"])
+        eventually(lambda: f"{path} is erased" in node.log(), "the erasure ends")
+        self.assertEqual(secrets_on(path, secrets), set())
+
+        node.answer("device", "add", path)
+        node.answer("device", "drain", path)
+        node.stop()
+        os.rename(path, node.folder / "unplugged")
+        self.assertRegex(node.start().cli("device", "remove", path).stdout, "(?s)not zeroed.*cluster rotate-keys")
+
+    def test_a_removed_node(self):
+        cluster = self.enterContext(Cluster(3, "512MiB"))
+        leaving = cluster.nodes[0]
+        path, secrets = leaving.data / "device0", secrets_of(leaving)
+        eventually(lambda: secrets_on(path, secrets) == secrets, "the device has the secrets")
+        staying = cluster.add()
+        self.assertIn("data directory keeps", staying.cli("node", "remove", leaving.id, timeout=900).stdout)
+        self.assertEqual(leaving.process.wait(nodes.STOP_SECONDS), 0)
+        leaving.process = None
+        self.assertEqual(secrets_on(path, secrets), set())
+        self.assertRaisesRegex(nodes.NodeError, "removed from its cluster", leaving.start)
+
+
+if __name__ == "__main__":
+    suite.main()
