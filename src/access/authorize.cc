@@ -116,11 +116,15 @@ PolicyVerdicts evaluate_policies(const Principal& principal, Action action, cons
                                  const Facts& request) {
   PolicyVerdicts out{.within_limit = !principal.limited};
   const bool bucket_has_one = resource.bucket != nullptr && resource.bucket->policy;
-  if (!principal.policy && !principal.session_policy && !principal.key_policy && !bucket_has_one) return out;
+  if (!principal.has_user_policy() && !principal.session_policy && !principal.key_policy && !bucket_has_one) return out;
   const AllFacts facts(principal, resource, request);
   const std::string name = resource_name(action, resource);
   const Policy::Query query{.user = principal.user, .action = action, .resource = name, .facts = facts};
   if (principal.policy) out.user = principal.policy->evaluate(query);
+  if (principal.attached) {
+    const Policy::Verdict named = principal.attached->evaluate(query);
+    out.user = {.denied = out.user.denied || named.denied, .allowed = out.user.allowed || named.allowed};
+  }
   if (principal.session_policy) out.session = principal.session_policy->evaluate(query);
   if (principal.key_policy) out.key = principal.key_policy->evaluate(query);
   out.within_limit = out.within_limit || out.user.allowed;

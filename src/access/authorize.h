@@ -11,6 +11,7 @@
 #include "access/acl.h"
 #include "access/action.h"
 #include "access/policy.h"
+#include "access/policy_index.h"
 #include "access/swift_acl.h"
 
 namespace cairn::access {
@@ -25,13 +26,15 @@ struct Principal {
   std::vector<std::string> groups{};  // the names by which Swift's ACLs may refer to it
   std::vector<std::string> roles{};   // more such names, which count only in the user's own containers
   std::shared_ptr<const Policy> policy{};
-  std::shared_ptr<const Policy> session_policy{};  // of temporary credentials: only takes rights away
-  std::string only_account{};                      // of a link signed with an account's or a container's key
-  std::string only_bucket{};                       // of the latter
-  std::shared_ptr<const Policy> key_policy{};      // of the access key: only takes rights away
-  bool limited = false;                            // may do nothing that `policy` does not allow
-  uint64_t incarnation = 0;                        // see Grant
+  std::shared_ptr<const Policy> session_policy{};      // of temporary credentials: only takes rights away
+  std::string only_account{};                          // of a link signed with an account's or a container's key
+  std::string only_bucket{};                           // of the latter
+  std::shared_ptr<const Policy> key_policy{};          // of the access key: only takes rights away
+  bool limited = false;                                // may do nothing that `policy` does not allow
+  uint64_t incarnation = 0;                            // see Grant
+  std::shared_ptr<const AttachedPolicies> attached{};  // they count as a part of `policy`
 
+  bool has_user_policy() const { return policy || attached; }
   bool is_anonymous() const { return user.empty(); }
 };
 

@@ -74,6 +74,15 @@ Result<Pattern> Pattern::parse(std::string_view text, Options options) {
   return out;
 }
 
+std::string Pattern::literal_prefix() const {
+  std::string prefix;
+  for (const char16_t symbol : symbols_) {
+    if (symbol >= kAnyRun) break;
+    prefix += static_cast<char>(symbol);
+  }
+  return prefix;
+}
+
 bool Pattern::matches(std::string_view text, std::string_view user) const {
   if (!has_user_) return match_symbols(symbols_, text, ignore_case_);
   if (user.empty()) return false;

@@ -19,6 +19,9 @@ class Pattern {
 
   // A pattern that names the user matches nothing for an anonymous request.
   bool matches(std::string_view text, std::string_view user = {}) const;
+  // The bytes before the first wildcard or variable.
+  std::string literal_prefix() const;
+  bool is_literal() const { return literal_prefix().size() == symbols_.size(); }
 
  private:
   // Bytes as they are; wildcards and the variable are values above 255.
