@@ -8,10 +8,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "access/policy.h"
 #include "access/swift_acl.h"
+#include "identity/catalog_store.h"
 #include "object/object_store.h"
 
 namespace cairn::object {
@@ -32,10 +34,18 @@ struct User {
   // Tells it from earlier users of its name in ACLs and as an object's owner. 0: it was created before cluster
   // format 3.
   uint64_t incarnation = 0;
+  // These four need cluster format 4.
+  identity::Ids groups{};
+  identity::Ids policies{};
+  bool service_account = false;  // Invariant: it is limited, and has no login
+  std::string login_secret{};    // signs its login tokens, so a new one ends them; empty: it can't log in
 
   // Derived from the above when the user is read.
   std::shared_ptr<const access::Policy> parsed_policy{};
   access::AccountAcl account_acl{};
+  identity::Rights rights{};  // only from find_user()
+
+  bool uses_catalog() const { return !groups.empty() || !policies.empty(); }
 };
 using UserPtr = std::shared_ptr<const User>;
 
@@ -60,7 +70,12 @@ Result<void> check_can_limit(const Core& core, std::string_view what);
 
 class Directory {
  public:
-  explicit Directory(Core& core) : core_(core) {}
+  explicit Directory(Core& core);
+
+  // Groups and named policies.
+  identity::CatalogStore& catalog() { return catalog_; }
+  // As identity::check_format().
+  Result<void> can_group(std::string_view what) const;
 
   // As check_can_limit().
   Result<void> can_limit(std::string_view what) const { return check_can_limit(core_, what); }
@@ -72,6 +87,9 @@ class Directory {
   Task<Result<User>> add_user(User user, CallContext context);
   // Atomically; `edit` may be called more than once. Errors: its own, not_found "user", invalid_argument.
   Task<Result<User>> update_user(std::string name, std::function<Result<void>(User&)> edit, CallContext context);
+  // The same for one after the other, with one wait for the caches. After an error, the earlier ones are changed.
+  Task<Result<void>> update_users(std::vector<std::string> names, std::function<Result<void>(User&)> edit,
+                                  CallContext context);
   // Its access keys stop working with it. Errors: not_found "user", invalid_argument.
   Task<Result<void>> remove_user(std::string name, CallContext context);
 
@@ -86,18 +104,31 @@ class Directory {
   struct Cached {
     std::string bytes;
     Time until;
-    UserPtr user{};  // parsed from the bytes, once that is needed
+    UserPtr user{};           // parsed from the bytes, once that is needed
+    uint64_t generation = 0;  // the catalog's, before the bytes were read
   };
+  // A user with groups or named policies. Its record is long, and the catalog's generation spares reading it again.
+  struct Member {
+    UserPtr user;
+    Time until;
+  };
+
+  // Null: it must be read. The catalog is current.
+  UserPtr cached_member(const std::string& name);
+  Task<Result<User>> store_edit(std::string name, std::function<Result<void>(User&)> edit, CallContext context);
   // Null: there is no such record. Valid until the next suspension.
   Task<Result<Cached*>> read(std::string key, CallContext context);
   Task<Result<std::vector<std::string>>> read_all(std::string_view prefix, CallContext context);
-  // False: the record isn't `before` any more.
+  // False: the record isn't `before` any more. The caller waits for the caches.
   Task<Result<bool>> swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
                           CallContext context);
   Task<Result<void>> erase(std::string key, Error if_missing, CallContext context);
 
   Core& core_;
   std::map<std::string, Cached> cache_;
+  identity::CatalogStore catalog_;
+  std::unordered_map<std::string, Member> members_;
+  uint64_t members_generation_ = 0;  // Invariant: all members were read after it began
 };
 
 }  // namespace cairn::object

@@ -379,7 +379,13 @@ class ObjectStore {
     bool restricted = false;  // see access::Principal
     std::string policy{};     // limits the key to a part of its user's rights; needs cluster format 3
     std::shared_ptr<const access::Policy> parsed_policy{};  // derived when the key is read
+    int64_t expires_unix_ns = 0;                            // 0: never; else it needs cluster format 4
+
+    bool has_expired(int64_t now_unix_ns) const { return expires_unix_ns != 0 && expires_unix_ns <= now_unix_ns; }
   };
+  static constexpr const char* kKeyExpired = "the access key has expired";
+  // For each request that has proven the key's secret: notes the time. Errors: unauthenticated, with kKeyExpired.
+  virtual Result<void> use_access_key(const AccessKey& /*key*/) { return {}; }
   virtual Task<Result<void>> put_access_key(AccessKey key, CallContext context) = 0;  // already_exists
   virtual Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) = 0;
   virtual Task<Result<void>> remove_access_key(std::string access_key, CallContext context) = 0;

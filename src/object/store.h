@@ -110,6 +110,7 @@ class Store final : public ObjectStore {
   Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) override;
   Task<Result<void>> remove_access_key(std::string access_key, CallContext context) override;
   Task<Result<std::vector<AccessKey>>> list_access_keys(CallContext context) override;
+  Result<void> use_access_key(const AccessKey& key) override { return access_keys_.use(key); }
   Directory& directory() override { return directory_; }
   Replication* replication() override;
 

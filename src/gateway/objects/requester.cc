@@ -14,6 +14,7 @@ Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, st
   if (!found) co_return found.error();
   if ((*found)->disabled) co_return Error(Errc::permission_denied, "disabled");
   principal.policy = (*found)->parsed_policy;
+  principal.attached = (*found)->rights.policies;
   principal.limited = (*found)->limited;
   principal.incarnation = (*found)->incarnation;
   co_return principal;
@@ -22,6 +23,7 @@ Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, st
 Task<Result<access::Principal>> principal_of_key(object::ObjectStore& store, const object::ObjectStore::AccessKey& key,
                                                  object::CallContext context) {
   CO_TRY(access::Principal principal, co_await principal_of_user(store, key.user, key.user_id, context));
+  CO_TRY(store.use_access_key(key));
   principal.restricted = key.restricted;
   principal.key_policy = key.parsed_policy;
   principal.groups.push_back(key.user + ":" + key.access_key);

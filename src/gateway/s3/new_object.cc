@@ -26,7 +26,7 @@ std::string owner_of_new_object(const Call& call) {
   const bool hands_over = ownership == access::Ownership::bucket_owner_enforced ||
                           (ownership == access::Ownership::bucket_owner_preferred &&
                            call.headers().value("x-amz-acl") == "bucket-owner-full-control");
-  const bool owns = !hands_over && !principal.policy && !principal.key_policy && !principal.restricted &&
+  const bool owns = !hands_over && !principal.has_user_policy() && !principal.key_policy && !principal.restricted &&
                     principal.user != access::kAdministrator;
   return owns && principal.user != call.bucket_state->info.user ? principal.user : std::string();
 }

@@ -16,6 +16,15 @@ constexpr size_t kMaxAccessKey = 256;
 
 }  // namespace
 
+AccessKeys::AccessKeys(Core& core) : core_(core), uses_(core.background, core.client, keys::kAccessKeys) {}
+
+Result<void> AccessKeys::use(const ObjectStore::AccessKey& key) {
+  const int64_t now = core_.wall.unix_ns();
+  if (key.has_expired(now)) return Error(Errc::unauthenticated, ObjectStore::kKeyExpired);
+  uses_.note(key.access_key, key.created_unix_ns, now);
+  return {};
+}
+
 Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext context) {
   if (key.access_key.empty() || key.access_key.size() > kMaxAccessKey) {
     co_return Error(Errc::invalid_argument, "an access key must have 1 to 256 bytes");
@@ -24,6 +33,7 @@ Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext conte
     CO_TRY(check_can_limit(core_, "a policy on an access key"));
     CO_TRY(access::Policy::parse(key.policy, access::Policy::Kind::identity));
   }
+  if (key.expires_unix_ns != 0) CO_TRY(identity::check_format(core_.client, "an access key that expires"));
   Commit commit;
   commit.require_absent(Guard::record, keys::access_key(key.access_key));
   commit.put(keys::access_key(key.access_key), encode_access_key(key));
@@ -66,6 +76,7 @@ Task<Result<void>> AccessKeys::remove(std::string access_key, CallContext contex
   Commit commit;
   commit.require_present(Guard::record, keys::access_key(access_key));
   commit.erase(keys::access_key(access_key));
+  commit.erase(std::string(identity::kKeyUsePrefix) + access_key);
   CO_TRY(const auto blocked,
          co_await commit.run_repeatable(core_, core_.client.system_group(), mem::Purpose::internal, context.deadline));
   cache_.erase(access_key);

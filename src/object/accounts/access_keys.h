@@ -5,18 +5,20 @@
 #include <string>
 #include <vector>
 
+#include "identity/key_uses.h"
 #include "object/core.h"
 
 namespace cairn::object {
 
 class AccessKeys {
  public:
-  explicit AccessKeys(Core& core) : core_(core) {}
+  explicit AccessKeys(Core& core);
 
   Task<Result<void>> put(ObjectStore::AccessKey key, CallContext context);
   Task<Result<ObjectStore::AccessKey>> get(std::string access_key, CallContext context);
   Task<Result<void>> remove(std::string access_key, CallContext context);
   Task<Result<std::vector<ObjectStore::AccessKey>>> list(CallContext context);
+  Result<void> use(const ObjectStore::AccessKey& key);
 
  private:
   struct Cached {
@@ -25,6 +27,7 @@ class AccessKeys {
   };
 
   Core& core_;
+  identity::KeyUses uses_;
   std::map<std::string, Cached, std::less<>> cache_;
 };
 

@@ -46,6 +46,57 @@ TEST_F(AccountsTest, AChangeOfAUserIsSeenEverywhereOnceItIsAcknowledged) {
   EXPECT_NE(add_user({.name = "ann"}).value().id, id) << "or the new user would inherit the old one's keys";
 }
 
+class UserGroupsTest : public AccountsTest {
+ public:
+  UserGroupsTest() { set_cluster_format(control::kScaleFormat); }
+
+  void set_cluster_format(uint32_t format) {
+    control::ClusterMap map = world.client.map();
+    control::upgrade_format(map);
+    map.format = format;
+    world.client.set_map(std::move(map));
+  }
+  Errc change_catalog(const identity::Changes& changes) {
+    const identity::CatalogStore::Edit edit = [&](const identity::Catalog&) -> Result<identity::Changes> {
+      return changes;
+    };
+    return run(&identity::CatalogStore::change, &store->directory().catalog(), edit, client::CallContext{}).code();
+  }
+  // The later reads leave the user in the cache.
+  UserPtr member() {
+    UserPtr first = user_on_other_node("ann").value();
+    const UserPtr second = user_on_other_node("ann").value();
+    EXPECT_EQ(user_on_other_node("ann").value(), second);
+    return first;
+  }
+};
+
+TEST_F(UserGroupsTest, ACachedMemberFollowsEachAcknowledgedChange) {
+  using identity::AdminRole;
+  ASSERT_EQ(change_catalog({.groups = {{.id = 1, .name = "ops", .role = AdminRole::viewer}}}), Errc::ok);
+  ASSERT_TRUE(add_user({.name = "ann", .groups = {1}}));
+  EXPECT_EQ(member()->rights.role, AdminRole::viewer);
+  ASSERT_EQ(change_catalog({.groups = {{.id = 1, .name = "ops", .role = AdminRole::administrator}}}), Errc::ok);
+  EXPECT_EQ(member()->rights.role, AdminRole::administrator);
+  ASSERT_TRUE(update_user("ann", [](User& user) { user.disabled = true; }));
+  EXPECT_TRUE(member()->disabled);
+  ASSERT_EQ(change_catalog({.removed_group = "ops"}), Errc::ok);
+  ASSERT_EQ(change_catalog({.groups = {{.id = 3, .name = "ops", .role = AdminRole::viewer}}}), Errc::ok);
+  EXPECT_EQ(member()->rights.role, AdminRole::none);
+  ASSERT_TRUE(update_user("ann", [](User& user) { user.policies.push_back(5); }));
+  EXPECT_TRUE(member()->rights.policies->incomplete);
+  EXPECT_EQ(remove_user("ann"), Errc::ok);
+  EXPECT_EQ(user_on_other_node("ann").code(), Errc::not_found);
+}
+
+TEST_F(UserGroupsTest, NothingThatAnEarlierReleaseWouldIgnoreIsStoredBeforeTheFormatStep) {
+  set_cluster_format(control::kRecoveryFormat);
+  EXPECT_EQ(change_catalog({.groups = {{.id = 1, .name = "ops"}}}), Errc::condition_failed);
+  EXPECT_EQ(add_user({.name = "ann", .limited = true, .service_account = true}).code(), Errc::condition_failed);
+  const ObjectStore::AccessKey key{.access_key = "AK", .expires_unix_ns = 1};
+  EXPECT_EQ(run(&Store::put_access_key, other.get(), key, CallContext{}).code(), Errc::condition_failed);
+}
+
 TEST_F(AccountsTest, InvalidUsersAreRefusedAndChangeNothing) {
   for (const std::string& name : {std::string(), std::string("a:b"), std::string("-a"), std::string(65, 'a')})
     EXPECT_EQ(add_user({.name = name}).code(), Errc::invalid_argument) << name;

@@ -16,6 +16,10 @@ namespace {
 
 constexpr size_t kMaxDirectoryName = 64;
 constexpr size_t kMaxCachedRecords = 10'000;
+constexpr size_t kMaxCachedMembers = 30'000;
+// For a record that is lost without a change of the revision.
+constexpr Duration kMemberLease = seconds(60);
+constexpr size_t kUsersPerTurn = 256;
 
 Error no_user() { return {Errc::not_found, "user"}; }
 Error no_secret(SecretKind kind) {
@@ -38,7 +42,24 @@ Result<void> derive(User& user) {
   return {};
 }
 
-Result<std::string> encode_user(User& user) {
+bool needs_identity_version(const User& user) {
+  return user.uses_catalog() || user.service_account || !user.login_secret.empty();
+}
+
+Result<void> check_identity_fields(const Core& core, const User& user) {
+  TRY(identity::check_format(core.client, "a service account, or a user with groups, named policies or a login,"));
+  if (user.name == access::kAdministrator)
+    return Error(Errc::invalid_argument, "the built-in administrator has no groups, no policies and no login");
+  if (user.service_account && (!user.limited || !user.login_secret.empty()))
+    return Error(Errc::invalid_argument, "a service account is always limited, and has no login");
+  if (user.groups.size() <= identity::kMaxGroupsOfUser && user.policies.size() <= identity::kMaxAttachedPolicies)
+    return {};
+  return Error(Errc::condition_failed, fmt::format("a user has at most {} groups and {} named policies",
+                                                   identity::kMaxGroupsOfUser, identity::kMaxAttachedPolicies));
+}
+
+Result<std::string> encode_user(const Core& core, User& user) {
+  if (needs_identity_version(user)) TRY(check_identity_fields(core, user));
   TRY(derive(user));
   if (user.name == access::kAdministrator && user.limited)
     return Error(Errc::invalid_argument, "the built-in administrator can't be limited");
@@ -58,6 +79,11 @@ Result<std::string> encode_user(User& user) {
   set_pairs(*message.mutable_account_headers(), user.account_headers);
   message.set_limited(user.limited);
   message.set_incarnation(user.incarnation);
+  for (const identity::Id id : user.groups) message.add_groups(id);
+  for (const identity::Id id : user.policies) message.add_policies(id);
+  message.set_service_account(user.service_account);
+  message.set_login_secret(user.login_secret);
+  if (needs_identity_version(user)) return seal(RecordType::user, message, kIdentityVersion);
   return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
 }
 
@@ -65,7 +91,7 @@ Result<std::string> encode_user(User& user) {
 
 Result<User> decode_user(std::string_view bytes) {
   if (bytes.empty()) return User{.name = std::string(access::kAdministrator)};
-  TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes, kLimitedVersion));
+  TRY(const auto in, unseal<proto::User>(RecordType::user, "user record", bytes, kIdentityVersion));
   TRY(const Id128 id, control::parse_id(in.id(), "user record"));
   User user{id,
             in.name(),
@@ -77,7 +103,11 @@ Result<User> decode_user(std::string_view bytes) {
             get_quota(in.quota()),
             get_pairs(in.account_headers()),
             in.limited(),
-            in.incarnation()};
+            in.incarnation(),
+            identity::Ids(in.groups().begin(), in.groups().end()),
+            identity::Ids(in.policies().begin(), in.policies().end()),
+            in.service_account(),
+            in.login_secret()};
   TRY(derive(user));
   return user;
 }
@@ -106,6 +136,10 @@ Result<void> check_can_limit(const Core& core, std::string_view what) {
   return Error(Errc::condition_failed, fmt::format("{} needs cluster format 3: run 'cairn cluster upgrade'", what));
 }
 
+Directory::Directory(Core& core) : core_(core), catalog_(core.loop, core.client, kCacheLease, kSettleTime) {}
+
+Result<void> Directory::can_group(std::string_view what) const { return identity::check_format(core_.client, what); }
+
 Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext context) {
   if (const auto cached = cache_.find(key); cached != cache_.end() && cached->second.until > core_.loop.now()) {
     co_return &cached->second;
@@ -113,6 +147,7 @@ Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext co
   // Names come from whoever sends a request.
   if (key.size() > keys::kUsers.size() + kMaxDirectoryName) co_return nullptr;
   const Time until = core_.loop.now() + kCacheLease;
+  const uint64_t generation = catalog_.generation();
   CO_TRY(auto bytes, co_await core_.client.kv_get(core_.client.system_group(), key, core_.call(context)));
   if (!bytes && key == user_key(access::kAdministrator)) bytes.emplace();
   if (!bytes) {
@@ -123,6 +158,7 @@ Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext co
   Cached& entry = cache_[key];
   if (entry.bytes != *bytes) entry = {.bytes = *std::move(bytes), .until = until};
   entry.until = until;
+  entry.generation = generation;
   co_return &entry;
 }
 
@@ -140,14 +176,14 @@ Task<Result<std::vector<std::string>>> Directory::read_all(std::string_view pref
 
 Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
                                    CallContext context) {
-  const bool may_be_cached = before || key == user_key(access::kAdministrator);
   Commit commit;
+  if (before && key.starts_with(keys::kUsers) && decode_user(*before).value_or(User()).uses_catalog())
+    commit.put(identity::kMembersRevisionKey, identity::new_revision(core_.loop.rng()));
   commit.require_unchanged(Guard::record, key, std::move(before));
   after ? commit.put(key, *std::move(after)) : commit.erase(key);
   // Not sent again: a lost attempt that applied late could undo a later change, such as a revocation.
   CO_TRY(const auto blocked,
          co_await commit.run(core_.client, core_.client.system_group(), mem::Purpose::internal, context.deadline));
-  if (!blocked && may_be_cached) co_await core_.settle();
   co_return !blocked;
 }
 
@@ -157,19 +193,41 @@ Task<Result<void>> Directory::erase(std::string key, Error if_missing, CallConte
     CO_TRY(const Cached* const found, co_await read(key, context));
     if (found == nullptr) co_return if_missing;
     CO_TRY(const bool erased, co_await swap(key, found->bytes, std::nullopt, context));
-    if (erased) co_return Result<void>{};
+    if (!erased) continue;
+    co_await core_.settle();
+    co_return Result<void>{};
   }
   co_return Error(Errc::busy, "too many concurrent changes; try again later");
 }
 
+UserPtr Directory::cached_member(const std::string& name) {
+  if (std::exchange(members_generation_, catalog_.generation()) != catalog_.generation()) members_.clear();
+  const auto found = members_.find(name);
+  return found != members_.end() && found->second.until > core_.loop.now() ? found->second.user : nullptr;
+}
+
 Task<Result<UserPtr>> Directory::find_user(std::string name, CallContext context) {
+  bool is_current = catalog_.is_current();
+  if (!is_current && members_.contains(name)) {
+    CO_TRY(co_await catalog_.read(core_.call(context)));
+    is_current = true;
+  }
+  if (UserPtr member = is_current ? cached_member(name) : nullptr) co_return member;
+
   CO_TRY(Cached* const found, co_await read(user_key(name), context));
   if (found == nullptr) co_return no_user();
-  if (!found->user) {
-    CO_TRY(User user, decode_user(found->bytes));
-    found->user = std::make_shared<User>(std::move(user));
-  }
-  co_return found->user;
+  if (found->user) co_return found->user;
+  CO_TRY(User decoded, decode_user(found->bytes));
+  const auto user = std::make_shared<User>(std::move(decoded));
+  if (!user->uses_catalog()) co_return found->user = user;
+
+  const uint64_t generation = found->generation;
+  cache_.erase(user_key(name));
+  CO_TRY(const identity::CatalogPtr groups, co_await catalog_.read(core_.call(context)));
+  user->rights = groups->rights_of(user->groups, user->policies);
+  if (members_.size() >= kMaxCachedMembers) members_.clear();
+  if (generation == members_generation_) members_[name] = {user, core_.loop.now() + kMemberLease};
+  co_return UserPtr(user);
 }
 
 Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {
@@ -177,6 +235,7 @@ Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {
   std::vector<User> users;
   for (const std::string& bytes : values) {
     CO_TRY(users.emplace_back(), decode_user(bytes));
+    if (users.size() % kUsersPerTurn == 0) co_await core_.loop.yield();
   }
   if (std::ranges::count(users, access::kAdministrator, &User::name) == 0) users.push_back(*decode_user(""));
   std::ranges::sort(users, {}, &User::name);
@@ -191,7 +250,7 @@ Task<Result<User>> Directory::add_user(User user, CallContext context) {
   user.incarnation = core_.client.map().format >= control::kRecoveryFormat ? core_.loop.rng().next() | 1 : 0;
   if (user.limited) CO_TRY(can_limit("a limited user"));
   if (user.name == access::kAdministrator) co_return Error(Errc::already_exists, "user");
-  CO_TRY(std::string bytes, encode_user(user));
+  CO_TRY(std::string bytes, encode_user(core_, user));
   CO_TRY(const bool added, co_await swap(user_key(user.name), std::nullopt, std::move(bytes), context));
   if (!added) co_return Error(Errc::already_exists, "user");
   co_return user;
@@ -199,6 +258,23 @@ Task<Result<User>> Directory::add_user(User user, CallContext context) {
 
 Task<Result<User>> Directory::update_user(std::string name, std::function<Result<void>(User&)> edit,
                                           CallContext context) {
+  CO_TRY(User user, co_await store_edit(std::move(name), std::move(edit), context));
+  co_await core_.settle();
+  co_return user;
+}
+
+Task<Result<void>> Directory::update_users(std::vector<std::string> names, std::function<Result<void>(User&)> edit,
+                                           CallContext context) {
+  for (const std::string& name : names) {
+    Result<User> user = co_await store_edit(name, edit, context);
+    if (!user) co_return std::move(user).error().with_context(fmt::format("user '{}'", name));
+  }
+  co_await core_.settle();
+  co_return Result<void>();
+}
+
+Task<Result<User>> Directory::store_edit(std::string name, std::function<Result<void>(User&)> edit,
+                                         CallContext context) {
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     cache_.erase(user_key(name));
     CO_TRY(const Cached* const found, co_await read(user_key(name), context));
@@ -207,7 +283,7 @@ Task<Result<User>> Directory::update_user(std::string name, std::function<Result
     CO_TRY(User user, decode_user(found->bytes));
     CO_TRY(edit(user));
     if (user.limited) CO_TRY(can_limit("a limited user"));
-    CO_TRY(std::string after, encode_user(user));
+    CO_TRY(std::string after, encode_user(core_, user));
     CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));
     if (swapped) co_return user;
     CO_TRY(co_await core_.pause(attempt, context.cancel));

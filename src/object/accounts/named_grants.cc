@@ -55,6 +55,14 @@ GrantPlaces strip_account(User& other, std::string_view user) {
   return places;
 }
 
+std::vector<std::string> policies_naming(const identity::Catalog& catalog, std::string_view user) {
+  std::vector<std::string> names;
+  for (const auto& [name, policy] : catalog.policies()) {
+    if (access::retire_user_in(policy.text, user)) names.push_back(name);
+  }
+  return names;
+}
+
 void add_places(GrantPlaces& all, const GrantPlaces& more) { all.insert(all.end(), more.begin(), more.end()); }
 
 }  // namespace
@@ -63,6 +71,10 @@ Task<Result<GrantPlaces>> find_named_grants(ObjectStore& store, std::string user
   GrantPlaces places;
   CO_TRY(std::vector<User> users, co_await store.directory().list_users(context));
   for (User& other : users) add_places(places, strip_account(other, user));
+  const client::CallContext call{.deadline = context.deadline, .cancel = context.cancel};
+  CO_TRY(const identity::CatalogPtr catalog, co_await store.directory().catalog().read(call));
+  for (const std::string& name : policies_naming(*catalog, user))
+    places.push_back(fmt::format("the policy '{}'", name));
   CO_TRY(const std::vector<BucketInfo> buckets, co_await store.list_buckets(context));
   for (const BucketInfo& info : buckets) {
     const Result<BucketPtr> bucket = co_await store.find_bucket(info.name, context);
@@ -90,6 +102,18 @@ Task<Result<GrantPlaces>> revoke_named_grants(ObjectStore& store, std::string us
     if (updated.code() == Errc::not_found) continue;
     if (!updated) co_return std::move(updated).error().with_context(fmt::format("user '{}'", other.name));
     add_places(places, found);
+  }
+  identity::CatalogStore& catalogs = store.directory().catalog();
+  CO_TRY(const identity::CatalogPtr catalog, co_await catalogs.read({.deadline = clock.now() + timeout}));
+  for (const std::string& name : policies_naming(*catalog, user)) {
+    const auto edit = [&](const identity::Catalog& current) -> Result<identity::Changes> {
+      identity::Changes changes;
+      if (const auto policy = current.find_policy(name))
+        strip_policy(changes.policies.emplace_back(**policy).text, user);
+      return changes;
+    };
+    CO_TRY(co_await catalogs.change(edit, {.deadline = clock.now() + timeout}));
+    places.push_back(fmt::format("the policy '{}'", name));
   }
   CO_TRY(const std::vector<BucketInfo> buckets, co_await store.list_buckets(within()));
   for (const BucketInfo& info : buckets) {

@@ -41,6 +41,8 @@ inline constexpr uint8_t kExtendedVersion = 3;
 inline constexpr uint8_t kLimitedVersion = 4;
 // Of a record that names a data pool, a storage class, stripes or a first id. Only in cluster format 3.
 inline constexpr uint8_t kPlacedVersion = 5;
+// Of a user with groups, named policies or a login, of a service account, and of a key that expires. Cluster format 4.
+inline constexpr uint8_t kIdentityVersion = 6;
 
 inline std::string seal(RecordType type, const google::protobuf::MessageLite& message,
                         uint8_t version = kRecordVersion) {

@@ -440,12 +440,14 @@ std::string encode_access_key(const ObjectStore::AccessKey& key) {
   if (!key.user_id.is_zero()) message.set_user_id(std::string(view(key.user_id)));
   message.set_restricted(key.restricted);
   message.set_policy(key.policy);
+  message.set_expires_unix_ns(key.expires_unix_ns);
+  if (key.expires_unix_ns != 0) return seal(Type::access_key, message, kIdentityVersion);
   if (!key.policy.empty()) return seal(Type::access_key, message, kLimitedVersion);
   return seal(Type::access_key, message, message.user().empty() && !key.restricted ? kRecordVersion : kExtendedVersion);
 }
 
 Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes) {
-  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes, kLimitedVersion));
+  TRY(const auto message, unseal<proto::AccessKey>(Type::access_key, "access key record", bytes, kIdentityVersion));
   TRY(const Id128 user_id, parse_id<Id128>(message.user_id(), "access key record"));
   std::shared_ptr<const access::Policy> parsed_policy;
   if (!message.policy().empty()) {
@@ -460,7 +462,8 @@ Result<ObjectStore::AccessKey> decode_access_key(std::string_view bytes) {
                                 .user_id = user_id,
                                 .restricted = message.restricted(),
                                 .policy = message.policy(),
-                                .parsed_policy = std::move(parsed_policy)};
+                                .parsed_policy = std::move(parsed_policy),
+                                .expires_unix_ns = message.expires_unix_ns()};
 }
 
 std::string encode_session_counter(uint32_t last) {

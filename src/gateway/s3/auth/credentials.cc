@@ -16,6 +16,8 @@ namespace {
 constexpr std::string_view kTemporaryPrefix = "STS~";
 
 S3Result<access::Principal> as_s3_result(Result<access::Principal> principal) {
+  if (!principal && principal.error().message() == object::ObjectStore::kKeyExpired)
+    return S3Error(Code::InvalidAccessKeyId, "The access key has expired.");
   if (principal.code() == Errc::unauthenticated) return Code::InvalidAccessKeyId;
   if (!principal) return to_s3_error(principal.error());
   return *std::move(principal);

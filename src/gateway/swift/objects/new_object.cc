@@ -82,8 +82,8 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
   const auto target = co_await call.requester.find_container(account, container);
   if (!target && target.code() != Errc::not_found) co_return call.failure(target.error());
   // A policy may deny single keys under the prefix, also ones that don't exist yet.
-  const bool has_policy =
-      principal.policy || principal.session_policy || principal.key_policy || (target && (*target)->rules.policy);
+  const bool has_policy = principal.has_user_policy() || principal.session_policy || principal.key_policy ||
+                          (target && (*target)->rules.policy);
   if (link.kind == object::Link::Kind::dynamic_segments && has_policy)
     co_return Failure{
         403, "Where a policy applies, only the container's owner can write a dynamic large object. Use a static one."};
