@@ -3,9 +3,13 @@
 #include <fmt/format.h>
 #include <iconv.h>
 #include <openssl/md4.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <array>
+#include <functional>
+#include <optional>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -62,8 +66,12 @@ Result<std::string> nt_hash_of(std::string_view password) {
 }
 
 const Account* Shares::find_account(std::string_view user) const {
-  const auto found = std::ranges::find(accounts, user, &Account::user);
-  return found == accounts.end() ? nullptr : &*found;
+  const auto found = std::ranges::lower_bound(accounts, user, std::less<>(), &Account::user);
+  return found == accounts.end() || found->user != user ? nullptr : &*found;
+}
+
+bool Shares::has_group_grants() const {
+  return std::ranges::any_of(shares, [](const Share& share) { return !share.groups.empty(); });
 }
 
 Result<Share*> Shares::find_share(std::string_view name) {
@@ -92,17 +100,16 @@ Result<void> Shares::add_share(Share share) {
 
 Result<Account*> Shares::ensure_account(const std::string& user, Id128 user_id) {
   if (const Account* old = find_account(user); old != nullptr && old->user_id != user_id) remove_account(user);
-  const std::string folded = lower_case(user);
   for (Account& account : accounts) {
     if (account.user == user) return &account;
-    if (lower_case(account.user) != folded) continue;
+    if (::strcasecmp(account.user.c_str(), user.c_str()) != 0) continue;
     return Error(Errc::already_exists,
                  fmt::format("SMB can't tell user '{}' from user '{}', since it ignores case", user, account.user));
   }
   if (accounts.size() >= kMaxAccounts)
     return Error(Errc::too_large, fmt::format("at most {} users can use SMB", kMaxAccounts));
   while (std::ranges::count(accounts, next_uid, &Account::uid) > 0) ++next_uid;
-  return &accounts.emplace_back(user, user_id, next_uid++);
+  return &*accounts.emplace(std::ranges::lower_bound(accounts, user, {}, &Account::user), user, user_id, next_uid++);
 }
 
 Result<void> Shares::set_uid(Account& account, uint64_t uid) const {
@@ -118,6 +125,24 @@ Result<void> Shares::set_uid(Account& account, uint64_t uid) const {
 void Shares::remove_account(const std::string& user) {
   std::erase_if(accounts, [&](const Account& account) { return account.user == user; });
   for (Share& share : shares) std::erase_if(share.grants, [&](const Grant& grant) { return grant.user == user; });
+}
+
+void Shares::resolve(const std::map<Id128, std::vector<uint64_t>>& groups_by_user) {
+  std::erase_if(accounts, [&](const Account& account) { return !groups_by_user.contains(account.user_id); });
+  for (Share& share : shares) {
+    std::erase_if(share.grants, [&](const Grant& grant) { return find_account(grant.user) == nullptr; });
+    if (share.groups.empty()) continue;
+    std::set<std::string> named;
+    for (const Grant& grant : share.grants) named.insert(grant.user);
+    for (const Account& account : accounts) {
+      const std::vector<uint64_t>& groups = groups_by_user.at(account.user_id);
+      std::optional<Role> widest;
+      for (const GroupGrant& grant : share.groups) {
+        if (std::ranges::binary_search(groups, grant.group)) widest = std::max(widest.value_or(grant.role), grant.role);
+      }
+      if (widest && !named.contains(account.user)) share.grants.push_back({account.user, *widest});
+    }
+  }
 }
 
 }  // namespace cairn::smb

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -14,7 +15,7 @@ namespace cairn::smb {
 
 inline constexpr size_t kMaxShares = 256;
 inline constexpr size_t kMaxShareNameBytes = 63;
-inline constexpr size_t kMaxAccounts = 2000;
+inline constexpr size_t kMaxAccounts = 20'000;
 
 // Above what Debian gives to people, and below the ranges of containers.
 inline constexpr uint32_t kFirstAssignedUid = 70'000;
@@ -46,6 +47,14 @@ struct Grant {
   bool operator==(const Grant&) const = default;
 };
 
+struct GroupGrant {
+  uint64_t group = 0;  // an identity::Id
+  Role role = Role::read_write;
+
+  auto fields(this auto& self) { return std::tie(self.group, self.role); }
+  bool operator==(const GroupGrant&) const = default;
+};
+
 struct Share {
   std::string name{};
   int64_t created_unix_ns = 0;
@@ -53,7 +62,8 @@ struct Share {
   Id128 file_system_id{};
   bool smb_only = false;  // Invariant: the same in all shares of a file system
   bool encrypted = false;
-  std::vector<Grant> grants{};  // Invariant: each has an account
+  std::vector<Grant> grants{};       // Invariant: each has an account
+  std::vector<GroupGrant> groups{};  // needs cluster format 4, and is stored after all shares
 
   auto fields(this auto& self) {
     return std::tie(self.name, self.created_unix_ns, self.file_system, self.file_system_id, self.smb_only,
@@ -61,22 +71,24 @@ struct Share {
   }
 };
 
-// All in one record, so that one read gives a node a consistent view, and one swap keeps names and uids unique.
+// Every change swaps one record, which keeps names and uids unique. From cluster format 4 on, each account has another.
 struct Shares {
-  uint64_t revision = 0;  // also grows when a user with an account is disabled or enabled
+  uint64_t revision = 0;  // also grows when a user with an account is disabled or enabled, or its groups change
   uint32_t next_uid = kFirstAssignedUid;
-  uint16_t ctdb_port = 0;  // CTDB wants the same on all nodes
-  std::vector<Account> accounts{};
-  std::vector<Share> shares{};  // by name
+  uint16_t ctdb_port = 0;           // CTDB wants the same on all nodes
+  std::vector<Account> accounts{};  // by user
+  std::vector<Share> shares{};      // by name
   // The cluster whose machine SID the ACLs of restored files contain. Zero: this one. It needs cluster format 4, and is
   // stored after the other fields.
   Id128 sid_cluster{};
+  bool is_split = false;  // the accounts are stored in records of their own
 
   auto fields(this auto& self) {
     return std::tie(self.revision, self.next_uid, self.ctdb_port, self.accounts, self.shares);
   }
 
   const Account* find_account(std::string_view user) const;
+  bool has_group_grants() const;
   // SMB ignores the case of a share's name, and so does this. Errors: not_found.
   Result<Share*> find_share(std::string_view name);
 
@@ -88,6 +100,9 @@ struct Shares {
   Result<void> set_uid(Account& account, uint64_t uid) const;
   // With its grants.
   void remove_account(const std::string& user);
+  // Keeps only the accounts of these users, and turns the grants to their groups into grants to them. A user's own
+  // grant counts alone; otherwise its groups' widest does. Each user's groups are ascending.
+  void resolve(const std::map<Id128, std::vector<uint64_t>>& groups_by_user);
 };
 
 // Such a name has no character that means something in Samba's configuration. Errors: invalid_argument.

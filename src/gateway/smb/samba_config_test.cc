@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "gateway/smb/share_catalog.h"
+
 namespace cairn::smb {
 namespace {
 
@@ -12,7 +14,7 @@ using testing::Not;
 constexpr const char* kSomeHash = "8846f7eaee8fb117ad06bdd830b7586c";
 
 Shares one_share() {
-  return {.accounts = {{"alice", {}, 70'000, kSomeHash}, {"S-1-1-0", {}, 70'001, kSomeHash}, {"new", {}, 70'002, ""}},
+  return {.accounts = {{"S-1-1-0", {}, 70'001, kSomeHash}, {"alice", {}, 70'000, kSomeHash}, {"new", {}, 70'002, ""}},
           .shares = {{.name = "projects", .grants = {{"alice"}, {"S-1-1-0", Role::read_only}, {"new"}}}}};
 }
 
@@ -92,6 +94,23 @@ TEST(SmbAccounts, HashesPasswordsAsNtlmDoes) {
   for (const std::string& bad : {std::string(), std::string("\xff"), std::string("a\0b", 3), std::string(257, 'a')})
     EXPECT_EQ(nt_hash_of(bad).code(), Errc::invalid_argument);
   EXPECT_TRUE(nt_hash_of(std::string(256, 'a')));
+}
+
+TEST(SmbAccounts, AUsersOwnGrantCountsAloneAndOtherwiseTheWidestOfItsGroups) {
+  const auto id = [](uint8_t number) { return Id128{{number}}; };
+  const Shares stored{.accounts = {{"both", id(1)}, {"disabled", id(2)}, {"named", id(3)}, {"other", id(4)}},
+                      .shares = {{.grants = {{"disabled"}, {"named", Role::read_only}},
+                                  .groups = {{7, Role::read_write}, {8, Role::read_only}}}}};
+  Shares shares = decode_shares(encode_shares(stored)).value();
+  shares.resolve({{id(1), {7, 8}}, {id(3), {7}}, {id(4), {9}}});
+  EXPECT_EQ(shares.shares[0].grants, (std::vector<Grant>{{"named", Role::read_only}, {"both", Role::read_write}}));
+  EXPECT_EQ(shares.find_account("disabled"), nullptr);
+}
+
+TEST(SmbAccounts, ThoseOfAnEarlierReleaseAreFoundInAnyOrder) {
+  const Shares shares = decode_shares(encode_shares({.accounts = {{"zoe", {}, 5}, {"ann", {}, 6}}})).value();
+  EXPECT_EQ(shares.find_account("zoe")->uid, 5U);
+  EXPECT_EQ(shares.find_account("ann")->uid, 6U);
 }
 
 TEST(SmbAccounts, ANamesakeInheritsNeitherUidNorShares) {

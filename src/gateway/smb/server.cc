@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <map>
 #include <utility>
 
 #include "base/log.h"
@@ -148,23 +149,32 @@ Task<Result<void>> Server::read_catalog() {
   const Time now = context_.reactor.now();
   const client::CallContext call{.deadline = now + kCatalogTime, .cancel = background_.token()};
   Plan plan;
-  CO_TRY(plan.shares, co_await ShareCatalog(context_.files, call).read());
-  Shares& shares = plan.shares;
-  if (!shares.shares.empty() && (shares.revision != plan_.shares.revision || now >= next_user_check_)) {
-    CO_TRY(const auto users, co_await context_.users.list_users({.deadline = call.deadline, .cancel = call.cancel}));
-    enabled_users_.clear();
-    for (const object::User& user : users) {
-      if (!user.disabled) enabled_users_[user.name] = user.id;
-    }
+  CO_TRY(plan.shares, co_await ShareCatalog(context_.files, call).read_head());
+  std::string head = encode_shares(plan.shares);
+  if (head == resolved_head_ && now < next_user_check_) {
+    plan.shares = plan_.shares;
+  } else if (!plan.shares.shares.empty()) {
+    CO_TRY(plan.shares, co_await resolve_shares(call));
     next_user_check_ = now + kUserCheckInterval;
   }
-  for (const Account& account : std::vector(shares.accounts)) {
-    const auto user = enabled_users_.find(account.user);
-    if (user == enabled_users_.end() || user->second != account.user_id) shares.remove_account(account.user);
-  }
+  resolved_head_ = std::move(head);
   co_await read_snapshots(plan);
   plan_ = std::move(plan);
   co_return Result<void>{};
+}
+
+Task<Result<Shares>> Server::resolve_shares(client::CallContext call) {
+  CO_TRY(Shares shares, co_await ShareCatalog(context_.files, call).read());
+  CO_TRY(auto users, co_await context_.users.list_users({.deadline = call.deadline, .cancel = call.cancel}));
+  CO_TRY(const identity::CatalogPtr catalog, co_await context_.users.catalog().read(call));
+  for (Share& share : shares.shares)
+    std::erase_if(share.groups, [&](const GroupGrant& grant) { return catalog->group_with(grant.group) == nullptr; });
+  std::map<Id128, identity::Ids> enabled;
+  for (object::User& user : users) {
+    if (!user.disabled) enabled[user.id] = std::move(user.groups);
+  }
+  shares.resolve(enabled);
+  co_return shares;
 }
 
 // A file system that doesn't respond keeps the snapshots that it had, and must not hold up the others' changes.

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 
@@ -63,6 +62,7 @@ class Server {
   Task<void> run();
   Task<void> watch_partitions();
   Task<Result<void>> read_catalog();
+  Task<Result<Shares>> resolve_shares(client::CallContext call);
   Task<void> read_snapshots(Plan& plan);
   Task<void> update_snapshots(SharedFileSystem* file_system);
   Result<void> start_thread();
@@ -83,8 +83,8 @@ class Server {
   uint32_t waiters_ = 0;
   Status status_;
   Plan plan_;
-  std::string partition_;  // see PartitionWatch::problem
-  std::map<std::string, Id128> enabled_users_;
+  std::string partition_;      // see PartitionWatch::problem
+  std::string resolved_head_;  // the record from which the plan's shares come
   Time next_user_check_{};
 
   // Made when it is first needed. The sandbox is its child, and so dies with it.

@@ -19,6 +19,10 @@ class ShareCatalog {
   ShareCatalog(file::FileClient& files, client::CallContext context) : files_(files), context_(context) {}
 
   Task<Result<Shares>> read();
+  // Without the accounts that have records of their own.
+  Task<Result<Shares>> read_head();
+  // None: the user has no account.
+  Task<Result<std::optional<Account>>> find_account(std::string user);
   // Atomically; `edit` may be called more than once. Returns what is stored afterwards.
   Task<Result<Shares>> change(std::function<Result<void>(Shares&)> edit);
 
@@ -28,6 +32,7 @@ class ShareCatalog {
   Task<Result<void>> apply_profile(Id128 file_system);
 
  private:
+  Task<Result<void>> load_accounts(Shares& shares);
   Task<file::Reply> call(Id128 file_system, file::Operation operation);
 
   file::FileClient& files_;
