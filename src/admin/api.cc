@@ -13,8 +13,9 @@
 namespace cairn::admin {
 
 Api::Api(Context context, std::string admin_token)
-    : authenticator_(
-          std::make_unique<Authenticator>(std::move(admin_token), context.client, context.clock, context.wall_clock)),
+    : authenticator_(std::make_unique<Authenticator>(
+          std::move(admin_token), context.client, context.clock, context.wall_clock,
+          UserLogins(context.objects, context.files, context.clock, context.wall_clock))),
       routes_(std::make_unique<RouteTable>()) {
   const Dispatcher::Stages stages{.routes = *routes_,
                                   .access = {*authenticator_, context.node},
@@ -33,6 +34,10 @@ Task<Response> Api::handle(Request request) { return dispatcher_->dispatch(std::
 Task<Result<Principal>> Api::authenticate(std::string token) {
   const Request request{.method = "GET", .path = "", .query = "", .authorization = "Bearer " + token};
   co_return co_await authenticator_->authenticate(&request, Authenticator::InOutage::refuse);
+}
+
+Task<Result<std::string>> Api::log_in(std::string user, std::string password) {
+  return authenticator_->logins().log_in(std::move(user), std::move(password));
 }
 
 Task<std::string> Api::answer_forwarded(std::string bytes) {

@@ -72,6 +72,8 @@ class Api {
   Task<Response> handle(Request request);
   // Errors: as Authenticator::authenticate().
   Task<Result<Principal>> authenticate(std::string token);
+  // Returns a token. Errors: as UserLogins::log_in().
+  Task<Result<std::string>> log_in(std::string user, std::string password);
   // The other end of VolumeForwarder::forward() and NodeForwarder::forward().
   Task<std::string> answer_forwarded(std::string bytes);
 

@@ -19,6 +19,7 @@ STORAGE = "(volumes|snapshots|targets|file-systems)"
 # and the description, so that a wider right takes a deliberate change here.
 RIGHTS = [
     (r"GET (config|tokens.*|webhooks|support-bundle)", ""),
+    (r"\w+ self.*", "viewer provisioner operator"),
     (r"GET backups/x/files", "operator"),
     (r"GET audit", ""),
     (r"GET file-systems/x/nlm-clients", "viewer operator"),
@@ -68,6 +69,8 @@ class Tokens(suite.NodeTest):
                 with self.subTest(role=role, method=method, path=path):
                     if (method, path) == ("GET", "/v1/backups"):
                         status, allowed = api.call(method, path + "?remote=x").status, (404,)
+                    elif method == "GET" and path.startswith("/v1/self"):  # These tokens belong to no user.
+                        status, allowed = api.call(method, path).status, (400,)
                     elif method == "GET":
                         status, allowed = api.call(method, path).status, (200, 400, 404) if "/x" in path else (200,)
                     else:  # A change that is allowed ends at its bad input.

@@ -34,6 +34,11 @@ Result<void> AccessControl::authorize_role(const Request& request, const Route& 
   ASSERT(request.principal.has_value());
   const Principal& principal = *request.principal;
   if (route.roles.has(principal.role)) return {};
+  if (!principal.user().empty()) {
+    return Error(Errc::permission_denied,
+                 fmt::format("for this request, user '{}' needs a group with one of these roles: {}", principal.user(),
+                             route.roles.names()));
+  }
   return Error(Errc::permission_denied,
                fmt::format("token '{}' has the role {}; this request needs one of these roles: {}", principal.name,
                            role_name(principal.role), route.roles.names()));

@@ -34,6 +34,7 @@ std::optional<std::string_view> bearer_token(std::string_view authorization) {
 Task<Result<Principal>> Authenticator::authenticate(const Request* request, InOutage in_outage) {
   const std::optional<std::string_view> text = bearer_token(request->authorization);
   if (text && is_admin_token(*text)) co_return Principal{.role = Role::administrator};
+  if (text && parse_login_token(*text)) co_return co_await logins_.verify(std::string(*text));
   const std::optional<std::string_view> name = name_in_token(text.value_or(""));
   if (!name) co_return wrong_admin_token();
 

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "admin/auth/token_store.h"
+#include "admin/auth/user_logins.h"
 #include "admin/message.h"
 #include "base/time.h"
 
@@ -25,8 +26,15 @@ class Authenticator {
   static constexpr Duration kRememberTime = seconds(3600);
   enum class InOutage : bool { refuse, use_remembered };
 
-  Authenticator(std::string admin_token, client::Client& client, Clock& clock, const WallClock& wall_clock)
-      : admin_token_(std::move(admin_token)), client_(client), clock_(clock), wall_clock_(wall_clock) {}
+  Authenticator(std::string admin_token, client::Client& client, Clock& clock, const WallClock& wall_clock,
+                UserLogins logins)
+      : admin_token_(std::move(admin_token)),
+        client_(client),
+        clock_(clock),
+        wall_clock_(wall_clock),
+        logins_(logins) {}
+
+  const UserLogins& logins() const { return logins_; }
 
   // Errors: unauthenticated; unavailable, if a named token can't be read.
   Task<Result<Principal>> authenticate(const Request* request, InOutage in_outage);
@@ -57,6 +65,7 @@ class Authenticator {
   client::Client& client_;
   Clock& clock_;
   const WallClock& wall_clock_;
+  UserLogins logins_;
   std::map<std::string, Remembered> remembered_;  // by name
 };
 

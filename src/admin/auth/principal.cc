@@ -10,7 +10,9 @@ constexpr std::array<std::string_view, 4> kTokenRoleNames = {"viewer", "provisio
 
 }  // namespace
 
-std::string_view role_name(Role role) { return kTokenRoleNames.at(std::to_underlying(role)); }
+std::string_view role_name(Role role) {
+  return role == Role::user ? "user" : kTokenRoleNames.at(std::to_underlying(role));
+}
 
 std::optional<Role> parse_role(std::string_view name) {
   const auto* const found = std::ranges::find(kTokenRoleNames, name);

@@ -12,6 +12,8 @@ namespace cairn::admin::configuration {
 
 // The values are stored.
 enum class Section : char {
+  user_group = 'G',
+  named_policy = 'P',
   address = 'a',
   bucket = 'b',
   cluster = 'c',

@@ -193,6 +193,7 @@ class Capture {
   Task<Result<void>> save_shares() {
     CO_TRY(smb::Shares all, co_await smb::ShareCatalog(*services_.files, services_.call()).read());
     if (all.sid_cluster.is_zero()) all.sid_cluster = client_.map().cluster;
+    all.is_split = false;
     if (all.revision > 0) archive_[Section::smb]["shares"] = smb::encode_shares(all);
     for (const smb::Share& share : all.shares) archive_[Section::share_name][share.name] = "share";
     for (const smb::Account& account : all.accounts) archive_[Section::smb_account_name][account.user] = "account";

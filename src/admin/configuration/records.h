@@ -10,6 +10,7 @@
 #include "admin/auth/token_store.h"
 #include "admin/configuration/archive.h"
 #include "file/codec.h"
+#include "identity/records.h"
 #include "object/keys.h"
 
 namespace cairn::admin::configuration {
@@ -36,8 +37,10 @@ struct AccountSection {
   const char* kind;
   std::string_view prefix;
 };
-// Users come before their keys.
-inline constexpr std::array<AccountSection, 5> kAccountSections{{
+// Each comes before those that refer to it.
+inline constexpr std::array<AccountSection, 7> kAccountSections{{
+    {Section::named_policy, "policy", identity::kPolicyPrefix},
+    {Section::user_group, "group", identity::kGroupPrefix},
     {Section::user, "user", object::keys::kUsers},
     {Section::access_key, "access_key", object::keys::kAccessKeys},
     {Section::encryption_key, "encryption_key", object::keys::kEncryptionKeys},
@@ -50,7 +53,9 @@ struct NamedSection {
   Section section;
   const char* kind;
 };
-inline constexpr std::array<NamedSection, 13> kNamedSections{{
+inline constexpr std::array<NamedSection, 15> kNamedSections{{
+    {Section::named_policy, "policy"},
+    {Section::user_group, "group"},
     {Section::user, "user"},
     {Section::access_key, "access_key"},
     {Section::encryption_key, "encryption_key"},

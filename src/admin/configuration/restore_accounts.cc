@@ -1,4 +1,5 @@
-// Users, access keys, encryption keys, webhooks and tokens. They keep their ids, to which keys and ACLs refer.
+// Named policies, groups, users, access keys, encryption keys, webhooks and tokens. They keep their ids, to which other
+// records and ACLs refer.
 #include <fmt/format.h>
 
 #include <utility>
@@ -13,14 +14,27 @@ namespace {
 
 struct AccountIdentity {
   std::string name{};
-  std::string user{};  // of an access key
-  Id128 id{};          // of a user
+  std::string user{};           // of an access key
+  Id128 id{};                   // of a user
+  identity::Id catalog_id = 0;  // of a group or a named policy
+  identity::Ids needs{};        // the groups and named policies that it has
 };
 
 Result<AccountIdentity> identify_account(Section section, std::string_view record) {
   if (section == Section::user) {
     TRY(const object::User user, object::decode_user(record));
-    return AccountIdentity{.name = user.name, .id = user.id};
+    AccountIdentity account{.name = user.name, .id = user.id, .needs = user.groups};
+    for (const identity::Id policy : user.policies) identity::set_member(account.needs, policy, true);
+    return account;
+  }
+  if (section == Section::user_group) {
+    TRY(const auto group, identity::Group::decode(record));
+    return AccountIdentity{.name = group.name, .catalog_id = group.id, .needs = group.policies};
+  }
+  if (section == Section::named_policy) {
+    TRY(const auto policy, identity::NamedPolicy::decode(record));
+    TRY(access::Policy::parse(policy.text, access::Policy::Kind::identity));
+    return AccountIdentity{.name = policy.name, .catalog_id = policy.id};
   }
   if (section == Section::access_key) {
     TRY(const auto key, object::decode_access_key(record));
@@ -45,6 +59,11 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   const std::string key = std::string(accounts.prefix) + name;
   CO_TRY(const auto current, co_await client.kv_get(client.system_group(), key, run.services.call()));
   if (current == record) co_return Outcome();
+  if (current && saved.catalog_id != 0) {
+    CO_TRY(const AccountIdentity existing, identify_account(accounts.section, *current));
+    if (existing.catalog_id == saved.catalog_id) co_return Outcome{"it keeps the settings that it has now"};
+    co_return Outcome::skip(fmt::format("another {} has this name; remove that, and restore again", accounts.kind));
+  }
   if (current) {
     if (accounts.section != Section::user) co_return Outcome::exists();
     CO_TRY(const object::User user, object::decode_user(*current));
@@ -52,8 +71,15 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     co_return Outcome::skip("another user has this name; restored policies that mention the name apply to that user");
   }
   if (run.checkpoint.accounts_restored) co_return Outcome::skip("it was removed after this job had restored it");
+  // Without one of them, it could lose a Deny.
+  for (const identity::Id id : saved.needs) {
+    if (const auto missing = run.missing_rights.find(id); missing != run.missing_rights.end())
+      co_return Outcome::skip(fmt::format("its {} is not restored", missing->second));
+  }
   if (run.is_dry()) co_return Outcome();
   kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, record}}};
+  if (saved.catalog_id != 0)
+    batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});
   Result<void> stored =
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
   if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was created at the same time");
@@ -71,14 +97,22 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
       // All further items would wait for the system group too.
       if (is_transient(outcome.code())) co_return outcome.error();
       if (accounts.section == Section::user && (!outcome || outcome->skipped)) run.missing_users.insert(name);
+      const bool is_right = accounts.section == Section::user_group || accounts.section == Section::named_policy;
+      if (is_right && (!outcome || outcome->skipped)) {
+        CO_TRY(const AccountIdentity saved, identify_account(accounts.section, record));
+        run.missing_rights[saved.catalog_id] = fmt::format("{} '{}'", accounts.kind, name);
+      }
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
+    // Every gateway must know the groups before it can meet their members.
+    if (accounts.section == Section::user_group && !run.archive[accounts.section].empty())
+      (void)co_await run.services.clock.sleep(object::kSettleTime);
   }
   // Objects in other groups are unreadable without their encryption key.
   client::Client& client = run.services.client;
   co_await client.await_copies(client.system_group(), run.services.clock.now(), run.services.cancel);
-  if (complete && run.missing_users.empty()) run.checkpoint.accounts_restored = true;
+  if (complete && run.missing_users.empty() && run.missing_rights.empty()) run.checkpoint.accounts_restored = true;
   co_return co_await run.store_checkpoint();
 }
 

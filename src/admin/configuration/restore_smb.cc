@@ -12,6 +12,9 @@
 namespace cairn::admin::configuration {
 namespace {
 
+// A batch has a limited size, and each account is compared with all others.
+constexpr size_t kSmbAccountsPerBatch = 200;
+
 // Its timeout starts with this call.
 smb::ShareCatalog share_catalog(const RestoreRun& run) { return {*run.services.files, run.services.call()}; }
 
@@ -66,6 +69,8 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
       const smb::Account* now = all.find_account(grant.user);
       return then == nullptr || now == nullptr || then->user_id != now->user_id;
     });
+    dropped += std::erase_if(added.groups,
+                             [&](const smb::GroupGrant& grant) { return run.missing_rights.contains(grant.group); });
     return all.add_share(std::move(added));
   };
   if (!current) {
@@ -80,6 +85,8 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
 // Any other role counts as wider.
 bool is_within_share(const smb::Share& share, const smb::Share& saved) {
   return share.name == saved.name && (share.encrypted || !saved.encrypted) && (share.smb_only || !saved.smb_only) &&
+         std::ranges::all_of(
+             share.groups, [&](const smb::GroupGrant& grant) { return std::ranges::count(saved.groups, grant) > 0; }) &&
          std::ranges::all_of(share.grants,
                              [&](const smb::Grant& grant) { return std::ranges::count(saved.grants, grant) > 0; });
 }
@@ -110,16 +117,21 @@ Task<Result<void>> restore_smb_accounts(RestoreRun& run) {
   CO_TRY(const smb::Shares saved, saved_shares(run));
   std::vector<Result<Outcome>> outcomes;
   Id128 sid_cluster;
+  size_t first = 0;
   const auto merge = [&](smb::Shares& all) {
     if (all.accounts.empty()) all.sid_cluster = saved.sid_cluster;
     sid_cluster = all.sid_cluster.is_zero() ? run.services.client.map().cluster : all.sid_cluster;
     // A new user must not inherit the files of one that was removed.
     all.next_uid = std::max(all.next_uid, saved.next_uid);
-    outcomes.clear();
-    for (const smb::Account& account : saved.accounts) outcomes.push_back(add_smb_account(run, all, account));
+    while (outcomes.size() > first) outcomes.pop_back();
+    for (size_t i = first; i < std::min(first + kSmbAccountsPerBatch, saved.accounts.size()); ++i)
+      outcomes.push_back(add_smb_account(run, all, saved.accounts[i]));
     return Result<void>();
   };
-  CO_TRY(co_await change_shares(run, merge));
+  do {
+    CO_TRY(co_await change_shares(run, merge));
+    first = outcomes.size();
+  } while (first < saved.accounts.size());
   for (size_t i = 0; i < outcomes.size(); ++i) run.report.add({"smb_account", saved.accounts[i].user}, outcomes[i]);
   if (sid_cluster != saved.sid_cluster) {
     run.report.add({"smb", "machine SID"},

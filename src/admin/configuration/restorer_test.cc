@@ -79,6 +79,26 @@ TEST_F(ClusterRestoreTest, ADryRunChangesNothingAndTheDataCanFollowTheConfigurat
   expect_restored(new_);
 }
 
+TEST_F(ClusterRestoreTest, AUserIsRestoredOnlyWithItsGroupsAndTheirPolicies) {
+  const std::string deny = R"({"Statement": {"Effect": "Deny", "Action": "s3:*", "Resource": "*"}})";
+  old_.post("/v1/policies", {{"name", "nothing"}, {"policy", deny}});
+  old_.post("/v1/groups", {{"name", "staff"}, {"role", "viewer"}, {"policies", nlohmann::json::array({"nothing"})}});
+  old_.post("/v1/users", {{"name", "bob"}, {"groups", nlohmann::json::array({"staff"})}});
+  old_.back_up();
+  new_.post("/v1/groups", {{"name", "early"}});
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  const object::UserPtr bob =
+      new_.world.loop.run(&object::Directory::find_user, &new_.store.directory(), "bob", object::CallContext()).value();
+  EXPECT_EQ(bob->rights.role, identity::AdminRole::viewer);
+  EXPECT_FALSE(bob->rights.policies->incomplete);
+
+  TestSite taken(3, server_);
+  taken.post("/v1/policies", {{"name", "nothing"}, {"policy", deny}});
+  ASSERT_TRUE(taken.restore({.configuration_only = true}));
+  EXPECT_EQ(taken.state("group", "staff"), "skipped");
+  EXPECT_FALSE(taken.records().contains("U/bob"));
+}
+
 TEST_F(ClusterRestoreTest, ResumesAfterEachLostCheckpoint) {
   for (int stores = 0; stores < 6; ++stores) {
     TestSite site(3, server_);

@@ -98,7 +98,7 @@ Task<Result<std::optional<Response>>> Console::serve(http::Request* request, htt
   }
   CO_TRY(Request call, co_await read_request(request));
   Result<Response> served = not_logged_in();
-  if (call.method == "POST" && call.path == "/console/session") {
+  if (call.method == "POST" && (call.path == "/console/session" || call.path == "/console/token")) {
     served = co_await log_in(&call, request, response);
   } else if (call.method == "POST" && call.path == "/console/links") {
     served = co_await offer_link(&call);
@@ -111,7 +111,14 @@ Task<Result<std::optional<Response>>> Console::serve(http::Request* request, htt
 
 Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, http::Request* request,
                                               http::ResponseWriter* response) {
-  if (call.path == "/console/session" && call.method == "GET") co_return describe(*session);
+  if (call.path == "/console/session" && call.method == "GET") {
+    // A user's role follows its groups.
+    if (!session->login.person().empty()) {
+      CO_TRY(const Login current, co_await verify_token(session->login.token));
+      session->login.role = current.role;
+    }
+    co_return describe(*session);
+  }
   if (call.path == "/console/session" && call.method == "DELETE") {
     sessions_.close(session);
     response->set_header("Set-Cookie", session_cookie(*request, ""));
@@ -124,7 +131,8 @@ Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, 
       log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
     co_return json_response(link);
   }
-  if (session->login.is_user()) co_return Error(Errc::permission_denied, "a user can only browse objects");
+  if (session->login.is_user())
+    co_return Error(Errc::permission_denied, "a login with an access key can only browse objects");
   call.authorization = "Bearer " + session->login.token;
   call.user = "the console";
   Response answer = co_await context_.api.handle(std::move(call));
@@ -148,6 +156,8 @@ Task<Result<Response>> Console::log_in(const Request* call, http::Request* reque
   }
   limiter_.refund(call->peer);
   log::audit(fmt::format("admin: {} at {}: logged in to the console", login->describe(), call->peer));
+  if (call->path == "/console/token")
+    co_return json_response({{"user", login->person()}, {"role", role_name(login->role)}, {"token", login->token}});
   if (const SessionPtr earlier = find_session(*request)) sessions_.close(earlier);
   const SessionPtr session = sessions_.open(*std::move(login));
   response->set_header("Set-Cookie", session_cookie(*request, session->id));
@@ -162,13 +172,22 @@ Task<Result<Response>> Console::offer_link(const Request* call) {
 }
 
 Task<Result<Login>> Console::verify_credentials(const Request* call) {
-  CO_TRY(const nlohmann::json body, parse_body(*call, {"token", "code", "access_key", "secret_key"}));
+  CO_TRY(const nlohmann::json body,
+         parse_body(*call, {"token", "code", "access_key", "secret_key", "user", "password"}));
+  if (body.contains("user") || call->path == "/console/token") {
+    CO_TRY(parse_body(*call, {"user", "password"}));
+    CO_TRY(std::string user, text_member(body, "user", kMaxCredentialBytes));
+    CO_TRY(std::string password, text_member(body, "password", kMaxCredentialBytes));
+    CO_TRY(std::string issued, co_await context_.api.log_in(std::move(user), std::move(password)));
+    co_return co_await verify_token(std::move(issued));
+  }
   CO_TRY(std::string token, text_member(body, "token", kMaxCredentialBytes));
   CO_TRY(const std::string code, text_member(body, "code", kMaxCredentialBytes));
   CO_TRY(std::string access_key, text_member(body, "access_key", kMaxCredentialBytes));
   CO_TRY(std::string secret_key, text_member(body, "secret_key", kMaxCredentialBytes));
-  if (body.size() != (body.contains("access_key") ? 2U : 1U))
-    co_return Error(Errc::invalid_argument, "a login needs a token, or an access key and its secret");
+  if (body.contains("password") || body.size() != (body.contains("access_key") ? 2U : 1U))
+    co_return Error(Errc::invalid_argument,
+                    "a login needs a token, a user and its password, or an access key and its secret");
   if (!access_key.empty()) co_return co_await browser_.log_in(std::move(access_key), std::move(secret_key));
   if (!code.empty()) {
     const std::optional<Login> offered = sessions_.redeem(code);
@@ -191,7 +210,8 @@ Task<Result<void>> Console::authorize_objects(SessionPtr session) {
   if (verified.code() == Errc::unauthenticated) sessions_.close(session);
   if (!verified) co_return verified.error();
   if (login.is_user()) co_return Result<void>();
-  if (verified->role != Role::administrator)
+  login.role = verified->role;
+  if (login.role != Role::administrator && login.person().empty())
     co_return Error(Errc::permission_denied, "of all roles only administrators may use objects");
   co_return co_await browser_.choose_key(&login);
 }
@@ -199,7 +219,8 @@ Task<Result<void>> Console::authorize_objects(SessionPtr session) {
 Response Console::describe(const ConsoleSession& session) const {
   const Login& login = session.login;
   return json_response({{"csrf_token", session.csrf_token},
-                        {"name", login.name},
+                        {"name", login.person().empty() ? login.name : login.person()},
+                        {"login", !login.person().empty()},
                         {"role", login.is_user() ? "user" : role_name(login.role)},
                         {"version", build_version()},
                         {"s3",

@@ -1,9 +1,10 @@
 // Console: the server's side of the web console: its files, its sessions, and its way to the admin API and to objects.
 //
 //   GET    /, /assets/*        the page
-//   POST   /console/session    log in with {"token"}, {"access_key", "secret_key"} or a link's {"code"}
+//   POST   /console/session    log in with {"token"}, {"user", "password"}, {"access_key", "secret_key"} or {"code"}
 //   GET    /console/session    who is logged in; DELETE logs out
 //   POST   /console/links      with a bearer token: a code that logs in as that token, once
+//   POST   /console/token      with {"user", "password"}: a login token, for `cairn login`
 //   POST   /console/presign    a download or share link
 //   *      /console/s3         see ObjectBrowser
 //   *      /v1/*               with a session in place of a bearer token

@@ -21,10 +21,6 @@ constexpr std::string_view kInternalHost = "console";
 constexpr std::array<std::string_view, 4> kBrowserHeaders = {"content-length", "content-type", "if-none-match",
                                                              "user-agent"};
 
-bool has_all_rights(const object::ObjectStore::AccessKey& key) {
-  return key.user == access::kAdministrator && !key.restricted && key.policy.empty();
-}
-
 s3::Authorization authorization_at(int64_t unix_ns, const std::string& region, std::vector<std::string> headers) {
   s3::Authorization authorization;
   authorization.timestamp = s3::format_amz_timestamp(unix_ns / seconds(1).ns);
@@ -71,7 +67,8 @@ Result<std::string> s3_target_of(const http::Request& request) {
 }  // namespace
 
 Task<Result<Login>> ObjectBrowser::log_in(std::string access_key, std::string secret_key) {
-  const Error wrong(Errc::unauthenticated, "the access key or its secret is wrong, or the key has been removed");
+  const Error wrong(Errc::unauthenticated,
+                    "the access key or its secret is wrong, or the key has been removed or has expired");
   const Error unverified(Errc::unavailable, "the key can't be verified while the metadata store is unavailable");
   const auto key = co_await context_.store.get_access_key(access_key, call_context());
   if (!key) co_return key.code() == Errc::not_found ? wrong : unverified;
@@ -83,15 +80,22 @@ Task<Result<Login>> ObjectBrowser::log_in(std::string access_key, std::string se
 }
 
 Task<Result<void>> ObjectBrowser::choose_key(Login* login) {
+  const bool is_administrator = login->role == Role::administrator;
+  const std::string user = is_administrator ? std::string(access::kAdministrator) : login->person();
+  const auto has_all_rights = [&](const object::ObjectStore::AccessKey& key) {
+    return key.user == user && !key.restricted && key.policy.empty() && !key.has_expired(context_.wall_clock.unix_ns());
+  };
   if (!login->access_key.empty()) {
     const auto key = co_await context_.store.get_access_key(login->access_key, call_context());
     if (key && has_all_rights(*key) && key->secret_key == login->secret_key) co_return Result<void>();
   }
   CO_TRY(auto keys, co_await context_.store.list_access_keys(call_context()));
-  std::erase_if(keys, [](const auto& key) { return !has_all_rights(key); });
+  std::erase_if(keys, [&](const auto& key) { return !has_all_rights(key); });
   if (keys.empty()) {
     co_return Error(Errc::condition_failed,
-                    "the object browser needs an access key of the user admin; create one with 'cairn key create'");
+                    is_administrator
+                        ? "the object browser needs an access key of the user admin; create one with 'cairn key create'"
+                        : "the object browser needs an access key of yours that has no policy; create one first");
   }
   // The oldest is the least likely to be removed, which would end the links that it has signed.
   const auto& oldest = *std::ranges::min_element(keys, {}, &object::ObjectStore::AccessKey::created_unix_ns);

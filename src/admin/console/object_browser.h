@@ -29,7 +29,8 @@ class ObjectBrowser {
 
   // Errors: unauthenticated, permission_denied (the user is disabled).
   Task<Result<Login>> log_in(std::string access_key, std::string secret_key);
-  // Gives the login of an administrator's token a key. Errors: condition_failed, if there is none.
+  // Gives a login with a token a key of its user, or of admin if it has that role.
+  // Errors: condition_failed, if there is none.
   Task<Result<void>> choose_key(Login* login);
 
   // The query has `bucket` and `key` beside S3's parameters, since a browser would remove ".." from a path.

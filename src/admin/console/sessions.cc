@@ -9,7 +9,7 @@ namespace cairn::admin {
 
 std::string Login::describe() const {
   if (is_user()) return "user " + name;
-  return name.empty() ? "the admin token" : "token " + name;
+  return name.empty() ? "the admin token" : Principal{.name = name}.describe();
 }
 
 std::shared_ptr<ConsoleSession> Sessions::add(List& list, Login login, Duration time) {

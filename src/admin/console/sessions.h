@@ -21,11 +21,13 @@ struct Login {
   std::string token{};  // of the admin API; empty: a user of the object store
   std::string name{};   // of the token or the user; empty: the admin token
   Role role = Role::viewer;
-  // The user's. For a token, the administrator's key that the object browser has chosen.
+  // The user's. For a token, the key that the object browser has chosen.
   std::string access_key{};
   std::string secret_key{};
 
   bool is_user() const { return token.empty(); }
+  // Of a user who has logged in with a password, and so has a token. Otherwise empty.
+  std::string person() const { return is_user() ? "" : Principal{.name = name}.user(); }
   // For the log.
   std::string describe() const;
 };

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kPageParameters = {"limit", "cursor", "prefix", "contains"};
 // Of all lists together, without "volume", which is older than pages.
-constexpr std::array<std::string_view, 5> kPageFilters = {"label", "pool", "target", "user", "brief"};
+constexpr std::array<std::string_view, 6> kPageFilters = {"group", "label", "pool", "target", "user", "brief"};
 
 }  // namespace
 

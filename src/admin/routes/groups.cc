@@ -23,6 +23,7 @@
 #include "admin/routes/nlm_clients/nlm_client_routes.h"
 #include "admin/routes/node/node_routes.h"
 #include "admin/routes/overview/overview_routes.h"
+#include "admin/routes/policies/policy_routes.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/recovery/recovery_routes.h"
 #include "admin/routes/remotes/remote_routes.h"
@@ -30,10 +31,13 @@
 #include "admin/routes/rotation/rotation_routes.h"
 #include "admin/routes/samples/sample_routes.h"
 #include "admin/routes/schedules/schedule_routes.h"
+#include "admin/routes/self/self_routes.h"
 #include "admin/routes/shares/share_routes.h"
 #include "admin/routes/shares/share_store.h"
 #include "admin/routes/targets/target_routes.h"
 #include "admin/routes/tokens/token_routes.h"
+#include "admin/routes/user_groups/user_group_routes.h"
+#include "admin/routes/user_migration/group_migration_routes.h"
 #include "admin/routes/user_migration/user_migration_routes.h"
 #include "admin/routes/users/user_routes.h"
 #include "admin/routes/volume_salvage/volume_salvage_routes.h"
@@ -44,6 +48,7 @@ namespace cairn::admin {
 
 void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fan_out) {
   const ShareStore shares(context.node, context.files, context.clock);
+  const UserLogins logins(context.objects, context.files, context.clock, context.wall_clock);
 
   table.add(std::make_unique<NodeRoutes>(context.node));
   table.add(std::make_unique<DeviceRoutes>(context.node));
@@ -60,10 +65,14 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<BucketSettingRoutes>(context.objects));
   table.add(std::make_unique<ConversionRoutes>(context.node, context.objects));
   table.add(std::make_unique<ReplicationRoutes>(context.objects));
-  table.add(std::make_unique<UserRoutes>(context.objects, shares, context.clock, context.wall_clock));
-  table.add(std::make_unique<AccessKeyRoutes>(context.objects, context.wall_clock));
+  table.add(std::make_unique<UserRoutes>(context.objects, context.client, shares, context.clock, context.wall_clock));
+  table.add(std::make_unique<UserGroupRoutes>(context.objects, shares, context.wall_clock));
+  table.add(std::make_unique<PolicyRoutes>(context.objects, context.wall_clock));
+  table.add(std::make_unique<SelfRoutes>(context.objects, context.client, shares, logins, context.wall_clock));
+  table.add(std::make_unique<AccessKeyRoutes>(context.objects, context.client, context.wall_clock));
   table.add(std::make_unique<EncryptionKeyRoutes>(context.objects, context.rng));
   table.add(std::make_unique<WebhookRoutes>(context.objects));
+  table.add(std::make_unique<GroupMigrationRoutes>(context.objects, context.wall_clock));
   table.add(std::make_unique<UserMigrationRoutes>(context.objects, shares, context.wall_clock));
   table.add(std::make_unique<BucketMigrationRoutes>(context.objects, context.rng));
   table.add(std::make_unique<AddressRoutes>(context.files, context.wall_clock, context.check_floating_address));

@@ -14,8 +14,8 @@ constexpr size_t kMaxLoggedBytes = 2048;
 // So that labels or a policy leave room for the names behind them.
 constexpr size_t kMaxLoggedMemberBytes = 384;
 constexpr size_t kMaxLoggedUserBytes = 128;
-constexpr std::array<std::string_view, 8> kSecretMembers = {"key",        "password",      "proxy",   "secret",
-                                                            "secret_key", "target_secret", "tls_key", "token"};
+constexpr std::array<std::string_view, 9> kSecretMembers = {
+    "key", "new_password", "password", "proxy", "secret", "secret_key", "target_secret", "tls_key", "token"};
 
 // Many services put a webhook's credential into its path or query.
 std::string without_path(const std::string& url) {
@@ -44,10 +44,11 @@ std::string loggable_body(const Request& request, const Response& response) {
 }
 
 std::string sender_of(const Request& request) {
-  if (request.principal && !request.principal->name.empty()) return "token " + request.principal->name;
+  if (request.principal && !request.principal->name.empty()) return request.principal->describe();
   if (request.user.empty()) return "a client";
-  // What a client claims must not read like the name of a token.
-  return (request.user.starts_with("token") ? "user " : "") + request.user.substr(0, kMaxLoggedUserBytes);
+  // What a client claims must not read like the name of a token or a login.
+  return (request.user.starts_with("token") || request.user.starts_with("login") ? "user " : "") +
+         request.user.substr(0, kMaxLoggedUserBytes);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "admin/routes/object_members.h"
 #include "admin/routes/users/user_routes.h"
 #include "admin/secrets.h"
+#include "identity/key_uses.h"
 #include "object/directory.h"
 #include "object/policy_warnings.h"
 
@@ -16,10 +17,12 @@ namespace {
 using nlohmann::json;
 
 constexpr size_t kMaxNoteBytes = 256;
+constexpr uint64_t kMaxAccessKeySeconds = uint64_t{3650} * 24 * 3600;
 
 json key_json(const object::ObjectStore::AccessKey& key) {
   return {{"access_key", key.access_key},
           {"created_unix_ns", key.created_unix_ns},
+          {"expires_unix_ns", key.expires_unix_ns == 0 ? json() : json(key.expires_unix_ns)},
           {"note", key.note},
           {"user", key.user},
           {"restricted", key.restricted},
@@ -46,7 +49,7 @@ Result<void> check_secret_key(std::string_view secret) {
 }
 
 Result<json> parse_new_key(const Request& request) {
-  return parse_body(request, {"access_key", "secret_key", "note", "user", "restricted", "policy"});
+  return parse_body(request, {"access_key", "secret_key", "note", "user", "restricted", "policy", "valid_seconds"});
 }
 
 }  // namespace
@@ -70,20 +73,59 @@ Result<object::ObjectStore::AccessKey> new_access_key(const WallClock& wall_cloc
                                      .note = note};
   TRY(check_access_key(key.access_key));
   TRY(check_secret_key(key.secret_key));
+  if (!has_member(body, "valid_seconds")) return key;
+  TRY(const uint64_t valid_seconds, number_member(body, "valid_seconds", 0));
+  if (valid_seconds == 0 || valid_seconds > kMaxAccessKeySeconds)
+    return Error(Errc::invalid_argument, "an access key that expires can be valid for 1 second to 3650 days");
+  key.expires_unix_ns = key.created_unix_ns + seconds(static_cast<int64_t>(valid_seconds)).ns;
   return key;
 }
 
 Task<Result<object::ObjectStore::AccessKey>> find_same_key(object::ObjectStore& objects, const Call& call,
                                                            object::ObjectStore::AccessKey key) {
   CO_TRY(auto stored, co_await objects.get_access_key(key.access_key, call.within()));
+  const auto lifetime = [](const auto& one) {
+    return one.expires_unix_ns == 0 ? 0 : one.expires_unix_ns - one.created_unix_ns;
+  };
+  if (lifetime(stored) != lifetime(key)) co_return Errc::not_found;
   if (!equal_in_constant_time(stored.secret_key, key.secret_key)) co_return Errc::not_found;
   co_return stored;
+}
+
+JsonTask store_access_key(object::ObjectStore& objects, const Call& call, const json& body,
+                          object::ObjectStore::AccessKey key) {
+  std::vector<std::string> warnings;
+  if (body.contains("policy")) {
+    CO_TRY(key.policy, policy_of(body, access::Policy::Kind::identity));
+    CO_TRY(warnings, co_await object::policy_warnings(objects, key.policy, "", call.within()));
+  }
+  if (const auto put = co_await objects.put_access_key(key, call.within()); !put)
+    co_return naming("access key", key.access_key, put.error());
+  json answer = key_json(key);
+  answer["secret_key"] = key.secret_key;
+  answer["warnings"] = warnings;
+  co_return answer;
+}
+
+JsonTask page_of_keys(client::Client& client, const Call& call, Page page,
+                      std::vector<object::ObjectStore::AccessKey> keys, int64_t now_unix_ns) {
+  CO_TRY(const auto uses, co_await identity::read_key_uses(client, call.client_context()));
+  json list = json::array();
+  page.order(keys, &object::ObjectStore::AccessKey::access_key);
+  for (const auto& key : keys) {
+    if (!page.passes("user", key.user) || !page.take(key.access_key)) continue;
+    json& item = list.emplace_back(key_json(key));
+    const auto used = uses.find(key.access_key);
+    item["last_used_unix_ns"] = used == uses.end() ? json() : json(used->second);
+    item["expired"] = key.has_expired(now_unix_ns);
+  }
+  co_return page.answer("keys", std::move(list));
 }
 
 std::vector<Route> AccessKeyRoutes::routes() {
   return {
       {"GET", "/v1/keys", kViewers, handler(&AccessKeyRoutes::list_keys), Input::page},
-      {"POST", "/v1/keys", kAdministrators, handler(&AccessKeyRoutes::create_key), Input::body, Trait::none,
+      {"POST", "/v1/keys", kAdministrators, handler(&AccessKeyRoutes::create_key, 201), Input::body, Trait::none,
        handler(&AccessKeyRoutes::recall_key, 201)},
       {"DELETE", "/v1/keys/{}", kAdministrators, handler(&AccessKeyRoutes::delete_key)},
   };
@@ -107,51 +149,20 @@ JsonTask AccessKeyRoutes::recall_key(const Call& call) {
   co_return answer;
 }
 
-Task<Response> AccessKeyRoutes::list_keys(const Call& call) {
-  auto page = Page::parse(call.request, {"user"});
-  if (!page) co_return error_response(page.error());
-  auto keys = co_await objects_.list_access_keys(call.within());
-  if (!keys) co_return error_response(keys.error());
-  json list = json::array();
-  page->order(*keys, &object::ObjectStore::AccessKey::access_key);
-  for (const auto& key : *keys) {
-    if (page->passes("user", key.user) && page->take(key.access_key)) list.push_back(key_json(key));
-  }
-  co_return json_response(page->answer("keys", std::move(list)));
+JsonTask AccessKeyRoutes::list_keys(const Call& call) {
+  CO_TRY(Page page, Page::parse(call.request, {"user"}));
+  CO_TRY(auto keys, co_await objects_.list_access_keys(call.within()));
+  co_return co_await page_of_keys(client_, call, std::move(page), std::move(keys), wall_clock_.unix_ns());
 }
 
-Task<Response> AccessKeyRoutes::create_key(const Call& call) {
-  const auto body = parse_new_key(call.request);
-  if (!body) co_return error_response(body.error());
-  auto made = new_access_key(wall_clock_, call, *body);
-  if (!made) co_return error_response(made.error());
-  const auto restricted = flag_member(*body, "restricted");
-  if (!restricted) co_return error_response(restricted.error());
-  const auto user = co_await user_member(objects_, call, *body);
-  if (!user) co_return error_response(user.error());
-  object::ObjectStore::AccessKey& key = *made;
-  key.user = (*user)->name;
-  key.user_id = (*user)->id;
-  key.restricted = *restricted;
-  Result<std::vector<std::string>> warnings;
-  if (body->contains("policy")) {
-    const auto policy = policy_of(*body, access::Policy::Kind::identity);
-    if (!policy) co_return error_response(policy.error());
-    key.policy = *policy;
-    warnings = co_await object::policy_warnings(objects_, key.policy, "", call.within());
-    if (!warnings) co_return error_response(warnings.error());
-  }
-
-  const auto put = co_await objects_.put_access_key(key, call.within());
-  if (put.code() == Errc::already_exists) {
-    co_return error_response(
-        Error(Errc::already_exists, fmt::format("access key '{}' already exists", key.access_key)));
-  }
-  if (!put) co_return error_response(put.error());
-  json answer = key_json(key);
-  answer["secret_key"] = key.secret_key;
-  answer["warnings"] = *warnings;
-  co_return json_response(answer, 201);
+JsonTask AccessKeyRoutes::create_key(const Call& call) {
+  CO_TRY(const json body, parse_new_key(call.request));
+  CO_TRY(auto key, new_access_key(wall_clock_, call, body));
+  CO_TRY(key.restricted, flag_member(body, "restricted"));
+  CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
+  key.user = user->name;
+  key.user_id = user->id;
+  co_return co_await store_access_key(objects_, call, body, std::move(key));
 }
 
 Task<Response> AccessKeyRoutes::delete_key(const Call& call) {

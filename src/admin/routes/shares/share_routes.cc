@@ -10,7 +10,9 @@
 
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
+#include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "admin/secrets.h"
 #include "base/printable.h"
 #include "file/catalog.h"
 #include "gateway/smb/server.h"
@@ -23,7 +25,12 @@ using nlohmann::json;
 
 constexpr std::array<std::string_view, 3> kRoleNames = {"read-only", "read-write", "admin"};
 
-json share_json(const smb::Shares& all, const smb::Share& share) {
+json share_json(const smb::Shares& all, const smb::Share& share, const identity::Catalog& catalog) {
+  json groups = json::array();
+  for (const smb::GroupGrant& grant : share.groups) {
+    if (const identity::Group* group = catalog.group_with(grant.group))
+      groups.push_back({{"group", group->name}, {"access", kRoleNames[std::to_underlying(grant.role)]}});
+  }
   json users = json::array();
   for (const smb::Grant& grant : share.grants) {
     const smb::Account* account = all.find_account(grant.user);
@@ -38,6 +45,7 @@ json share_json(const smb::Shares& all, const smb::Share& share) {
           {"created_unix_ns", share.created_unix_ns},
           {"profile", share.smb_only ? "smb-only" : "shared"},
           {"encrypt", share.encrypted},
+          {"groups", std::move(groups)},
           {"users", std::move(users)}};
 }
 
@@ -53,7 +61,32 @@ Result<void> grant_role(smb::Shares& all, std::string_view share_name, const obj
   return {};
 }
 
+Task<Result<void>> set_login_secret(object::ObjectStore& objects, const Call& call, object::UserPtr user,
+                                    std::string secret) {
+  const auto edit = [&](object::User& stored) -> Result<void> {
+    if (stored.id != user->id) return naming("user", user->name, Error(Errc::not_found));
+    stored.login_secret = secret;
+    return {};
+  };
+  CO_TRY(co_await objects.directory().update_user(user->name, edit, call.within()));
+  co_return Result<void>();
+}
+
 }  // namespace
+
+JsonTask store_password(object::ObjectStore& objects, ShareStore shares, const Call& call, object::UserPtr user,
+                        std::string password, std::optional<uint64_t> uid) {
+  CO_TRY(const std::string hash, smb::nt_hash_of(password));
+  const auto edit = [&](smb::Shares& all) -> Result<void> {
+    TRY(smb::Account* const account, all.ensure_account(user->name, user->id));
+    account->nt_hash = hash;
+    return uid ? all.set_uid(*account, *uid) : Result<void>();
+  };
+  CO_TRY(const smb::Shares changed, co_await shares.change(edit));
+  if (!user->service_account && user->name != access::kAdministrator && objects.directory().can_group(""))
+    CO_TRY(co_await set_login_secret(objects, call, user, random_secret_key(call.secrets)));
+  co_return account_json(*changed.find_account(user->name));
+}
 
 std::vector<Route> ShareRoutes::routes() {
   return {
@@ -68,12 +101,27 @@ std::vector<Route> ShareRoutes::routes() {
   };
 }
 
-Result<json> ShareRoutes::share_with_status(Result<smb::Shares> all, std::string_view name) {
-  if (!all) return all.error();
-  TRY(const smb::Share* share, all->find_share(name));
-  json answer = share_json(*all, *share);
+JsonTask ShareRoutes::share_with_status(const Call& call, Result<smb::Shares> all, std::string_view name) {
+  if (!all) co_return all.error();
+  CO_TRY(const smb::Share* share, all->find_share(name));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  json answer = share_json(*all, *share, *catalog);
   answer["smb"] = smb_status_json(node_);
-  return answer;
+  co_return answer;
+}
+
+JsonTask ShareRoutes::set_group_role(const Call& call, std::string name, std::optional<smb::Role> role) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::Group* const group, catalog->find_group(name));
+  const auto edit = [&](smb::Shares& all) -> Result<void> {
+    TRY(smb::Share* const share, all.find_share(call.name));
+    const size_t had =
+        std::erase_if(share->groups, [&](const smb::GroupGrant& grant) { return grant.group == group->id; });
+    if (role) share->groups.push_back({group->id, *role});
+    if (role || had > 0) return {};
+    return Error(Errc::not_found, fmt::format("share '{}' has no group '{}'", share->name, name));
+  };
+  co_return co_await share_with_status(call, co_await shares_.change(edit), call.name);
 }
 
 Task<Result<object::UserPtr>> ShareRoutes::find_share_user(const Call& call, std::string name) {
@@ -112,10 +160,11 @@ Task<Result<smb::Share>> ShareRoutes::new_share(const Call& call, const json& bo
 JsonTask ShareRoutes::list_shares(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(smb::Shares all, co_await shares_.catalog().read());
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
   json list = json::array();
   page.order(all.shares, &smb::Share::name);
   for (const smb::Share& share : all.shares) {
-    if (page.take(share.name)) list.push_back(share_json(all, share));
+    if (page.take(share.name)) list.push_back(share_json(all, share, *catalog));
   }
   json answer = page.answer("shares", std::move(list));
   answer["smb"] = smb_status_json(node_);
@@ -123,7 +172,7 @@ JsonTask ShareRoutes::list_shares(const Call& call) {
 }
 
 JsonTask ShareRoutes::show_share(const Call& call) {
-  co_return share_with_status(co_await shares_.catalog().read(), call.name);
+  co_return co_await share_with_status(call, co_await shares_.catalog().read(), call.name);
 }
 
 JsonTask ShareRoutes::create_share(const Call& call) {
@@ -149,7 +198,7 @@ JsonTask ShareRoutes::create_share(const Call& call) {
         fmt::format("share '{}' exists, but its profile is not in effect; remove it and create it again", share.name));
   }
   co_await server.refresh();
-  co_return share_with_status(std::move(all), share.name);
+  co_return co_await share_with_status(call, std::move(all), share.name);
 }
 
 JsonTask ShareRoutes::delete_share(const Call& call) {
@@ -168,46 +217,45 @@ JsonTask ShareRoutes::delete_share(const Call& call) {
 }
 
 JsonTask ShareRoutes::allow_share_user(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"user", "access"}));
-  CO_TRY(std::string name, text_member(body, "user", kMaxNameBytes));
+  CO_TRY(const json body, parse_body(call.request, {"user", "group", "access"}));
+  CO_TRY(const UserOrGroup grantee, UserOrGroup::parse(body));
   CO_TRY(const std::string access, text_member(body, "access", kMaxNameBytes));
   const auto* const named = std::ranges::find(kRoleNames, access.empty() ? "read-write" : access);
   if (named == kRoleNames.end())
     co_return Error(Errc::invalid_argument, "the access must be 'read-only', 'read-write' or 'admin'");
   const auto role = static_cast<smb::Role>(named - kRoleNames.begin());
-  CO_TRY(const object::UserPtr user, co_await find_share_user(call, std::move(name)));
+  if (grantee.is_group) co_return co_await set_group_role(call, grantee.name, role);
+  CO_TRY(const object::UserPtr user, co_await find_share_user(call, grantee.name));
   const auto edit = [&](smb::Shares& all) { return grant_role(all, call.name, *user, role); };
-  co_return share_with_status(co_await shares_.change(edit), call.name);
+  co_return co_await share_with_status(call, co_await shares_.change(edit), call.name);
 }
 
 JsonTask ShareRoutes::revoke_share_user(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"user"}));
-  CO_TRY(const std::string name, text_member(body, "user", kMaxNameBytes));
+  CO_TRY(const json body, parse_body(call.request, {"user", "group"}));
+  CO_TRY(const UserOrGroup grantee, UserOrGroup::parse(body));
+  const std::string& name = grantee.name;
+  if (grantee.is_group) co_return co_await set_group_role(call, name, std::nullopt);
   const auto edit = [&](smb::Shares& all) -> Result<void> {
     TRY(smb::Share* const share, all.find_share(call.name));
     if (std::erase_if(share->grants, [&](const smb::Grant& grant) { return grant.user == name; }) > 0) return {};
     return Error(Errc::not_found, fmt::format("share '{}' has no user '{}'", share->name, printable(name)));
   };
-  co_return share_with_status(co_await shares_.change(edit), call.name);
+  co_return co_await share_with_status(call, co_await shares_.change(edit), call.name);
 }
 
 JsonTask ShareRoutes::set_user_password(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"password", "uid"}));
   CO_TRY(const std::string password, text_member(body, "password", kMaxBodyBytes));
-  CO_TRY(const std::string hash, smb::nt_hash_of(password));
   CO_TRY(const uint64_t uid, number_member(body, "uid", 0));
   CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
-  CO_TRY(const smb::Shares changed, co_await shares_.change([&](smb::Shares& all) -> Result<void> {
-    TRY(smb::Account* const account, all.ensure_account(user->name, user->id));
-    account->nt_hash = hash;
-    return has_member(body, "uid") ? all.set_uid(*account, uid) : Result<void>();
-  }));
-  co_return account_json(*changed.find_account(user->name));
+  co_return co_await store_password(objects_, shares_, call, user, password,
+                                    has_member(body, "uid") ? std::optional(uid) : std::nullopt);
 }
 
 // The account stays, since files have its uid.
 JsonTask ShareRoutes::delete_user_password(const Call& call) {
-  CO_TRY(co_await find_share_user(call, call.name));
+  CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
+  if (!user->login_secret.empty()) CO_TRY(co_await set_login_secret(objects_, call, user, ""));
   CO_TRY(const smb::Shares changed, co_await shares_.change([&](smb::Shares& all) -> Result<void> {
     const auto account = std::ranges::find(all.accounts, call.name, &smb::Account::user);
     if (account == all.accounts.end() || account->nt_hash.empty())

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,7 +38,9 @@ class ShareRoutes final : public RouteGroup {
   JsonTask set_user_password(const Call& call);
   JsonTask delete_user_password(const Call& call);
 
-  Result<nlohmann::json> share_with_status(Result<smb::Shares> all, std::string_view name);
+  // `role`: none revokes.
+  JsonTask set_group_role(const Call& call, std::string name, std::optional<smb::Role> role);
+  JsonTask share_with_status(const Call& call, Result<smb::Shares> all, std::string_view name);
   Task<Result<object::UserPtr>> find_share_user(const Call& call, std::string name);
   Task<Result<std::vector<object::UserPtr>>> users_member(const Call& call, const nlohmann::json& body);
   Task<Result<smb::Share>> new_share(const Call& call, const nlohmann::json& body);
@@ -48,5 +51,9 @@ class ShareRoutes final : public RouteGroup {
   ShareStore shares_;
   const WallClock& wall_clock_;
 };
+
+// Sets the password for SMB and for logins, and ends the user's logins. Returns its account.
+JsonTask store_password(object::ObjectStore& objects, ShareStore shares, const Call& call, object::UserPtr user,
+                        std::string password, std::optional<uint64_t> uid);
 
 }  // namespace cairn::admin

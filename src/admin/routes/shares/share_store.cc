@@ -34,14 +34,14 @@ Task<Result<smb::Shares>> ShareStore::change(std::function<Result<void>(smb::Sha
 }
 
 // A node without an SMB server has none.
-Task<Result<smb::Shares>> ShareStore::read_if_any() {
+Task<Result<smb::Shares>> ShareStore::read_head_if_any() {
   if (node_.smb() == nullptr) co_return smb::Shares();
-  co_return co_await catalog().read();
+  co_return co_await catalog().read_head();
 }
 
 Task<Result<void>> ShareStore::update_account(std::string user, bool removes) {
-  CO_TRY(const smb::Shares before, co_await read_if_any());
-  if (before.find_account(user) == nullptr) co_return Result<void>{};
+  CO_TRY(const json account, co_await describe_account(user));
+  if (account.is_null()) co_return Result<void>{};
   // The new revision makes all nodes read the users again.
   CO_TRY(co_await change([&](smb::Shares& all) {
     if (removes) all.remove_account(user);
@@ -50,14 +50,35 @@ Task<Result<void>> ShareStore::update_account(std::string user, bool removes) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> ShareStore::update_group(identity::Id group, bool removes) {
+  CO_TRY(const auto names, co_await shares_of_group(group));
+  if (names.empty()) co_return Result<void>{};
+  const auto edit = [&](smb::Shares& all) {
+    for (smb::Share& share : all.shares)
+      std::erase_if(share.groups, [&](const smb::GroupGrant& grant) { return removes && grant.group == group; });
+    return Result<void>();
+  };
+  CO_TRY(co_await change(edit));
+  co_return Result<void>{};
+}
+
+Task<Result<std::vector<std::string>>> ShareStore::shares_of_group(identity::Id group) {
+  CO_TRY(const smb::Shares all, co_await read_head_if_any());
+  std::vector<std::string> names;
+  for (const smb::Share& share : all.shares) {
+    if (std::ranges::count(share.groups, group, &smb::GroupGrant::group) > 0) names.push_back(share.name);
+  }
+  co_return names;
+}
+
 JsonTask ShareStore::describe_account(std::string user) {
-  CO_TRY(const smb::Shares all, co_await read_if_any());
-  const smb::Account* account = all.find_account(user);
-  co_return account == nullptr ? json() : account_json(*account);
+  if (node_.smb() == nullptr) co_return json();
+  CO_TRY(const auto account, co_await catalog().find_account(std::move(user)));
+  co_return account ? account_json(*account) : json();
 }
 
 Task<Result<void>> ShareStore::check_has_no_shares(std::string file_system) {
-  CO_TRY(const smb::Shares all, co_await read_if_any());
+  CO_TRY(const smb::Shares all, co_await read_head_if_any());
   const auto share = std::ranges::find(all.shares, file_system, &smb::Share::file_system);
   if (share == all.shares.end()) co_return Result<void>{};
   co_return Error(Errc::condition_failed,

@@ -4,11 +4,13 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <vector>
 
 #include "admin/node_view.h"
 #include "admin/requests/json_response.h"
 #include "file/file_client.h"
 #include "gateway/smb/share_catalog.h"
+#include "identity/records.h"
 #include "reactor/task.h"
 
 namespace cairn::admin {
@@ -25,13 +27,16 @@ class ShareStore {
 
   // Call it after the user has been disabled or enabled, or before it is removed.
   Task<Result<void>> update_account(std::string user, bool removes);
+  // Call it after the group's members have changed, or before it is removed.
+  Task<Result<void>> update_group(identity::Id group, bool removes);
+  Task<Result<std::vector<std::string>>> shares_of_group(identity::Id group);
   // Null if the user has no account.
   JsonTask describe_account(std::string user);
   // Errors: condition_failed.
   Task<Result<void>> check_has_no_shares(std::string file_system);
 
  private:
-  Task<Result<smb::Shares>> read_if_any();
+  Task<Result<smb::Shares>> read_head_if_any();
 
   NodeView& node_;
   file::FileClient* files_;

@@ -8,8 +8,11 @@
 
 #include "admin/requests/input.h"
 #include "admin/routes/access_keys/access_key_routes.h"
+#include "admin/routes/identity_members.h"
 #include "admin/routes/migration_step.h"
 #include "admin/routes/object_members.h"
+#include "admin/routes/user_migration/group_migration_routes.h"
+#include "admin/secrets.h"
 #include "base/iso8601.h"
 #include "base/printable.h"
 #include "migration/minio_policy.h"
@@ -33,6 +36,23 @@ Result<void> check_minio_credentials(const StoredKey& key) {
   TRY(check_access_key(key.access_key));
   if (key.secret_key.size() >= 8 && key.secret_key.size() <= 128) return {};
   return Error(Errc::invalid_argument, "a secret key must have 8 to 128 bytes");
+}
+
+// The named groups, and those of the user that don't come from MinIO.
+Result<identity::Ids> groups_after_migration(const identity::Catalog& catalog, const object::UserPtr& old,
+                                             const std::vector<std::string>& names, bool dry_run) {
+  identity::Ids ids = old ? old->groups : identity::Ids();
+  std::erase_if(ids, [&](identity::Id id) {
+    const identity::Group* group = catalog.group_with(id);
+    return group != nullptr && group->outside_id.starts_with(kMinioSource);
+  });
+  for (const std::string& name : names) {
+    const auto group = catalog.find_group(name);
+    // A dry run has not created the group. No group has the id 0, so it shows as a change.
+    if (!group && !dry_run) return group.error();
+    identity::set_member(ids, group ? (*group)->id : 0, true);
+  }
+  return ids;
 }
 
 std::string taken_by(const StoredKey& key) {
@@ -91,23 +111,28 @@ Task<Result<Id128>> UserMigrationRoutes::replace_user(const Call& call, Migratio
                                                       object::User wanted) {
   if (old && old->policy != wanted.policy) step.replaced.emplace_back("policy");
   if (old && old->disabled != wanted.disabled) step.replaced.emplace_back("disabled");
+  if (old && old->groups != wanted.groups) step.replaced.emplace_back("groups");
   if (old && !old->limited) step.replaced.emplace_back("limited");
   if (step.dry_run || (old && step.replaced.empty())) co_return old ? old->id : Id128();
   const auto edit = [&](object::User& user) {
     user.policy = wanted.policy;
     user.disabled = wanted.disabled;
     user.limited = true;
+    user.groups = wanted.groups;
+    if (user.disabled && !user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
     return Result<void>();
   };
   const auto user = co_await (old ? objects_.directory().update_user(wanted.name, edit, call.within())
                                   : objects_.directory().add_user(wanted, call.within()));
   if (!user) co_return naming("user", wanted.name, user.error());
-  if (old && old->disabled != wanted.disabled) CO_TRY(co_await shares_.update_account(wanted.name, false));
+  if (old && (old->disabled != wanted.disabled || old->groups != wanted.groups))
+    CO_TRY(co_await shares_.update_account(wanted.name, false));
   co_return user->id;
 }
 
 JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "secret_key", "disabled", "policies", "dry_run"}));
+  CO_TRY(const json body,
+         parse_body(call.request, {"name", "secret_key", "disabled", "policies", "groups", "dry_run"}));
   MigrationStep step;
   StoredKey key{.note = "MinIO user"};
   object::User wanted{.limited = true};
@@ -116,6 +141,7 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
   CO_TRY(key.secret_key, text_member(body, "secret_key", kMaxBodyBytes));
   CO_TRY(wanted.disabled, flag_member(body, "disabled"));
   CO_TRY(const auto policies, documents_member(body, "policies"));
+  CO_TRY(auto groups, name_list_member(body, "groups"));
   CO_TRY(objects_.directory().can_limit("migrating MinIO's users"));
 
   key.user = wanted.name = name_of_minio_user(key.access_key);
@@ -126,7 +152,7 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
   const auto policy = migration::user_policy_of_minio(policies, former_name, step.findings);
   wanted.policy = policy.value_or("");
   if (!former_name.empty()) step.findings.note(fmt::format("it is called '{}' here, with the same key", wanted.name));
-  if (policy && policy->empty()) step.findings.note("no policy allows it anything");
+  if (policy && policy->empty() && groups.empty()) step.findings.note("no policy allows it anything");
 
   CO_TRY(const object::UserPtr old, co_await user_if_any(call, wanted.name));
   CO_TRY(const auto old_key, co_await key_if_any(call, key.access_key));
@@ -138,6 +164,10 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
     CO_TRY(const bool is_same, co_await awaits_its_key(call, old));
     if (!is_same) co_return step.skip(fmt::format("Cairn already has a user '{}', with other keys", wanted.name));
   }
+  // The policy that is left out may have denied what a group allows.
+  if (!policy) groups.clear();
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(wanted.groups, groups_after_migration(*catalog, old, groups, step.dry_run));
   CO_TRY(key.user_id, co_await replace_user(call, step, old, wanted));
   if (old && !old_key) step.replaced.emplace_back("secret key");
   CO_TRY(co_await replace_key(call, step, old_key, std::move(key)));

@@ -9,10 +9,13 @@
 #include <utility>
 #include <vector>
 
+#include "admin/auth/token_store.h"
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
 #include "admin/routes/access_keys/access_key_routes.h"
+#include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "admin/secrets.h"
 #include "base/printable.h"
 #include "base/typed_text.h"
 #include "object/named_grants.h"
@@ -38,6 +41,8 @@ json user_json(const User& user) {
           {"email", user.email},
           {"disabled", user.disabled},
           {"limited", user.limited},
+          {"service_account", user.service_account},
+          {"has_login", !user.login_secret.empty()},
           {"has_policy", !user.policy.empty()},
           {"quota", quota_json(user.quota)}};
 }
@@ -110,7 +115,21 @@ Task<Result<Contact>> contact_of(object::ObjectStore& objects, const Call& call,
 }
 
 Result<json> parse_new_user(const Request& request) {
-  return parse_body(request, {"name", "display_name", "email", "access_key", "secret_key", "limited"});
+  return parse_body(request, {"name", "display_name", "email", "access_key", "secret_key", "limited", "service_account",
+                              "groups", "policies"});
+}
+
+// Programs depend on these tokens, so they don't end with the administrator who has created them.
+JsonTask warnings_about_tokens(client::Client& client, const Call& call) {
+  TokenStore store(client, call.within().deadline);
+  CO_TRY(const auto tokens, co_await store.list());
+  json warnings = json::array();
+  for (const TokenRecord& token : tokens) {
+    if (token.created_by != std::string(kLoginPrefix) + call.name) continue;
+    warnings.push_back(fmt::format("this user has created the token '{0}', which stays; see 'cairn token remove {0}'",
+                                   token.principal.name));
+  }
+  co_return warnings;
 }
 
 }  // namespace
@@ -180,8 +199,13 @@ Task<json> UserRoutes::new_user_json(const Call& call, User user, object::Object
 }
 
 JsonTask UserRoutes::list_users(const Call& call) {
-  CO_TRY(Page page, Page::parse(call.request));
+  CO_TRY(Page page, Page::parse(call.request, {"group"}));
   CO_TRY(auto users, co_await objects_.directory().list_users(call.within()));
+  if (const auto name = page.filter("group")) {
+    CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+    CO_TRY(const identity::Group* const group, catalog->find_group(*name));
+    std::erase_if(users, [&](const User& user) { return !std::ranges::binary_search(user.groups, group->id); });
+  }
   CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
   const object::CallContext counting = call.within(kUsageTimeout);
   json list = json::array();
@@ -198,6 +222,8 @@ JsonTask UserRoutes::show_user(const Call& call) {
   CO_TRY(const auto keys, co_await objects_.list_access_keys(call.within()));
   json answer = co_await user_with_usage(objects_, *user, buckets, call.within(kUsageTimeout));
   CO_TRY(answer["smb"], co_await shares_.describe_account(call.name));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  answer.update(memberships_json(*user, *catalog));
   json& own_keys = answer["keys"] = json::array();
   for (const auto& key : keys) {
     if (key.user == user->name && key.user_id == user->id) own_keys.push_back(key.access_key);
@@ -210,11 +236,16 @@ JsonTask UserRoutes::create_user(const Call& call) {
   User wanted;
   CO_TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a user", wanted.name));
-  CO_TRY(wanted.limited, flag_member(body, "limited"));
+  CO_TRY(wanted.service_account, flag_member(body, "service_account"));
+  CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
+  wanted.limited = limited.value_or(wanted.service_account);
   CO_TRY(auto key, new_access_key(wall_clock_, call, body));
   CO_TRY(co_await check_name_is_free(call, wanted.name));
   CO_TRY(const Contact contact, co_await contact_of(objects_, call, body, wanted.name));
   contact.apply_to(wanted);
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(wanted.groups, group_ids_member(body, *catalog));
+  CO_TRY(wanted.policies, policy_ids_member(body, *catalog));
 
   const auto user = co_await objects_.directory().add_user(wanted, call.within());
   if (!user) co_return naming("user", wanted.name, user.error());
@@ -270,7 +301,7 @@ JsonTask UserRoutes::delete_user(const Call& call) {
                                                 "repeat this once the cause is gone: {}",
                                                 call.name, revoked.error().message()));
   }
-  json warnings = json::array();
+  CO_TRY(json warnings, co_await warnings_about_tokens(client_, call));
   if (!objects_.directory().can_limit("")) {
     warnings.push_back(
         "a user of this name that is created before 'cairn cluster upgrade' inherits the objects that this one "
@@ -294,8 +325,13 @@ JsonTask UserRoutes::update_user(const Call& call) {
     user.disabled = disabled.value_or(user.disabled);
     user.limited = limited.value_or(user.limited);
     contact.apply_to(user);
+    // Enabling it again must not bring its logins back.
+    if (user.disabled && !user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
   });
   if (answer && disabled.has_value()) CO_TRY(co_await shares_.update_account(call.name, false));
+  if (answer && disabled.value_or(false)) {
+    CO_TRY((*answer)["warnings"], co_await warnings_about_tokens(client_, call));
+  }
   co_return answer;
 }
 

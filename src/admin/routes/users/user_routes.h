@@ -19,8 +19,9 @@ namespace cairn::admin {
 
 class UserRoutes final : public RouteGroup {
  public:
-  UserRoutes(object::ObjectStore& objects, ShareStore shares, Loop& clock, const WallClock& wall_clock)
-      : objects_(objects), shares_(shares), clock_(clock), wall_clock_(wall_clock) {}
+  UserRoutes(object::ObjectStore& objects, client::Client& client, ShareStore shares, Loop& clock,
+             const WallClock& wall_clock)
+      : objects_(objects), client_(client), shares_(shares), clock_(clock), wall_clock_(wall_clock) {}
 
   std::vector<Route> routes() override;
 
@@ -42,6 +43,7 @@ class UserRoutes final : public RouteGroup {
   Task<nlohmann::json> new_user_json(const Call& call, object::User user, object::ObjectStore::AccessKey key);
 
   object::ObjectStore& objects_;
+  client::Client& client_;
   ShareStore shares_;
   Loop& clock_;
   const WallClock& wall_clock_;

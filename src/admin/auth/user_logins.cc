@@ -1,0 +1,84 @@
+#include "admin/auth/user_logins.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <span>
+#include <utility>
+
+#include "base/decimal.h"
+#include "base/hex.h"
+#include "base/sha256.h"
+#include "gateway/smb/share_catalog.h"
+#include "object/directory.h"
+
+namespace cairn::admin {
+namespace {
+
+constexpr std::string_view kLoginTokenPrefix = "cairn_~";
+// Outlasts an election.
+constexpr Duration kLoginReadTimeout = seconds(15);
+// By identity::AdminRole.
+constexpr std::array<Role, 4> kRolesOfLogins = {Role::user, Role::viewer, Role::operator_role, Role::administrator};
+
+std::string sign_login(const object::User& user, int64_t expires_unix_ns) {
+  const std::string claims = fmt::format("{}{}~{}~", kLoginTokenPrefix, user.name, expires_unix_ns);
+  return claims + to_hex(hmac_sha256(std::as_bytes(std::span(user.login_secret)), claims));
+}
+
+bool may_log_in(const object::User& user) { return !user.disabled && !user.login_secret.empty(); }
+
+// The cause may name devices and addresses, and the caller is unknown.
+Error unverified_login() {
+  return {Errc::unavailable,
+          "the login can't be verified while the metadata store is unavailable; try again, or use the admin token from "
+          "the data directory"};
+}
+
+}  // namespace
+
+std::optional<LoginClaims> parse_login_token(std::string_view text) {
+  if (!text.starts_with(kLoginTokenPrefix)) return std::nullopt;
+  text.remove_prefix(kLoginTokenPrefix.size());
+  const size_t first = text.find('~');
+  const size_t last = text.rfind('~');
+  if (first == last) return std::nullopt;
+  const auto expires = parse_decimal<int64_t>(text.substr(first + 1, last - first - 1));
+  if (!expires) return std::nullopt;
+  return LoginClaims{std::string(text.substr(0, first)), *expires};
+}
+
+Task<Result<std::string>> UserLogins::log_in(std::string name, std::string password) const {
+  const Error wrong(Errc::unauthenticated,
+                    "the user's name or password is wrong, or the user is disabled or has no login; an administrator "
+                    "sets a password with 'cairn user password'");
+  const Result<std::string> hash = smb::nt_hash_of(password);
+  if (!hash || files_ == nullptr || !object::check_directory_name("a user", name)) co_return wrong;
+  const Time deadline = clock_.now() + kLoginReadTimeout;
+  // A new password is stored before the new secret. Reading in the other order never pairs the old one with that.
+  const auto user = co_await objects_.directory().find_user(name, {.deadline = deadline});
+  smb::ShareCatalog shares(*files_, {.deadline = deadline});
+  const auto account = co_await shares.find_account(name);
+  if (user.code() == Errc::not_found) co_return wrong;
+  if (!user || !account) co_return unverified_login();
+  const bool matches = *account && (*account)->user_id == (*user)->id && equal_secret((*account)->nt_hash, *hash);
+  if (!matches || !may_log_in(**user)) co_return wrong;
+  co_return sign_login(**user, wall_clock_.unix_ns() + kLoginTime.ns);
+}
+
+Task<Result<Principal>> UserLogins::verify(std::string token) const {
+  const Error ended(Errc::unauthenticated, "the login has expired or has been ended; 'cairn login' starts a new one");
+  const std::optional<LoginClaims> claims = parse_login_token(token);
+  if (!claims || claims->expires_unix_ns <= wall_clock_.unix_ns()) co_return ended;
+  const auto found =
+      co_await objects_.directory().find_user(claims->user, {.deadline = clock_.now() + kLoginReadTimeout});
+  if (!found) co_return found.code() == Errc::not_found ? ended : unverified_login();
+  const object::User& user = **found;
+  if (!may_log_in(user) || !equal_secret(sign_login(user, claims->expires_unix_ns), token)) co_return ended;
+  co_return Principal{.name = std::string(kLoginPrefix) + user.name,
+                      .id = user.id,
+                      .role = kRolesOfLogins.at(std::to_underlying(user.rights.role)),
+                      .expires_unix_ns = claims->expires_unix_ns};
+}
+
+}  // namespace cairn::admin

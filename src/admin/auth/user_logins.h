@@ -1,0 +1,48 @@
+// UserLogins: turns a user's password into a login token, and that into a Principal. Copies are equivalent.
+//
+// A token is "cairn_~" USER "~" EXPIRY "~" SIGNATURE, signed with the user's login secret, and is not stored. It names
+// no groups: each request looks the user up, so that every change applies at once on all nodes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "admin/auth/principal.h"
+#include "base/time.h"
+#include "object/object_store.h"
+
+namespace cairn::file {
+class FileClient;
+}
+
+namespace cairn::admin {
+
+struct LoginClaims {
+  std::string user;
+  int64_t expires_unix_ns;
+};
+// Nothing of it is proven. None: the text is not that of a login token.
+std::optional<LoginClaims> parse_login_token(std::string_view text);
+
+class UserLogins {
+ public:
+  static constexpr Duration kLoginTime = seconds(12L * 3600);
+
+  // All outlive it. Without `files`, nobody has a password.
+  UserLogins(object::ObjectStore& objects, file::FileClient* files, const Clock& clock, const WallClock& wall_clock)
+      : objects_(objects), files_(files), clock_(clock), wall_clock_(wall_clock) {}
+
+  // Errors of both: unauthenticated, unavailable.
+  Task<Result<std::string>> log_in(std::string name, std::string password) const;
+  Task<Result<Principal>> verify(std::string token) const;
+
+ private:
+  object::ObjectStore& objects_;
+  file::FileClient* files_;
+  const Clock& clock_;
+  const WallClock& wall_clock_;
+};
+
+}  // namespace cairn::admin

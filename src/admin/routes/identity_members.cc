@@ -1,0 +1,85 @@
+#include "admin/routes/identity_members.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "admin/requests/input.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::array<std::string_view, 4> kGroupRoleNames = {"none", "viewer", "operator", "administrator"};
+
+}  // namespace
+
+Task<Result<identity::CatalogPtr>> read_identity_catalog(object::ObjectStore& objects, const Call& call) {
+  return objects.directory().catalog().read(call.client_context());
+}
+
+Result<std::vector<std::string>> name_list_member(const json& body, const char* name) {
+  if (!has_member(body, name)) return std::vector<std::string>();
+  const json& list = body[name];
+  if (!list.is_array() || !std::ranges::all_of(list, [](const json& item) { return item.is_string(); }))
+    return Error(Errc::invalid_argument, fmt::format("'{}' must be a list of names", name));
+  return list.get<std::vector<std::string>>();
+}
+
+Result<identity::Ids> group_ids_member(const json& body, const identity::Catalog& catalog) {
+  TRY(const auto names, name_list_member(body, "groups"));
+  identity::Ids ids;
+  for (const std::string& name : names) {
+    TRY(const identity::Group* const group, catalog.find_group(name));
+    identity::set_member(ids, group->id, true);
+  }
+  return ids;
+}
+
+Result<identity::Ids> policy_ids_member(const json& body, const identity::Catalog& catalog) {
+  TRY(const auto names, name_list_member(body, "policies"));
+  identity::Ids ids;
+  for (const std::string& name : names) {
+    TRY(const identity::NamedPolicy* const policy, catalog.find_policy(name));
+    identity::set_member(ids, policy->id, true);
+  }
+  return ids;
+}
+
+Result<identity::AdminRole> group_role_member(const json& body, identity::AdminRole missing) {
+  if (!has_member(body, "role")) return missing;
+  TRY(const std::string name, text_member(body, "role", kMaxNameBytes));
+  const auto* const found = std::ranges::find(kGroupRoleNames, name);
+  if (found != kGroupRoleNames.end()) return static_cast<identity::AdminRole>(found - kGroupRoleNames.begin());
+  return Error(Errc::invalid_argument, "a group's role must be none, viewer, operator or administrator");
+}
+
+std::string_view group_role_name(identity::AdminRole role) { return kGroupRoleNames.at(std::to_underlying(role)); }
+
+Result<UserOrGroup> UserOrGroup::parse(const json& body) {
+  const bool names_group = has_member(body, "group");
+  if (names_group == has_member(body, "user")) return Error(Errc::invalid_argument, "name either a user or a group");
+  TRY(std::string text, text_member(body, names_group ? "group" : "user", kMaxNameBytes));
+  return UserOrGroup{std::move(text), names_group};
+}
+
+json memberships_json(const object::User& user, const identity::Catalog& catalog) {
+  return {{"groups", catalog.group_names(user.groups)},
+          {"policies", catalog.policy_names(user.policies)},
+          {"role", group_role_name(user.rights.role)}};
+}
+
+Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,
+                                                  identity::Ids object::User::* list, identity::Id id) {
+  CO_TRY(const auto users, co_await objects.directory().list_users(call.within()));
+  std::vector<std::string> names;
+  for (const object::User& user : users) {
+    if (std::ranges::binary_search(user.*list, id)) names.push_back(user.name);
+  }
+  co_return names;
+}
+
+}  // namespace cairn::admin

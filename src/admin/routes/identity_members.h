@@ -1,0 +1,40 @@
+// Groups and named policies as members of requests and responses.
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "admin/routing/route.h"
+#include "identity/catalog.h"
+#include "object/directory.h"
+
+namespace cairn::admin {
+
+Task<Result<identity::CatalogPtr>> read_identity_catalog(object::ObjectStore& objects, const Call& call);
+
+// A list of texts; empty when missing.
+Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name);
+// The members "groups" and "policies". Errors: invalid_argument, not_found.
+Result<identity::Ids> group_ids_member(const nlohmann::json& body, const identity::Catalog& catalog);
+Result<identity::Ids> policy_ids_member(const nlohmann::json& body, const identity::Catalog& catalog);
+// The member "role", or `missing`.
+Result<identity::AdminRole> group_role_member(const nlohmann::json& body, identity::AdminRole missing);
+std::string_view group_role_name(identity::AdminRole role);
+
+// Whom a body names, by exactly one of the members "user" and "group".
+struct UserOrGroup {
+  std::string name;
+  bool is_group;
+
+  static Result<UserOrGroup> parse(const nlohmann::json& body);
+};
+
+// A user's "groups", "policies" and "role".
+nlohmann::json memberships_json(const object::User& user, const identity::Catalog& catalog);
+// The names of the users that have `id` in this list.
+Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,
+                                                  identity::Ids object::User::* list, identity::Id id);
+
+}  // namespace cairn::admin

@@ -1,0 +1,145 @@
+#include "admin/routes/user_groups/user_group_routes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/requests/page.h"
+#include "admin/routes/identity_members.h"
+#include "admin/routes/object_members.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kMaxGroupDescriptionBytes = 256;
+constexpr size_t kMaxMemberChanges = 256;
+
+json user_group_json(const identity::Group& group, const identity::Catalog& catalog) {
+  return {{"name", group.name},
+          {"description", group.description},
+          {"role", group_role_name(group.role)},
+          {"policies", catalog.policy_names(group.policies)},
+          {"created_unix_ns", group.created_unix_ns}};
+}
+
+Result<void> apply_group_settings(const json& body, identity::Group& group) {
+  TRY(group.role, group_role_member(body, group.role));
+  if (!has_member(body, "description")) return {};
+  TRY(group.description, text_member(body, "description", kMaxGroupDescriptionBytes));
+  return {};
+}
+
+}  // namespace
+
+std::vector<Route> UserGroupRoutes::routes() {
+  return {
+      {"GET", "/v1/groups", kViewers, handler(&UserGroupRoutes::list_groups), Input::page},
+      {"POST", "/v1/groups", kAdministrators, handler(&UserGroupRoutes::create_group, 201), Input::body},
+      {"GET", "/v1/groups/{}", kViewers, handler(&UserGroupRoutes::show_group)},
+      {"DELETE", "/v1/groups/{}", kAdministrators, handler(&UserGroupRoutes::delete_group)},
+      {"POST", "/v1/groups/{}/update", kAdministrators, handler(&UserGroupRoutes::update_group), Input::body},
+      {"POST", "/v1/groups/{}/members", kAdministrators, handler(&UserGroupRoutes::change_members), Input::body},
+  };
+}
+
+JsonTask UserGroupRoutes::list_groups(const Call& call) {
+  CO_TRY(Page page, Page::parse(call.request));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  json list = json::array();
+  for (const auto& [name, group] : catalog->groups()) {
+    if (page.take(name)) list.push_back(user_group_json(group, *catalog));
+  }
+  co_return page.answer("groups", std::move(list));
+}
+
+JsonTask UserGroupRoutes::show_group(const Call& call) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::Group* const group, catalog->find_group(call.name));
+  json answer = user_group_json(*group, *catalog);
+  CO_TRY(answer["users"], co_await users_with(objects_, call, &object::User::groups, group->id));
+  CO_TRY(answer["shares"], co_await shares_.shares_of_group(group->id));
+  co_return answer;
+}
+
+JsonTask UserGroupRoutes::create_group(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"name", "description", "role", "policies"}));
+  identity::CatalogStore& store = objects_.directory().catalog();
+  identity::Group group{.id = store.new_id(), .created_unix_ns = wall_clock_.unix_ns()};
+  CO_TRY(group.name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(object::check_directory_name("a group", group.name));
+  CO_TRY(apply_group_settings(body, group));
+  json answer;
+  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    if (catalog.groups().contains(group.name)) return naming("group", group.name, Error(Errc::already_exists));
+    TRY(group.policies, policy_ids_member(body, catalog));
+    answer = user_group_json(group, catalog);
+    return identity::Changes{.groups = {group}};
+  };
+  CO_TRY(co_await store.change(edit, call.client_context()));
+  co_return answer;
+}
+
+JsonTask UserGroupRoutes::update_group(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"description", "role"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give a role or a description");
+  json answer;
+  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    TRY(const identity::Group* const stored, catalog.find_group(call.name));
+    identity::Group group = *stored;
+    TRY(apply_group_settings(body, group));
+    answer = user_group_json(group, catalog);
+    return identity::Changes{.groups = {group}};
+  };
+  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  co_return answer;
+}
+
+JsonTask UserGroupRoutes::change_members(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"add", "remove"}));
+  CO_TRY(const auto added, name_list_member(body, "add"));
+  CO_TRY(auto names, name_list_member(body, "remove"));
+  names.insert(names.end(), added.begin(), added.end());
+  if (names.empty() || names.size() > kMaxMemberChanges)
+    co_return Error(Errc::invalid_argument, fmt::format("name 1 to {} users to add or remove", kMaxMemberChanges));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::Group* const group, catalog->find_group(call.name));
+  // A mistyped name must change nobody.
+  for (const std::string& name : names) {
+    CO_TRY(object::check_directory_name("a user", name));
+    if (name == access::kAdministrator)
+      co_return Error(Errc::invalid_argument, "the built-in administrator has no groups");
+    if (std::ranges::count(names, name) > 1)
+      co_return Error(Errc::invalid_argument, fmt::format("user '{}' is named twice", name));
+    if (const auto user = co_await objects_.directory().find_user(name, call.within()); !user)
+      co_return naming("user", name, user.error());
+  }
+  const auto edit = [&](object::User& user) {
+    if (user.groups.size() >= identity::kMaxGroupsOfUser)
+      std::erase_if(user.groups, [&](identity::Id id) { return catalog->group_with(id) == nullptr; });
+    identity::set_member(user.groups, group->id, std::ranges::count(added, user.name) > 0);
+    return Result<void>();
+  };
+  Result<void> changed = co_await objects_.directory().update_users(names, edit, call.within());
+  CO_TRY(co_await shares_.update_group(group->id, false));
+  if (!changed) co_return std::move(changed).error().with_context("only some of the users may have been changed");
+  co_return user_group_json(*group, *catalog);
+}
+
+JsonTask UserGroupRoutes::delete_group(const Call& call) {
+  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::Group* const group, before->find_group(call.name));
+  // The group goes last, so that the request can be repeated after a failure.
+  CO_TRY(co_await shares_.update_group(group->id, true));
+  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    return identity::Changes{.removed_group = catalog.group_with(group->id) != nullptr ? call.name : ""};
+  };
+  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  co_return json{{"deleted", call.name}};
+}
+
+}  // namespace cairn::admin
