@@ -84,7 +84,7 @@ AdminClient::Answer AdminClient::call(std::string_view method, std::string_view 
   }
   auto answer = interpret(response->status, response->body);
   // The node says best what is wrong with a named token, and why it responds with 403.
-  if (!answer && response->status == 401 && !target->token.starts_with("cairn_")) {
+  if (!answer && response->status == 401 && path != kLoginPath && !target->token.starts_with("cairn_")) {
     answer.error().message = target->token.empty()
                                  ? "no admin token: set CAIRN_TOKEN, or name the node's data directory with --data"
                                  : "the node refused the admin token: does CAIRN_TOKEN or --data belong to this node?";

@@ -13,6 +13,9 @@
 
 namespace cairn::cli {
 
+// It takes a password instead of a token.
+inline constexpr std::string_view kLoginPath = "/console/token";
+
 class AdminClient {
  public:
   // `locate` is asked for each call, so that a command that waits finds a node that is still starting.

@@ -22,6 +22,7 @@
 #include "cli/shares.h"
 #include "cli/stop_signals.h"
 #include "cli/tokens.h"
+#include "cli/users/commands.h"
 #include "version/build_version.h"
 
 namespace cairn::cli {
@@ -112,6 +113,9 @@ int run(int argc, char** argv) {
   add_bucket_commands(app, chosen);
   add_replication_commands(app, chosen);
   add_user_commands(app, chosen);
+  add_group_commands(app, chosen);
+  add_named_policy_commands(app, chosen);
+  add_self_commands(app, chosen);
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);
   add_console_commands(app, chosen);

@@ -2,15 +2,19 @@
 #include <fmt/format.h>
 
 #include <memory>
-#include <optional>
 
 #include "cli/commands.h"
 #include "cli/object_settings.h"
+#include "cli/users/options.h"
 
 namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
+
+std::string key_time(const json& key, const char* member, const char* missing) {
+  return number_of(key, member) == 0 ? missing : local_time(static_cast<int64_t>(number_of(key, member)));
+}
 
 std::string rights_of_key(const json& key) {
   if (is_set(key, "restricted")) {
@@ -25,20 +29,25 @@ std::string rights_of_key(const json& key) {
 }  // namespace
 
 std::string render_new_key(const json& answer, const Style& style) {
+  const std::string expires = key_time(answer, "expires_unix_ns", "");
   return fmt::format(
-      "user        {}\naccess key  {}\nsecret key  {}\n\n{}\n{}{}", text_of(answer, "user"),
+      "user        {}\naccess key  {}\nsecret key  {}\n{}\n{}\n{}{}", text_of(answer, "user"),
       style(Tone::strong, text_of(answer, "access_key")), style(Tone::strong, text_of(answer, "secret_key")),
-      style(Tone::faint, "The secret is shown only once."), rights_of_key(answer), warning_lines(answer, style));
+      expires.empty() ? "" : "expires     " + expires + "\n", style(Tone::faint, "The secret is shown only once."),
+      rights_of_key(answer), warning_lines(answer, style));
 }
 
 std::string render_keys(const json& answer, const Style& style) {
   if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create\n";
-  Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"NOTE"}});
+  Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"EXPIRES"}, {"LAST USED"}, {"NOTE"}});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
                text_of(key, "user") + (is_set(key, "restricted") ? " (restricted)" : "") +
                    (text_of(key, "policy").empty() ? "" : " (with a policy)"),
                local_time(static_cast<int64_t>(number_of(key, "created_unix_ns"))),
+               is_set(key, "expired") ? Table::Cell("expired", Tone::warning)
+                                      : Table::Cell(key_time(key, "expires_unix_ns", "never")),
+               key_time(key, "last_used_unix_ns", "-"),
                text_of(key, "note")});
   }
   return table.render(style);
@@ -62,7 +71,7 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     std::string note;
     bool restricted = false;
     json user = json::object();
-    std::optional<std::string> policy_file;
+    KeyLimits limits;
   };
   const auto values = std::make_shared<Values>();
   auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
@@ -77,19 +86,11 @@ void add_key_commands(CLI::App& app, Action& chosen) {
       ->type_name("NAME");
   create->add_flag("--restricted", values->restricted,
                    "the key has none of the user's rights, only those that Swift ACLs grant to it");
-  create
-      ->add_option_function<std::string>(
-          "--policy", [values](const std::string& path) { values->policy_file = path; },
-          "the key has only those of the user's rights that this policy allows; - reads standard input")
-      ->type_name("FILE");
+  values->limits.add_options(*create);
   create->callback([&chosen, values] {
     chosen = [values](Session& s) -> std::expected<std::string, Failure> {
       json body = values->user;
-      if (values->policy_file) {
-        const auto policy = read_policy_file(*values->policy_file);
-        if (!policy) return policy;
-        body["policy"] = *policy;
-      }
+      if (const auto added = values->limits.add_members(body); !added) return std::unexpected(added.error());
       if (values->restricted) body["restricted"] = true;
       if (!values->access_key.empty()) body["access_key"] = values->access_key;
       if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <functional>
-#include <iostream>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -11,6 +10,7 @@
 #include "cli/initiators.h"
 #include "cli/object_settings.h"
 #include "cli/shares.h"
+#include "cli/users/options.h"
 
 namespace cairn::cli {
 namespace {
@@ -37,6 +37,11 @@ std::string smb_state_note(const json& answer, const Style& style) {
 }
 
 std::string render_share_users(const json& share, const Style& style) {
+  Table groups({{"GROUP", Table::Align::left}, {"ACCESS", Table::Align::left}});
+  for (const json& group : list_of(share, "groups"))
+    groups.add({{text_of(group, "group"), Tone::strong}, text_of(group, "access")});
+  const bool has_groups = !list_of(share, "groups").empty();
+  if (list_of(share, "users").empty() && has_groups) return groups.render(style);
   if (list_of(share, "users").empty())
     return fmt::format("nobody has access; add a user with: cairn share allow {} USER\n", text_of(share, "name"));
   Table table({{"USER"}, {"ACCESS"}, {"UID", Table::Align::right}, {"PASSWORD"}});
@@ -48,7 +53,7 @@ std::string render_share_users(const json& share, const Style& style) {
                is_set(user, "has_password") ? Table::Cell("set")
                                             : Table::Cell("none; run: cairn user password " + name, Tone::warning)});
   }
-  return table.render(style);
+  return table.render(style) + (has_groups ? "\n" + groups.render(style) : "");
 }
 
 std::string render_share_clients(const Session& session, const json& share, const Style& style) {
@@ -96,33 +101,6 @@ std::string render_shares(const json& answer, const Style& style) {
   return table.render(style) + smb_state_note(answer, style);
 }
 
-// Up to the end of the line or of the input. Blanks count.
-std::string read_password_line() {
-  constexpr size_t kMoreThanAnyPassword = 1024;
-  std::string line;
-  for (char c = 0; line.size() < kMoreThanAnyPassword && std::cin.get(c) && c != '\n';) line += c;
-  if (line.ends_with('\r')) line.pop_back();
-  return line;
-}
-
-std::expected<std::string, Failure> read_password() {
-  // getpass() turns the echo off.
-  const auto ask = [](const char* prompt) {
-    const char* typed = ::getpass(prompt);
-    return std::string(typed == nullptr ? "" : typed);
-  };
-  const bool is_terminal = ::isatty(STDIN_FILENO) == 1;
-  std::string password = is_terminal ? ask("Password: ") : read_password_line();
-  const auto refuse = [](const char* why) { return std::unexpected(Failure{Exit::error, "invalid_argument", why}); };
-  if (password.empty()) return refuse("the password is empty; it is read from the first line of standard input");
-  if (is_terminal && ask("The same again: ") != password) return refuse("the two passwords differ");
-  const json text = password;
-  if (text.dump(-1, ' ', false, json::error_handler_t::ignore) !=
-      text.dump(-1, ' ', false, json::error_handler_t::replace))
-    return refuse("the password is not text in UTF-8");
-  return password;
-}
-
 std::expected<std::string, Failure> change_password(const Session& session, const ShareOptions& options) {
   const std::string user_path = "/v1/users/" + percent_encode(options.name);
   if (options.removes) {
@@ -134,19 +112,20 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
   if (::isatty(STDIN_FILENO) == 1) {
     if (const auto user = session.client.get(user_path); !user) return std::unexpected(user.error());
   }
-  const auto password = read_password();
+  const auto password = read_password("Password: ", true);
   if (!password) return std::unexpected(password.error());
   json body = {{"password", *password}};
   if (options.uid) body["uid"] = *options.uid;
   return show(session, session.client.post(user_path + "/password", body), [](const json& answer, const Style&) {
-    return fmt::format("set the SMB password of user {}, whose uid is {}\n", text_of(answer, "user"),
+    return fmt::format("set the password of user {}, whose uid is {}\n", text_of(answer, "user"),
                        number_of(answer, "uid"));
   });
 }
 
 void add_password_command(CLI::App& user, Action& chosen) {
   const auto options = std::make_shared<ShareOptions>();
-  auto* password = user.add_subcommand("password", "set a user's password for SMB, from standard input");
+  auto* password =
+      user.add_subcommand("password", "set a user's password for SMB and the console, from standard input");
   password->add_option("name", options->name, "the user's name")->required()->type_name("NAME");
   auto* uid = password
                   ->add_option_function<uint32_t>(
@@ -154,7 +133,7 @@ void add_password_command(CLI::App& user, Action& chosen) {
                       "the owner of the user's files, as NFS and FUSE show it; default: a new number; existing files "
                       "keep their owner")
                   ->type_name("N");
-  password->add_flag("--remove", options->removes, "remove the password, so that the user can't use SMB")
+  password->add_flag("--remove", options->removes, "remove the password, so that the user can't use SMB or log in")
       ->excludes(uid);
   password->footer("Examples:\n  cairn user password alice\n  cairn user password alice --uid 1000 < password.txt");
   password->callback([&chosen, options] { chosen = [options](Session& s) { return change_password(s, *options); }; });
@@ -208,10 +187,16 @@ void add_share_commands(CLI::App& app, Action& chosen) {
       });
 
   const auto add_for_user = [&](const char* verb, const char* help) {
-    auto* command = add(verb, help, [verb](const Session& s, const ShareOptions& its) {
-      return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_share_users);
-    });
-    add_member_option(*command, "user", options->body, "user", "the user's name")->required()->type_name("USER");
+    auto* command =
+        add(verb, help, [verb](const Session& s, const ShareOptions& its) -> std::expected<std::string, Failure> {
+          if (!its.body.contains("user") && !its.body.contains("group"))
+            return std::unexpected(Failure{Exit::usage, "invalid_argument", "give a user, or --group GROUP"});
+          return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_share_users);
+        });
+    auto* user = add_member_option(*command, "user", options->body, "user", "the user's name")->type_name("USER");
+    add_member_option(*command, "--group", options->body, "group", "a group's members instead")
+        ->type_name("GROUP")
+        ->excludes(user);
     return command;
   };
   auto* allow = add_for_user("allow", "let a user read and write, or change its access");

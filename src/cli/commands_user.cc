@@ -6,6 +6,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/object_settings.h"
+#include "cli/users/options.h"
 
 namespace cairn::cli {
 namespace {
@@ -16,16 +17,9 @@ std::string user_path(std::string_view name) { return "/v1/users/" + percent_enc
 
 Table::Cell user_state(const json& user) {
   if (is_set(user, "disabled")) return {"disabled", Tone::warning};
+  if (is_set(user, "service_account")) return {"service account"};
   if (is_set(user, "limited")) return {"limited"};
   return {is_set(user, "administrator") ? "administrator" : "enabled"};
-}
-
-std::string joined_texts(const json& list) {
-  std::string out;
-  for (const json& item : list) {
-    if (item.is_string()) out.append(out.empty() ? "" : ", ").append(item.get_ref<const std::string&>());
-  }
-  return out.empty() ? "none" : out;
 }
 
 std::string smb_account_text(const json& account) {
@@ -34,9 +28,10 @@ std::string smb_account_text(const json& account) {
                      is_set(account, "has_password") ? "password set" : "no password");
 }
 
-std::string render_user_state(const json& user, const Style&) {
+std::string render_user_state(const json& user, const Style& style) {
   return fmt::format("user {} is {}\n", text_of(user, "user"),
-                     is_set(user, "disabled") ? "disabled; no gateway accepts its keys or its password" : "enabled");
+                     is_set(user, "disabled") ? "disabled; no gateway accepts its keys or its password" : "enabled") +
+         warning_lines(user, style);
 }
 
 std::string render_removed_user(const json& answer, const Style& style) {
@@ -79,6 +74,9 @@ std::string render_user(const json& user, const Style& style) {
   return labelled("user", style(Tone::strong, name)) + labelled("state", style(state.tone, state.text)) +
          labelled("created", is_set(user, "administrator") ? "" : created_of(user)) +
          labelled("display name", text_of(user, "display_name")) + labelled("email", text_of(user, "email")) +
+         labelled("groups", joined_texts(list_of(user, "groups"))) +
+         labelled("policies", joined_texts(list_of(user, "policies"))) +
+         labelled("login", is_set(user, "has_login") ? "yes; role: " + text_of(user, "role") : "") +
          labelled("keys", joined_texts(list_of(user, "keys"))) +
          labelled("buckets", joined_texts(list_of(user, "buckets"))) +
          labelled("SMB", smb_account_text(part_of(user, "smb"))) + usage_lines(user) +
@@ -109,6 +107,11 @@ void add_user_commands(CLI::App& app, Action& chosen) {
   auto* create = add_named("create", "create a user and its first access key");
   add_contact_options(*create, *body);
   add_limited_flag(*create, *body);
+  create->add_flag_callback(
+      "--service-account", [body] { (*body)["service_account"] = true; },
+      "for a program: it is always limited, and can't log in");
+  add_names_option(*create, "--group", *body, "groups", "a group that it joins; can be repeated");
+  add_names_option(*create, "--attach", *body, "policies", "a named policy that it gets; can be repeated");
   add_member_option(*create, "--access-key", *body, "access_key", "the access key; default: a random one")
       ->type_name("KEY");
   add_member_option(*create, "--secret-key", *body, "secret_key",
@@ -146,7 +149,7 @@ void add_user_commands(CLI::App& app, Action& chosen) {
       };
     });
   };
-  add_switch("disable", "refuse a user's requests on all gateways; its buckets and keys stay", true);
+  add_switch("disable", "refuse a user's requests on all gateways and end its logins; its buckets and keys stay", true);
   add_switch("enable", "accept a disabled user's requests again", false);
 
   add_named("remove", "remove a user that owns no buckets, with its keys, grants, SMB password and uid")

@@ -195,7 +195,7 @@ void add_policy_commands(CLI::App& noun, Action& chosen, const char* footer) {
     chosen = [subject](Session& s) {
       return show(s, s.client.remove(subject->path("policy")), [](const json& answer, const Style&) {
         return fmt::format("{} has no policy now{}\n", subject_of(answer),
-                           is_set(answer, "limited") ? ", and can do nothing because it is limited" : "");
+                           is_set(answer, "limited") ? ", and can do nothing that no named policy allows" : "");
       });
     };
   });

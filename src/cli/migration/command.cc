@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -58,18 +59,30 @@ std::expected<ExportItems, Failure> read_exports(const MigrateOptions& options) 
       if (!item.request.is_null() && !seen.emplace(item.kind, item.name).second)
         return failure(Errc::invalid_argument,
                        fmt::format("the {} '{}' is in another archive too", item.kind, item.name));
-      if (item.request.dump().size() > kMaxMigrationRequestBytes) {
-        item.omissions = {
-            fmt::format("its policies or settings have more than {} bytes together; if it was migrated "
-                        "before, it keeps the earlier ones",
-                        kMaxMigrationRequestBytes)};
-        item.request = nullptr;
-      }
       if (item.kind == "bucket" && !item.request.is_null()) item.request.update(options.pool);
       all.push_back(std::move(item));
     }
   }
   return all;
+}
+
+// `flattened`: the policies of each group that is skipped, which its members get as their own.
+ExportItem item_to_send(ExportItem item, const std::map<std::string, json>& flattened) {
+  for (const std::string& group : item.groups) {
+    if (const auto found = flattened.find(group); found != flattened.end()) {
+      item.request["policies"].update(found->second);
+    } else {
+      item.request["groups"].push_back(group);
+    }
+  }
+  if (item.request.dump().size() > kMaxMigrationRequestBytes) {
+    item.omissions = {
+        fmt::format("its policies or settings have more than {} bytes together; if it was migrated "
+                    "before, it keeps the earlier ones",
+                    kMaxMigrationRequestBytes)};
+    item.request = nullptr;
+  }
+  return item;
 }
 
 AdminClient::Answer send_item(const Session& session, const ExportItem& item, bool user_is_skipped, bool dry_run) {
@@ -82,7 +95,11 @@ AdminClient::Answer send_item(const Session& session, const ExportItem& item, bo
   } else if (!item.request.is_null()) {
     json request = item.request;
     request["dry_run"] = dry_run;
-    const auto answer = session.client.post("/v1/migrate/minio/" + item.kind, request);
+    auto answer = session.client.post("/v1/migrate/minio/" + item.kind, request);
+    if (!answer && item.kind == "group" && answer.error().exit == Exit::not_found) {
+      answer = json{{"change", "skip"}};
+      step["notes"].push_back("the node's release has no groups; its members get its policies as their own");
+    }
     if (!answer) return answer;
     step.update(*answer);
   }
@@ -98,15 +115,18 @@ AdminClient::Answer send_items(const Session& session, const ExportItems& items,
   const ProgressLine progress(!session.json);
   json steps = json::array();
   std::set<std::string> skipped_users;
+  std::map<std::string, json> flattened;
   for (const ExportItem& item : items) {
     progress.show(fmt::format("{} {} of {}", dry_run ? "checking" : "migrating", steps.size() + 1, items.size()));
-    auto step = send_item(session, item, !item.user.empty() && skipped_users.contains(item.user), dry_run);
+    auto step = send_item(session, item_to_send(item, flattened),
+                          !item.user.empty() && skipped_users.contains(item.user), dry_run);
     if (!step) {
       step.error().message = fmt::format("{} '{}': {}; {}", item.kind, item.name, step.error().message,
                                          dry_run ? "nothing was changed" : "run the command again to migrate the rest");
       return step;
     }
     if (item.kind == "user" && (*step)["change"] == "skip") skipped_users.insert(item.name);
+    if (item.kind == "group" && (*step)["change"] == "skip") flattened[item.name] = part_of(item.request, "policies");
     steps.push_back(*std::move(step));
   }
   return steps;
@@ -204,8 +224,8 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
 }  // namespace
 
 void add_migrate_commands(CLI::App& app, Action& chosen) {
-  auto* migrate =
-      app.add_subcommand("migrate", "take over the users, keys, policies and bucket settings of another system");
+  auto* migrate = app.add_subcommand(
+      "migrate", "take over the users, groups, keys, policies and bucket settings of another system");
   migrate->require_subcommand(1);
   const auto options = std::make_shared<MigrateOptions>();
   auto* minio = migrate->add_subcommand("minio", "from the archives that MinIO's mc exports; objects are not copied");

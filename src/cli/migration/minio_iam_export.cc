@@ -109,6 +109,7 @@ class IamReader {
 
   ExportItems items(const std::string& root_user) && {
     ExportItems items;
+    for (const auto& [name, group] : groups_.items()) items.push_back(group_item(name, group));
     for (const auto& [name, user] : users_.items()) items.push_back(user_item(name, user));
     for (const auto& [name, account] : accounts_.items()) items.push_back(key_item(name, account, root_user));
     add_unused();
@@ -130,15 +131,32 @@ class IamReader {
     }
   }
 
+  ExportItem group_item(const std::string& name, const json& group) {
+    ExportItem item{.kind = "group", .name = name};
+    if (!is_enabled_status(group)) {
+      item.notes.emplace_back("it is disabled in MinIO, so it is left out");
+      return item;
+    }
+    item.request = {{"name", name}, {"policies", json::object()}};
+    add_policies(group_policies_, name, item);
+    return item;
+  }
+
   ExportItem user_item(const std::string& name, const json& user) {
     ExportItem item{.kind = "user", .name = name};
     item.request = {{"name", name}, {"secret_key", user["secretKey"]}, {"disabled", !is_enabled_status(user)}};
     add_policies(user_policies_, name, item);
     const std::vector<std::string>& groups = groups_of_[name];
-    for (const std::string& group : groups) add_policies(group_policies_, group, item);
+    if (name == "admin") {
+      // It gets another name, so ${aws:username} in a shared policy would change its meaning.
+      for (const std::string& group : groups) add_policies(group_policies_, group, item);
+    } else {
+      item.groups = groups;
+    }
     for (const std::string& group : groups) {
       if (is_enabled_status(groups_[group])) continue;
       item.request.erase("policies");
+      item.groups.clear();
       item.notes.push_back(
           fmt::format("its group '{}' is disabled, which in MinIO takes away all its policies", group));
     }
@@ -175,9 +193,6 @@ class IamReader {
   }
 
   void add_unused() {
-    for (const auto& [name, group] : groups_.items()) {
-      rest_.push_back({.kind = "group", .name = name, .notes = {"Cairn has no groups; its members get its policies"}});
-    }
     for (const auto& [name, policy] : policies_.items()) {
       if (used_policies_.contains(name) || std::ranges::count(kBuiltInPolicies, name) > 0) continue;
       rest_.push_back(

@@ -1,0 +1,97 @@
+// group list, create, show, update, add-user, remove-user, remove.
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "cli/object_settings.h"
+#include "cli/users/commands.h"
+#include "cli/users/options.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+std::string render_user_groups(const json& answer, const Style& style) {
+  if (list_of(answer, "groups").empty()) return "no groups; create one with: cairn group create NAME\n";
+  Table table({{"GROUP"}, {"ROLE"}, {"POLICIES"}, {"DESCRIPTION"}});
+  for (const json& group : list_of(answer, "groups")) {
+    table.add({{text_of(group, "name"), Tone::strong},
+               text_of(group, "role"),
+               joined_texts(list_of(group, "policies")),
+               text_of(group, "description")});
+  }
+  return table.render(style);
+}
+
+std::string render_user_group(const json& group, const Style& style) {
+  std::string out = labelled("group", style(Tone::strong, text_of(group, "name"))) +
+                    labelled("description", text_of(group, "description")) + labelled("created", created_of(group)) +
+                    labelled("role", text_of(group, "role"));
+  for (const char* list : {"policies", "shares", "users"}) {
+    if (group.contains(list)) out += labelled(list, joined_texts(list_of(group, list)));
+  }
+  return out;
+}
+
+void add_group_settings(CLI::App& command, json& body) {
+  add_member_option(command, "--role", body, "role",
+                    "of its members in the console and the admin API: none, viewer, operator or administrator")
+      ->type_name("ROLE");
+  add_member_option(command, "--description", body, "description", "what the group is for")->type_name("TEXT");
+}
+
+}  // namespace
+
+void add_group_commands(CLI::App& app, Action& chosen) {
+  auto* group = app.add_subcommand("group", "manage groups of users, which carry policies, shares and an admin role");
+  group->require_subcommand(1);
+  group->footer(
+      "Examples:\n  cairn group create staff --attach read-photos\n  cairn group add-user staff alice bob\n"
+      "  cairn group create ops --role operator\n  cairn share allow projects --group staff");
+  group->add_subcommand("list", "list all groups")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/groups"), &render_user_groups); };
+  });
+
+  const auto name = std::make_shared<std::string>();
+  const auto body = std::make_shared<json>(json::object());
+  const auto path = [name] { return "/v1/groups/" + percent_encode(*name); };
+  const auto add = [&](const char* verb, const char* help, const Action& action) {
+    auto* command = group->add_subcommand(verb, help);
+    command->add_option("name", *name, "the group's name")->required()->type_name("NAME");
+    return command->callback([&chosen, action] { chosen = action; });
+  };
+
+  auto* create = add("create", "create a group", [name, body](Session& s) {
+    (*body)["name"] = *name;
+    return show(s, s.client.post("/v1/groups", *body), &render_user_group);
+  });
+  add_group_settings(*create, *body);
+  add_names_option(*create, "--attach", *body, "policies", "a named policy that its members get; can be repeated");
+  add("show", "show a group with its users and shares",
+      [path](Session& s) { return show(s, s.client.get(path()), &render_user_group); });
+  auto* update = add("update", "change a group's role or description", [path, body](Session& s) {
+    return show(s, s.client.post(path() + "/update", *body), &render_user_group);
+  });
+  add_group_settings(*update, *body);
+
+  const auto change_members = [path, body](Session& s) {
+    return show(s, s.client.post(path() + "/members", *body), [&](const json& answer, const Style&) {
+      return fmt::format("{} in group {}: {}\n", body->contains("add") ? "now" : "no longer", text_of(answer, "name"),
+                         joined_texts(body->front()));
+    });
+  };
+  add_names_option(*add("add-user", "add users to a group", change_members), "users", *body, "add", "the users")
+      ->required();
+  add_names_option(*add("remove-user", "take users out of a group", change_members), "users", *body, "remove",
+                   "the users")
+      ->required();
+
+  add("remove", "remove a group; its users stay, without what it allowed and denied", [path](Session& s) {
+    return show(s, s.client.remove(path()), [](const json& answer, const Style&) {
+      return fmt::format("deleted group {}\n", text_of(answer, "deleted"));
+    });
+  });
+}
+
+}  // namespace cairn::cli

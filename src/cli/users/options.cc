@@ -1,0 +1,91 @@
+#include "cli/users/options.h"
+
+#include <unistd.h>
+
+#include <iostream>
+#include <vector>
+
+#include "base/printable.h"
+#include "base/units.h"
+#include "cli/object_settings.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+// Up to the end of the line or of the input. Blanks count.
+std::string read_password_line() {
+  constexpr size_t kMoreThanAnyPassword = 1024;
+  std::string line;
+  for (char c = 0; line.size() < kMoreThanAnyPassword && std::cin.get(c) && c != '\n';) line += c;
+  if (line.ends_with('\r')) line.pop_back();
+  return line;
+}
+
+}  // namespace
+
+std::string joined_texts(const json& list) {
+  std::string out;
+  for (const json& item : list) {
+    if (item.is_string()) out.append(out.empty() ? "" : ", ").append(item.get_ref<const std::string&>());
+  }
+  return out.empty() ? "none" : printable(out);
+}
+
+CLI::Option* add_names_option(CLI::App& command, const char* option, json& body, const char* member, const char* help) {
+  const auto store = [&body, member](const std::vector<std::string>& names) { body[member] = names; };
+  return command.add_option_function<std::vector<std::string>>(option, store, help)
+      ->allow_extra_args(option[0] != '-')
+      ->delimiter(',')
+      ->type_name("NAME");
+}
+
+std::expected<std::string, Failure> read_password(const char* prompt, bool is_new) {
+  // getpass() turns the echo off.
+  const auto ask = [](const char* question) {
+    const char* typed = ::getpass(question);
+    return std::string(typed == nullptr ? "" : typed);
+  };
+  const bool is_terminal = ::isatty(STDIN_FILENO) == 1;
+  std::string password = is_terminal ? ask(prompt) : read_password_line();
+  const auto refuse = [](const char* why) { return std::unexpected(Failure{Exit::error, "invalid_argument", why}); };
+  if (password.empty()) return refuse("the password is empty; it is read from the first line of standard input");
+  if (is_terminal && is_new && ask("The same again: ") != password) return refuse("the two passwords differ");
+  const json text = password;
+  if (text.dump(-1, ' ', false, json::error_handler_t::ignore) !=
+      text.dump(-1, ' ', false, json::error_handler_t::replace))
+    return refuse("the password is not text in UTF-8");
+  return password;
+}
+
+void KeyLimits::add_options(CLI::App& command) {
+  command
+      .add_option_function<std::string>(
+          "--policy", [this](const std::string& path) { policy_file = path; },
+          "the key has only those of the user's rights that this policy allows; - reads standard input")
+      ->type_name("FILE");
+  command
+      .add_option_function<std::string>(
+          "--valid", [this](const std::string& time) { valid = time; },
+          "the key expires after this time, such as 90d; default: never")
+      ->type_name("TIME");
+}
+
+std::expected<void, Failure> KeyLimits::add_members(json& body) const {
+  if (policy_file) {
+    const auto policy = read_policy_file(*policy_file);
+    if (!policy) return std::unexpected(policy.error());
+    body["policy"] = *policy;
+  }
+  if (!valid) return {};
+  // Elsewhere a bare number means seconds, which nobody means here.
+  if (valid->find_first_not_of("0123456789. ") == std::string::npos)
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "--valid: add a unit, as in 12h or 90d"});
+  const auto time = option_value("--valid", parse_duration(*valid));
+  if (!time) return std::unexpected(time.error());
+  body["valid_seconds"] = time->ms() / 1000;
+  return {};
+}
+
+}  // namespace cairn::cli
