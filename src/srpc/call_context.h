@@ -40,6 +40,8 @@ struct CallContext {
   // Set by a handler that returns an error, to go with it.
   Duration retry_after{};    // with Errc::busy
   mem::BufChain error_data;  // e.g. the newer cluster map with Errc::stale_epoch
+
+  bool has_client_key = false;  // a ClientGate has admitted the call
 };
 
 }  // namespace cairn::srpc

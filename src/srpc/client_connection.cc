@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "srpc/call.h"
+#include "srpc/client_key.h"
 
 namespace cairn::srpc::detail {
 namespace {
@@ -55,6 +56,13 @@ Task<Result<void>> ClientConnection::hello(CancelToken token) {
     hello_.auth = static_cast<uint8_t>(Auth::hmac_sha256);
     loop_.rng().fill(std::as_writable_bytes(std::span(hello_.nonce)));
   }
+  if (hello_.auth != 0 && options.keys->client() != nullptr) {
+    hello_.auth = static_cast<uint8_t>(Auth::client_key);
+    const auto body = std::as_bytes(std::span(&hello_, 1));
+    const PublicKey own = public_key_of(options.keys->client()->secret);
+    client_hello_.assign(body.begin(), body.end());
+    client_hello_.insert(client_hello_.end(), own.begin(), own.end());
+  }
   agreed_.version = options.protocol.version_min;  // until there is an agreement; so every server can read it
   endpoint_->limit_version(options.protocol.version_max);
   endpoint_->start(*this);
@@ -69,6 +77,7 @@ Task<Result<void>> ClientConnection::hello(CancelToken token) {
 }
 
 std::span<const std::byte> ClientConnection::hello_bytes() const {
+  if (!client_hello_.empty()) return client_hello_;
   const auto bytes = std::as_bytes(std::span(&hello_, 1));
   return hello_.auth == 0 ? bytes.first(kOpenHelloBytes) : bytes;
 }
@@ -220,10 +229,12 @@ void ClientConnection::on_message(Incoming& message) {
 void ClientConnection::on_challenge(const Incoming& message) {
   const KeyRing* keys = channel_.options_.keys;
   if (hello_.auth == 0) return distrust("the server requires the cluster key, but this client has none");
-  if (session_) return broken(CloseReason::bad_sequence, "the server sent a second authentication challenge");
+  if (session_ || server_has_signed_)
+    return broken(CloseReason::bad_sequence, "the server sent a second authentication challenge");
   if (message.metadata.size() < sizeof(ChallengeBody)) {
     return broken(CloseReason::bad_sequence, "the server's challenge is too short");
   }
+  if (keys->client() != nullptr) return on_signed_challenge(*keys->client(), message.metadata);
   session_.emplace(keys->proving(), handshake_transcript(hello_bytes(), message.metadata));
   const ProofBody body{.proof = session_->client_proof()};
   Header header;
@@ -232,8 +243,20 @@ void ClientConnection::on_challenge(const Incoming& message) {
   endpoint_->send(header, std::as_bytes(std::span(&body, 1)), {});
 }
 
+void ClientConnection::on_signed_challenge(const ClientKey& key, std::span<const std::byte> challenge) {
+  const Sha256 transcript =
+      signed_transcript(hello_bytes(), challenge.first(sizeof(Nonce)), endpoint_->channel_binding());
+  if (!verify_handshake(Signer::server, key.server, transcript, challenge.subspan(sizeof(Nonce))))
+    return distrust("the server failed to authenticate: it has not issued this client key, or is an impostor");
+  server_has_signed_ = true;
+  Header header;
+  header.kind = Kind::proof;
+  header.version = agreed_.version;
+  endpoint_->send(header, sign_handshake(Signer::client, key.secret, transcript), {});
+}
+
 bool ClientConnection::is_trusted(const Incoming& hello_reply) {
-  if (hello_.auth == 0) return true;
+  if (hello_.auth == 0 || server_has_signed_) return true;
   const std::span<const std::byte> bytes = hello_reply.metadata;
   if (!session_) {
     distrust("the server did not request authentication: it has no cluster key, or is an impostor");
@@ -364,6 +387,8 @@ void ClientConnection::on_goodbye(const Incoming& message) {
     endpoint_->close({CloseReason::done, ""});
     return;
   }
+  if (server_has_signed_ && reason == CloseReason::not_authenticated)
+    LOG(error, "{} has ended the connection: {}", endpoint_->peer(), text_of(message.metadata));
   // Calls under way are still answered; new ones wait for the next connection.
   draining_ = true;
   close_ = {reason, text_of(message.metadata)};

@@ -79,6 +79,7 @@ class ClientConnection final : private EndpointEvents {
   // The slot that a reply names, or null.
   Slot* slot_of(const Header& header);
   void on_challenge(const Incoming& message);
+  void on_signed_challenge(const ClientKey& key, std::span<const std::byte> challenge);
   void on_hello_reply(const Incoming& message);
   // Whether the server has proved that it knows the key, or neither side has one. Ends the connection if not.
   bool is_trusted(const Incoming& hello_reply);
@@ -104,6 +105,8 @@ class ClientConnection final : private EndpointEvents {
   Event closed_event_;
   bool hello_done_ = false;
   HelloBody hello_;
+  std::vector<std::byte> client_hello_;  // with a client key: `hello_`, then the public key
+  bool server_has_signed_ = false;
   std::optional<SessionKey> session_;  // from the challenge to the hello reply
   bool draining_ = false;
   bool closing_ = false;

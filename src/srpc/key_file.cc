@@ -49,7 +49,24 @@ Result<std::vector<SharedKey>> parse_keys(std::string_view text, std::string_vie
   return keys;
 }
 
+Result<Credentials> parse_credentials(std::string_view text, std::string_view name) {
+  const std::string_view line = trimmed(text.substr(0, text.find_last_not_of(" \t\r\n") + 1));
+  if (!line.starts_with(ClientKey::kPrefix)) {
+    TRY(auto keys, parse_keys(text, name));
+    return Credentials{std::move(keys)};
+  }
+  Result<ClientKey> key = ClientKey::parse(line);
+  if (!key) return std::move(key).error().with_context(std::string(name));
+  return Credentials{{client_tls_key()}, std::make_shared<const ClientKey>(*key)};
+}
+
 Result<std::vector<SharedKey>> read_key_file(const std::string& path) {
+  TRY(Credentials read, read_credentials(path));
+  if (read.client) return Error(Errc::invalid_argument, path + " has a client key, but this needs the cluster key");
+  return std::move(read.keys);
+}
+
+Result<Credentials> read_credentials(const std::string& path) {
   const Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file) return error_from_errno(errno, path);
   // In one place that can be wiped: a stream or a growing string would leave copies behind.
@@ -62,8 +79,8 @@ Result<std::vector<SharedKey>> read_key_file(const std::string& path) {
     if (n == 0) break;
     size += static_cast<size_t>(n);
   }
-  auto keys = size > kMaxFileBytes ? Result<std::vector<SharedKey>>(error_about(path, "is not a key file"))
-                                   : parse_keys({reinterpret_cast<const char*>(buffer.data()), size}, path);
+  auto keys = size > kMaxFileBytes ? Result<Credentials>(error_about(path, "is not a key file"))
+                                   : parse_credentials({reinterpret_cast<const char*>(buffer.data()), size}, path);
   wipe(buffer);
   return keys;
 }

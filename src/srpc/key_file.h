@@ -5,11 +5,13 @@
 //   TRY(auto keys, srpc::read_key_file("cluster.key"));   // std::vector<SharedKey>, for KeyRing
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
+#include "srpc/client_key.h"
 #include "srpc/key_ring.h"
 
 namespace cairn::srpc {
@@ -19,5 +21,14 @@ Result<std::vector<SharedKey>> parse_keys(std::string_view text, std::string_vie
 
 // The text isn't left in memory. Errors: not_found, permission_denied, io_error, and those of parse_keys.
 Result<std::vector<SharedKey>> read_key_file(const std::string& path);
+
+// What a client's key file holds: cluster keys, or one client key.
+struct Credentials {
+  std::vector<SharedKey> keys;                // with a client key: only client_tls_key()
+  std::shared_ptr<const ClientKey> client{};  // for KeyRing::set_client()
+};
+// Errors: as above.
+Result<Credentials> parse_credentials(std::string_view text, std::string_view name);
+Result<Credentials> read_credentials(const std::string& path);
 
 }  // namespace cairn::srpc

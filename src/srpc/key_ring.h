@@ -13,15 +13,19 @@
 
 #include <array>
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/rng.h"
 #include "base/sha256.h"
 
 namespace cairn::srpc {
+
+struct ClientKey;
 
 // 32 secret bytes, overwritten when the object goes. There is no way to print one.
 class SharedKey {
@@ -65,6 +69,13 @@ class KeyRing {
   void set_guest(std::optional<SharedKey> key) { guest_ = std::move(key); }
   const std::optional<SharedKey>& guest() const { return guest_; }
 
+  // A client with a client key (client_key.h) authenticates with that alone.
+  void set_client(std::shared_ptr<const ClientKey> key) { client_ = std::move(key); }
+  const ClientKey* client() const { return client_.get(); }
+  // For a server with a ClientGate: such clients may use TLS.
+  void allow_client_tls() { allows_client_tls_ = true; }
+  bool allows_client_tls() const { return allows_client_tls_; }
+
   // A disabled ring counts as no ring. Enabling it turns authentication on while the process runs, from the next
   // connection on; see Server::close_unauthenticated().
   void set_enabled(bool enabled) { enabled_ = enabled; }
@@ -74,6 +85,8 @@ class KeyRing {
   std::vector<SharedKey> keys_;  // Invariant: 1 <= size <= kMaxKeys
   std::optional<SharedKey> guest_;
   bool enabled_ = true;
+  bool allows_client_tls_ = false;
+  std::shared_ptr<const ClientKey> client_;
 };
 
 }  // namespace cairn::srpc

@@ -44,6 +44,7 @@
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 #include "srpc/call_context.h"
+#include "srpc/client_gate.h"
 #include "srpc/handshake.h"
 #include "srpc/key_ring.h"
 #include "srpc/message.h"
@@ -92,6 +93,7 @@ struct Introduction {
   HelloBody hello;
   std::optional<SessionKey> session;  // without a key: none
   std::optional<uid_t> user = {};     // of a client on this machine, if its transport tells
+  std::optional<PublicKey> client_key = {};
 };
 
 // Moves a connection to the poll group that its client named, or that has the fewest connections.
@@ -153,6 +155,11 @@ class Server {
   void adopt(std::unique_ptr<Endpoint> endpoint, const Introduction& introduction);
   // Without one, a hello that names another poll group is refused, and everybody else is served here.
   void set_placement(Placement* placement) { placement_ = placement; }
+
+  // Accepts client keys. All poll groups have a gate, or none does. It outlives the connections.
+  void set_client_gate(ClientGate* gate) { client_gate_ = gate; }
+  // Asks the gate again about each connection with a client key, and returns their number.
+  size_t review_clients();
 
   // Goes with every reply.
   void set_map_epoch(uint64_t epoch) { map_epoch_ = epoch; }
@@ -223,6 +230,7 @@ class Server {
   std::unique_ptr<ServerMetrics> metrics_;
   SequenceTable sequences_;
   Placement* placement_ = nullptr;
+  ClientGate* client_gate_ = nullptr;
   uint64_t map_epoch_ = 0;
   bool draining_ = false;
   bool handing_over_ = false;  // only this poll group drains

@@ -44,7 +44,28 @@ void ServerCall::start(Incoming& message) {
   arrived_ = message.arrived;
   method_.queue_us.record_us(static_cast<uint64_t>((started_ - arrived_).us()));
   method_.request_bytes.add(data_bytes_);
-  method_.handler->start(*this, context_, message);
+  if (!connection_.client_key_) return method_.handler->start(*this, context_, message);
+  context_.has_client_key = true;
+  std::string metadata(reinterpret_cast<const char*>(message.metadata.data()), message.metadata.size());
+  pass_gate({method_.id, std::move(metadata), std::move(message.data)}).start<&ServerCall::on_passed>(this);
+}
+
+Task<Result<ClientCall>> ServerCall::pass_gate(ClientCall call) {
+  Result<void> admitted = co_await connection_.server_.client_gate_->admit(*connection_.client_key_, call, context_);
+  if (context_.cancel.cancelled() || context_.loop.now() >= connection_.served_until_)
+    co_return Error(Errc::unavailable, "the call or its lease ended while its client key was being checked");
+  CO_TRY(std::move(admitted));
+  co_return call;
+}
+
+void ServerCall::on_passed(Result<ClientCall> call, void* self) {
+  auto& own = *static_cast<ServerCall*>(self);
+  if (!call) return own.fail(std::move(call).error());
+  Incoming message;
+  message.metadata = std::as_bytes(std::span(call->metadata));
+  if (call->answered) return own.finish(message.metadata, std::move(call->data));
+  message.data = std::move(call->data);
+  own.method_.handler->start(own, own.context_, message);
 }
 
 void ServerCall::wait_for(SequenceTable::Record& record) {

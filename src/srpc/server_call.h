@@ -9,6 +9,7 @@
 #include "reactor/cancel.h"
 #include "reactor/timer.h"
 #include "srpc/call_context.h"
+#include "srpc/client_gate.h"
 #include "srpc/extensions.h"
 #include "srpc/method_table.h"
 #include "srpc/sequence_table.h"
@@ -47,6 +48,8 @@ class ServerCall final : public detail::ReplySink {
   friend class ServerCallTable;
   static void on_deadline(void* self) { static_cast<ServerCall*>(self)->source_.cancel(Errc::timed_out); }
   bool waits() const { return record_ != nullptr && record_->running != this; }
+  Task<Result<ClientCall>> pass_gate(ClientCall call);
+  static void on_passed(Result<ClientCall> call, void* self);
   void answer(Header header, std::span<const std::byte> metadata, mem::BufChain&& data);
   void log_if_slow(Duration service);
   // To those who wait for it, and into the table.

@@ -42,6 +42,8 @@ class ServerConnection final : private EndpointEvents {
   void cancel_calls(Errc reason);
   // The same for those without a sequence; the others go on.
   void lose_calls();
+  // Continues its handshake, cancels its calls or closes it, as the gate says. False: it has no client key.
+  bool review_client_key();
 
   uint64_t number() const { return number_; }
   // Its hello was answered here.
@@ -69,6 +71,8 @@ class ServerConnection final : private EndpointEvents {
   void on_hello(const Incoming& message);
   void challenge(const HelloBody& hello, std::span<const std::byte> hello_bytes);
   void on_proof(const Incoming& message);
+  void on_client_hello(const HelloBody& hello, std::span<const std::byte> bytes);
+  void on_client_proof(const Incoming& message);
   // Serves the client here, or gives the connection to the poll group that the client wants.
   void take(const Introduction& introduction);
   void serve_or_refuse(const Introduction& introduction);
@@ -113,6 +117,8 @@ class ServerConnection final : private EndpointEvents {
   bool served_ = false;
   bool authenticated_ = false;
   bool guest_ = false;
+  std::optional<PublicKey> client_key_;
+  bool client_key_found_ = false;  // by this poll group's gate
   std::optional<uid_t> user_;
   bool may_call_ = true;  // false: it has no key, and its user isn't the server's
   bool paused_ = false;
@@ -127,6 +133,7 @@ class ServerConnection final : private EndpointEvents {
   // While `challenged`.
   HelloBody hello_;
   Sha256 transcript_{};
+  std::optional<Nonce> unsent_nonce_;  // the challenge waits for the gate
 
   uint32_t client_credits_;       // what the client may still send
   uint32_t owed_credits_ = 0;     // receive slots that are free again, not told yet

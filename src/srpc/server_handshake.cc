@@ -30,6 +30,10 @@ void ServerConnection::on_hello(const Incoming& message) {
     return close({CloseReason::bad_sequence, fmt::format("the hello has an invalid size of {} bytes", bytes.size())});
   }
   const auto hello = body_of<HelloBody>(bytes);
+  if (hello.auth == static_cast<uint8_t>(Auth::client_key) && server_.client_gate_ != nullptr)
+    return on_client_hello(hello, bytes);
+  // Anybody can open such a connection, and could relay another client's proof into it.
+  if (!endpoint_->channel_binding().empty()) return turn_away("the client uses the TLS key of client keys without one");
   const ServerOptions& options = server_.options_;
   const bool offers_key = options.owner && options.keys != nullptr && hello.auth != static_cast<uint8_t>(Auth::none);
   const bool open = !KeyRing::in_use(options.keys) && !offers_key;
@@ -59,6 +63,7 @@ void ServerConnection::challenge(const HelloBody& hello, std::span<const std::by
 }
 
 void ServerConnection::on_proof(const Incoming& message) {
+  if (client_key_) return on_client_proof(message);
   if (message.metadata.size() < sizeof(ProofBody)) {
     return turn_away(
         fmt::format("the authentication response has an invalid size of {} bytes", message.metadata.size()));
@@ -113,9 +118,10 @@ void ServerConnection::welcome(const Introduction& introduction) {
   }
   const ServerOptions& options = server_.options_;
   // The ring was enabled while the connection was on its way from another poll group.
-  if (!introduction.session && KeyRing::in_use(options.keys)) return turn_away("the client has no key");
-  authenticated_ = introduction.session.has_value();
-  guest_ = authenticated_ && introduction.session->guest();
+  authenticated_ = introduction.session || introduction.client_key;
+  if (!authenticated_ && KeyRing::in_use(options.keys)) return turn_away("the client has no key");
+  client_key_ = introduction.client_key;
+  guest_ = introduction.session && introduction.session->guest();
   may_call_ = !options.owner || authenticated_ || endpoint_->caps().by_reference || introduction.user == 0U ||
               introduction.user == options.owner;
   state_ = State::open;
@@ -153,6 +159,7 @@ void ServerConnection::welcome(const Introduction& introduction) {
   header.kind = Kind::hello_reply;
   send(header, bytes, {});
   endpoint_->on_agreed(version_, features_);
+  review_client_key();
 }
 
 }  // namespace cairn::srpc

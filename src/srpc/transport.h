@@ -120,6 +120,9 @@ class Endpoint {
   // The hello is done; `features` are those that both sides have. Sends what follows it with that version.
   virtual void on_agreed(uint8_t /*version*/, uint64_t /*features*/) {}
 
+  // On TLS with client_tls_key(): a value that only this connection's two ends have (RFC 9266). Otherwise empty.
+  virtual std::string channel_binding() const { return {}; }
+
   virtual Caps caps() const = 0;
   // Of the other end, for logs: "127.0.0.1:41234", "inproc:1".
   virtual const std::string& peer() const = 0;

@@ -184,6 +184,7 @@ using Nonce = std::array<uint8_t, 32>;
 enum class Auth : uint8_t {
   none = 0,         // the sender has no key, and talks to those who have none
   hmac_sha256 = 1,  // handshake.h
+  client_key = 2,   // client_key.h
 };
 
 // What the client says first. The layout is frozen in its first 8 bytes; newer versions append. Without a key it ends

@@ -62,6 +62,7 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   void want_flush() override;
   void shutdown_send() override;
   const std::string& peer() const override { return peer_; }
+  std::string channel_binding() const override { return tcp_ == nullptr ? "" : tcp_->channel_binding(); }
   std::string_view transport() const override {
     return state_ == State::upgraded ? std::string_view("rdma") : tcp_->transport();
   }

@@ -85,6 +85,8 @@ class ByteStream {
   virtual const std::string& peer() const = 0;
   // Caps::name of the transport.
   virtual std::string_view transport() const { return "stream"; }
+  // See Endpoint. A stream that wraps another one must pass it on.
+  virtual std::string channel_binding() const { return {}; }
   // Null when it carries bytes and nothing else. At a stream with a Control it may come about in on_control(): for a
   // client's requests that are queued from then on, for what a server receives from then on.
   virtual OneSided* one_sided() { return nullptr; }

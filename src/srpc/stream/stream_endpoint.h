@@ -51,6 +51,7 @@ class StreamEndpoint final : public Endpoint, private StreamEvents, private Move
   EndpointStatus status() const override;
   uint64_t features() const override;
   void on_agreed(uint8_t version, uint64_t features) override;
+  std::string channel_binding() const override { return stream_ == nullptr ? "" : stream_->channel_binding(); }
   Caps caps() const override {
     return {.name = stream_ == nullptr ? transport_ : stream_->transport(), .one_sided = one_sided() != nullptr};
   }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hex.h"
+#include "srpc/client_key.h"
 
 namespace cairn::srpc::tls {
 namespace {
@@ -35,13 +36,16 @@ PreSharedKey TlsKeys::proving() const {
   return {};
 }
 
-PreSharedKey ClusterKeys::proving() const { return pre_shared(ring_.proving()); }
+PreSharedKey ClusterKeys::proving() const {
+  return pre_shared(ring_.client() != nullptr ? client_tls_key() : ring_.proving());
+}
 
 std::optional<PreSharedKey> ClusterKeys::find(std::string_view identity) const {
   for (const SharedKey& key : ring_.accepted()) {
     if (identity == tls_identity(key)) return pre_shared(key);
   }
   if (const auto& key = ring_.guest(); key && identity == tls_identity(*key)) return pre_shared(*key);
+  if (ring_.allows_client_tls() && identity == tls_identity(client_tls_key())) return pre_shared(client_tls_key());
   return std::nullopt;
 }
 

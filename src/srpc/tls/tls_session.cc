@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/big_endian.h"
+#include "srpc/client_key.h"
 #include "srpc/wire.h"
 
 namespace cairn::srpc::tls {
@@ -467,6 +468,15 @@ void TlsSession::say_end() {
 }
 
 bool TlsSession::holds_input() const { return first_byte_.has_value() || SSL_has_pending(ssl_) == 1; }
+
+std::string TlsSession::channel_binding() const {
+  if (!ready_ || identity_ != tls_identity(client_tls_key())) return {};
+  static constexpr char kLabel[] = "EXPORTER-Channel-Binding";
+  std::string binding(32, '\0');
+  ASSERT(SSL_export_keying_material(ssl_, reinterpret_cast<unsigned char*>(binding.data()), binding.size(), kLabel,
+                                    sizeof kLabel - 1, nullptr, 0, 0) == 1);
+  return binding;
+}
 
 std::string TlsSession::cipher() const { return SSL_get_cipher_name(ssl_); }
 

@@ -76,6 +76,8 @@ class TlsSession {
   const std::string& identity() const { return identity_; }
   // "TLS_AES_128_GCM_SHA256", once ready.
   std::string cipher() const;
+  // See Endpoint.
+  std::string channel_binding() const;
   // As OpenSSL wants them. The client's order decides.
   static const char* ciphers_for(PreSharedKey::Hash hash);
 

@@ -27,6 +27,7 @@ class TlsStream : public stream::ByteStream, private stream::StreamEvents {
   void want_flush() override { lower_->want_flush(); }
   void shutdown_send() override;
   const std::string& peer() const override { return lower_->peer(); }
+  std::string channel_binding() const override { return session_->channel_binding(); }
   std::string_view transport() const override { return transport_; }
 
  protected:
