@@ -99,6 +99,13 @@ Task<Result<LeaseRecalls>> FileClient::renew_leases(LeaseRenewal renewal, CallCo
   co_return reply;
 }
 
+Task<Result<ChunkRights>> FileClient::check_chunk(Id128 file_system, Id128 chunk, CallContext context) {
+  srpc::Message<CheckChunk::Request> message{.meta = {.file_system = file_system, .chunk = chunk}};
+  const engine::GroupId group = context_.client.group_of_key(file_system);
+  CO_TRY(const auto response, co_await context_.client.call_leader<CheckChunk>(group, &message, context));
+  co_return response.meta;
+}
+
 Task<Reply> FileClient::call(Request request, CallContext context) {
   context = with_deadline(context);
   if (request.id.is_zero() && needs_id(request.operation)) request.id = new_id();
@@ -152,6 +159,7 @@ Task<Status> FileClient::read_piece(Request& request, Reply& reply, mem::BufChai
     Result<mem::BufChain> found;
     if (plan.step == ChunkPlan::Step::access) {
       found = co_await context_.client.chunk_read(plan.id, begin, std::min(length, plan.length - begin), context);
+      if (is_lost_grant(found.code())) continue;
       // The chunk has been replaced and deleted since, unless the leader names it again.
       if (found.code() == Errc::not_found && std::exchange(missing, plan.id) != plan.id) continue;
       if (found.code() == Errc::not_found) context_.client.note_lost_data();

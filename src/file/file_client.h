@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/srpc_client.h"
+#include "file/chunk_grants.h"
 #include "file/protocol.h"
 #include "mem/pool.h"
 
@@ -70,6 +71,8 @@ class FileClient {
 
   // For LeaseHolder.
   Task<Result<LeaseRecalls>> renew_leases(LeaseRenewal renewal, CallContext context);
+  // What the leader has granted to holders of client keys.
+  Task<Result<ChunkRights>> check_chunk(Id128 file_system, Id128 chunk, CallContext context);
 
   Loop& loop() { return context_.loop; }
   mem::Pool& pool() { return context_.pool; }

@@ -75,7 +75,7 @@ Task<void> FileClient::append_across_chunks(Request& request, const std::vector<
         op::EndAppend{{pieces[0].piece.write, pieces[0].plan.id}, {pieces[1].piece.write, pieces[1].plan.id}};
     co_await ask(request, reply, {.deadline = context_.loop.now() + kChunkWriteTime, .cancel = context.cancel});
   } else {
-    reply.status = request_status(request.claim, written.error());
+    reply.status = chunk_status(request.claim, written.error());
   }
   // That freezes both chunks, so that bytes which have landed never become part of the file.
   if (!reply.ok()) co_await abandon(request, pieces, op::EndWrite::Outcome::unknown, context.cancel);

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "engine/geometry.h"
 #include "file/file_client.h"
+#include "file/request_status.h"
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
 #include "reactor/deadline.h"
@@ -141,6 +142,7 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   if (planned.offset != 0 && planned.offset < piece.source_offset + piece.length) co_return false;
   const Result<void> made = co_await make_copy(planned, context);
   if (made.code() == Errc::not_found) co_return false;  // The source has been replaced since.
+  if (is_lost_grant(made.code())) co_return false;
   if (!made) co_return status_of(made.error());
   request.operation =
       op::InstallClone{{.offset = piece.offset, .length = static_cast<uint32_t>(piece.length)}, planned.chunk};

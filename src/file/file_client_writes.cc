@@ -151,7 +151,7 @@ Task<void> FileClient::replace_chunk(Request& request, const Piece& piece, Reply
   // The source has been replaced and deleted since, unless the leader names it again.
   const bool replaced =
       made.code() == Errc::not_found && std::exchange(missing, reply.chunk.source) != reply.chunk.source;
-  reply.status = made || replaced ? Status::try_again : request_status(request.claim, made.error());
+  reply.status = made || replaced ? Status::try_again : chunk_status(request.claim, made.error());
   if (!is_first) co_return;
   if (made && merges) {
     request.id = piece.id;
@@ -183,7 +183,7 @@ Task<bool> FileClient::write_chunk(Request& request, const Piece& piece, Reply& 
   const uint64_t revision = std::exchange(request.exports_revision, 0);
   co_await ask(request, reply, {.deadline = context_.loop.now() + kChunkWriteTime, .cancel = context.cancel});
   request.exports_revision = revision;
-  if (!written) reply.status = request_status(request.claim, written.error());
+  if (!written) reply.status = chunk_status(request.claim, written.error());
   co_return !written && engine::is_overload(written.error());
 }
 

@@ -22,4 +22,11 @@ inline Status request_status(const LeaseClaim& claim, const Error& error) {
   }
 }
 
+// With a client key: the leader that named the chunk has changed, or did so too long ago (chunk_grants.h).
+constexpr bool is_lost_grant(Errc code) { return code == Errc::permission_denied; }
+
+inline Status chunk_status(const LeaseClaim& claim, const Error& error) {
+  return is_lost_grant(error.code()) ? Status::unavailable : request_status(claim, error);
+}
+
 }  // namespace cairn::file

@@ -15,6 +15,14 @@ namespace {
 
 constexpr Duration kWatchInterval = seconds(10);
 
+// With these, the holder of a client key could forge NFS handles, or end another client's session.
+void remove_secrets(const Request& request, Reply& reply) {
+  if (reply.config) reply.config->handle_key = {};
+  const auto* locking = std::get_if<op::SetLock>(&request.operation);
+  if (reply.conflict && (locking == nullptr || reply.conflict->session != locking->lock.session))
+    reply.conflict->session = {};
+}
+
 }  // namespace
 
 Service::Service(const Context& context)
@@ -40,6 +48,7 @@ void Service::register_with(srpc::Server& server) {
   options.max_concurrent = 4 * LeaseTable::kMaxHolders;
   server.register_method<RenewLeases>(*this, &Service::serve_renewal, options);
   server.register_method<FetchMap>(*this, &Service::fetch_map, {.max_concurrent = 16, .max_data = 0});
+  server.register_method<CheckChunk>(*this, &Service::check_chunk, {.max_data = 0});
 }
 
 Task<void> Service::close() {
@@ -106,6 +115,10 @@ Task<Result<srpc::Message<srpc::None>>> Service::serve(srpc::CallContext& contex
     co_return Error(Errc::invalid_argument, "the file system belongs to another group");
   Reply reply;
   CO_TRY(groups_.hinted(number, co_await execute(group, request, reply, context.cancel)));
+  if (context.has_client_key) {
+    grants_.note(request, reply, shared_.loop.now());
+    remove_secrets(request, reply);
+  }
   std::string bytes = encode_message(reply);
   if (kLeased) bytes += encode(reply.leases);
   srpc::Message<srpc::None> response;
@@ -138,8 +151,19 @@ Task<Result<srpc::Message<srpc::None>>> Service::fetch_map(srpc::CallContext& co
   co_return response;
 }
 
+Task<Result<srpc::Message<ChunkRights>>> Service::check_chunk(srpc::CallContext& context,
+                                                              srpc::Message<CheckChunk::Request> message) {
+  const CheckChunk::Request& asked = message.meta;
+  CO_TRY(groups_.find(context, asked.group));
+  if (!leads(engine::GroupId(asked.group)))
+    CO_TRY(
+        groups_.hinted(asked.group, Result<void>(Error(Errc::unavailable, "this replica is not the group's leader"))));
+  co_return srpc::Message<ChunkRights>{grants_.rights(asked.file_system, asked.chunk, shared_.loop.now())};
+}
+
 Task<void> Service::watch_groups() {
   while (co_await shared_.loop.sleep(kWatchInterval, background_.token())) {
+    grants_.expire(shared_.loop.now());
     for (const auto& [id, space] : namespaces_) {
       if (!space->store().leads()) space->fail(Error(Errc::unavailable, "another replica leads"));
       space->trim_if_idle();

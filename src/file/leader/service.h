@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 
+#include "file/chunk_grants.h"
 #include "file/leader/namespace.h"
 #include "replica/service.h"
 
@@ -43,6 +44,8 @@ class Service {
                                                         srpc::Message<RenewLeases::Request> message);
   Result<std::shared_ptr<Namespace>> namespace_to_serve(engine::GroupId group, Id128 id);
   void forget_if_missing(const std::shared_ptr<Namespace>& space, Id128 id);
+  Task<Result<srpc::Message<ChunkRights>>> check_chunk(srpc::CallContext& context,
+                                                       srpc::Message<CheckChunk::Request> message);
   Task<Result<srpc::Message<srpc::None>>> fetch_map(srpc::CallContext& context, srpc::Message<srpc::None> message);
   std::shared_ptr<Namespace> namespace_of(engine::GroupId group, Id128 id);
   Task<void> watch_groups();
@@ -55,6 +58,7 @@ class Service {
   Namespace::Context shared_;
   Counter& requests_;
   std::map<Id128, std::shared_ptr<Namespace>> namespaces_;
+  ChunkGrants grants_;
 };
 
 }  // namespace cairn::file
