@@ -40,9 +40,11 @@ Error not_handed_over() {
 
 Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, std::string name, CancelToken cancel) {
   const std::string key = VolumeRecord{.name = std::move(name)}.key();
-  CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), key, {.cancel = cancel}));
-  if (stored) {
-    CO_TRY(VolumeRecord record, VolumeRecord::decode(*stored));
+  auto stored = co_await client.kv_get(client.system_group(), key, {.cancel = cancel});
+  // A client key may not read the name that its volume had before.
+  if (!stored && stored.code() != Errc::permission_denied) co_return std::move(stored).error();
+  if (stored && *stored) {
+    CO_TRY(VolumeRecord record, VolumeRecord::decode(**stored));
     if (record.id == id) co_return record;
   }
   const std::string prefix = VolumeRecord().key();

@@ -17,14 +17,14 @@ Result<DirectClient> decode_writer(std::string_view stored) {
   return DirectClient::decode(bytes);
 }
 
-std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string(); }
-
 }  // namespace
 
 uint64_t generation_floor(const client::Client& client) {
   const control::GroupEntry* group = client.map().find_group(client.system_group());
   return group == nullptr ? 0 : group->losses_at_lost_writes * kGenerationsPerLoss;
 }
+
+std::string writer_key(Id128 volume) { return "gw/writer/" + volume.to_string(); }
 
 std::string last_guest_key(Id128 volume) { return writer_key(volume) + "/guest"; }
 

@@ -26,6 +26,8 @@ Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& clien
 // Of GuestOrder's records, which go with this one.
 std::string last_guest_key(Id128 volume);
 std::string handover_key(Id128 volume);
+// Of the last writer itself.
+std::string writer_key(Id128 volume);
 
 // For the manager, before it gives the volume to `writer`. False: a later writer may have had it.
 using StoreBatch = std::function<Task<Result<void>>(kv::Batch)>;

@@ -116,7 +116,11 @@ Result<mem::BufChain> LayeredData::complete(uint32_t chunk, Result<mem::BufChain
 Task<Result<std::vector<uint32_t>>> LayeredData::present(uint32_t first, uint32_t last, CallContext context) {
   std::vector<uint32_t> chunks;
   // A listing asks every group, so in a large cluster it is cheaper to ask for each chunk.
-  if (last - first < kFewChunks || uint64_t{last - first} * layers_.size() < client_.group_count()) {
+  const bool are_few = last - first < kFewChunks || uint64_t{last - first} * layers_.size() < client_.group_count();
+  Result<std::vector<uint32_t>> listed;
+  if (!are_few) listed = co_await mapped_chunks(client_, layers_, {first, last}, context);
+  // A client key may not list chunks.
+  if (are_few || listed.code() == Errc::permission_denied) {
     for (uint32_t chunk = first; chunk <= last; ++chunk) {
       const auto found = co_await find(chunk, {}, context);
       if (!found && found.code() != Errc::corrupt) co_return found.error();
@@ -124,7 +128,7 @@ Task<Result<std::vector<uint32_t>>> LayeredData::present(uint32_t first, uint32_
     }
     co_return chunks;
   }
-  CO_TRY(const std::vector<uint32_t> mapped, co_await mapped_chunks(client_, layers_, {first, last}, context));
+  CO_TRY(const std::vector<uint32_t> mapped, std::move(listed));
   const auto groups = client_.all_groups();
   const uint64_t since = std::ranges::min(layers_, {}, &LayerRecord::since).since;
   if (std::ranges::all_of(groups, [&](auto group) { return client_.lost_chunks(group) <= since; })) co_return mapped;
