@@ -12,6 +12,7 @@
 #include "base/usage_error.h"
 #include "cli/audit.h"
 #include "cli/backup/commands.h"
+#include "cli/client_keys.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/console.h"
@@ -118,6 +119,7 @@ int run(int argc, char** argv) {
   add_self_commands(app, chosen);
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);
+  add_client_key_commands(app, chosen);
   add_console_commands(app, chosen);
   add_audit_command(app, chosen);
   add_kms_commands(app, chosen);

@@ -67,6 +67,7 @@ std::string render_mount_commands(const Session& session, const json& file_syste
                                                                  port == "2049" ? "" : ",port=" + port, host, name)));
     out += fmt::format("  {}\nLet other machines in with: cairn fs allow {} NETWORK\n",
                        style(Tone::strong, fmt::format("cairn fs mount {} DIR", name)), name);
+    out += fmt::format("or, for FUSE, with: cairn client-key create NAME --fs {}\n", name);
     return out + loopback_note(file_system);
   }
   return out + fmt::format("  {}\n", style(Tone::strong, fmt::format("cairn fs mount {} DIR", name)));

@@ -60,7 +60,7 @@ void add_mount_command(CLI::App& fs, Action& chosen, Locate locate) {
   mount->add_option("name", options->name, "the file system's name")->required()->type_name("NAME");
   mount->add_option("directory", options->directory, "where to mount it")->required()->type_name("DIR");
   auto* key_file =
-      mount->add_option("--key-file", options->key_file, "holds the cluster key; default: the data directory's")
+      mount->add_option("--key-file", options->key_file, "holds a client key; default: this node's cluster key")
           ->type_name("FILE");
   mount->add_option("--node", options->node, "the SRPC address of any node; then no admin token is needed")
       ->type_name("ADDRESS:PORT")
@@ -73,9 +73,9 @@ void add_mount_command(CLI::App& fs, Action& chosen, Locate locate) {
   pass_on("--tls", "encrypt the connections, also if the nodes don't insist");
   mount->add_flag("--foreground", options->foreground, "stay, and log to standard error");
   mount->footer(
-      "The cluster key gives access to all data, so NFS exports don't apply.\n\n"
+      "For another machine, see 'cairn client-key create'. The key decides, so NFS exports don't apply.\n\n"
       "Examples:\n  cairn fs mount projects /mnt/projects\n"
-      "  cairn fs mount projects /mnt/projects --node 192.0.2.1:7400 --key-file cluster_key");
+      "  cairn fs mount projects /mnt/projects --node 192.0.2.1:7400 --key-file projects.key");
   mount->callback([&chosen, options, locate = std::move(locate)] {
     chosen = [options, locate](Session& s) { return mount_file_system(s, locate, *options); };
   });

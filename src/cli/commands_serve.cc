@@ -50,7 +50,7 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
   serve->add_option("--group", options->group, "also let this group use the socket; default: only this user")
       ->type_name("GROUP");
   auto* key_file =
-      serve->add_option("--key-file", options->key_file, "holds the cluster key; default: the data directory's")
+      serve->add_option("--key-file", options->key_file, "holds a client key; default: this node's cluster key")
           ->type_name("FILE");
   serve->add_option("--node", options->nodes, "the SRPC address of a node, instead of an admin token; may be repeated")
       ->type_name("HOST[:PORT]")
@@ -69,9 +69,9 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
   serve->add_flag("--no-rdma", options->no_rdma, "use TCP, also if this machine has an RDMA device");
   serve->footer(
       "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"
-      "The cluster key gives access to all data, so host access lists don't apply.\n\n"
+      "For another machine, see 'cairn client-key create'. The key decides, so host access lists don't apply.\n\n"
       "Examples:\n  cairn volume serve vm1 --socket /run/vm1.sock\n"
-      "  cairn volume serve vm1 --socket /run/vm1.sock --group kvm --node node1 --node node2 --key-file cluster_key");
+      "  cairn volume serve vm1 --socket /run/vm1.sock --group kvm --node node1 --node node2 --key-file vm1.key");
   serve->callback([&chosen, options, locate = std::move(locate)] {
     chosen = [options, locate](Session& s) { return std::unexpected(serve_volume(s, locate, *options)); };
   });

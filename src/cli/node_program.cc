@@ -25,8 +25,8 @@ std::expected<void, Failure> ask_own_node(const Session& session, const Locate& 
   const std::string directory = locate().value_or(Target()).data_directory;
   if (key_file.empty() && !directory.empty()) key_file = directory + "/cluster_key";
   if (!key_file.empty()) return {};
-  return std::unexpected(Failure{Exit::usage, "invalid_argument",
-                                 "give --key-file with a copy of the file cluster_key from a node's data directory"});
+  return std::unexpected(
+      Failure{Exit::usage, "invalid_argument", "give --key-file with a key from 'cairn client-key create'"});
 }
 
 Failure become(const std::vector<std::string>& words) {

@@ -18,7 +18,7 @@ STORAGE = "(volumes|snapshots|targets|file-systems)"
 # Who may use a route beside administrators; the first row that matches counts. It is written apart from the route table
 # and the description, so that a wider right takes a deliberate change here.
 RIGHTS = [
-    (r"GET (config|tokens.*|webhooks|support-bundle)", ""),
+    (r"GET (config|client-keys|tokens.*|webhooks|support-bundle)", ""),
     (r"\w+ self.*", "viewer provisioner operator"),
     (r"GET backups/x/files", "operator"),
     (r"GET audit", ""),

@@ -13,6 +13,7 @@
 #include "admin/routes/bucket_settings/bucket_setting_routes.h"
 #include "admin/routes/buckets/bucket_routes.h"
 #include "admin/routes/checks/check_routes.h"
+#include "admin/routes/client_keys/client_key_routes.h"
 #include "admin/routes/cluster/cluster_routes.h"
 #include "admin/routes/conversions/conversion_routes.h"
 #include "admin/routes/devices/device_routes.h"
@@ -58,6 +59,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<RotationRoutes>(context.rotator, context.objects));
   table.add(std::make_unique<PoolRoutes>(context.node, context.objects, context.files, context.wall_clock));
   table.add(std::make_unique<TokenRoutes>(context.client, context.wall_clock, context.rng));
+  table.add(std::make_unique<ClientKeyRoutes>(context.files, context.wall_clock));
   table.add(std::make_unique<OverviewRoutes>(context.node, fan_out, context.wall_clock));
   table.add(std::make_unique<AuditRoutes>(fan_out));
   table.add(std::make_unique<SampleRoutes>(context.node, fan_out, context.clock));

@@ -48,8 +48,7 @@ Result<void> add_options(const FstabEntry& entry, std::vector<std::string>& argu
     }
   }
   if (has_key) return {};
-  return Error(Errc::invalid_argument,
-               "add the option key-file=FILE, with a copy of the file cluster_key from a node's data directory");
+  return Error(Errc::invalid_argument, "add the option key-file=FILE, with a key from 'cairn client-key create'");
 }
 
 }  // namespace

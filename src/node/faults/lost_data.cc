@@ -5,9 +5,7 @@
 namespace cairn::node {
 namespace {
 
-constexpr Duration kLostDataAlarmTime = seconds(20);
 constexpr Duration kLostDataCheckInterval = seconds(1);
-constexpr Id128 kLostDataLease{{'d', 'a', 't', 'a', '_', 'l', 'o', 's', 't'}};
 
 }  // namespace
 

@@ -8,6 +8,9 @@
 
 namespace cairn::node {
 
+inline constexpr Duration kLostDataAlarmTime = seconds(20);
+inline constexpr Id128 kLostDataLease{{'d', 'a', 't', 'a', '_', 'l', 'o', 's', 't'}};
+
 // In a process that is not a node, until it is cancelled.
 Task<void> announce_lost_data(Loop* loop, client::Client* client, CancelToken cancel);
 

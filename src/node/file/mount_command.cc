@@ -130,8 +130,9 @@ Result<void> serve_from_any_node(const MountOptions& options, RemoteFiles::Optio
 
 Result<void> serve_mount(MountOptions options, const std::function<void()>& mounted) {
   StopSignals signals;
-  RemoteFiles::Options remote{.node = {}, .keys = {}, .tls = options.tls};
-  TRY(remote.keys, srpc::read_key_file(options.key_file));
+  TRY(const srpc::Credentials held, srpc::read_credentials(options.key_file));
+  const RemoteFiles::Options remote{.node = {}, .keys = held.keys, .tls = options.tls, .client_key = held.client};
+  if (held.client && held.client->read_only) options.mount.read_only = true;
   // It is unmounted by this name, after the working directory has been left.
   std::error_code ignored;
   options.mount.directory = std::filesystem::absolute(options.mount.directory, ignored);
@@ -201,7 +202,10 @@ int run_mount_command(int argc, const char* const* argv) {
       ->required()
       ->allow_extra_args(false)
       ->type_name("HOST[:PORT]");
-  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->take_last()->type_name("FILE");
+  app.add_option("--key-file", options.key_file, "holds a client key, or the cluster key")
+      ->required()
+      ->take_last()
+      ->type_name("FILE");
   app.add_option("--source", options.mount.source, "the first field of the fstab entry")->group("");
   app.add_option("--kernel-option", options.mount.kernel_options, "such as noexec")->allow_extra_args(false)->group("");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");

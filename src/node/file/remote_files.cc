@@ -15,7 +15,9 @@ constexpr Duration kFormatCheckInterval = seconds(2);
 }  // namespace
 
 RemoteFiles::RemoteFiles(const Context& context, const Options& options)
-    : context_(context), node_(options.node), cluster_(context, options.keys, options.tls, kFileMapRequest) {}
+    : context_(context), node_(options.node), cluster_(context, options.keys, options.tls, kFileMapRequest) {
+  if (options.client_key) cluster_.use_client_key(options.client_key);
+}
 
 Task<Result<void>> RemoteFiles::connect() {
   Result<control::ClusterMap> map = co_await cluster_.fetch_first_map(node_, {});

@@ -1,6 +1,7 @@
 // RemoteFiles: a FileClient in a process that is no node. It asks one node for the cluster map.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,6 +19,7 @@ class RemoteFiles {
     Address node;
     std::vector<srpc::SharedKey> keys;
     bool tls = false;
+    std::shared_ptr<const srpc::ClientKey> client_key{};
   };
 
   RemoteFiles(const Context& context, const Options& options);

@@ -4,6 +4,7 @@
 #include "node/admin/admin_service.h"
 #include "node/audit/audit_recorder.h"
 #include "node/backup/backup_service.h"
+#include "node/client_keys/client_key_service.h"
 #include "node/cluster/agent.h"
 #include "node/devices/device_keeper.h"
 #include "node/devices/device_set.h"
@@ -23,6 +24,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& map = services.add<NodeMap>(node, map_, node_record(), devices_);
   auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_), progress_);
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
+  services.add<ClientKeyService>(node);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
   agent_ = &cluster;

@@ -14,6 +14,7 @@ namespace {
 srpc::KeyRing keys_of(const Part::Shared& shared) {
   srpc::KeyRing keys(shared.directory.cluster_keys());
   keys.set_enabled(shared.settings.srpc_keys == "required");
+  keys.allow_client_tls();
   if (shared.map.is_cluster()) keys.set_guest(cluster::guest_key_of(keys.proving()));
   return keys;
 }

@@ -38,6 +38,11 @@ RemoteCluster::RemoteCluster(const Context& context, const std::vector<srpc::Sha
                    .poll_group = 0}),
       metrics_(context.registry) {}
 
+void RemoteCluster::use_client_key(std::shared_ptr<const srpc::ClientKey> key) {
+  keys_.set_client(std::move(key));
+  settings_.srpc_shared_memory = "off";
+}
+
 // A single node's map may have an address that is valid only on its own machine.
 std::unique_ptr<srpc::Connector> RemoteCluster::make(const control::NodeEntry& node, uint16_t poll_group) {
   control::NodeEntry reachable = node;
@@ -85,6 +90,7 @@ void RemoteCluster::watch_links(std::function<void(control::ClusterMap)> take_ma
 }
 
 void RemoteCluster::follow_key_file(const std::string& path) {
+  if (keys_.client() != nullptr) return;
   std::error_code ignored;
   Scope& scope = key_file_watch_.emplace(context_.reactor);
   scope.spawn(&watch_key_file, &context_.reactor, &keys_, std::filesystem::absolute(path, ignored).string(),

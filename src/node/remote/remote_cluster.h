@@ -43,6 +43,8 @@ class RemoteCluster final : public client::SrpcClient::Connectors {
 
   RemoteCluster(const Context& context, const std::vector<srpc::SharedKey>& keys, bool tls, const MapRequest& request);
 
+  // Before the first connection.
+  void use_client_key(std::shared_ptr<const srpc::ClientKey> key);
   // Sets the seed.
   Task<Result<control::ClusterMap>> fetch_first_map(Address seed, CancelToken cancel);
   Task<Result<control::ClusterMap>> fetch_map(CancelToken cancel);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "block/direct_scope.h"
 #include "node/faults/lost_data.h"
 #include "reactor/host_name.h"
 
@@ -18,8 +19,10 @@ constexpr RemoteCluster::MapRequest kVolumeMapRequest{
 
 }  // namespace
 
-RemoteVolume::RemoteVolume(const Context& context, const std::vector<srpc::SharedKey>& keys, bool tls)
-    : context_(context), cluster_(context, keys, tls, kVolumeMapRequest), background_(context.reactor) {}
+RemoteVolume::RemoteVolume(const Context& context, const srpc::Credentials& keys, bool tls)
+    : context_(context), cluster_(context, keys.keys, tls, kVolumeMapRequest), background_(context.reactor) {
+  if (keys.client) cluster_.use_client_key(keys.client);
+}
 
 Task<Result<control::ClusterMap>> RemoteVolume::fetch_first_map(std::string node, CancelToken cancel) {
   CO_TRY(const Address seed, resolve_endpoint(node, kDefaultSrpcPort));
@@ -60,6 +63,7 @@ Task<Result<Id128>> RemoteVolume::find(std::string name, std::optional<Id128> in
   }
   const std::string key = block::VolumeRecord{.name = name}.key();
   auto stored = co_await cluster_.client().kv_get(cluster_.client().system_group(), key, {.cancel = cancel});
+  if (stored.code() == Errc::permission_denied) co_return std::move(stored).error();
   if (!stored) co_return std::move(stored).error().with_context(kCatalogUnreadable);
   if (!*stored) {
     const char* cure = name.contains('@')
@@ -73,6 +77,8 @@ Task<Result<Id128>> RemoteVolume::find(std::string name, std::optional<Id128> in
 
 Task<Result<void>> RemoteVolume::open(block::DirectClient own, bool incoming, CancelToken cancel) {
   Reactor& reactor = context_.reactor;
+  if (const srpc::ClientKey* key = cluster_.keys().client(); key != nullptr && own.read_only)
+    own.identity = block::reader_identity(srpc::public_key_of(key->secret), own.identity);
   session_.emplace(
       block::DirectSession::Context{.loop = reactor,
                                     .registry = context_.registry,

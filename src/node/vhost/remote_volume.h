@@ -7,13 +7,14 @@
 
 #include "block/guest_session.h"
 #include "node/remote/remote_cluster.h"
+#include "srpc/key_file.h"
 
 namespace cairn::node {
 
 class RemoteVolume {
  public:
   using Context = RemoteCluster::Context;
-  RemoteVolume(const Context& context, const std::vector<srpc::SharedKey>& keys, bool tls);
+  RemoteVolume(const Context& context, const srpc::Credentials& keys, bool tls);
 
   // In this order. Of several nodes, the first that responds is asked for the map.
   Task<Result<void>> connect(std::vector<std::string> nodes, CancelToken cancel);

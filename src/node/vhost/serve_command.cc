@@ -46,8 +46,8 @@ struct ServeOptions {
 
 class VolumeDaemon {
  public:
-  VolumeDaemon(const ServeOptions& options, const RemoteVolume::Context& context,
-               const std::vector<srpc::SharedKey>& keys, std::optional<QemuVersion> qemu)
+  VolumeDaemon(const ServeOptions& options, const RemoteVolume::Context& context, const srpc::Credentials& keys,
+               std::optional<QemuVersion> qemu)
       : options_(options),
         reactor_(context.reactor),
         pool_(context.pool),
@@ -123,11 +123,12 @@ class VolumeDaemon {
   Scope until_signal_{reactor_};
 };
 
-Result<void> serve_volume(const ServeOptions& options) {
+Result<void> serve_volume(ServeOptions options) {
   // A lost terminal or log pipe is no reason to take a guest's disk away.
   for (const int number : {SIGHUP, SIGPIPE}) std::signal(number, SIG_IGN);
   TRY(Signals signals, Signals::block({SIGTERM, SIGINT}));
-  TRY(const auto keys, srpc::read_key_file(options.key_file));
+  TRY(const auto keys, srpc::read_credentials(options.key_file));
+  if (keys.client && keys.client->read_only) options.read_only = true;
   const auto qemu = options.qemu_version.empty() ? QemuVersion::installed() : QemuVersion::parse(options.qemu_version);
   if (!qemu && !options.qemu_version.empty()) {
     return Error(Errc::invalid_argument,
@@ -141,7 +142,7 @@ Result<void> serve_volume(const ServeOptions& options) {
   // writes to it behind the dirty log.
   const auto connection_manager = srpc::rdma::system_connection_manager();
   const auto verbs = srpc::rdma::system_verbs();
-  const bool uses_rdma = !options.no_rdma && !options.tls;
+  const bool uses_rdma = !options.no_rdma && !options.tls && !keys.client;
   const auto rails = uses_rdma ? open_srpc_rails(Settings().values(), *verbs, arena) : srpc::rdma::Rails();
   if (rails.devices.empty() && !rails.problems.empty()) {
     const auto present = verbs->devices();
@@ -183,7 +184,9 @@ int run_serve_command(int argc, const char* const* argv) {
       ->required()
       ->allow_extra_args(false)
       ->type_name("HOST[:PORT]");
-  app.add_option("--key-file", options.key_file, "holds the cluster key")->required()->type_name("FILE");
+  app.add_option("--key-file", options.key_file, "holds a client key, or the cluster key")
+      ->required()
+      ->type_name("FILE");
   app.add_option("--qemu-version", options.qemu_version, "print the options for this QEMU; default: the installed one")
       ->type_name("X.Y");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");

@@ -1,0 +1,144 @@
+#include "admin/routes/client_keys/client_key_routes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/requests/page.h"
+#include "base/printable.h"
+#include "block/catalog.h"
+#include "file/catalog.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr uint64_t kMaxClientKeySeconds = uint64_t{3650} * 24 * 3600;
+
+// Without their ids.
+Result<std::vector<client_keys::Resource>> key_resources_member(const json& body, const char* member) {
+  std::vector<client_keys::Resource> resources;
+  if (!has_member(body, member)) return resources;
+  const Error invalid(Errc::invalid_argument, fmt::format("'{}' must be a list of at most {} different names", member,
+                                                          client_keys::kMaxResourcesOfKey));
+  const json& names = body.at(member);
+  if (!names.is_array() || names.size() > client_keys::kMaxResourcesOfKey) return invalid;
+  for (const json& item : names) {
+    if (!item.is_string()) return invalid;
+    const auto& name = item.get_ref<const std::string&>();
+    if (name.size() > kMaxNameBytes || std::ranges::count(resources, name, &client_keys::Resource::name) > 0)
+      return invalid;
+    resources.push_back({.name = name});
+  }
+  return resources;
+}
+
+Result<client_keys::KeyRecord> requested_client_key(const Request& request, int64_t unix_ns) {
+  TRY(const json body, parse_body(request, {"name", "file_systems", "volumes", "read_only", "valid_seconds"}));
+  client_keys::KeyRecord key{.created_unix_ns = unix_ns};
+  TRY(key.name, text_member(body, "name", kMaxNameBytes));
+  TRY(key.file_systems, key_resources_member(body, "file_systems"));
+  TRY(key.volumes, key_resources_member(body, "volumes"));
+  if (key.file_systems.empty() == key.volumes.empty())
+    return Error(Errc::invalid_argument, "a client key needs either 'file_systems' (--fs) or 'volumes' (--volume)");
+  TRY(key.read_only, flag_member(body, "read_only"));
+  if (!has_member(body, "valid_seconds")) return key;
+  TRY(const uint64_t valid, number_member(body, "valid_seconds", 0));
+  if (valid == 0 || valid > kMaxClientKeySeconds) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("'valid_seconds' must be from 1 to {}, which is 3650 days", kMaxClientKeySeconds));
+  }
+  key.expires_unix_ns = unix_ns + seconds(static_cast<int64_t>(valid)).ns;
+  return key;
+}
+
+json key_resources_json(const std::vector<client_keys::Resource>& resources) {
+  json names = json::array();
+  for (const client_keys::Resource& resource : resources) names.push_back(resource.name);
+  return names;
+}
+
+}  // namespace
+
+std::vector<Route> ClientKeyRoutes::routes() {
+  return {
+      {"GET", "/v1/client-keys", kAdministrators, handler(&ClientKeyRoutes::list_keys), Input::page},
+      {"POST", "/v1/client-keys", kAdministrators, handler(&ClientKeyRoutes::create_key, 201), Input::body},
+      {"DELETE", "/v1/client-keys/{}", kAdministrators, handler(&ClientKeyRoutes::remove_key)},
+      {"POST", "/v1/client-keys/{}/resume", kAdministrators, handler(&ClientKeyRoutes::resume_key)},
+  };
+}
+
+Result<client_keys::KeyStore> ClientKeyRoutes::store_for(const Call& call) const {
+  if (files_ == nullptr) return Error(Errc::unsupported, "this node has no client keys");
+  return client_keys::KeyStore(files_->loop(), files_->client(), call.client_context());
+}
+
+json ClientKeyRoutes::key_json(const client_keys::KeyRecord& key, const client_keys::KeyStore& store) const {
+  constexpr std::array kStateNames{"active", "expired", "suspended"};
+  return {{"name", key.name},
+          {"file_systems", key_resources_json(key.file_systems)},
+          {"volumes", key_resources_json(key.volumes)},
+          {"read_only", key.read_only},
+          {"created_unix_ns", key.created_unix_ns},
+          {"expires_unix_ns", key.expires_unix_ns == 0 ? json() : json(key.expires_unix_ns)},
+          {"state", kStateNames.at(std::to_underlying(key.state(wall_clock_.unix_ns(), store.last_loss())))}};
+}
+
+Task<Result<void>> ClientKeyRoutes::find_ids(client_keys::KeyRecord& key, const Call& call) {
+  for (client_keys::Resource& file_system : key.file_systems) {
+    CO_TRY(const auto found, co_await file::Catalog(*files_).find(file_system.name, call.client_context()));
+    file_system.id = found.id;
+  }
+  client::Client& client = files_->client();
+  for (client_keys::Resource& volume : key.volumes) {
+    const std::string record = block::VolumeRecord{.name = volume.name}.key();
+    CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), record, call.client_context()));
+    if (!stored)
+      co_return Error(Errc::not_found,
+                      fmt::format("there is no volume '{}'; see 'cairn volume list'", printable(volume.name)));
+    CO_TRY(const auto found, block::VolumeRecord::decode(*stored));
+    volume.id = found.id;
+  }
+  co_return Result<void>{};
+}
+
+JsonTask ClientKeyRoutes::list_keys(const Call& call) {
+  CO_TRY(Page page, Page::parse(call.request));
+  CO_TRY(auto store, store_for(call));
+  CO_TRY(const auto keys, co_await store.list());
+  json list = json::array();
+  for (const client_keys::KeyRecord& key : keys) {
+    if (page.take(key.name)) list.push_back(key_json(key, store));
+  }
+  co_return page.answer("client_keys", std::move(list));
+}
+
+JsonTask ClientKeyRoutes::create_key(const Call& call) {
+  CO_TRY(auto key, requested_client_key(call.request, wall_clock_.unix_ns()));
+  CO_TRY(auto store, store_for(call));
+  CO_TRY(co_await find_ids(key, call));
+  const srpc::ClientKey secret = key.generate(call.secrets);
+  CO_TRY(const auto stored, co_await store.add(key));
+  json answer = key_json(stored, store);
+  answer["key"] = secret.text();
+  co_return answer;
+}
+
+JsonTask ClientKeyRoutes::resume_key(const Call& call) {
+  CO_TRY(auto store, store_for(call));
+  CO_TRY(const auto key, co_await store.resume(call.name));
+  co_return key_json(key, store);
+}
+
+JsonTask ClientKeyRoutes::remove_key(const Call& call) {
+  CO_TRY(auto store, store_for(call));
+  CO_TRY(const bool drained, co_await store.revoke(call.name));
+  co_return json{{"deleted", call.name}, {"drained", drained}};
+}
+
+}  // namespace cairn::admin
