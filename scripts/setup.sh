@@ -31,7 +31,7 @@ FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers 
 # The console is built with these.
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
-FULL_PACKAGES="$FULL_PACKAGES python3-keystone python3-openstackclient"
+FULL_PACKAGES="$FULL_PACKAGES python3-keystone python3-openstackclient python3-cryptography"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common radosgw tgt
   ceph-mds ceph-fuse nfs-ganesha nfs-ganesha-vfs linux-perf"
