@@ -75,10 +75,11 @@ export async function adminPage(options, number = 0) {
   return page;
 }
 
-export async function logIn(fields, number = 0) {
-  const page = await newPage();
+export async function logIn(fields, number = 0, options = {}) {
+  const page = await newPage(options);
   await page.goto(origin(number));
-  if (!fields.Token) await page.getByLabel("S3 access key").check();
+  if (fields.Password) await page.getByLabel("User", { exact: true }).check();
+  else if (!fields.Token) await page.getByLabel("S3 access key").check();
   await fill(page, fields);
   await button(page, "Log in").click();
   await page.locator("aside").waitFor();
@@ -154,5 +155,6 @@ export async function inspect(page, name, { accessibility = true } = {}) {
 
 export const SECTIONS = [
   ...["overview", "performance", "nodes", "pools", "backups", "support", "volumes", "snapshots", "hosts"],
-  ...["file-systems", "shares", "buckets", "objects", "users", "keys", "tokens"],
+  ...["file-systems", "shares", "buckets", "objects", "users", "groups", "policies", "keys", "client-keys"],
+  ...["tokens", "audit"],
 ];

@@ -141,7 +141,7 @@ story("an administrator's tasks", (it) => {
     assert.equal(secret.length, 40);
     await sees(page, MARKUP);
     await perform(page, "Set quota", { Size: "1GiB", Objects: "1000" });
-    await perform(page, "Set SMB password", { Password: " s3cret ", "Repeat it": " s3cret " });
+    await perform(page, "Set password", { Password: " s3cret ", "Repeat it": " s3cret " });
     await perform(page, "Create key", { Note: MARKUP });
     await perform(page, `Delete ${accessKey}`);
     await sees((await submit(page, "Add policy", { [POLICY]: "{" })).getByRole("alert"), /JSON/);
@@ -160,7 +160,7 @@ story("an administrator's tasks", (it) => {
 
     await go(page, "users");
     await perform(page, "Create user", { Name: "bob" });
-    await perform(page, "Edit", { Disabled: true });
+    await perform(page, "Disable");
     assert.ok((await read("users/bob")).disabled);
     await perform(page, "Delete", confirm("bob"), "Their access key stops working.");
     assert.equal(await read("users/bob"), 404);

@@ -13,5 +13,5 @@ export function App(): ReactNode {
     document.documentElement.lang = language() === "zh" ? "zh-CN" : "en";
   }, [chosen]);
   if (loading) return null;
-  return session ? <Shell session={session} /> : <Login problem={problem} />;
+  return session ? <Shell session={session} /> : <Login key={problem} problem={problem} />;
 }

@@ -2,13 +2,43 @@ import { type ReactNode, useEffect, useState } from "react";
 import { ApiError, messageOf } from "../api/client";
 import { t } from "../i18n";
 import { Choice } from "../ui/Choice";
-import { Field, Values } from "../ui/Field";
+import { Field, type FieldSpec, Values } from "../ui/Field";
 import { Notice } from "../ui/Status";
 import { Preferences } from "./Preferences";
-import { logIn } from "./session";
+import { type Credentials, logIn } from "./session";
+import { createSetting } from "./store";
+
+const WAYS = ["user", "token", "key"] as const;
+type Way = (typeof WAYS)[number];
+
+const lastWay = createSetting("login");
+
+function fieldsOf(way: Way): FieldSpec[] {
+  const hint = t("On a node, “cairn console” prints a link that logs in without it.");
+  const fields: Record<Way, FieldSpec[]> = {
+    user: [
+      { name: "user", label: t("User name"), autoComplete: "username" },
+      { name: "password", label: t("Password"), kind: "password", autoComplete: "current-password" },
+    ],
+    token: [{ name: "token", label: t("Token"), kind: "password", hint }],
+    key: [
+      { name: "access_key", label: t("Access key") },
+      { name: "secret_key", label: t("Secret key"), kind: "password" },
+    ],
+  };
+  return fields[way];
+}
+
+function credentialsOf(way: Way, values: Values): Credentials {
+  return {
+    user: { user: values.text("user"), password: values.exact("password") },
+    token: { token: values.text("token") },
+    key: { access_key: values.text("access_key"), secret_key: values.text("secret_key") },
+  }[way];
+}
 
 export function Login({ problem }: { problem?: string }): ReactNode {
-  const [way, setWay] = useState<"token" | "key">("token");
+  const [way, setWay] = useState<Way>(WAYS.find((one) => one === lastWay.get()) ?? "token");
   const [error, setError] = useState(problem);
   const [busy, setBusy] = useState(false);
   useEffect(() => {
@@ -19,11 +49,8 @@ export function Login({ problem }: { problem?: string }): ReactNode {
     setBusy(true);
     setError(undefined);
     try {
-      await logIn(
-        way === "token"
-          ? { token: values.text("token") }
-          : { access_key: values.text("access_key"), secret_key: values.text("secret_key") },
-      );
+      await logIn(credentialsOf(way, values));
+      lastWay.set(way);
     } catch (failure) {
       // The node's own sentence about the admin token is meant for programs.
       const isWrongToken = way === "token" && failure instanceof ApiError && failure.status === 401;
@@ -48,27 +75,15 @@ export function Login({ problem }: { problem?: string }): ReactNode {
           label={t("Log in with")}
           value={way}
           options={[
+            ["user", t("User")],
             ["token", t("Admin token")],
             ["key", t("S3 access key")],
           ]}
           onChange={setWay}
         />
-        {way === "token" ? (
-          <Field
-            key="token"
-            field={{
-              name: "token",
-              label: t("Token"),
-              kind: "password",
-              hint: t("On a node, “cairn console” prints a link that logs in without it."),
-            }}
-          />
-        ) : (
-          <>
-            <Field field={{ name: "access_key", label: t("Access key") }} />
-            <Field field={{ name: "secret_key", label: t("Secret key"), kind: "password" }} />
-          </>
-        )}
+        {fieldsOf(way).map((field) => (
+          <Field key={field.name} field={field} />
+        ))}
         {error && <Notice tone="bad">{error}</Notice>}
         {!isSecureContext && (
           <Notice tone="warning">{t("This connection is not encrypted. Set tls.certificate on the node.")}</Notice>

@@ -100,7 +100,7 @@ export function Shell({ session }: { session: Session }): ReactNode {
               <b>{session.name || t("Admin token")}</b>
               <small className="muted">{roleName(session.role)}</small>
             </div>
-            <Action label={t("Log out")} icon={LogOut} kind="quiet" run={() => cancelUploads().then(logOut)} />
+            <Action label={t("Log out")} icon={LogOut} kind="quiet" run={() => cancelUploads().then(() => logOut())} />
           </div>
         </footer>
       </aside>

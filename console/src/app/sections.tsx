@@ -2,7 +2,9 @@
 import {
   Archive,
   Camera,
+  CircleUser,
   DatabaseBackup,
+  FileKey,
   FolderOpen,
   FolderTree,
   Gauge,
@@ -13,14 +15,22 @@ import {
   LifeBuoy,
   type LucideIcon,
   Monitor,
+  ScrollText,
   Server,
   Share2,
+  ShieldCheck,
   Ticket,
+  User,
   Users as UsersIcon,
 } from "lucide-react";
 import type { ComponentType } from "react";
 import type { Text } from "../i18n";
+import { AuditLog } from "../pages/access/AuditLog";
+import { ClientKeys } from "../pages/access/clientKeys/ClientKeys";
+import { GroupPage, Groups } from "../pages/access/groups/Groups";
+import { NamedPolicies, NamedPolicyPage } from "../pages/access/groups/NamedPolicies";
 import { Keys } from "../pages/access/Keys";
+import { MyAccount } from "../pages/access/MyAccount";
 import { Tokens } from "../pages/access/Tokens";
 import { UserPage } from "../pages/access/UserPage";
 import { Users } from "../pages/access/Users";
@@ -80,8 +90,13 @@ export const MENU: [group: Text, sections: Section[]][] = [
     { path: "objects", label: "Object browser", icon: FolderOpen, needs: "objects", list: OwnBuckets, item: Folder },
   ]],
   ["Access", [
-    { path: "users", label: "Users", icon: UsersIcon, needs: "view", list: Users, item: UserPage },
+    { path: "account", label: "My account", icon: CircleUser, needs: "account", list: MyAccount },
+    { path: "users", label: "Users", icon: User, needs: "view", list: Users, item: UserPage },
+    { path: "groups", label: "Groups", icon: UsersIcon, needs: "view", list: Groups, item: GroupPage },
+    { path: "policies", label: "Named policies", icon: ShieldCheck, needs: "view", list: NamedPolicies, item: NamedPolicyPage },
     { path: "keys", label: "Access keys", icon: KeyRound, needs: "view", list: Keys },
+    { path: "client-keys", label: "Client keys", icon: FileKey, needs: "administer", list: ClientKeys },
     { path: "tokens", label: "Admin tokens", icon: Ticket, needs: "administer", list: Tokens },
+    { path: "audit", label: "Audit log", icon: ScrollText, needs: "administer", list: AuditLog },
   ]],
 ];

@@ -10,11 +10,17 @@ export interface Session {
   /** Of the token or the user; empty for the admin token. */
   name: string;
   role: Role | "user";
+  /** Of a user who has logged in with a password, not with a key. */
+  login: boolean;
   version: string;
   s3: { address: string; public_host: string; region: string };
 }
 
-type Credentials = { token: string } | { code: string } | { access_key: string; secret_key: string };
+export type Credentials =
+  | { user: string; password: string }
+  | { token: string }
+  | { code: string }
+  | { access_key: string; secret_key: string };
 
 export const login = createStore<{ loading?: true; session?: Session; problem?: string }>({ loading: true });
 
@@ -26,12 +32,15 @@ const RIGHTS = {
   operate: ["operator", "administrator"],
   administer: ["administrator"],
   objects: ["administrator", "user"],
+  account: [],
 } satisfies Record<string, Session["role"][]>;
 
 export type Right = keyof typeof RIGHTS;
 
 export function may(right: Right): boolean {
-  return RIGHTS[right].some((role) => role === login.get().session?.role);
+  const { session } = login.get();
+  if (session?.login && (right === "account" || right === "objects")) return true;
+  return RIGHTS[right].some((role) => role === session?.role);
 }
 
 /** For the pages, which exist only during a session. */
@@ -62,9 +71,10 @@ export async function logIn(credentials: Credentials): Promise<void> {
   csrfToken.set(session.csrf_token);
 }
 
-export async function logOut(): Promise<void> {
+/** The login page then shows `notice`. */
+export async function logOut(notice?: string): Promise<void> {
   await call("DELETE", "/console/session").catch(() => undefined);
-  end();
+  end(notice);
   // Without it the cookie is useless, also if the node has not responded.
   csrfToken.set("");
   redirect();

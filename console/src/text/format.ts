@@ -49,11 +49,11 @@ export function formatDuration(seconds: number): string {
   return Math.round(seconds / length).toLocaleString(locale(), { style: "unit", unit, unitDisplay: "long" });
 }
 
-export function formatTime(unixMs: number): string {
-  return new Date(unixMs).toLocaleString(locale(), { dateStyle: "medium", timeStyle: "short" });
+export function formatTime(unixMs: number, timeStyle: "short" | "medium" = "short"): string {
+  return new Date(unixMs).toLocaleString(locale(), { dateStyle: "medium", timeStyle });
 }
 
-export function formatUnixNs(unixNs: number | null): string {
+export function formatUnixNs(unixNs: number | null | undefined): string {
   return unixNs ? formatTime(unixNs / 1e6) : NONE;
 }
 

@@ -22,6 +22,8 @@ export interface FieldSpec {
   optional?: boolean;
   placeholder?: string;
   hint?: string;
+  /** Lets a password manager fill it in. */
+  autoComplete?: "username" | "current-password";
   options?: [value: string, label: string][];
   suggest?: Suggestions;
   /** A field that is not shown has no value. */
@@ -45,6 +47,11 @@ export class Values {
   /** A member that JSON leaves out if the field is empty. */
   optional(name: string): string | undefined {
     return this.text(name) || undefined;
+  }
+
+  /** Names with commas or spaces between them. */
+  list(name: string): string[] {
+    return this.text(name).match(/[^\s,，]+/g) ?? [];
   }
 
   flag(name: string): boolean {
@@ -129,7 +136,7 @@ export function Field({ field }: { field: FieldSpec }): ReactNode {
           {...typing}
           type={field.kind ?? "text"}
           list={field.suggest && `${id}-list`}
-          autoComplete={field.kind === "password" ? "new-password" : "off"}
+          autoComplete={field.autoComplete ?? (field.kind === "password" ? "new-password" : "off")}
           autoCapitalize="off"
           spellCheck={false}
           onChange={(event) => setTyped(event.target.value)}

@@ -1,7 +1,6 @@
 // Chinese for backups and replication.
 export const backups = {
   "A remote is an existing bucket on an S3 server at another site.": "远端是位于其他站点的 S3 服务器上已有的存储桶。",
-  Add: "添加",
   "Add remote": "添加远端",
   "After an attack, this ignores later writes and deletions there. The bucket needs versioning.":
     "遭受攻击后，可借此忽略远端之后的写入和删除。存储桶需启用版本控制。",
@@ -183,7 +182,6 @@ export const backups = {
   Type: "类型",
   "Up to date": "已同步",
   "Upload unchanged data too": "同时上传未更改的数据",
-  "Used for": "用途",
   "Users, keys and tokens that were deleted since the backup become valid again.":
     "备份之后删除的用户、密钥和令牌将重新生效。",
   "Verification interval": "校验间隔",

@@ -110,6 +110,7 @@ export const cluster = {
   "Most of the time is spent waiting for this volume's rate limit. Raise it on the volume's page.":
     "大部分时间在等待此卷的限速。可在该卷的页面上提高限额。",
   "Moving data": "正在迁移数据",
+  "Network encryption": "网络加密",
   "No bucket is busy.": "没有繁忙的存储桶。",
   "No node reports a link.": "没有节点报告链路。",
   "No rack": "未指定机架",
@@ -170,12 +171,14 @@ export const cluster = {
   "Survives {count} failed node|Survives {count} failed nodes": "可承受 {count} 个节点故障",
   "Survives {count} failed rack|Survives {count} failed racks": "可承受 {count} 个机架故障",
   "Survives {count} failed zone|Survives {count} failed zones": "可承受 {count} 个可用区故障",
+  "TCP between machines": "机器之间的 TCP",
   Temperature: "温度",
   "The cluster has no such node.": "集群中没有此节点。",
   "The cluster listens on loopback, so only nodes on this machine can join.":
     "集群只监听回环地址，因此只有本机上的节点可以加入。",
   "The devices are {percent} % full.": "设备已用 {percent}%。",
   "The maintenance of node {name} has ended": "节点 {name} 的维护已结束",
+  "The network is trusted": "网络可信",
   "The node does not respond. Its replicas, with {size}, are given up, and it can never return to this cluster.":
     "该节点没有响应。其上的副本（{size}）将被放弃，它永远不能再回到此集群。",
   "The node leads again. If it stays down, its data is rebuilt elsewhere.":
@@ -191,6 +194,8 @@ export const cluster = {
   To: "目的",
   "Too hot": "过热",
   Traffic: "流量",
+  "Traffic between machines is then not encrypted. Otherwise TCP uses TLS.":
+    "勾选后，机器之间的流量不加密；否则 TCP 使用 TLS。",
   Transport: "传输方式",
   Up: "在线",
   Uptime: "运行时间",

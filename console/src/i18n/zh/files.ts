@@ -1,9 +1,12 @@
 // Chinese for file systems and shares.
 export const files = {
+  "Access to this share ends, unless another entry gives it. Files are kept.":
+    "除非另有条目授权，否则将无法再访问此共享。文件会保留。",
   "All its files and folders are destroyed. This can't be undone.":
     "其中的所有文件和文件夹都将被销毁。此操作无法撤销。",
   "All its files and folders are destroyed: {files}, with {size}. This can't be undone.":
     "其中的所有文件和文件夹都将被销毁：共 {files} 个，{size}。此操作无法撤销。",
+  "Allow group": "允许用户组",
   "Allow network": "允许网络",
   "Allow user": "允许用户",
   "Allowed networks": "允许的网络",
@@ -12,6 +15,7 @@ export const files = {
   "Delete file system {name}?": "删除文件系统 {name}？",
   "Delete share {name}?": "删除共享 {name}？",
   "FUSE, on a node": "FUSE（在节点上运行）",
+  "FUSE, on another machine": "FUSE（在其他机器上运行）",
   "Faster, because clients may cache. NFS and FUSE can then only read.":
     "客户端可以缓存，因此更快。此时 NFS 和 FUSE 只能读取。",
   "File systems for Windows and macOS.": "供 Windows 和 macOS 使用的文件系统。",
@@ -26,17 +30,14 @@ export const files = {
   "No user may connect.": "没有用户可以连接。",
   "Not required": "可选",
   "Other protocols": "其他协议",
-  "Read and write": "读写",
-  "Read only": "只读",
   "Require encryption": "要求加密",
-  Required: "必须",
   "Root on these machines has no special rights.": "这些机器上的 root 没有特殊权限。",
   "Root squash": "压缩 root 权限",
   "SMB only": "仅限 SMB",
   "Shared files, over NFS, SMB and FUSE.": "通过 NFS、SMB 和 FUSE 共享的文件。",
-  "The user loses access to this share. Their files are kept.": "该用户将无法访问此共享。其文件会保留。",
   "There are no file systems yet.": "还没有文件系统。",
   "There are no shares yet.": "还没有共享。",
   "This file system does not respond. The overview says why.": "此文件系统没有响应。原因见概览。",
+  "Users and groups": "用户和用户组",
   "You can allow more users afterwards.": "之后还可以允许更多用户。",
 };

@@ -19,7 +19,6 @@ export const objects = {
   "Delete marker": "删除标记",
   "Delete {name}?": "删除 {name}？",
   "Deleted {count} object.|Deleted {count} objects.": "已删除 {count} 个对象。",
-  Download: "下载",
   "Downloads and share links go to this address. Change it if this browser reaches S3 by a tunnel or a proxy.":
     "下载和分享链接使用此地址。如果此浏览器通过隧道或代理访问 S3，请修改它。",
   Earlier: "历史",
@@ -61,7 +60,6 @@ export const objects = {
   "Show versions": "显示版本",
   Suspend: "暂停",
   "Suspend versioning?": "暂停版本控制？",
-  Suspended: "已暂停",
   "The bucket's policy and the ACLs of its objects stay as they are.": "存储桶的策略和其中对象的 ACL 保持不变。",
   "The object is hidden. Its versions are kept, and you can restore it under “Show versions”.":
     "该对象将被隐藏。其版本会保留，可在“显示版本”中恢复。",

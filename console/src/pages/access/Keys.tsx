@@ -10,29 +10,35 @@ import { ask } from "../../ui/Dialog";
 import { Page } from "../../ui/Page";
 import { Badge } from "../../ui/Status";
 import { type Column, PagedTable } from "../../ui/Table";
+import { policyField, validityField, validSeconds } from "./fields";
 import { KeySecret } from "./KeySecret";
 import { USERS } from "./Users";
 
-export function createKey(user?: string): void {
+/** The keys of one user, of the user who is logged in, or else of all. */
+interface Owner {
+  user?: string;
+  own?: boolean;
+}
+
+const pathOf = (own?: boolean): string => (own ? "/v1/self/keys" : "/v1/keys");
+
+export function createKey({ user, own }: Owner = {}): void {
   ask({
     title: t("Create key"),
     fields: [
-      ...(user
+      ...(user || own
         ? []
         : [{ name: "user", label: t("User"), suggest: USERS, hint: t("A key of the user admin may do everything.") }]),
       { name: "note", label: t("Note"), optional: true },
+      validityField(),
       { name: "has_policy", kind: "checkbox", label: t("Limit it with a policy") },
-      {
-        name: "policy",
-        kind: "document",
-        label: t("Policy, in the language of AWS IAM"),
-        shown: (values) => values.flag("has_policy"),
-      },
+      { ...policyField(), shown: (values) => values.flag("has_policy") },
     ],
     submit: t("Create"),
     run: async (values) => {
-      const key = await post<NewKey>("/v1/keys", {
-        user: user ?? values.text("user"),
+      const key = await post<NewKey>(pathOf(own), {
+        user: own ? undefined : (user ?? values.text("user")),
+        valid_seconds: validSeconds(values),
         note: values.text("note"),
         policy: values.flag("has_policy") ? values.exact("policy") : undefined,
       });
@@ -45,27 +51,27 @@ export function createKey(user?: string): void {
   });
 }
 
-function deleteKey({ access_key: name }: Key): void {
+function deleteKey({ access_key: name }: Key, own?: boolean): void {
   ask({
     title: t("Delete key {name}?", { name }),
     consequences: [t("Programs that use it and links that it has signed stop working at once. Data is kept.")],
     submit: t("Delete"),
     run: async () => {
-      await remove(url`/v1/keys/${name}`);
+      await remove(pathOf(own) + url`/${name}`);
       return { done: t("Deleted {name}", { name }) };
     },
   });
 }
 
-/** Of one user, or of all. */
-export function KeyTable({ user }: { user?: string }): ReactNode {
+export function KeyTable({ user, own }: Owner): ReactNode {
   const owner: Column<Key> = { title: t("User"), cell: (key) => <a href={href("users", key.user)}>{key.user}</a> };
   return (
     <PagedTable<Key>
-      path="/v1/keys"
+      path={pathOf(own)}
       member="keys"
       filters={user ? { user } : undefined}
-      searchable={!user}
+      searchable={!user && !own}
+      stacked
       rowKey={(key) => key.access_key}
       empty={t("There are no access keys.")}
       columns={[
@@ -80,9 +86,15 @@ export function KeyTable({ user }: { user?: string }): ReactNode {
             </>
           ),
         },
-        ...(user ? [] : [owner]),
+        ...(user || own ? [] : [owner]),
         { title: t("Note"), kind: "name", cell: (key) => key.note || NONE },
         { title: t("Created"), cell: (key) => formatUnixNs(key.created_unix_ns) },
+        {
+          title: t("Expires"),
+          cell: (key) =>
+            key.expired ? <Badge tone="warning">{t("Expired")}</Badge> : formatUnixNs(key.expires_unix_ns),
+        },
+        { title: t("Last used"), cell: (key) => formatUnixNs(key.last_used_unix_ns) },
         {
           title: t("Actions"),
           kind: "actions",
@@ -91,8 +103,8 @@ export function KeyTable({ user }: { user?: string }): ReactNode {
               label={t("Delete")}
               of={key.access_key}
               kind="quiet danger"
-              needs="administer"
-              run={() => deleteKey(key)}
+              needs={own ? "account" : "administer"}
+              run={() => deleteKey(key, own)}
             />
           ),
         },

@@ -7,6 +7,7 @@ import { Code } from "../../ui/Code";
 import { ask, warningsOf } from "../../ui/Dialog";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/Status";
+import { policyField, policyText, policyWith } from "./fields";
 
 interface Props {
   /** Of the user or the bucket. */
@@ -16,16 +17,15 @@ interface Props {
   example: object;
 }
 
-function editPolicy(path: string, text: string): void {
+export function editPolicy(path: string, text: string): void {
   ask({
     title: t("Edit policy"),
-    fields: [{ name: "policy", kind: "document", label: t("Policy, in the language of AWS IAM"), initial: text }],
+    fields: [policyField(text)],
     submit: t("Save"),
-    run: async (values) => {
-      const policy = values.exact("policy");
-      if (/:::BUCKET["/]/.test(policy)) throw new Error(t("Replace BUCKET with the name of a bucket."));
-      return { done: t("Saved"), warnings: warningsOf(await post(`${path}/policy`, { policy })) };
-    },
+    run: async (values) => ({
+      done: t("Saved"),
+      warnings: warningsOf(await post(path, { policy: policyText(values) })),
+    }),
   });
 }
 
@@ -40,14 +40,14 @@ function deletePolicy(path: string): void {
 
 export function Policy({ path, exists, example }: Props): ReactNode {
   const query = useApi<{ policy: string }>(exists ? `${path}/policy` : undefined, { everyMs: 30_000 });
-  const text = exists ? query.data?.policy : JSON.stringify({ Version: "2012-10-17", Statement: [example] }, null, 2);
+  const text = exists ? query.data?.policy : policyWith(example);
   const buttons = (
     <>
       {text && (
         <Action
           label={exists ? t("Edit policy") : t("Add policy")}
           needs="administer"
-          run={() => editPolicy(path, text)}
+          run={() => editPolicy(`${path}/policy`, text)}
         />
       )}
       {exists && <Action label={t("Delete policy")} kind="danger" needs="administer" run={() => deletePolicy(path)} />}

@@ -12,8 +12,9 @@ import { Page } from "../../ui/Page";
 import { Badge } from "../../ui/Status";
 import { PagedTable } from "../../ui/Table";
 
-export function roleName(role: Session["role"]): string {
+export function roleName(role: Session["role"] | "none"): string {
   return {
+    none: t("None"),
     viewer: t("Viewer"),
     provisioner: t("Provisioner"),
     operator: t("Operator"),
@@ -70,7 +71,7 @@ function revokeToken({ name }: Token): void {
     title: t("Revoke {name}?", { name }),
     consequences: [
       t("Programs and console sessions that use this token stop working at once."),
-      name === currentSession().name && t("That includes your own session."),
+      !currentSession().login && name === currentSession().name && t("That includes your own session."),
     ],
     submit: t("Revoke"),
     run: async () => {

@@ -11,9 +11,13 @@ import { ask, warningsOf } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/Status";
 import { BucketTable } from "../buckets/Buckets";
+import { newPassword, passwordFields, READ_A_BUCKET } from "./fields";
+import { AttachedPolicies } from "./groups/Attachments";
+import { GroupsOfUser } from "./groups/Members";
 import { createKey, KeyTable } from "./Keys";
 import { Policy } from "./Policy";
 import { askForQuota } from "./quota";
+import { roleName } from "./Tokens";
 import { limitedField, UserState } from "./Users";
 
 const pathOf = (name: string): string => url`/v1/users/${name}`;
@@ -24,42 +28,48 @@ function editUser(user: User): void {
     fields: [
       { name: "display_name", label: t("Display name"), initial: user.display_name, optional: true },
       { name: "email", label: t("Email address"), initial: user.email, optional: true },
-      limitedField(user.limited),
-      {
-        name: "disabled",
-        kind: "checkbox",
-        label: t("Disabled"),
-        initial: user.disabled,
-        hint: t("All keys and the SMB password stop working. Data is kept."),
-      },
+      ...(user.service_account ? [] : [limitedField(user.limited)]),
     ],
     submit: t("Save"),
     run: async (values) => {
       const changed = await post(`${pathOf(user.user)}/update`, {
         display_name: values.text("display_name"),
         email: values.text("email"),
-        limited: values.flag("limited"),
-        disabled: values.flag("disabled"),
+        limited: user.service_account ? undefined : values.flag("limited"),
       });
       return { done: t("Saved"), warnings: warningsOf(changed) };
     },
   });
 }
 
+function setDisabled(name: string, disabled: boolean): void {
+  ask({
+    title: disabled ? t("Disable {name}?", { name }) : t("Enable {name}?", { name }),
+    about: disabled ? undefined : t("Their access keys and password work again."),
+    consequences: disabled
+      ? [t("Their access keys, password and console sessions stop working. Data is kept.")]
+      : undefined,
+    submit: disabled ? t("Disable") : t("Enable"),
+    run: async () => ({ done: t("Saved"), warnings: warningsOf(await post(`${pathOf(name)}/update`, { disabled })) }),
+  });
+}
+
 export function setPassword(name: string): void {
   ask({
-    title: t("Set the SMB password of {name}", { name }),
-    fields: [
-      { name: "password", label: t("Password"), kind: "password" },
-      { name: "again", label: t("Repeat it"), kind: "password" },
-    ],
+    title: t("Set the password of {name}", { name }),
+    about: t("It applies to SMB and to this console."),
+    fields: passwordFields(t("Password")),
     submit: t("Save"),
     run: async (values) => {
-      if (values.exact("password") !== values.exact("again")) throw new Error(t("The two passwords differ."));
-      await post(`${pathOf(name)}/password`, { password: values.exact("password") });
+      await post(`${pathOf(name)}/password`, { password: newPassword(values) });
       return { done: t("Saved") };
     },
   });
+}
+
+function passwordState(user: User): string {
+  if (user.has_login) return t("Set");
+  return user.smb?.has_password ? t("Only for SMB") : t("None");
 }
 
 function deleteUser({ user: name, keys = [] }: User): void {
@@ -80,12 +90,6 @@ function deleteUser({ user: name, keys = [] }: User): void {
   });
 }
 
-const EXAMPLE = {
-  Effect: "Allow",
-  Action: ["s3:ListBucket", "s3:GetObject", "s3:GetObjectVersion"],
-  Resource: ["arn:aws:s3:::BUCKET", "arn:aws:s3:::BUCKET/*"],
-};
-
 function Details({ user }: { user: User }): ReactNode {
   const { usage, quota } = user;
   return (
@@ -97,20 +101,29 @@ function Details({ user }: { user: User }): ReactNode {
           [t("Email address"), user.email],
           [t("Space used"), usage && formatUse(usage.version_bytes, quota.bytes, formatBytes)],
           [t("Objects"), usage && formatUse(usage.versions, quota.objects, formatNumber)],
-          [t("SMB password"), user.smb?.has_password ? t("Set") : t("None")],
+          [t("Password"), !user.service_account && passwordState(user)],
+          [t("Role"), user.role && user.role !== "none" && roleName(user.role)],
           [t("Created"), user.created_unix_ns > 0 && formatUnixNs(user.created_unix_ns)],
         ]}
       />
       <Card
         title={t("Access keys")}
-        actions={<Action label={t("Create key")} icon={Plus} needs="administer" run={() => createKey(user.user)} />}
+        actions={
+          <Action label={t("Create key")} icon={Plus} needs="administer" run={() => createKey({ user: user.user })} />
+        }
       >
         <KeyTable user={user.user} />
       </Card>
+      {!user.administrator && (
+        <div className="columns">
+          <GroupsOfUser user={user.user} names={user.groups} />
+          <AttachedPolicies kind="user" name={user.user} names={user.policies} />
+        </div>
+      )}
       <Card title={t("Buckets")}>
         <BucketTable user={user.user} />
       </Card>
-      {!user.administrator && <Policy path={pathOf(user.user)} exists={user.has_policy} example={EXAMPLE} />}
+      {!user.administrator && <Policy path={pathOf(user.user)} exists={user.has_policy} example={READ_A_BUCKET} />}
     </>
   );
 }
@@ -132,7 +145,12 @@ export function UserPage({ name }: { name: string }): ReactNode {
           })
         }
       />
-      <Action label={t("Set SMB password")} needs="administer" run={() => setPassword(name)} />
+      {!user.service_account && <Action label={t("Set password")} needs="administer" run={() => setPassword(name)} />}
+      <Action
+        label={user.disabled ? t("Enable") : t("Disable")}
+        needs="administer"
+        run={() => setDisabled(name, !user.disabled)}
+      />
       <Action label={t("Delete")} kind="danger" needs="administer" run={() => deleteUser(user)} />
     </>
   );

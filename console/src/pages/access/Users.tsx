@@ -11,6 +11,7 @@ import type { FieldSpec } from "../../ui/Field";
 import { Page } from "../../ui/Page";
 import { Badge } from "../../ui/Status";
 import { PagedTable } from "../../ui/Table";
+import { GROUPS, POLICIES } from "./fields";
 import { KeySecret } from "./KeySecret";
 
 export const USERS = { path: "/v1/users", member: "users", name: "user" };
@@ -25,13 +26,19 @@ export function limitedField(initial = false): FieldSpec {
   };
 }
 
-function createUser(): void {
+function createUser(isService: boolean): void {
+  const names = { optional: true, hint: t("Separate several names with commas.") };
   ask({
-    title: t("Create user"),
+    title: isService ? t("Create service account") : t("Create user"),
+    about: isService
+      ? t("An account for a program. It has no password, and may do only what policies allow.")
+      : undefined,
     fields: [
       { name: "name", label: t("Name") },
       { name: "display_name", label: t("Display name"), optional: true },
-      limitedField(),
+      { ...names, name: "groups", label: t("Groups"), suggest: GROUPS },
+      { ...names, name: "policies", label: t("Named policies"), suggest: POLICIES },
+      ...(isService ? [] : [limitedField()]),
     ],
     submit: t("Create"),
     run: async (values) => {
@@ -39,6 +46,9 @@ function createUser(): void {
         name: values.text("name"),
         display_name: values.optional("display_name"),
         limited: values.flag("limited") || undefined,
+        service_account: isService || undefined,
+        groups: values.text("groups") ? values.list("groups") : undefined,
+        policies: values.text("policies") ? values.list("policies") : undefined,
       });
       return {
         done: t("Created {name}", { name: user.user }),
@@ -53,6 +63,7 @@ function createUser(): void {
 export function UserState({ user }: { user: User }): ReactNode {
   if (user.disabled) return <Badge tone="warning">{t("Disabled")}</Badge>;
   if (user.administrator) return <Badge>{t("Administrator")}</Badge>;
+  if (user.service_account) return <Badge tone="good">{t("Service account")}</Badge>;
   return <Badge tone="good">{user.limited ? t("Limited") : t("Active")}</Badge>;
 }
 
@@ -60,14 +71,26 @@ export function Users(): ReactNode {
   return (
     <Page
       title={t("Users")}
-      about={t("Accounts for S3, Swift and SMB.")}
-      actions={<Action label={t("Create user")} icon={Plus} kind="primary" needs="administer" run={createUser} />}
+      about={t("Accounts for S3, Swift, SMB and this console.")}
+      actions={
+        <>
+          <Action label={t("Create service account")} needs="administer" run={() => createUser(true)} />
+          <Action
+            label={t("Create user")}
+            icon={Plus}
+            kind="primary"
+            needs="administer"
+            run={() => createUser(false)}
+          />
+        </>
+      }
     >
       <div className="card">
         <PagedTable<User>
           path="/v1/users"
           member="users"
           searchable
+          stacked
           rowKey={(user) => user.user}
           empty={t("There are no users yet.")}
           columns={[

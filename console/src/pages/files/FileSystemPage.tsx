@@ -12,6 +12,8 @@ import { Code } from "../../ui/Code";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Badge, Loaded, Notice } from "../../ui/Status";
 import { LongTable } from "../../ui/Table";
+import { mountCommand, PLACEHOLDERS } from "../access/clientKeys/commands";
+import { CreateClientKey } from "../access/clientKeys/CreateClientKey";
 import { LoopbackNotice } from "../hosts/HowToConnect";
 import * as actions from "./fileSystemActions";
 
@@ -109,10 +111,11 @@ function HowToMount({ system }: { system: FileSystem }): ReactNode {
   const source = `${host.includes(":") ? `[${host}]` : host}:/${system.name}`;
   const options = nfs?.port === "2049" ? "vers=4.2" : `vers=4.2,port=${nfs?.port ?? ""}`;
   return (
-    <Card title={t("Connect")}>
+    <Card title={t("Connect")} actions={<CreateClientKey system={system.name} />}>
       {nfs?.isLoopback && <LoopbackNotice setting="listen.nfs" />}
       {nfs && <Code label="NFS">{shell`mount -t nfs -o ${options} ${source} /mnt`}</Code>}
       <Code label={t("FUSE, on a node")}>{shell`cairn fs mount ${system.name} /mnt`}</Code>
+      <Code label={t("FUSE, on another machine")}>{mountCommand(system.name, PLACEHOLDERS)}</Code>
     </Card>
   );
 }

@@ -13,40 +13,55 @@ import { ask } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Badge, Loaded, Notice } from "../../ui/Status";
 import { LongTable } from "../../ui/Table";
+import { GROUPS } from "../access/fields";
 import { setPassword } from "../access/UserPage";
 import { USERS } from "../access/Users";
 import { LoopbackNotice } from "../hosts/HowToConnect";
 
-type Member = Share["users"][number];
+interface Member {
+  kind: "user" | "group";
+  name: string;
+  access: Share["users"][number]["access"];
+  has_password?: boolean;
+}
+
+function membersOf({ users, groups = [] }: Share): Member[] {
+  return [
+    ...groups.map((one): Member => ({ ...one, kind: "group", name: one.group })),
+    ...users.map((one): Member => ({ ...one, kind: "user", name: one.user })),
+  ];
+}
 
 function accessNames(): Record<Member["access"], string> {
   return { "read-write": t("Read and write"), "read-only": t("Read only"), admin: t("Full control") };
 }
 
-function allowUser(share: Share, earlier?: Member): void {
+function allow(share: Share, kind: Member["kind"], earlier?: Member): void {
+  const isUser = kind === "user";
+  const who = { name: "name", label: isUser ? t("User") : t("Group"), suggest: isUser ? USERS : GROUPS };
   ask({
-    title: earlier ? t("Edit {name}", { name: earlier.user }) : t("Allow user"),
+    title: earlier ? t("Edit {name}", { name: earlier.name }) : isUser ? t("Allow user") : t("Allow group"),
     fields: [
-      ...(earlier ? [] : [{ name: "user", label: t("User"), suggest: USERS }]),
+      ...(earlier ? [] : [who]),
       { name: "access", label: t("Access"), initial: earlier?.access, options: Object.entries(accessNames()) },
     ],
     submit: earlier ? t("Save") : t("Allow"),
     run: async (values) => {
-      const user = earlier?.user ?? values.text("user");
-      await post(url`/v1/shares/${share.name}/allow`, { user, access: values.text("access") });
-      return { done: t("Allowed {name}", { name: user }) };
+      const name = earlier?.name ?? values.text("name");
+      await post(url`/v1/shares/${share.name}/allow`, { [kind]: name, access: values.text("access") });
+      return { done: t("Allowed {name}", { name }) };
     },
   });
 }
 
-function revokeUser(share: Share, user: string): void {
+function revoke(share: Share, { kind, name }: Member): void {
   ask({
-    title: t("Revoke {name}?", { name: user }),
-    consequences: [t("The user loses access to this share. Their files are kept.")],
+    title: t("Revoke {name}?", { name }),
+    consequences: [t("Access to this share ends, unless another entry gives it. Files are kept.")],
     submit: t("Revoke"),
     run: async () => {
-      await post(url`/v1/shares/${share.name}/revoke`, { user });
-      return { done: t("Revoked {name}", { name: user }) };
+      await post(url`/v1/shares/${share.name}/revoke`, { [kind]: name });
+      return { done: t("Revoked {name}", { name }) };
     },
   });
 }
@@ -66,21 +81,28 @@ function deleteShare({ name }: Share): void {
 function Members({ share }: { share: Share }): ReactNode {
   return (
     <Card
-      title={t("Users")}
-      actions={<Action label={t("Allow user")} icon={Plus} needs="administer" run={() => allowUser(share)} />}
+      title={t("Users and groups")}
+      actions={
+        <>
+          <Action label={t("Allow user")} icon={Plus} needs="administer" run={() => allow(share, "user")} />
+          <Action label={t("Allow group")} icon={Plus} needs="administer" run={() => allow(share, "group")} />
+        </>
+      }
     >
       <LongTable
-        rows={share.users}
-        rowKey={(member) => member.user}
+        stacked
+        rows={membersOf(share)}
+        rowKey={(member) => `${member.kind} ${member.name}`}
         empty={t("No user may connect.")}
         columns={[
           {
-            title: t("User"),
+            title: t("Name"),
             kind: "name",
-            cell: ({ user, has_password }) => (
+            cell: ({ kind, name, has_password }) => (
               <>
-                <a href={href("users", user)}>{user}</a>
-                {!has_password && <Badge tone="warning">{t("Needs a password")}</Badge>}
+                <a href={href(`${kind}s`, name)}>{name}</a>
+                {kind === "group" && <Badge>{t("Group")}</Badge>}
+                {has_password === false && <Badge tone="warning">{t("Needs a password")}</Badge>}
               </>
             ),
           },
@@ -90,26 +112,28 @@ function Members({ share }: { share: Share }): ReactNode {
             kind: "actions",
             cell: (member) => (
               <>
-                <Action
-                  label={t("Set SMB password")}
-                  of={member.user}
-                  kind="quiet"
-                  needs="administer"
-                  run={() => setPassword(member.user)}
-                />
+                {member.kind === "user" && (
+                  <Action
+                    label={t("Set password")}
+                    of={member.name}
+                    kind="quiet"
+                    needs="administer"
+                    run={() => setPassword(member.name)}
+                  />
+                )}
                 <Action
                   label={t("Edit")}
-                  of={member.user}
+                  of={member.name}
                   kind="quiet"
                   needs="administer"
-                  run={() => allowUser(share, member)}
+                  run={() => allow(share, member.kind, member)}
                 />
                 <Action
                   label={t("Revoke")}
-                  of={member.user}
+                  of={member.name}
                   kind="quiet danger"
                   needs="administer"
-                  run={() => revokeUser(share, member.user)}
+                  run={() => revoke(share, member)}
                 />
               </>
             ),

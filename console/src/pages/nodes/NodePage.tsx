@@ -102,6 +102,7 @@ function NodeDetails({ node }: { node: Node }): ReactNode {
   const isUp = node.state === "up";
   const status = useApi<NodeStatus>(isUp ? url`/v1/nodes/${node.id}/status` : undefined, { everyMs: 4000 });
   const [tone, state] = nodeState(node);
+  const encryption = status.data?.network_encryption;
   return (
     <>
       <Facts
@@ -110,6 +111,10 @@ function NodeDetails({ node }: { node: Node }): ReactNode {
           [t("Maintenance ends in"), node.maintenance && formatDuration(node.maintenance_seconds ?? 0)],
           [t("Machine"), node.host],
           [t("Address"), node.address],
+          [
+            t("Network encryption"),
+            encryption && { off: t("None"), tcp: t("TCP between machines"), all: t("Required") }[encryption],
+          ],
           [t("Rack"), node.rack],
           [t("Zone"), node.zone],
           [t("Version"), node.version],

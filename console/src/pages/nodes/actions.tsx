@@ -15,9 +15,20 @@ export function addNode(health: Health): void {
       : t(
           "This node first becomes a cluster of one, for good. Its data gets three replicas once there are three nodes.",
         ),
+    fields: [
+      {
+        name: "trusted",
+        kind: "checkbox",
+        label: t("The network is trusted"),
+        hint: t("Traffic between machines is then not encrypted. Otherwise TCP uses TLS."),
+        shown: () => !health.cluster,
+      },
+    ],
     submit: t("Create a join token"),
-    run: async () => {
-      const token = await post<JoinToken>(health.cluster ? "/v1/cluster/token" : "/v1/cluster/init");
+    run: async (values) => {
+      const token = await post<JoinToken>(health.cluster ? "/v1/cluster/token" : "/v1/cluster/init", {
+        trusted_network: values.flag("trusted") || undefined,
+      });
       return {
         done: t("Run this on the new node"),
         warnings: token.loopback ? [t("The cluster listens on loopback, so only nodes on this machine can join.")] : [],

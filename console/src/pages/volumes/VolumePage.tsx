@@ -13,6 +13,8 @@ import { Code } from "../../ui/Code";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Loaded, Notice } from "../../ui/Status";
 import { Table } from "../../ui/Table";
+import { PLACEHOLDERS, serveCommand } from "../access/clientKeys/commands";
+import { CreateClientKey } from "../access/clientKeys/CreateClientKey";
 import { attach, detach } from "../hosts/actions";
 import { ConnectedHosts } from "../hosts/ConnectedHosts";
 import { HowToConnect } from "../hosts/HowToConnect";
@@ -97,11 +99,9 @@ function Details({ volume }: { volume: Volume }): ReactNode {
       >
         <SnapshotTable volume={volume} />
       </Card>
-      <Card title={t("Connect")}>
+      <Card title={t("Connect")} actions={<CreateClientKey volume={volume.name} />}>
         {volume.targets[0] && <HowToConnect target={volume.targets[0]} volumeId={volume.id} />}
-        <Code label={t("For QEMU, on the hypervisor")}>
-          {shell`cairn volume serve ${volume.name} --socket ${`/run/${volume.name}.sock`}`}
-        </Code>
+        <Code label={t("For QEMU, on the hypervisor")}>{serveCommand(volume.name, PLACEHOLDERS)}</Code>
       </Card>
     </>
   );
