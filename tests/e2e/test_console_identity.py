@@ -50,7 +50,7 @@ class AuditLog(unittest.TestCase):
             self.assertEqual(apis[0].call("GET", "/v1/audit?" + query).status, 400, query)
 
         three.nodes[2].kill()
-        self.assertRegex(three.nodes[0].cli("audit", timeout=60).stdout, "(?s)audited-7.*entries of node .* are missing")
+        self.assertRegex(three.nodes[0].cli("audit").stdout, "(?s)audited-7.*entries of node .* are missing")
         three.nodes[2].start()
         cluster.eventually(lambda: three.nodes[0].answer("audit", "--contains", "audited-")["entries"] == entries,
                            "the restarted node has its entries")
