@@ -15,6 +15,8 @@ class HttpCaller {
     std::string url;
     std::vector<std::string> headers{};  // "Name: value"
     std::string body{};                  // empty: GET; otherwise POST
+    std::string ca_pem{};                // the authorities to trust; empty: the system's
+    std::string proxy{};                 // a URL; empty: none, whatever the environment says
   };
   struct Response {
     int status = 0;

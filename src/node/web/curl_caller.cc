@@ -40,7 +40,15 @@ Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Requ
   set(CURLOPT_URL, request.url.c_str());
   set(CURLOPT_PROTOCOLS_STR, "http,https");
   set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_NOPROXY, "*");
+  set(CURLOPT_PROXY, request.proxy.c_str());
+  set(CURLOPT_NOPROXY, request.proxy.empty() ? "*" : "");
+  std::string authorities = request.ca_pem;
+  if (!authorities.empty()) {
+    curl_blob blob{authorities.data(), authorities.size(), CURL_BLOB_COPY};
+    set(CURLOPT_CAINFO_BLOB, &blob);
+    set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
   set(CURLOPT_TIMEOUT_MS, left_ms);
   set(CURLOPT_HTTPHEADER, headers.get());
   set(CURLOPT_WRITEFUNCTION, &collect_response);
