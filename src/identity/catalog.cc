@@ -9,7 +9,10 @@
 
 namespace cairn::identity {
 
-void Catalog::add(const Group& group) { groups_by_id_[group.id] = &(groups_[group.name] = group); }
+void Catalog::add(const Group& group) {
+  groups_by_id_[group.id] = &(groups_[group.name] = group);
+  if (!group.outside_id.empty()) set_member(groups_by_outside_id_[group.outside_id], group.id, true);
+}
 
 Result<void> Catalog::add(NamedPolicy policy, const Catalog& previous) {
   if (const NamedPolicy* known = previous.policy_with(policy.id); known != nullptr && known->text == policy.text) {
@@ -61,6 +64,30 @@ std::vector<std::string> Catalog::policy_names(const Ids& ids) const {
   }
   std::ranges::sort(names);
   return names;
+}
+
+Result<ProviderPtr> Catalog::find_provider(std::string_view name, ProviderKind kind) const {
+  const auto found = providers_.find(name);
+  if (found != providers_.end() && found->second->kind == kind) return found->second;
+  return Error(Errc::not_found, fmt::format("no provider '{}'; 'cairn {} list' shows all", printable(name),
+                                            kind == ProviderKind::oidc ? "oidc" : "ldap"));
+}
+
+ProviderPtr Catalog::provider_with(Id id) const {
+  for (const auto& [name, provider] : providers_) {
+    if (provider->id == id) return provider;
+  }
+  return nullptr;
+}
+
+Ids Catalog::linked_groups(const Provider& provider, const std::vector<std::string>& subjects) const {
+  Ids ids;
+  for (const std::string& subject : subjects) {
+    const auto found = groups_by_outside_id_.find(provider.outside_id(subject));
+    if (found == groups_by_outside_id_.end()) continue;
+    for (const Id id : found->second) set_member(ids, id, true);
+  }
+  return ids;
 }
 
 Rights Catalog::rights_of(const Ids& group_ids, const Ids& policy_ids) const {

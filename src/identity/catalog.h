@@ -1,4 +1,4 @@
-// Catalog: all groups and named policies. It is immutable once it is shared.
+// Catalog: all groups, named policies and identity providers. It is immutable once it is shared.
 #pragma once
 
 #include <functional>
@@ -29,6 +29,7 @@ class Catalog {
   Catalog& operator=(const Catalog&) = delete;
 
   void add(const Group& group);
+  void add(const Provider& provider) { providers_[provider.name] = std::make_shared<Provider>(provider); }
   // Parses it, unless `previous` has the same text. Errors: invalid_argument.
   Result<void> add(NamedPolicy policy, const Catalog& previous);
 
@@ -44,6 +45,14 @@ class Catalog {
   std::vector<std::string> group_names(const Ids& ids) const;
   std::vector<std::string> policy_names(const Ids& ids) const;
 
+  const std::map<std::string, ProviderPtr, std::less<>>& providers() const { return providers_; }
+  // Errors: not_found.
+  Result<ProviderPtr> find_provider(std::string_view name, ProviderKind kind) const;
+  // Null: it has been removed.
+  ProviderPtr provider_with(Id id) const;
+  // The groups that stand for these groups of the provider.
+  Ids linked_groups(const Provider& provider, const std::vector<std::string>& subjects) const;
+
   Rights rights_of(const Ids& group_ids, const Ids& policy_ids) const;
 
  private:
@@ -54,6 +63,8 @@ class Catalog {
 
   std::map<std::string, Group, std::less<>> groups_;
   std::map<std::string, NamedPolicy, std::less<>> policies_;
+  std::map<std::string, ProviderPtr, std::less<>> providers_;
+  std::unordered_map<std::string, Ids> groups_by_outside_id_;
   std::unordered_map<Id, const Group*> groups_by_id_;
   std::unordered_map<Id, Indexed> policies_by_id_;
   std::shared_ptr<access::PolicyIndex> index_ = std::make_shared<access::PolicyIndex>();

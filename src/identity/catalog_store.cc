@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "base/id.h"
 #include "control/cluster_map.h"
 #include "kv/prefix_store.h"
@@ -36,6 +37,18 @@ Result<kv::Batch> batch_of(const Catalog& catalog, const Changes& changes) {
     TRY(access::Policy::parse(policy.text, access::Policy::Kind::identity));
     batch.mutations.push_back({std::string(kPolicyPrefix) + policy.name, policy.encode()});
   }
+  size_t providers = catalog.providers().size();
+  for (const Provider& provider : changes.providers) {
+    ASSERT(!provider.signing_key.empty());
+    if (!catalog.providers().contains(provider.name) && ++providers > kMaxProviders)
+      return over_limit("a cluster", kMaxProviders, "identity providers");
+    if (provider.name.size() > kMaxProviderName || provider.name.contains('@'))
+      return Error(Errc::invalid_argument,
+                   fmt::format("the name of a provider has at most {} characters, and no @", kMaxProviderName));
+    batch.mutations.push_back({std::string(kProviderPrefix) + provider.name, provider.encode()});
+  }
+  if (!changes.removed_provider.empty())
+    batch.mutations.push_back({std::string(kProviderPrefix) + changes.removed_provider, std::nullopt});
   if (!changes.removed_group.empty())
     batch.mutations.push_back({std::string(kGroupPrefix) + changes.removed_group, std::nullopt});
   if (!changes.removed_policy.empty())
@@ -97,7 +110,12 @@ Task<Result<void>> CatalogStore::refresh(client::CallContext context) {
 Task<Result<CatalogPtr>> CatalogStore::load(client::CallContext context) {
   CO_TRY(const auto groups, co_await scan_records(client_, kGroupPrefix, context));
   CO_TRY(const auto policies, co_await scan_records(client_, kPolicyPrefix, context));
+  CO_TRY(const auto providers, co_await scan_records(client_, kProviderPrefix, context));
   const auto catalog = std::make_shared<Catalog>();
+  for (const kv::KeyValue& item : providers) {
+    CO_TRY(const Provider provider, Provider::decode(item.value));
+    catalog->add(provider);
+  }
   size_t count = 0;
   for (const kv::KeyValue& item : groups) {
     CO_TRY(const Group group, Group::decode(item.value));

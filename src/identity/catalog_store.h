@@ -36,6 +36,8 @@ struct Changes {
   std::vector<NamedPolicy> policies{};
   std::string removed_group{};
   std::string removed_policy{};
+  std::vector<Provider> providers{};
+  std::string removed_provider{};
 };
 
 class CatalogStore {

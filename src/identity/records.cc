@@ -1,6 +1,9 @@
 #include "identity/records.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "control/sealed_message.h"
@@ -11,7 +14,9 @@ namespace {
 
 constexpr uint8_t kGroupType = 124;
 constexpr uint8_t kPolicyType = 125;
+constexpr uint8_t kProviderType = 127;
 constexpr uint8_t kCatalogVersion = 1;
+constexpr size_t kProviderIdDigits = 16;
 
 }  // namespace
 
@@ -60,6 +65,57 @@ std::string NamedPolicy::encode() const {
 Result<NamedPolicy> NamedPolicy::decode(std::string_view bytes) {
   TRY(const auto in, control::unseal_message<proto::NamedPolicy>(kPolicyType, kCatalogVersion, "policy record", bytes));
   return NamedPolicy{in.id(), in.name(), in.created_unix_ns(), in.outside_id(), in.text()};
+}
+
+Id provider_id_of(std::string_view outside_id) {
+  if (outside_id.find(':') != kProviderIdDigits) return 0;
+  Id id = 0;
+  const char* const end = outside_id.begin() + kProviderIdDigits;
+  return std::from_chars(outside_id.begin(), end, id, 16).ptr == end ? id : 0;
+}
+
+std::string Provider::outside_id(std::string_view subject) const { return fmt::format("{:016x}:{}", id, subject); }
+
+std::optional<std::string_view> Provider::subject_of(std::string_view outside) const {
+  if (id == 0 || provider_id_of(outside) != id) return std::nullopt;
+  return outside.substr(kProviderIdDigits + 1);
+}
+
+void Provider::reset_keys(Rng& rng) {
+  signing_key.clear();
+  rotate_keys(rng, 0);
+}
+
+void Provider::rotate_keys(Rng& rng, int64_t now_unix_ns) {
+  previous_key = std::exchange(signing_key, std::string(32, '\0'));
+  rng.fill(std::as_writable_bytes(std::span(signing_key)));
+  rotated_unix_ns = now_unix_ns;
+}
+
+std::string Provider::encode() const {
+  proto::Provider out;
+  out.set_id(id);
+  out.set_name(name);
+  out.set_created_unix_ns(created_unix_ns);
+  out.set_kind(std::to_underlying(kind));
+  out.set_settings(settings);
+  out.set_disabled(disabled);
+  out.set_suspend_after_seconds(suspend_after_seconds);
+  out.set_signing_key(signing_key);
+  out.set_previous_key(previous_key);
+  out.set_rotated_unix_ns(rotated_unix_ns);
+  return control::seal_message(kProviderType, kCatalogVersion, out);
+}
+
+Result<Provider> Provider::decode(std::string_view bytes) {
+  TRY(const auto in,
+      control::unseal_message<proto::Provider>(kProviderType, kCatalogVersion, "provider record", bytes));
+  if (in.kind() > std::to_underlying(ProviderKind::ldap))
+    return Error(Errc::unsupported, "an identity provider is of a kind that this release doesn't know: upgrade it");
+  return Provider{
+      in.id(),           in.name(),           in.created_unix_ns(),       static_cast<ProviderKind>(in.kind()),
+      in.settings(),     in.disabled(),       in.suspend_after_seconds(), in.signing_key(),
+      in.previous_key(), in.rotated_unix_ns()};
 }
 
 }  // namespace cairn::identity

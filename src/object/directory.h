@@ -34,18 +34,23 @@ struct User {
   // Tells it from earlier users of its name in ACLs and as an object's owner. 0: it was created before cluster
   // format 3.
   uint64_t incarnation = 0;
-  // These four need cluster format 4.
+  // These need cluster format 4.
   identity::Ids groups{};
   identity::Ids policies{};
-  bool service_account = false;  // Invariant: it is limited, and has no login
-  std::string login_secret{};    // signs its login tokens, so a new one ends them; empty: it can't log in
+  bool service_account = false;   // Invariant: it is limited, and has no login
+  std::string login_secret{};     // signs its login tokens, so a new one ends them; empty: it can't log in
+  std::string outside_id{};       // see identity::Provider; empty: a local user. Invariant: it never changes
+  bool disabled_outside = false;  // by its provider, which must not undo an administrator's `disabled`
+  int64_t confirmed_unix_ns = 0;  // by its provider; not every login is recorded
+  std::vector<identity::Trust> trusts{};
 
   // Derived from the above when the user is read.
   std::shared_ptr<const access::Policy> parsed_policy{};
   access::AccountAcl account_acl{};
-  identity::Rights rights{};  // only from find_user()
+  identity::Rights rights{};         // only from find_user()
+  identity::ProviderPtr provider{};  // the same; null: it is local, or its provider has been removed
 
-  bool uses_catalog() const { return !groups.empty() || !policies.empty(); }
+  bool uses_catalog() const { return !groups.empty() || !policies.empty() || !outside_id.empty(); }
 };
 using UserPtr = std::shared_ptr<const User>;
 
@@ -82,6 +87,9 @@ class Directory {
 
   // The administrator always exists. Errors: not_found "user".
   Task<Result<UserPtr>> find_user(std::string name, CallContext context);
+  Task<Result<UserPtr>> find_outside_user(std::string outside_id, CallContext context);
+  // Of a user from those two: it is not disabled, and its provider, if any, still vouches for it.
+  bool is_active(const User& user) const;
   Task<Result<std::vector<User>>> list_users(CallContext context);
   // Gives it an id, an incarnation and a time. Errors: already_exists, invalid_argument.
   Task<Result<User>> add_user(User user, CallContext context);

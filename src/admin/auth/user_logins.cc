@@ -23,7 +23,8 @@ constexpr std::array<Role, 4> kRolesOfLogins = {Role::user, Role::viewer, Role::
 
 std::string sign_login(const object::User& user, int64_t expires_unix_ns) {
   const std::string claims = fmt::format("{}{}~{}~", kLoginTokenPrefix, user.name, expires_unix_ns);
-  return claims + to_hex(hmac_sha256(std::as_bytes(std::span(user.login_secret)), claims));
+  const std::string key = user.login_secret + (user.provider ? user.provider->signing_key : "");
+  return claims + to_hex(hmac_sha256(std::as_bytes(std::span(key)), claims));
 }
 
 bool may_log_in(const object::User& user) { return !user.disabled && !user.login_secret.empty(); }
@@ -48,6 +49,10 @@ std::optional<LoginClaims> parse_login_token(std::string_view text) {
   return LoginClaims{std::string(text.substr(0, first)), *expires};
 }
 
+std::string issue_login_token(const object::User& user, int64_t now_unix_ns) {
+  return sign_login(user, now_unix_ns + UserLogins::kLoginTime.ns);
+}
+
 Task<Result<std::string>> UserLogins::log_in(std::string name, std::string password) const {
   const Error wrong(Errc::unauthenticated,
                     "the user's name or password is wrong, or the user is disabled or has no login; an administrator "
@@ -63,7 +68,7 @@ Task<Result<std::string>> UserLogins::log_in(std::string name, std::string passw
   if (!user || !account) co_return unverified_login();
   const bool matches = *account && (*account)->user_id == (*user)->id && equal_secret((*account)->nt_hash, *hash);
   if (!matches || !may_log_in(**user)) co_return wrong;
-  co_return sign_login(**user, wall_clock_.unix_ns() + kLoginTime.ns);
+  co_return issue_login_token(**user, wall_clock_.unix_ns());
 }
 
 Task<Result<Principal>> UserLogins::verify(std::string token) const {
@@ -75,6 +80,7 @@ Task<Result<Principal>> UserLogins::verify(std::string token) const {
   if (!found) co_return found.code() == Errc::not_found ? ended : unverified_login();
   const object::User& user = **found;
   if (!may_log_in(user) || !equal_secret(sign_login(user, claims->expires_unix_ns), token)) co_return ended;
+  if (!objects_.directory().is_active(user)) co_return ended;
   co_return Principal{.name = std::string(kLoginPrefix) + user.name,
                       .id = user.id,
                       .role = kRolesOfLogins.at(std::to_underlying(user.rights.role)),

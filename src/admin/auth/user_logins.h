@@ -11,6 +11,7 @@
 
 #include "admin/auth/principal.h"
 #include "base/time.h"
+#include "object/directory.h"
 #include "object/object_store.h"
 
 namespace cairn::file {
@@ -25,6 +26,8 @@ struct LoginClaims {
 };
 // Nothing of it is proven. None: the text is not that of a login token.
 std::optional<LoginClaims> parse_login_token(std::string_view text);
+// For a user from Directory::find_user(), whose identity the caller has proven.
+std::string issue_login_token(const object::User& user, int64_t now_unix_ns);
 
 class UserLogins {
  public:

@@ -13,6 +13,7 @@ namespace cairn::admin::configuration {
 // The values are stored.
 enum class Section : char {
   user_group = 'G',
+  identity_provider = 'I',
   named_policy = 'P',
   address = 'a',
   bucket = 'b',

@@ -38,7 +38,8 @@ struct AccountSection {
   std::string_view prefix;
 };
 // Each comes before those that refer to it.
-inline constexpr std::array<AccountSection, 7> kAccountSections{{
+inline constexpr std::array<AccountSection, 8> kAccountSections{{
+    {Section::identity_provider, "provider", identity::kProviderPrefix},
     {Section::named_policy, "policy", identity::kPolicyPrefix},
     {Section::user_group, "group", identity::kGroupPrefix},
     {Section::user, "user", object::keys::kUsers},
@@ -53,7 +54,8 @@ struct NamedSection {
   Section section;
   const char* kind;
 };
-inline constexpr std::array<NamedSection, 15> kNamedSections{{
+inline constexpr std::array<NamedSection, 16> kNamedSections{{
+    {Section::identity_provider, "provider"},
     {Section::named_policy, "policy"},
     {Section::user_group, "group"},
     {Section::user, "user"},

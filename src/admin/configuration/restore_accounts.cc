@@ -16,16 +16,21 @@ struct AccountIdentity {
   std::string name{};
   std::string user{};           // of an access key
   Id128 id{};                   // of a user
-  identity::Id catalog_id = 0;  // of a group or a named policy
+  identity::Id catalog_id = 0;  // of a group, a named policy or a provider
   identity::Ids needs{};        // the groups and named policies that it has
+  std::string outside_id{};     // of a user
 };
 
 Result<AccountIdentity> identify_account(Section section, std::string_view record) {
   if (section == Section::user) {
     TRY(const object::User user, object::decode_user(record));
-    AccountIdentity account{.name = user.name, .id = user.id, .needs = user.groups};
+    AccountIdentity account{.name = user.name, .id = user.id, .needs = user.groups, .outside_id = user.outside_id};
     for (const identity::Id policy : user.policies) identity::set_member(account.needs, policy, true);
     return account;
+  }
+  if (section == Section::identity_provider) {
+    TRY(const auto provider, identity::Provider::decode(record));
+    return AccountIdentity{.name = provider.name, .catalog_id = provider.id};
   }
   if (section == Section::user_group) {
     TRY(const auto group, identity::Group::decode(record));
@@ -76,8 +81,16 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     if (const auto missing = run.missing_rights.find(id); missing != run.missing_rights.end())
       co_return Outcome::skip(fmt::format("its {} is not restored", missing->second));
   }
-  if (run.is_dry()) co_return Outcome();
   kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, record}}};
+  if (!saved.outside_id.empty()) {
+    const std::string index = std::string(identity::kOutsidePrefix) + saved.outside_id;
+    CO_TRY(const auto other, co_await client.kv_get(client.system_group(), index, run.services.call()));
+    if (other)
+      co_return Outcome::skip(fmt::format("the same person is now user '{}'; remove that, and restore again", *other));
+    batch.conditions.push_back({index, kv::Condition::Kind::absent});
+    batch.mutations.push_back({index, name});
+  }
+  if (run.is_dry()) co_return Outcome();
   if (saved.catalog_id != 0)
     batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});
   Result<void> stored =
@@ -97,7 +110,8 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
       // All further items would wait for the system group too.
       if (is_transient(outcome.code())) co_return outcome.error();
       if (accounts.section == Section::user && (!outcome || outcome->skipped)) run.missing_users.insert(name);
-      const bool is_right = accounts.section == Section::user_group || accounts.section == Section::named_policy;
+      const bool is_right = accounts.section == Section::user_group || accounts.section == Section::named_policy ||
+                            accounts.section == Section::identity_provider;
       if (is_right && (!outcome || outcome->skipped)) {
         CO_TRY(const AccountIdentity saved, identify_account(accounts.section, record));
         run.missing_rights[saved.catalog_id] = fmt::format("{} '{}'", accounts.kind, name);

@@ -29,11 +29,25 @@ Result<std::vector<std::string>> name_list_member(const json& body, const char* 
   return list.get<std::vector<std::string>>();
 }
 
+Result<void> check_has_local_members(const identity::Group& group) {
+  if (identity::provider_id_of(group.outside_id) == 0) return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("group '{}' takes its members from an identity provider; change them there", group.name));
+}
+
+json provider_json(std::string_view outside_id, const identity::Catalog& catalog) {
+  const identity::Id id = identity::provider_id_of(outside_id);
+  if (id == 0) return nullptr;
+  const identity::ProviderPtr provider = catalog.provider_with(id);
+  return provider ? provider->name : std::string("(removed)");
+}
+
 Result<identity::Ids> group_ids_member(const json& body, const identity::Catalog& catalog) {
   TRY(const auto names, name_list_member(body, "groups"));
   identity::Ids ids;
   for (const std::string& name : names) {
     TRY(const identity::Group* const group, catalog.find_group(name));
+    TRY(check_has_local_members(*group));
     identity::set_member(ids, group->id, true);
   }
   return ids;

@@ -16,6 +16,10 @@ Task<Result<identity::CatalogPtr>> read_identity_catalog(object::ObjectStore& ob
 
 // A list of texts; empty when missing.
 Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name);
+// Errors: invalid_argument, if an identity provider decides who its members are.
+Result<void> check_has_local_members(const identity::Group& group);
+// The name of the provider that has made this outside id, or null.
+nlohmann::json provider_json(std::string_view outside_id, const identity::Catalog& catalog);
 // The members "groups" and "policies". Errors: invalid_argument, not_found.
 Result<identity::Ids> group_ids_member(const nlohmann::json& body, const identity::Catalog& catalog);
 Result<identity::Ids> policy_ids_member(const nlohmann::json& body, const identity::Catalog& catalog);

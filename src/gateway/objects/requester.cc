@@ -12,7 +12,7 @@ Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, st
   if (found.code() == Errc::not_found || (found && id && (*found)->id != *id))
     co_return Error(Errc::unauthenticated, "user");
   if (!found) co_return found.error();
-  if ((*found)->disabled) co_return Error(Errc::permission_denied, "disabled");
+  if (!store.directory().is_active(**found)) co_return Error(Errc::permission_denied, "disabled");
   principal.policy = (*found)->parsed_policy;
   principal.attached = (*found)->rights.policies;
   principal.limited = (*found)->limited;

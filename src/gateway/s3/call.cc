@@ -130,7 +130,7 @@ S3Error to_s3_error(const Error& error) {
     case Errc::permission_denied:
       if (error.message() == "object lock")
         return S3Error(Code::AccessDenied, "The version is protected by object lock.");
-      if (error.message() == "disabled") return S3Error(Code::AccessDenied, "The user is disabled.");
+      if (error.message() == "disabled") return S3Error(Code::AccessDenied, "The user is disabled or suspended.");
       if (error.message() == "customer key") {
         return S3Error(Code::InvalidArgument,
                        "The object is encrypted with a customer's key, and the request does not have that key.");

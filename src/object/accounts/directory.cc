@@ -26,6 +26,7 @@ Error no_secret(SecretKind kind) {
   return {Errc::not_found, kind == SecretKind::webhook ? "webhook" : "encryption key"};
 }
 std::string user_key(std::string_view name) { return std::string(keys::kUsers).append(name); }
+std::string outside_key(std::string_view id) { return std::string(identity::kOutsidePrefix).append(id); }
 std::string_view secret_prefix(SecretKind kind) {
   return kind == SecretKind::webhook ? keys::kWebhooks : keys::kEncryptionKeys;
 }
@@ -43,7 +44,7 @@ Result<void> derive(User& user) {
 }
 
 bool needs_identity_version(const User& user) {
-  return user.uses_catalog() || user.service_account || !user.login_secret.empty();
+  return user.uses_catalog() || user.service_account || !user.login_secret.empty() || !user.trusts.empty();
 }
 
 Result<void> check_identity_fields(const Core& core, const User& user) {
@@ -83,6 +84,16 @@ Result<std::string> encode_user(const Core& core, User& user) {
   for (const identity::Id id : user.policies) message.add_policies(id);
   message.set_service_account(user.service_account);
   message.set_login_secret(user.login_secret);
+  message.set_outside_id(user.outside_id);
+  message.set_disabled_outside(user.disabled_outside);
+  message.set_confirmed_unix_ns(user.confirmed_unix_ns);
+  for (const identity::Trust& trust : user.trusts) {
+    proto::Trust& stored = *message.add_trusts();
+    stored.set_id(trust.id);
+    stored.set_provider(trust.provider);
+    stored.set_audience(trust.audience);
+    stored.set_subject(trust.subject);
+  }
   if (needs_identity_version(user)) return seal(RecordType::user, message, kIdentityVersion);
   return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
 }
@@ -107,7 +118,12 @@ Result<User> decode_user(std::string_view bytes) {
             identity::Ids(in.groups().begin(), in.groups().end()),
             identity::Ids(in.policies().begin(), in.policies().end()),
             in.service_account(),
-            in.login_secret()};
+            in.login_secret(),
+            in.outside_id(),
+            in.disabled_outside(),
+            in.confirmed_unix_ns()};
+  for (const proto::Trust& trust : in.trusts())
+    user.trusts.push_back({trust.id(), trust.provider(), trust.audience(), trust.subject()});
   TRY(derive(user));
   return user;
 }
@@ -177,8 +193,14 @@ Task<Result<std::vector<std::string>>> Directory::read_all(std::string_view pref
 Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
                                    CallContext context) {
   Commit commit;
-  if (before && key.starts_with(keys::kUsers) && decode_user(*before).value_or(User()).uses_catalog())
+  const User user = key.starts_with(keys::kUsers) ? decode_user(before ? *before : *after).value_or(User()) : User();
+  if (before && user.uses_catalog())
     commit.put(identity::kMembersRevisionKey, identity::new_revision(core_.loop.rng()));
+  if (!user.outside_id.empty() && !before) {
+    commit.require_absent(Guard::record, outside_key(user.outside_id));
+    commit.put(outside_key(user.outside_id), user.name);
+  }
+  if (!user.outside_id.empty() && !after) commit.erase(outside_key(user.outside_id));
   commit.require_unchanged(Guard::record, key, std::move(before));
   after ? commit.put(key, *std::move(after)) : commit.erase(key);
   // Not sent again: a lost attempt that applied late could undo a later change, such as a revocation.
@@ -225,9 +247,26 @@ Task<Result<UserPtr>> Directory::find_user(std::string name, CallContext context
   cache_.erase(user_key(name));
   CO_TRY(const identity::CatalogPtr groups, co_await catalog_.read(core_.call(context)));
   user->rights = groups->rights_of(user->groups, user->policies);
+  user->provider = groups->provider_with(identity::provider_id_of(user->outside_id));
   if (members_.size() >= kMaxCachedMembers) members_.clear();
   if (generation == members_generation_) members_[name] = {user, core_.loop.now() + kMemberLease};
   co_return UserPtr(user);
+}
+
+Task<Result<UserPtr>> Directory::find_outside_user(std::string outside_id, CallContext context) {
+  CO_TRY(const auto name,
+         co_await core_.client.kv_get(core_.client.system_group(), outside_key(outside_id), core_.call(context)));
+  if (!name) co_return no_user();
+  CO_TRY(UserPtr user, co_await find_user(*name, context));
+  if (user->outside_id != outside_id) co_return no_user();
+  co_return user;
+}
+
+bool Directory::is_active(const User& user) const {
+  if (user.outside_id.empty()) return !user.disabled;
+  if (user.disabled || user.disabled_outside || !user.provider || user.provider->disabled) return false;
+  const Duration longest = seconds(user.provider->suspend_after_seconds);
+  return longest.ns == 0 || core_.wall.unix_ns() - user.confirmed_unix_ns < longest.ns;
 }
 
 Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "admin/requests/input.h"
+#include "object/directory.h"
 
 namespace cairn::admin {
 namespace {
@@ -29,6 +30,21 @@ json secrets_not_replaced(const std::string& first_access_key) {
   add("master keys of SSE-S3 and SSE-KMS", "copy the objects under a new key from cairn kms create");
   add("named tokens and client keys", "remove any that you did not create");
   return secrets;
+}
+
+// False: there are no providers.
+Task<Result<bool>> rotate_provider_keys(object::Directory& directory, const Call& call, int64_t now_unix_ns) {
+  bool has_any = false;
+  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    identity::Changes changes;
+    for (const auto& [name, provider] : catalog.providers())
+      changes.providers.emplace_back(*provider).rotate_keys(call.secrets, now_unix_ns);
+    has_any = !changes.providers.empty();
+    return changes;
+  };
+  const client::CallContext context{.deadline = call.clock.now() + seconds(10), .cancel = call.cancel};
+  if (directory.can_group("")) CO_TRY(co_await directory.catalog().change(edit, context));
+  co_return has_any;
 }
 
 }  // namespace
@@ -61,9 +77,22 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
 
   std::vector<std::string> replaced{"the cluster key", "the admin token"};
   if (progress.is_cluster) replaced.insert(replaced.end(), {"all join tokens", "etcd's certificate authority"});
+  const Result<bool> providers = co_await rotate_provider_keys(objects_.directory(), call, wall_clock_.unix_ns());
+  if (providers.value_or(false)) replaced.emplace_back("the keys that sign sessions from identity providers");
   answer["replaced"] = replaced;
   const auto first_key = co_await objects_.get_access_key(progress.first_access_key, call.within(seconds(3)));
   answer["not_replaced"] = secrets_not_replaced(first_key.code() == Errc::not_found ? "" : progress.first_access_key);
+  if (!providers) {
+    answer["not_replaced"].push_back(json{{"secret", "the keys that sign sessions from identity providers"},
+                                          {"cure", "rotate again; this failed: " + providers.error().message()}});
+  }
+  if (providers.value_or(true)) {
+    answer["not_replaced"].push_back(
+        json{{"secret", "temporary credentials from identity providers, for up to 12 hours"},
+             {"cure", "disable and enable each provider"}});
+    answer["not_replaced"].push_back(json{{"secret", "passwords and client secrets of identity providers"},
+                                          {"cure", "change them at their servers"}});
+  }
   co_return answer;
 }
 

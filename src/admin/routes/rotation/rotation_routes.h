@@ -11,7 +11,8 @@ namespace cairn::admin {
 
 class RotationRoutes final : public RouteGroup {
  public:
-  RotationRoutes(KeyRotator* rotator, object::ObjectStore& objects) : rotator_(rotator), objects_(objects) {}
+  RotationRoutes(KeyRotator* rotator, object::ObjectStore& objects, const WallClock& wall_clock)
+      : rotator_(rotator), objects_(objects), wall_clock_(wall_clock) {}
 
   std::vector<Route> routes() override;
 
@@ -20,6 +21,7 @@ class RotationRoutes final : public RouteGroup {
 
   KeyRotator* rotator_;
   object::ObjectStore& objects_;
+  const WallClock& wall_clock_;
 };
 
 }  // namespace cairn::admin

@@ -76,6 +76,8 @@ Task<Result<void>> set_login_secret(object::ObjectStore& objects, const Call& ca
 
 JsonTask store_password(object::ObjectStore& objects, ShareStore shares, const Call& call, object::UserPtr user,
                         std::string password, std::optional<uint64_t> uid) {
+  if (!user->outside_id.empty())
+    co_return Error(Errc::invalid_argument, "this user logs in through an identity provider, and has no password here");
   CO_TRY(const std::string hash, smb::nt_hash_of(password));
   const auto edit = [&](smb::Shares& all) -> Result<void> {
     TRY(smb::Account* const account, all.ensure_account(user->name, user->id));

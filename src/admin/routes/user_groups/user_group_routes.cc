@@ -108,6 +108,7 @@ JsonTask UserGroupRoutes::change_members(const Call& call) {
     co_return Error(Errc::invalid_argument, fmt::format("name 1 to {} users to add or remove", kMaxMemberChanges));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
   CO_TRY(const identity::Group* const group, catalog->find_group(call.name));
+  CO_TRY(check_has_local_members(*group));
   // A mistyped name must change nobody.
   for (const std::string& name : names) {
     CO_TRY(object::check_directory_name("a user", name));

@@ -18,9 +18,7 @@ constexpr std::string_view kStsNamespace = "https://sts.amazonaws.com/doc/2011-0
 // The token carries it in every request's head.
 constexpr size_t kMaxSessionPolicyBytes = 2048;
 constexpr int64_t kShortestSessionSeconds = 900;
-constexpr int64_t kLongestSessionSeconds = 12 * 3600;
-constexpr std::string_view kStsParameters[] = {"Action",          "Version",         "RoleArn",
-                                               "RoleSessionName", "DurationSeconds", "Policy"};
+constexpr std::string_view kStsParameters[] = {"Action", "Version", "DurationSeconds", "Policy"};
 
 // These only supply condition keys that no policy here can name, so they change nobody's rights.
 bool is_session_label(std::string_view name) {
@@ -29,12 +27,44 @@ bool is_session_label(std::string_view name) {
 }
 
 S3Result<SessionGrant> read_session_request(const Call& call) {
-  if (parameter(call.query, "Action") != "AssumeRole") {
+  if (parameter(call.query, "Action") != "AssumeRole")
     return S3Error(Code::NotImplemented,
-                   "Of the Security Token Service only AssumeRole is implemented by this server.");
-  }
+                   "This action of the Security Token Service is not implemented by this server.");
+  TRY(SessionGrant grant, read_session_terms(call, {"RoleArn", "RoleSessionName"}));
+  grant.parent_key = call.authorization.access_key;
+  grant.user = call.user();
+  // Clients insist on an ARN. One that names no role, as MinIO's users send it, stands for the caller.
+  const std::string_view role = parameter(call.query, "RoleArn");
+  if (const size_t at = role.find(":role/"); at != std::string_view::npos) grant.user = role.substr(at + 6);
+  return grant;
+}
+
+std::string escaped_xml(std::string_view text) {
+  std::string out;
+  append_xml_text(out, text);
+  return out;
+}
+
+std::string render_credentials(const Call& call, const SessionGrant& grant, std::string_view key,
+                               std::string_view more) {
+  const TemporaryCredentials credentials = issue_credentials(grant, key);
+  return fmt::format(
+      "<{8}Response xmlns=\"{0}\"><{8}Result><Credentials><AccessKeyId>{1}</AccessKeyId>"
+      "<SecretAccessKey>{2}</SecretAccessKey><SessionToken>{3}</SessionToken><Expiration>{4}</Expiration>"
+      "</Credentials><AssumedRoleUser><Arn>arn:aws:sts:::assumed-role/{5}/{6}</Arn>"
+      "<AssumedRoleId>{5}:{6}</AssumedRoleId></AssumedRoleUser>{9}</{8}Result>"
+      "<ResponseMetadata><RequestId>{7}</RequestId></ResponseMetadata></{8}Response>",
+      kStsNamespace, grant.access_key, credentials.secret, credentials.token,
+      http::format_iso8601_ms(grant.expires_unix_s * 1'000'000'000), grant.user,
+      escaped_xml(parameter(call.query, "RoleSessionName")), call.request_id, parameter(call.query, "Action"), more);
+}
+
+}  // namespace
+
+S3Result<SessionGrant> read_session_terms(const Call& call, std::initializer_list<std::string_view> own) {
   for (const auto& [name, value] : call.query) {
-    if (std::ranges::count(kStsParameters, name) > 0 || name.starts_with("X-Amz-")) continue;
+    if (std::ranges::count(kStsParameters, name) > 0 || std::ranges::count(own, name) > 0 || name.starts_with("X-Amz-"))
+      continue;
     // SDKs send an empty list as its name alone.
     if (is_session_label(name) || ((name == "PolicyArns" || name == "ProvidedContexts") && value.empty())) continue;
     return S3Error(Code::NotImplemented,
@@ -46,13 +76,8 @@ S3Result<SessionGrant> read_session_request(const Call& call) {
     return S3Error(Code::InvalidArgument, "DurationSeconds must be from 900 to 43200.");
   }
   SessionGrant grant{.access_key = new_temporary_access_key(call.environment.loop.rng()),
-                     .parent_key = call.authorization.access_key,
-                     .user = call.user(),
                      .expires_unix_s = call.now_unix_ns() / 1'000'000'000 + seconds,
                      .policy = std::string(parameter(call.query, "Policy"))};
-  // Clients insist on an ARN. One that names no role, as MinIO's users send it, stands for the caller.
-  const std::string_view role = parameter(call.query, "RoleArn");
-  if (const size_t at = role.find(":role/"); at != std::string_view::npos) grant.user = role.substr(at + 6);
   if (grant.policy.size() > kMaxSessionPolicyBytes)
     return S3Error(Code::MalformedPolicyDocument, "A session policy has at most 2,048 bytes.");
   if (!has_parameter(call.query, "Policy")) return grant;
@@ -60,14 +85,6 @@ S3Result<SessionGrant> read_session_request(const Call& call) {
   if (!policy) return S3Error(Code::MalformedPolicyDocument, policy.error().message());
   return grant;
 }
-
-std::string escaped_xml(std::string_view text) {
-  std::string out;
-  append_xml_text(out, text);
-  return out;
-}
-
-}  // namespace
 
 Answer assume_role(Call& call) {
   // Otherwise credentials could renew themselves for ever, and shed their policy.
@@ -86,18 +103,16 @@ Answer assume_role(Call& call) {
   const auto parent = co_await call.store().get_access_key(grant.parent_key, call.context());
   if (!parent)
     co_return parent.code() == Errc::not_found ? S3Error(Code::InvalidAccessKeyId) : to_s3_error(parent.error());
-  const TemporaryCredentials credentials = issue_credentials(grant, parent->secret_key);
-  const std::string session = escaped_xml(parameter(call.query, "RoleSessionName"));
   LOG(debug, "s3: access key {} got the temporary key {} as user {}", grant.parent_key, grant.access_key, grant.user);
-  co_return co_await send_xml(
-      call,
-      fmt::format("<AssumeRoleResponse xmlns=\"{0}\"><AssumeRoleResult><Credentials><AccessKeyId>{1}</AccessKeyId>"
-                  "<SecretAccessKey>{2}</SecretAccessKey><SessionToken>{3}</SessionToken><Expiration>{4}</Expiration>"
-                  "</Credentials><AssumedRoleUser><Arn>arn:aws:sts:::assumed-role/{5}/{6}</Arn>"
-                  "<AssumedRoleId>{5}:{6}</AssumedRoleId></AssumedRoleUser></AssumeRoleResult>"
-                  "<ResponseMetadata><RequestId>{7}</RequestId></ResponseMetadata></AssumeRoleResponse>",
-                  kStsNamespace, grant.access_key, credentials.secret, credentials.token,
-                  http::format_iso8601_ms(grant.expires_unix_s * 1'000'000'000), grant.user, session, call.request_id));
+  co_return co_await send_xml(call, render_credentials(call, grant, parent->secret_key, ""));
+}
+
+Answer send_provider_credentials(Call& call, SessionGrant grant, const object::User& user,
+                                 const identity::Provider& provider, identity::Id trust, std::string more) {
+  grant.parent_key = fmt::format("{}{}", kProviderMark, trust);
+  grant.user = user.name;
+  grant.user_id = user.id;
+  co_return co_await send_xml(call, render_credentials(call, grant, provider.signing_key, more));
 }
 
 std::string render_sts_error(const S3Error& error, std::string_view request_id) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -21,6 +22,46 @@ S3Result<access::Principal> as_s3_result(Result<access::Principal> principal) {
   if (principal.code() == Errc::unauthenticated) return Code::InvalidAccessKeyId;
   if (!principal) return to_s3_error(principal.error());
   return *std::move(principal);
+}
+
+bool is_from_provider(const std::optional<SessionGrant>& session) {
+  return session && session->parent_key.starts_with(kProviderMark);
+}
+
+// Null: the user, its trust or the provider is gone.
+Task<Result<identity::ProviderPtr>> provider_of_session(Call& call, const SessionGrant& session) {
+  object::Directory& directory = call.store().directory();
+  const auto trust_id = parse_decimal(std::string_view(session.parent_key).substr(1));
+  const auto user = co_await directory.find_user(session.user, call.context());
+  if (!trust_id || user.code() == Errc::not_found) co_return identity::ProviderPtr();
+  if (!user) co_return user.error();
+  if (*trust_id == 0) co_return (*user)->provider;
+  const auto trust = std::ranges::find((*user)->trusts, *trust_id, &identity::Trust::id);
+  if (trust == (*user)->trusts.end()) co_return identity::ProviderPtr();
+  const client::CallContext context{.deadline = call.context().deadline, .cancel = call.context().cancel};
+  CO_TRY(const identity::CatalogPtr catalog, co_await directory.catalog().read(context));
+  co_return catalog->provider_with(trust->provider);
+}
+
+Task<S3Result<Credentials>> find_provider_credentials(Call& call, SessionGrant session, std::string_view token) {
+  const auto found = co_await provider_of_session(call, session);
+  if (!found) co_return to_s3_error(found.error());
+  if (!*found || (*found)->disabled) co_return Code::InvalidToken;
+  const identity::Provider& provider = **found;
+  TemporaryCredentials expected = issue_credentials(session, provider.signing_key);
+  if (!equal_secret(expected.token, token) && !provider.previous_key.empty() &&
+      session.expires_unix_s <= provider.rotated_unix_ns / 1'000'000'000 + kLongestSessionSeconds)
+    expected = issue_credentials(session, provider.previous_key);
+  if (!equal_secret(expected.token, token)) co_return Code::InvalidToken;
+  if (session.expires_unix_s <= call.now_unix_ns() / 1'000'000'000) co_return Code::ExpiredToken;
+  co_return Credentials{.secret = std::move(expected.secret), .session = std::move(session)};
+}
+
+Task<Result<access::Principal>> principal_of_signer(Call& call, const Credentials& credentials) {
+  if (!is_from_provider(credentials.session))
+    return objects::principal_of_key(call.store(), credentials.key, call.context());
+  return objects::principal_of_user(call.store(), credentials.session->user, credentials.session->user_id,
+                                    call.context());
 }
 
 }  // namespace
@@ -61,6 +102,7 @@ Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access
   if (is_temporary_access_key(access_key)) {
     session = parse_session_token(token);
     if (!session || session->access_key != access_key) co_return Code::InvalidToken;
+    if (is_from_provider(session)) co_return co_await find_provider_credentials(call, *std::move(session), token);
   }
   auto key =
       co_await call.store().get_access_key(session ? session->parent_key : std::string(access_key), call.context());
@@ -74,8 +116,7 @@ Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access
 }
 
 Answer sign_in(Call& call, Credentials credentials) {
-  CO_TRY(access::Principal principal,
-         as_s3_result(co_await objects::principal_of_key(call.store(), credentials.key, call.context())));
+  CO_TRY(access::Principal principal, as_s3_result(co_await principal_of_signer(call, credentials)));
   if (const std::optional<SessionGrant>& session = credentials.session) {
     // Whoever has the key's secret can sign any token, so the right to act as another user is checked at each use.
     if (session->user != principal.user) {

@@ -2,6 +2,7 @@
 //
 // Temporary credentials are not stored. Their token says which access key asked for them, as which user, until when and
 // with which policy, and is signed with that key's secret; so is their own secret derived. They end with that key.
+// Those for which an identity provider has vouched are signed with that provider's key instead.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +13,10 @@
 #include "gateway/s3/call.h"
 
 namespace cairn::s3 {
+
+inline constexpr int64_t kLongestSessionSeconds = int64_t{12} * 3600;
+// In place of a parent key, before the id of the user's trust, or before 0 for the provider's own user.
+inline constexpr char kProviderMark = '~';
 
 struct SessionGrant {
   std::string access_key{};  // the temporary one
@@ -34,7 +39,7 @@ std::optional<SessionGrant> parse_session_token(std::string_view token);
 
 struct Credentials {
   std::string secret;
-  object::ObjectStore::AccessKey key;  // of temporary credentials: the one that asked for them
+  object::ObjectStore::AccessKey key{};  // of temporary credentials: the one that asked for them, if any
   std::optional<SessionGrant> session{};
 };
 // Errors: InvalidAccessKeyId, InvalidToken, ExpiredToken.
