@@ -76,7 +76,7 @@ std::string render_share_clients(const Session& session, const json& share, cons
 std::string render_share(const Session& session, const json& share, const Style& style) {
   return labelled("share", style(Tone::strong, text_of(share, "name"))) +
          labelled("file system", text_of(share, "file_system")) + labelled("created", created_of(share)) +
-         labelled("profile", text_of(share, "profile")) +
+         labelled("profile", text_of(share, "profile")) + labelled("ACLs", text_of(share, "acls")) +
          labelled("encryption", is_set(share, "encrypt") ? "required" : "optional") + "\n" +
          render_share_users(share, style) + "\n" + render_share_clients(session, share, style);
 }
@@ -173,6 +173,10 @@ void add_share_commands(CLI::App& app, Action& chosen) {
   add_member_option(*create, "--profile", options->body, "profile",
                     "shared (default): NFS and FUSE may write too; smb-only: they may not, and clients cache")
       ->type_name("PROFILE");
+  add_member_option(*create, "--acls", options->body, "acls",
+                    "posix: one ACL binds SMB, NFS and FUSE; windows: exact Windows ACLs, which bind only SMB; "
+                    "default: posix, unless the share is smb-only or the file system has Windows ACLs")
+      ->type_name("KIND");
   create->add_flag_callback(
       "--encrypt", [options] { options->body["encrypt"] = true; }, "refuse clients that don't encrypt");
 

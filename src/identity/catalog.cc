@@ -12,6 +12,13 @@ namespace cairn::identity {
 void Catalog::add(const Group& group) {
   groups_by_id_[group.id] = &(groups_[group.name] = group);
   if (!group.outside_id.empty()) set_member(groups_by_outside_id_[group.outside_id], group.id, true);
+  if (group.gid != 0) groups_by_gid_[group.gid] = group_with(group.id);
+}
+
+Result<void> Catalog::check_gid(const Group& group) const {
+  const auto other = groups_by_gid_.find(group.gid);
+  if (other == groups_by_gid_.end() || other->second->id == group.id) return {};
+  return Error(Errc::already_exists, fmt::format("group '{}' has the gid {}", other->second->name, group.gid));
 }
 
 Result<void> Catalog::add(NamedPolicy policy, const Catalog& previous) {

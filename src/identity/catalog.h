@@ -41,6 +41,9 @@ class Catalog {
   // Null: it has been removed. Its former members may still list it, to no effect.
   const Group* group_with(Id id) const;
   const NamedPolicy* policy_with(Id id) const;
+  bool has_gids() const { return !groups_by_gid_.empty(); }
+  // Errors: already_exists, if another group has its gid.
+  Result<void> check_gid(const Group& group) const;
   // Sorted.
   std::vector<std::string> group_names(const Ids& ids) const;
   std::vector<std::string> policy_names(const Ids& ids) const;
@@ -66,6 +69,7 @@ class Catalog {
   std::map<std::string, ProviderPtr, std::less<>> providers_;
   std::unordered_map<std::string, Ids> groups_by_outside_id_;
   std::unordered_map<Id, const Group*> groups_by_id_;
+  std::unordered_map<uint32_t, const Group*> groups_by_gid_;
   std::unordered_map<Id, Indexed> policies_by_id_;
   std::shared_ptr<access::PolicyIndex> index_ = std::make_shared<access::PolicyIndex>();
 };

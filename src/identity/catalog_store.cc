@@ -27,6 +27,7 @@ Result<kv::Batch> batch_of(const Catalog& catalog, const Changes& changes) {
     if (!catalog.groups().contains(group.name) && ++groups > kMaxGroups)
       return over_limit("a cluster", kMaxGroups, "groups of users");
     if (group.policies.size() > kMaxAttachedPolicies) return over_limit("a group", kMaxAttachedPolicies, "policies");
+    TRY(catalog.check_gid(group));
     batch.mutations.push_back({std::string(kGroupPrefix) + group.name, group.encode()});
   }
   size_t policies = catalog.policies().size();

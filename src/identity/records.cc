@@ -35,6 +35,7 @@ std::string Group::encode() const {
   out.set_outside_id(outside_id);
   out.set_description(description);
   out.set_role(std::to_underlying(role));
+  out.set_gid(gid);
   for (const Id policy : policies) out.add_policies(policy);
   return control::seal_message(kGroupType, kCatalogVersion, out);
 }
@@ -49,7 +50,8 @@ Result<Group> Group::decode(std::string_view bytes) {
                in.outside_id(),
                in.description(),
                static_cast<AdminRole>(in.role()),
-               Ids(in.policies().begin(), in.policies().end())};
+               Ids(in.policies().begin(), in.policies().end()),
+               in.gid()};
 }
 
 std::string NamedPolicy::encode() const {

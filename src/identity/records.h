@@ -47,6 +47,7 @@ struct Group {
   std::string description{};
   AdminRole role = AdminRole::none;
   Ids policies{};
+  uint32_t gid = 0;  // in files and their ACLs; 0: none. Invariant: no other group has it
 
   std::string encode() const;
   // Errors: corrupt, unsupported.

@@ -95,7 +95,7 @@ class Clients(files.FileTest, smb.Assertions):
             self.assertIn(name, listing)
             self.assertEqual(client.read(client.open(name, smb.READ), 0, 10), stored)
         client.close(client.open("new\uefff"))
-        self.assertEqual((top / os.fsdecode(b"new\xff")).stat().st_mode & 0o777, 0o666)
+        self.assertEqual((top / os.fsdecode(b"new\xff")).stat().st_mode & 0o777, 0o664)
 
     def test_file_systems_with_similar_names_share_no_share_modes(self):
         for name in ("team-a-vol2", "team-c-vol1"):  # Samba's hash of these is the same.
@@ -165,7 +165,7 @@ class Clients(files.FileTest, smb.Assertions):
         fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 10, 250)
 
     def test_acls_bind_all_but_administrators(self):
-        self.share("--user", "bob", "--user", "root")
+        self.share("--user", "bob", "--user", "root", "--acls", "windows")
         alice = self.session()
         alice.close(alice.open("private"))
         self.session("bob").open("private")

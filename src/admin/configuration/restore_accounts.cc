@@ -53,6 +53,13 @@ Result<AccountIdentity> identify_account(Section section, std::string_view recor
   return AccountIdentity{secret.name};
 }
 
+Task<Result<void>> check_saved_gid(RestoreRun& run, const std::string& record) {
+  CO_TRY(const auto group, identity::Group::decode(record));
+  if (group.gid == 0) co_return Result<void>();
+  CO_TRY(const auto catalog, co_await run.services.objects.directory().catalog().read(run.services.call()));
+  co_return catalog->check_gid(group);
+}
+
 Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, const std::string& name,
                                       const std::string& record) {
   CO_TRY(const AccountIdentity saved, identify_account(accounts.section, record));
@@ -90,6 +97,7 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     batch.conditions.push_back({index, kv::Condition::Kind::absent});
     batch.mutations.push_back({index, name});
   }
+  if (accounts.section == Section::user_group) CO_TRY(co_await check_saved_gid(run, record));
   if (run.is_dry()) co_return Outcome();
   if (saved.catalog_id != 0)
     batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});

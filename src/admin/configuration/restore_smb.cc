@@ -75,7 +75,8 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
   };
   if (!current) {
     // The backup of the files may be older than the share.
-    CO_TRY(co_await share_catalog(run).prepare_top_directory(share.file_system_id));
+    CO_TRY(co_await share_catalog(run).choose_posix_acls(share, share.posix_acls));
+    CO_TRY(co_await share_catalog(run).prepare_top_directory(share));
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
@@ -85,6 +86,7 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
 // Any other role counts as wider.
 bool is_within_share(const smb::Share& share, const smb::Share& saved) {
   return share.name == saved.name && (share.encrypted || !saved.encrypted) && (share.smb_only || !saved.smb_only) &&
+         (!share.posix_acls || saved.posix_acls) &&
          std::ranges::all_of(
              share.groups, [&](const smb::GroupGrant& grant) { return std::ranges::count(saved.groups, grant) > 0; }) &&
          std::ranges::all_of(share.grants,

@@ -28,6 +28,8 @@ std::string render_user_group(const json& group, const Style& style) {
   std::string out = labelled("group", style(Tone::strong, text_of(group, "name"))) +
                     labelled("description", text_of(group, "description")) + labelled("created", created_of(group)) +
                     labelled("role", text_of(group, "role"));
+  if (const uint64_t gid = number_of(group, "gid"); gid != 0)
+    out += labelled("gid", std::to_string(gid)) + labelled("SID", text_of(group, "sid"));
   for (const char* list : {"policies", "shares", "users"}) {
     if (group.contains(list)) out += labelled(list, joined_texts(list_of(group, list)));
   }
@@ -39,6 +41,11 @@ void add_group_settings(CLI::App& command, json& body) {
                     "of its members in the console and the admin API: none, viewer, operator or administrator")
       ->type_name("ROLE");
   add_member_option(command, "--description", body, "description", "what the group is for")->type_name("TEXT");
+  command
+      .add_option_function<uint32_t>(
+          "--gid", [&body](uint32_t gid) { body["gid"] = gid; },
+          "the number by which files and their ACLs name the group; 0: none")
+      ->type_name("N");
 }
 
 }  // namespace
@@ -70,7 +77,7 @@ void add_group_commands(CLI::App& app, Action& chosen) {
   add_names_option(*create, "--attach", *body, "policies", "a named policy that its members get; can be repeated");
   add("show", "show a group with its users and shares",
       [path](Session& s) { return show(s, s.client.get(path()), &render_user_group); });
-  auto* update = add("update", "change a group's role or description", [path, body](Session& s) {
+  auto* update = add("update", "change a group's role, description or gid", [path, body](Session& s) {
     return show(s, s.client.post(path() + "/update", *body), &render_user_group);
   });
   add_group_settings(*update, *body);

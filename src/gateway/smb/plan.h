@@ -49,8 +49,9 @@ struct Plan {
   Site site{};
   Shares shares{};  // without the users who may not log in
   std::vector<SharedFileSystem> file_systems{};
+  std::vector<UnixGroup> groups{};  // by gid
 
-  auto fields(this auto& self) { return std::tie(self.site, self.shares, self.file_systems); }
+  auto fields(this auto& self) { return std::tie(self.site, self.shares, self.file_systems, self.groups); }
 };
 
 struct Report {

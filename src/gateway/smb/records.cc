@@ -88,7 +88,13 @@ Result<void> Shares::add_share(Share share) {
   if (shares.size() >= kMaxShares)
     return Error(Errc::too_large, fmt::format("there are at most {} shares", kMaxShares));
   for (const Share& other : shares) {
-    if (other.file_system_id != share.file_system_id || other.smb_only == share.smb_only) continue;
+    if (other.file_system_id != share.file_system_id) continue;
+    if (other.smb_only == share.smb_only) {
+      if (other.posix_acls == share.posix_acls) continue;
+      return Error(Errc::condition_failed,
+                   fmt::format("all shares of a file system need the same kind of ACLs, and share '{}' has '{}'",
+                               other.name, other.posix_acls ? "posix" : "windows"));
+    }
     return Error(Errc::condition_failed,
                  fmt::format("all shares of a file system need the same profile, and that of share '{}' is '{}'",
                              other.name, other.smb_only ? "smb-only" : "shared"));

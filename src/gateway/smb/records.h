@@ -10,6 +10,7 @@
 
 #include "base/id.h"
 #include "base/status.h"
+#include "file/packed.h"
 
 namespace cairn::smb {
 
@@ -33,6 +34,16 @@ struct Account {
   std::string nt_hash{};  // 32 hexadecimal digits; empty: there is no password
 
   auto fields(this auto& self) { return std::tie(self.user, self.user_id, self.uid, self.nt_hash); }
+};
+
+// Derived from an identity::Group and its users, and never stored.
+struct UnixGroup {
+  std::string name{};
+  uint32_t gid = 0;
+  std::vector<std::string> members{};  // ascending
+
+  auto fields(this auto& self) { return std::tie(self.name, self.gid, self.members); }
+  bool operator==(const UnixGroup&) const = default;
 };
 
 // An administrator acts as root, so no ACL keeps it out.
@@ -64,10 +75,13 @@ struct Share {
   bool encrypted = false;
   std::vector<Grant> grants{};       // Invariant: each has an account
   std::vector<GroupGrant> groups{};  // needs cluster format 4, and is stored after all shares
+  // Samba maps Windows ACLs to POSIX ACLs, and stores none of its own. Needs cluster format 4.
+  bool posix_acls = false;  // Invariant: the same in all shares of a file system
 
   auto fields(this auto& self) {
-    return std::tie(self.name, self.created_unix_ns, self.file_system, self.file_system_id, self.smb_only,
-                    self.encrypted, self.grants);
+    return std::tuple_cat(
+        std::tie(self.name, self.created_unix_ns, self.file_system, self.file_system_id, self.smb_only),
+        file::tie_packed<1>(self.encrypted, self.posix_acls), std::tie(self.grants));
   }
 };
 

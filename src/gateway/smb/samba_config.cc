@@ -46,19 +46,37 @@ private dir = /run/samba/private
 logging = file
 log file = /etc/samba/rpc.log
 max log size = 4096
-vfs objects = fileid catia fruit streams_xattr acl_xattr shadow_copy2
 # Device numbers differ between nodes.
 fileid:algorithm = fsname
-# Windows ACLs are not translated into POSIX ACLs, which can express only some of them.
+# Stored Windows ACLs are not translated into POSIX ACLs, which can express only some of them.
 acl_xattr:ignore system acls = yes
 # Otherwise each new file would be executable.
-create mask = 0666
+map archive = no
+# Otherwise Samba would drop a whole ACL for one unknown SID, and report success.
+force unknown acl user = yes
 fruit:encoding = native
 fruit:metadata = stream
 fruit:nfs_aces = no
 fruit:veto_appledouble = no
 kernel oplocks = no
 kernel share modes = no
+)";
+
+// Both set the same parameters, including those that acl_xattr changes when a client connects.
+constexpr std::string_view kWithWindowsAcls = R"(vfs objects = fileid catia fruit streams_xattr acl_xattr shadow_copy2
+create mask = 0666
+directory mask = 0777
+inherit acls = yes
+dos filemode = yes
+acl allow execute always = no
+)";
+// The file system applies default ACLs. Windows runs programs that have no execute bit.
+constexpr std::string_view kWithPosixAcls = R"(vfs objects = fileid catia fruit streams_xattr shadow_copy2
+create mask = 0664
+directory mask = 0775
+inherit acls = no
+dos filemode = no
+acl allow execute always = yes
 )";
 
 std::string_view yes_or_no(bool value) { return value ? "yes" : "no"; }
@@ -98,7 +116,7 @@ strict locking = {strict}
 fileid:mntdir allow = {path}
 shadow:mountpoint = {path}
 shadow:snapdir = {versions}
-)",
+{acls})",
                      fmt::arg("name", share.name), fmt::arg("path", mount_point_of(share.file_system_id)),
                      fmt::arg("all", users_of(shares, share, {Role::read_only, Role::read_write, Role::administrator})),
                      fmt::arg("readers", users_of(shares, share, {Role::read_only})),
@@ -106,6 +124,7 @@ shadow:snapdir = {versions}
                      fmt::arg("encrypt", share.encrypted ? "required" : "default"),
                      fmt::arg("caches", yes_or_no(share.smb_only)), fmt::arg("shared", yes_or_no(!share.smb_only)),
                      fmt::arg("strict", share.smb_only ? "auto" : "yes"),
+                     fmt::arg("acls", share.posix_acls ? kWithPosixAcls : kWithWindowsAcls),
                      fmt::arg("versions", versions_directory_of(share.file_system_id)));
 }
 
@@ -173,7 +192,20 @@ std::string passwd_file(const Shares& shares) {
   return text;
 }
 
-std::string group_file() { return fmt::format("root:x:0:\nusers:x:{}:\nnogroup:x:{}:\n", kUsersGid, kNobodyUid); }
+// A group whose name is taken, or is not safe here, is named by its gid.
+std::string group_file(const std::vector<UnixGroup>& groups) {
+  std::string text = fmt::format("root:x:0:\nusers:x:{}:\nnogroup:x:{}:\n", kUsersGid, kNobodyUid);
+  for (const UnixGroup& group : groups) {
+    const bool is_usable = object::check_directory_name("a group", group.name) && group.name != "root" &&
+                           group.name != "users" && group.name != "nogroup";
+    std::string members;
+    for (const std::string& user : group.members) {
+      if (object::check_directory_name("a user", user)) members.append(members.empty() ? "" : ",").append(user);
+    }
+    text += fmt::format("{}:x:{}:{}\n", is_usable ? group.name : fmt::format("_{}", group.gid), group.gid, members);
+  }
+  return text;
+}
 
 // smbpasswd(5): no LAN Manager hash, and a password that doesn't expire.
 std::string smbpasswd_file(const Shares& shares) {

@@ -29,7 +29,7 @@ inline constexpr const char* kAclXattr = "security.NTACL";
 // What has a name that the catalog would refuse is left out of all files.
 std::string smb_conf(const Site& site, const Shares& shares, const std::set<std::string>& withdrawn);
 std::string passwd_file(const Shares& shares);
-std::string group_file();
+std::string group_file(const std::vector<UnixGroup>& groups);
 std::string smbpasswd_file(const Shares& shares);
 // The same on all nodes, since the SIDs in ACLs begin with it.
 std::string machine_sid(Id128 cluster);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "gateway/smb/share_catalog.h"
+#include "gateway/smb/unix_groups.h"
 
 namespace cairn::smb {
 namespace {
@@ -58,6 +59,28 @@ TEST(SambaConfig, ProfilesChooseBetweenCachingAndPosixLocks) {
   shares.shares[0].smb_only = shares.shares[0].encrypted = true;
   EXPECT_THAT(conf_of(shares), HasSubstr("\nserver smb encrypt = required\noplocks = yes\nlevel2 oplocks = yes\n"
                                          "durable handles = yes\nposix locking = no\n"));
+}
+
+TEST(SambaConfig, AShareWithPosixAclsStoresNoWindowsAcls) {
+  Shares shares = one_share();
+  EXPECT_THAT(conf_of(shares), HasSubstr(" acl_xattr "));
+  shares.shares[0].posix_acls = true;
+  EXPECT_THAT(conf_of(decode_shares(encode_shares(shares)).value()), Not(HasSubstr(" acl_xattr ")));
+  EXPECT_EQ(shares.add_share({.name = "second"}).code(), Errc::condition_failed);
+}
+
+TEST(SambaConfig, ListsTheGroupsThatHaveAGid) {
+  identity::Catalog catalog;
+  catalog.add(identity::Group{.id = 1, .name = "staff", .gid = 600});
+  catalog.add(identity::Group{.id = 2, .name = "users", .gid = 500});
+  catalog.add(identity::Group{.id = 3, .name = "plain"});
+  const Id128 ann{{1}};
+  const Id128 bob{{2}};
+  const Shares shares{.accounts = {{"ann", ann}, {"bob", bob}}};
+  const auto before = unix_groups_of(shares, catalog, {{ann, {1, 3}}, {bob, {1, 2}}});
+  EXPECT_EQ(group_file(before), group_file({}) + "_500:x:500:bob\nstaff:x:600:ann,bob\n");
+  const auto after = unix_groups_of(shares, catalog, {{ann, {1, 2}}, {bob, {1, 3}}});
+  EXPECT_THAT(former_members(before, after), testing::ElementsAre("bob"));
 }
 
 TEST(SambaConfig, AWithdrawnShareIsUnavailableUntilItsNameIsUsedAgain) {

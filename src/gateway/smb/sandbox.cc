@@ -115,7 +115,7 @@ Result<void> make_etc() {
   TRY(replace_file("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n", 0644));
   TRY(replace_file("/etc/hosts", fmt::format("127.0.0.1 localhost {}\n", host.data()), 0644));
   TRY(replace_file("/etc/passwd", passwd_file({}), 0644));
-  TRY(replace_file("/etc/group", group_file(), 0644));
+  TRY(replace_file("/etc/group", group_file({}), 0644));
   TRY(make_link("/etc/mtab", "/proc/self/mounts"));
   for (const char* path : {kConfigDirectory, "/etc/ctdb", "/etc/ctdb/events", "/etc/ctdb/events/legacy"})
     TRY(make_directory(path));

@@ -16,6 +16,7 @@
 #include "gateway/smb/samba_config.h"
 #include "gateway/smb/sandbox.h"
 #include "gateway/smb/share_catalog.h"
+#include "gateway/smb/unix_groups.h"
 #include "reactor/deadline.h"
 #include "reactor/held_port.h"
 #include "reactor/offload_start.h"
@@ -153,8 +154,9 @@ Task<Result<void>> Server::read_catalog() {
   std::string head = encode_shares(plan.shares);
   if (head == resolved_head_ && now < next_user_check_) {
     plan.shares = plan_.shares;
+    plan.groups = plan_.groups;
   } else if (!plan.shares.shares.empty()) {
-    CO_TRY(plan.shares, co_await resolve_shares(call));
+    CO_TRY(co_await resolve_shares(plan, call));
     next_user_check_ = now + kUserCheckInterval;
   }
   resolved_head_ = std::move(head);
@@ -163,7 +165,7 @@ Task<Result<void>> Server::read_catalog() {
   co_return Result<void>{};
 }
 
-Task<Result<Shares>> Server::resolve_shares(client::CallContext call) {
+Task<Result<void>> Server::resolve_shares(Plan& plan, client::CallContext call) {
   CO_TRY(Shares shares, co_await ShareCatalog(context_.files, call).read());
   CO_TRY(auto users, co_await context_.users.list_users({.deadline = call.deadline, .cancel = call.cancel}));
   CO_TRY(const identity::CatalogPtr catalog, co_await context_.users.catalog().read(call));
@@ -174,7 +176,9 @@ Task<Result<Shares>> Server::resolve_shares(client::CallContext call) {
     if (!user.disabled) enabled[user.id] = std::move(user.groups);
   }
   shares.resolve(enabled);
-  co_return shares;
+  plan.groups = unix_groups_of(shares, *catalog, enabled);
+  plan.shares = std::move(shares);
+  co_return Result<void>();
 }
 
 // A file system that doesn't respond keeps the snapshots that it had, and must not hold up the others' changes.

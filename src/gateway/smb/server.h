@@ -62,7 +62,8 @@ class Server {
   Task<void> run();
   Task<void> watch_partitions();
   Task<Result<void>> read_catalog();
-  Task<Result<Shares>> resolve_shares(client::CallContext call);
+  // Sets its shares and groups.
+  Task<Result<void>> resolve_shares(Plan& plan, client::CallContext call);
   Task<void> read_snapshots(Plan& plan);
   Task<void> update_snapshots(SharedFileSystem* file_system);
   Result<void> start_thread();

@@ -163,7 +163,26 @@ Task<file::Reply> ShareCatalog::call(Id128 file_system, file::Operation operatio
       context_);
 }
 
-Task<Result<void>> ShareCatalog::prepare_top_directory(Id128 file_system) {
+Task<Result<bool>> ShareCatalog::choose_posix_acls(const Share& share, std::optional<bool> wanted) {
+  CO_TRY(const Shares all, co_await read_head());
+  const auto other = std::ranges::find(all.shares, share.file_system_id, &Share::file_system_id);
+  if (other != all.shares.end()) co_return wanted.value_or(other->posix_acls);
+  if (!wanted.value_or(!share.smb_only && files_.has_scale_format())) co_return false;
+  CO_TRY(identity::check_format(files_.client(), "a share with POSIX ACLs"));
+  const file::Reply acl = co_await call(share.file_system_id, file::op::GetXattr{kAclXattr});
+  if (acl.status == file::Status::no_xattr) co_return true;
+  CO_TRY(outcome_of(acl));
+  if (!wanted.has_value()) co_return false;
+  co_return Error(Errc::condition_failed,
+                  fmt::format("file system '{}' has Windows ACLs, which would no longer protect its files; set POSIX "
+                              "ACLs on a FUSE mount, and then run 'setfattr -x {}' on its top directory",
+                              share.file_system, kAclXattr));
+}
+
+Task<Result<void>> ShareCatalog::prepare_top_directory(const Share& share) {
+  const Id128 file_system = share.file_system_id;
+  CO_TRY(const Shares all, co_await read_head());
+  if (std::ranges::count(all.shares, file_system, &Share::file_system_id) > 0) co_return Result<void>();
   const file::Reply acl = co_await call(file_system, file::op::GetXattr{kAclXattr});
   if (acl.status != file::Status::no_xattr) co_return outcome_of(acl);
   const file::Reply top = co_await call(file_system, file::op::GetAttributes());
@@ -171,6 +190,7 @@ Task<Result<void>> ShareCatalog::prepare_top_directory(Id128 file_system) {
   // Programs save by replacing a file, which the sticky bit of a new file system allows only to its owner.
   if (top.file.after->mode == (file::kSticky | 0777))
     CO_TRY(outcome_of(co_await call(file_system, file::op::SetAttributes{{.mode = 0777}})));
+  if (share.posix_acls) co_return Result<void>();
   co_return outcome_of(co_await call(file_system, file::op::SetXattr{kAclXattr, top_directory_acl()}));
 }
 

@@ -26,8 +26,10 @@ class ShareCatalog {
   // Atomically; `edit` may be called more than once. Returns what is stored afterwards.
   Task<Result<Shares>> change(std::function<Result<void>(Shares&)> edit);
 
-  // Gives the top directory the ACL that new files inherit, unless it has one.
-  Task<Result<void>> prepare_top_directory(Id128 file_system);
+  // Share::posix_acls for a new share. Errors: condition_failed, if it can't have what is `wanted`.
+  Task<Result<bool>> choose_posix_acls(const Share& share, std::optional<bool> wanted);
+  // For a file system's first share: removes the sticky bit, and sets the Windows ACL that new files inherit, if any.
+  Task<Result<void>> prepare_top_directory(const Share& share);
   // After its shares have changed: the file system refuses other writers if they are SMB only.
   Task<Result<void>> apply_profile(Id128 file_system);
 

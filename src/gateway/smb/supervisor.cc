@@ -21,6 +21,7 @@
 #include "file/codec.h"
 #include "gateway/smb/samba_config.h"
 #include "gateway/smb/sandbox.h"
+#include "gateway/smb/unix_groups.h"
 #include "reactor/stop_signals.h"
 
 namespace cairn::smb {
@@ -83,14 +84,14 @@ const char* message_for_change(const Shares& before, const Share& old, Shares& n
   return message;
 }
 
-// The uids of the accounts whose logins a change has made invalid.
-std::set<uint32_t> ended_logins(const Shares& before, const Shares& now) {
+// The uids of the accounts whose logins a change has made invalid. A login keeps the groups that it began with.
+std::set<uint32_t> ended_logins(const Shares& before, const Shares& now, const std::set<std::string>& left_a_group) {
   std::set<uint32_t> uids;
   for (const Account& old : before.accounts) {
     const Account* kept = now.find_account(old.user);
     const bool stays =
         kept != nullptr && !kept->nt_hash.empty() && kept->uid == old.uid && kept->user_id == old.user_id;
-    if (!old.nt_hash.empty() && !stays) uids.insert(old.uid);
+    if (!old.nt_hash.empty() && (!stays || left_a_group.contains(old.user))) uids.insert(old.uid);
   }
   return uids;
 }
@@ -228,14 +229,17 @@ Result<void> Supervisor::configure() {
   for (const Share& old : configured_.shares) {
     if (!shares.find_share(old.name)) withdrawn_.insert(old.name);
   }
-  if (!config_.empty() && file::encode(shares) == file::encode(configured_)) return {};
+  if (!config_.empty() && file::encode(shares) == file::encode(configured_) && plan_.groups == configured_groups_)
+    return {};
   config_ = smb_conf(plan_.site, shares, withdrawn_);
   TRY(replace_file("/etc/passwd", passwd_file(shares), 0644));
+  TRY(replace_file("/etc/group", group_file(plan_.groups), 0644));
   TRY(replace_file(kPasswordFile, smbpasswd_file(shares), 0600));
   TRY(replace_file(own_file("smb.conf"), config_, 0644));
   const Shares before = std::exchange(configured_, std::move(shares));
+  const std::vector<UnixGroup> groups_before = std::exchange(configured_groups_, plan_.groups);
   if (!smbd_started_) return {};
-  if (smbd_listens_) return reload(before);
+  if (smbd_listens_) return reload(before, groups_before);
   // It may have read the old files, and takes no messages yet.
   smbd_.stop();
   smbd_started_ = false;
@@ -243,13 +247,14 @@ Result<void> Supervisor::configure() {
 }
 
 // A failure ends the sandbox, so no client keeps access that it has lost.
-Result<void> Supervisor::reload(const Shares& before) {
+Result<void> Supervisor::reload(const Shares& before, const std::vector<UnixGroup>& groups_before) {
   bool told = run_tool({kSmbcontrol, "all", "reload-config"});
   for (const Share& old : before.shares) {
     if (const char* message = message_for_change(before, old, configured_))
       told = told && run_tool({kSmbcontrol, "smbd", message, old.name});
   }
-  told = told && end_sessions(plan_.site, ended_logins(before, configured_));
+  told = told &&
+         end_sessions(plan_.site, ended_logins(before, configured_, former_members(groups_before, configured_groups_)));
   // smbd takes its messages in order, so it has acted on the others when it responds to this one.
   if (told && run_tool({kSmbcontrol, "--timeout=30", "smbd", "ping"}, "/dev/null")) return {};
   return Error(Errc::io_error, "smbd did not take its new configuration; see supervisor.log");

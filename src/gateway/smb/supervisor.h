@@ -43,7 +43,7 @@ class Supervisor {
   Result<std::string> start_smbd();
   Result<void> link_versions(const SharedFileSystem& file_system, Mount& mount);
   Result<void> configure();
-  Result<void> reload(const Shares& before);
+  Result<void> reload(const Shares& before, const std::vector<UnixGroup>& groups_before);
   void stop_unused_mounts();
 
   SystemClock clock_;
@@ -61,6 +61,7 @@ class Supervisor {
   bool smbd_started_ = false;
   bool smbd_listens_ = false;
   Shares configured_;
+  std::vector<UnixGroup> configured_groups_;
   std::string config_;
   std::set<std::string> withdrawn_;
 };

@@ -44,6 +44,7 @@ json share_json(const smb::Shares& all, const smb::Share& share, const identity:
           {"file_system", share.file_system},
           {"created_unix_ns", share.created_unix_ns},
           {"profile", share.smb_only ? "smb-only" : "shared"},
+          {"acls", share.posix_acls ? "posix" : "windows"},
           {"encrypt", share.encrypted},
           {"groups", std::move(groups)},
           {"users", std::move(users)}};
@@ -156,6 +157,11 @@ Task<Result<smb::Share>> ShareRoutes::new_share(const Call& call, const json& bo
   CO_TRY(share.file_system, text_member(body, "file_system", kMaxNameBytes));
   CO_TRY(const file::FileSystem found, co_await file::Catalog(*files_).find(share.file_system, call.client_context()));
   share.file_system_id = found.id;
+  CO_TRY(const std::string acls, text_member(body, "acls", kMaxNameBytes));
+  if (!acls.empty() && acls != "posix" && acls != "windows")
+    co_return Error(Errc::invalid_argument, "the kind of ACLs must be 'posix' or 'windows'");
+  const std::optional<bool> wanted = acls.empty() ? std::nullopt : std::optional(acls == "posix");
+  CO_TRY(share.posix_acls, co_await shares_.catalog().choose_posix_acls(share, wanted));
   co_return share;
 }
 
@@ -178,7 +184,7 @@ JsonTask ShareRoutes::show_share(const Call& call) {
 }
 
 JsonTask ShareRoutes::create_share(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "file_system", "users", "profile", "encrypt"}));
+  CO_TRY(const json body, parse_body(call.request, {"name", "file_system", "users", "profile", "encrypt", "acls"}));
   CO_TRY(const smb::Share share, co_await new_share(call, body));
   CO_TRY(const auto users, co_await users_member(call, body));
   smb::Server& server = *node_.smb();
@@ -193,7 +199,7 @@ JsonTask ShareRoutes::create_share(const Call& call) {
   // A request that is refused must leave the file system as it is.
   CO_TRY(smb::Shares trial, co_await shares_.catalog().read());
   CO_TRY(add(trial));
-  CO_TRY(co_await shares_.catalog().prepare_top_directory(share.file_system_id));
+  CO_TRY(co_await shares_.catalog().prepare_top_directory(share));
   CO_TRY(smb::Shares all, co_await shares_.catalog().change(add));
   if (Result<void> applied = co_await shares_.catalog().apply_profile(share.file_system_id); !applied) {
     co_return std::move(applied).error().with_context(

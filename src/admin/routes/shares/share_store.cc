@@ -51,8 +51,9 @@ Task<Result<void>> ShareStore::update_account(std::string user, bool removes) {
 }
 
 Task<Result<void>> ShareStore::update_group(identity::Id group, bool removes) {
-  CO_TRY(const auto names, co_await shares_of_group(group));
-  if (names.empty()) co_return Result<void>{};
+  // The ACLs in any share may name the group.
+  CO_TRY(const smb::Shares head, co_await read_head_if_any());
+  if (head.shares.empty()) co_return Result<void>{};
   const auto edit = [&](smb::Shares& all) {
     for (smb::Share& share : all.shares)
       std::erase_if(share.groups, [&](const smb::GroupGrant& grant) { return removes && grant.group == group; });

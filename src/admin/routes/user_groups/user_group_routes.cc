@@ -10,6 +10,7 @@
 #include "admin/requests/page.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "gateway/smb/unix_groups.h"
 
 namespace cairn::admin {
 namespace {
@@ -23,12 +24,16 @@ json user_group_json(const identity::Group& group, const identity::Catalog& cata
   return {{"name", group.name},
           {"description", group.description},
           {"role", group_role_name(group.role)},
+          {"gid", group.gid == 0 ? json() : json(group.gid)},
+          {"sid", group.gid == 0 ? json() : json(smb::group_sid(group.gid))},
           {"policies", catalog.policy_names(group.policies)},
           {"created_unix_ns", group.created_unix_ns}};
 }
 
 Result<void> apply_group_settings(const json& body, identity::Group& group) {
   TRY(group.role, group_role_member(body, group.role));
+  TRY(const uint64_t gid, number_member(body, "gid", group.gid));
+  TRY(group.gid, smb::checked_gid(gid));
   if (!has_member(body, "description")) return {};
   TRY(group.description, text_member(body, "description", kMaxGroupDescriptionBytes));
   return {};
@@ -67,7 +72,7 @@ JsonTask UserGroupRoutes::show_group(const Call& call) {
 }
 
 JsonTask UserGroupRoutes::create_group(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "description", "role", "policies"}));
+  CO_TRY(const json body, parse_body(call.request, {"name", "description", "role", "gid", "policies"}));
   identity::CatalogStore& store = objects_.directory().catalog();
   identity::Group group{.id = store.new_id(), .created_unix_ns = wall_clock_.unix_ns()};
   CO_TRY(group.name, text_member(body, "name", kMaxNameBytes));
@@ -85,17 +90,20 @@ JsonTask UserGroupRoutes::create_group(const Call& call) {
 }
 
 JsonTask UserGroupRoutes::update_group(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"description", "role"}));
-  if (body.empty()) co_return Error(Errc::invalid_argument, "give a role or a description");
+  CO_TRY(const json body, parse_body(call.request, {"description", "role", "gid"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give a role, a description or a gid");
+  identity::Id id = 0;
   json answer;
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     TRY(const identity::Group* const stored, catalog.find_group(call.name));
+    id = stored->id;
     identity::Group group = *stored;
     TRY(apply_group_settings(body, group));
     answer = user_group_json(group, catalog);
     return identity::Changes{.groups = {group}};
   };
   CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  if (has_member(body, "gid")) CO_TRY(co_await shares_.update_group(id, false));
   co_return answer;
 }
 
@@ -140,6 +148,7 @@ JsonTask UserGroupRoutes::delete_group(const Call& call) {
     return identity::Changes{.removed_group = catalog.group_with(group->id) != nullptr ? call.name : ""};
   };
   CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  if (group->gid != 0) CO_TRY(co_await shares_.update_group(group->id, false));
   co_return json{{"deleted", call.name}};
 }
 

@@ -80,7 +80,8 @@ class CoherenceTest(unittest.TestCase):
         first, _, last = self.cluster.nodes
         first.answer("fs", "create", FILE_SYSTEM)
         smb.add_user(first, "alice")
-        first.answer("share", "create", FILE_SYSTEM, "--fs", FILE_SYSTEM)
+        # The model expects the mode 666 of every new file.
+        first.answer("share", "create", FILE_SYSTEM, "--fs", FILE_SYSTEM, "--acls", "windows")
         first.answer("share", "allow", FILE_SYSTEM, "alice", "--admin")
         eventually(lambda: all(smb.state(node) == "serving" for node in self.cluster.nodes), "Samba serves", 180)
         self.history = History()
