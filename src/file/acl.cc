@@ -1,6 +1,8 @@
 #include "file/acl.h"
 
+#include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "base/assert.h"
 #include "file/codec.h"
@@ -10,14 +12,6 @@ namespace {
 
 constexpr uint32_t kAclVersion = 2;
 constexpr size_t kAclEntryBytes = 8;
-enum AclTag : uint8_t {
-  kAclOwner = 1,
-  kAclUser = 2,
-  kAclOwningGroup = 4,
-  kAclGroup = 8,
-  kAclMask = 16,
-  kAclOthers = 32
-};
 constexpr uint32_t kNamedAclTags = kAclUser | kAclGroup;
 constexpr uint32_t kRequiredAclTags = kAclOwner | kAclOwningGroup | kAclOthers;
 
@@ -60,6 +54,20 @@ std::string Acl::bytes() const {
   return encoder.take();
 }
 
+std::string Acl::bytes_of(std::vector<Entry> entries) {
+  std::ranges::sort(entries, {}, [](const Entry& entry) { return std::pair(entry.tag, entry.id); });
+  Acl unchecked;
+  unchecked.entries_ = std::move(entries);
+  return unchecked.bytes();
+}
+
+Acl Acl::of_mode(uint32_t mode) {
+  Acl acl;
+  acl.entries_ = {Entry{kAclOwner}, Entry{kAclOwningGroup}, Entry{kAclOthers}};
+  acl.set_mode(mode);
+  return acl;
+}
+
 uint32_t Acl::mode() const {
   return uint32_t{entries_.front().permissions} << 6 | uint32_t{group_class().permissions} << 3 |
          entries_.back().permissions;
@@ -82,6 +90,17 @@ uint8_t Acl::rights_of(const Caller& caller, uint32_t owning_group) const {
       of_groups |= subsets_of(entry.permissions & mask);
   }
   return of_groups != 0 ? of_groups : subsets_of(entries_.back().permissions);
+}
+
+std::string AclPair::bytes() const { return encode(access.bytes(), inherited ? inherited->bytes() : std::string()); }
+
+std::optional<AclPair> AclPair::parse(std::string_view bytes) {
+  std::string first;
+  std::string second;
+  if (!decode(bytes, first, second)) return std::nullopt;
+  std::optional<Acl> acl = Acl::parse(first);
+  if (!acl) return std::nullopt;
+  return AclPair{*std::move(acl), Acl::parse(second)};
 }
 
 }  // namespace cairn::file

@@ -19,7 +19,7 @@ bool needs_id(const Operation& operation) {
   if (const auto* lock = std::get_if<op::SetLock>(&operation)) return !lock->only_test;
   return is_any_of<op::SetAttributes, op::Create, op::Link, op::Remove, op::Rename, op::SetXattr, op::SetExport,
                    op::CreateSnapshot, op::RemoveSnapshot, op::InstallClone, op::Exchange, op::Extend,
-                   op::SetExportWithGroups, op::CreateLabeledSnapshot, op::HoldSnapshot>(operation);
+                   op::SetExportWithGroups, op::CreateLabeledSnapshot, op::HoldSnapshot, op::SetAcls>(operation);
 }
 
 bool is_write(const Operation& operation) {

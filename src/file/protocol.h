@@ -207,6 +207,14 @@ struct SetXattr {
 };
 // Reply::data has each name, followed by a zero byte.
 struct ListXattrs {};
+// These two are for NFS, and need cluster format 4. Reply::data is an AclPair.
+struct GetAcls {};
+// Of each ACL: none leaves it as it is, and an empty one removes it.
+struct SetAcls {
+  std::optional<std::string> access{};
+  std::optional<std::string> inherited{};
+  auto fields(this auto& self) { return std::tie(self.access, self.inherited); }
+};
 
 // Ends the sessions of the claimant's earlier boots.
 struct BeginSession {
@@ -367,7 +375,7 @@ using Operation =
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
                  op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups,
                  op::InstallWrite, op::CreateLabeledSnapshot, op::HoldSnapshot, op::Fence, op::Publish, op::ImportInode,
-                 op::ImportName, op::ImportXattr>;
+                 op::ImportName, op::ImportXattr, op::GetAcls, op::SetAcls>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);

@@ -32,7 +32,8 @@ LeaseKinds conflicts_of(const Operation& operation) {
 bool changes_only_metadata(const Operation& operation) {
   if (const auto* change = std::get_if<op::SetAttributes>(&operation)) return !change->changes.size;
   if (const auto* create = std::get_if<op::Create>(&operation)) return !create->initial.size;
-  return std::holds_alternative<op::SetXattr>(operation) || std::holds_alternative<op::Extend>(operation);
+  return std::holds_alternative<op::SetXattr>(operation) || std::holds_alternative<op::Extend>(operation) ||
+         std::holds_alternative<op::SetAcls>(operation);
 }
 
 FsResult<bool> grants_privileges(Transaction& transaction, uint64_t number) {

@@ -23,11 +23,23 @@ FsResult<void> change_xattr(const File& file, Xattrs& xattrs, const Caller& call
   return {};
 }
 
-FsResult<void> check_xattr_room(const Xattrs& xattrs) {
+size_t xattr_bytes_of(const Xattrs& xattrs) {
   constexpr size_t kLengthBytes = 8;
   size_t bytes = 0;
   for (const Xattr& xattr : xattrs.list) bytes += kLengthBytes + xattr.name.size() + xattr.value.size();
-  if (bytes > kMaxXattrBytesOfFile) return Status::no_space;
+  return bytes;
+}
+
+FsResult<void> save_with_xattrs(const Call& call, File& file, Xattrs& xattrs, bool may_grow) {
+  Transaction& transaction = call.transaction;
+  if (may_grow && !xattrs.list.empty()) {
+    if (xattr_bytes_of(xattrs) > kMaxXattrBytesOfFile) return Status::no_space;
+    TRY(transaction.grow(Transaction::Growth::metadata));
+  }
+  store_xattrs(transaction, file, xattrs);
+  touch_ctime(transaction, file);
+  save(transaction, file);
+  call.reply.file.after = file.attributes();
   return {};
 }
 
@@ -101,15 +113,32 @@ FsResult<void> perform(const Call& call, const op::SetXattr& operation) {
   call.reply.file.before = file.attributes();
   TRY(is_acl_name(operation.name) ? change_acl(file, xattrs, call.request.caller, operation)
                                   : change_xattr(file, xattrs, call.request.caller, operation));
-  if (operation.value && !xattrs.list.empty()) {
-    TRY(check_xattr_room(xattrs));
-    TRY(transaction.grow(Transaction::Growth::metadata));
-  }
-  store_xattrs(transaction, file, xattrs);
-  touch_ctime(transaction, file);
-  save(transaction, file);
+  return save_with_xattrs(call, file, xattrs, operation.value.has_value());
+}
+
+FsResult<void> perform(const Call& call, const op::GetAcls& /*operation*/) {
+  TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
+  TRY(const std::optional<Acl> stored, load_acl(call.transaction, file, kAccessAcl));
+  AclPair acls{stored.value_or(Acl::of_mode(file.attributes().mode))};
+  TRY(acls.inherited, load_acl(call.transaction, file, kDefaultAcl));
+  call.reply.data = acls.bytes();
   call.reply.file.after = file.attributes();
   return {};
+}
+
+FsResult<void> perform(const Call& call, const op::SetAcls& operation) {
+  TRY(File file, load_to_change(call.transaction, call.request.node, call.request.caller));
+  if (!call.request.caller.owns(file.attributes())) return Status::not_permitted;
+  TRY(Xattrs xattrs, find_xattrs(call.transaction, file));
+  call.reply.file.before = file.attributes();
+  const size_t bytes_before = xattr_bytes_of(xattrs);
+  for (const std::string_view name : {kAccessAcl, kDefaultAcl}) {
+    const std::optional<std::string>& value = name == kAccessAcl ? operation.access : operation.inherited;
+    if (!value) continue;
+    const op::SetXattr change{std::string(name), value->empty() ? std::nullopt : value};
+    TRY(change_acl(file, xattrs, call.request.caller, change));
+  }
+  return save_with_xattrs(call, file, xattrs, xattr_bytes_of(xattrs) > bytes_before);
 }
 
 }  // namespace cairn::file
