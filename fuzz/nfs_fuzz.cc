@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "gateway/nfs/handle.h"
 #include "gateway/nfs/record_reader.h"
+#include "gateway/nfs/v3/acl.h"
 #include "gateway/nfs/v3/arguments.h"
 #include "gateway/nfs/v3/wire.h"
 #include "gateway/nfs/v4/attributes.h"
@@ -29,6 +30,17 @@ struct Memory {
 Task<void> send_bytes(Stream* stream, std::span<const std::byte> bytes) {
   if (!bytes.empty()) (void)co_await stream->send_all(bytes, {});
   stream->shutdown_send();
+}
+
+// An ACL that is accepted reads back as one that sets the same.
+void check_acl(std::string_view bytes) {
+  nfs::XdrReader reader(bytes);
+  const auto aces = nfs::v4::read_aces(reader);
+  if (!aces) return;
+  const auto acls = nfs::v4::posix_acls_of(*aces, true);
+  if (!acls) return;
+  const auto again = nfs::v4::posix_acls_of(nfs::v4::aces_of(*acls, true), true);
+  ASSERT(again.has_value() && again->bytes() == acls->bytes());
 }
 
 void read_compound(std::string_view bytes, bool data_apart) {
@@ -58,6 +70,7 @@ Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
     const auto head = nfs::read_call_head(xdr);
     if (!head) continue;
     ASSERT(nfs::v3::reply_bytes_of(*head, xdr.rest()) <= nfs::kMaxTransferBytes);
+    (void)nfs::v3::read_acl_arguments(head->procedure, xdr.rest());
     if (head->version == nfs::kVersion4) read_compound(xdr.rest(), !data.empty());
     if (const auto arguments = nfs::v3::read_arguments(head->procedure, xdr.rest()))
       (void)nfs::Handle::parse(arguments->handle);
@@ -82,6 +95,7 @@ Task<std::string> calls_of(Memory* memory, std::span<const std::byte> bytes, siz
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static Memory memory;
   if (size == 0) return 0;
+  check_acl({reinterpret_cast<const char*>(data), size});
   const auto bytes = std::as_bytes(std::span(data + 1, size - 1));
   ASSERT(memory.loop.run(&calls_of, &memory, bytes, size) ==
          memory.loop.run(&calls_of, &memory, bytes, size_t{1} + data[0]));

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 
 #include "base/log_gate.h"
 #include "file/file_client.h"
@@ -37,7 +38,8 @@ struct Grant {
 
 class ExportTable {
  public:
-  explicit ExportTable(file::FileClient& files) : files_(files), groups_(files.loop()) {}
+  ExportTable(file::FileClient& files, GroupCache::Source cluster_groups)
+      : files_(files), groups_(files.loop(), std::move(cluster_groups)) {}
 
   // None: ask admit().
   std::optional<Grant> admit_from_cache(Id128 file_system, const RpcCall& call);

@@ -47,7 +47,7 @@ const GroupCache::Groups* GroupCache::find(uint32_t uid) const {
   const auto found = entries_.find(uid);
   if (found == entries_.end()) return nullptr;
   const Entry& entry = found->second;
-  return entry.done && entry.groups && loop_.now() < entry.expires ? &*entry.groups : nullptr;
+  return entry.complete && loop_.now() < entry.expires ? &*entry.groups : nullptr;
 }
 
 void GroupCache::expire() {
@@ -63,6 +63,7 @@ GroupCache::Entry* GroupCache::refresh(uint32_t uid) {
   ASSERT(entries_.size() <= kMaxUsers);
   if (entry.done && entry.expires <= loop_.now()) {
     entry.expires = loop_.now() + kGroupsLifetime;
+    entry.complete = false;
     entry.done = false;
     threads_->submit(entry);
   }
@@ -75,7 +76,8 @@ Task<file::FsResult<GroupCache::Groups>> GroupCache::load(uint32_t uid, client::
   for (Duration pause = microseconds(250);; pause = std::min(pause * 2, milliseconds(50))) {
     Entry* entry = refresh(uid);
     if (entry != nullptr && entry->done) {
-      if (entry->groups) co_return *entry->groups;
+      if (entry->complete) co_return *entry->groups;
+      if (entry->groups) co_return co_await add_cluster_groups(uid, *entry->groups, entry->expires, context);
       entry->expires = std::min(entry->expires, loop_.now() + kFailedLookupLifetime);
       co_return refuse(uid, entry->groups.error());
     }
@@ -83,6 +85,20 @@ Task<file::FsResult<GroupCache::Groups>> GroupCache::load(uint32_t uid, client::
       co_return refuse(uid, Error(Errc::timed_out, "the name service does not respond"));
     if (!co_await loop_.sleep(pause, context.cancel)) co_return file::Status::unavailable;
   }
+}
+
+Task<file::FsResult<GroupCache::Groups>> GroupCache::add_cluster_groups(uint32_t uid, Groups groups, Time expires,
+                                                                        client::CallContext context) {
+  const Result<Groups> more = co_await of_cluster_(uid, context);
+  if (!more) co_return refuse(uid, more.error());
+  groups.insert(groups.end(), more->begin(), more->end());
+  // The entry may have expired or gone meanwhile.
+  const auto found = entries_.find(uid);
+  if (found != entries_.end() && found->second.done && found->second.expires == expires) {
+    found->second.groups = groups;
+    found->second.complete = true;
+  }
+  co_return groups;
 }
 
 file::Status GroupCache::refuse(uint32_t uid, const Error& why) {

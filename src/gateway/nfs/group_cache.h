@@ -1,4 +1,4 @@
-// GroupCache: the groups of users by this machine's name service, since AUTH_SYS carries only 16.
+// GroupCache: the groups of users by this machine's name service and by the cluster, since AUTH_SYS carries only 16.
 //
 // A lookup may block for long, and can't be cancelled. So it runs on a thread of the cache's own, and callers poll for
 // its result until their deadline. Invariants:
@@ -9,8 +9,10 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/log_gate.h"
@@ -23,11 +25,12 @@ namespace cairn::nfs {
 class GroupCache {
  public:
   using Groups = std::vector<uint32_t>;
+  using Source = std::function<Task<Result<Groups>>(uint32_t uid, client::CallContext)>;
 
   static constexpr size_t kMaxUsers = 4096;
   static constexpr int kMaxGroups = 1024;
 
-  explicit GroupCache(Loop& loop) : loop_(loop) {}
+  GroupCache(Loop& loop, Source of_cluster) : loop_(loop), of_cluster_(std::move(of_cluster)) {}
   // Waits for the lookups that have begun.
   ~GroupCache() { stopping_ = true; }
 
@@ -48,13 +51,17 @@ class GroupCache {
     Time expires{};
     std::atomic<bool> done = true;  // cairn-allow(lock): offload() would hold a caller beyond its deadline
     Result<Groups> groups;
+    bool complete = false;  // `groups` includes the cluster's
   };
 
   // Starts a lookup unless the entry is current. Null: all entries have a lookup in flight.
   Entry* refresh(uint32_t uid);
+  Task<file::FsResult<Groups>> add_cluster_groups(uint32_t uid, Groups groups, Time expires,
+                                                  client::CallContext context);
   file::Status refuse(uint32_t uid, const Error& why);
 
   Loop& loop_;
+  const Source of_cluster_;
   LogGate failures_;
   std::atomic<bool> stopping_ = false;  // cairn-allow(lock): the threads skip the queued lookups
   std::unordered_map<uint32_t, Entry> entries_;

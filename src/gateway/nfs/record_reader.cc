@@ -42,6 +42,12 @@ std::optional<uint32_t> version_if_write(std::string_view call) {
   return std::nullopt;
 }
 
+// A COMPOUND may have its data anywhere, and a SETACL may have two long ACLs.
+bool may_exceed_head(std::string_view call) {
+  XdrReader reader(call);
+  return version_if_write(call) == kVersion4 || read_call_head(reader).value_or(CallHead()).program == kAclProgram;
+}
+
 // Where the data is, if the bytes begin with all that is before a WRITE's data. `size`: of the whole call.
 std::optional<DataPlace> find_write_data(std::string_view call, size_t size) {
   const std::optional<uint32_t> version = version_if_write(call);
@@ -107,7 +113,7 @@ Task<Result<RecordReader::Next>> RecordReader::next(CancelToken cancel) {
     CO_TRY(std::optional<Next> call, cut());
     if (call) co_return *std::move(call);
     if (unread().size() == buffer_.size()) {
-      if (version_if_write(unread().substr(kMarkBytes)) != kVersion4) co_return bad_record("a call is too large");
+      if (!may_exceed_head(unread().substr(kMarkBytes))) co_return bad_record("a call is too large");
       co_return co_await join_fragments(cancel);
     }
     CO_TRY(co_await take_seen(cancel));
@@ -188,8 +194,7 @@ Task<Result<RecordReader::Next>> RecordReader::join_fragments(CancelToken cancel
     joined_data_ = call.substr(place->offset, place->bytes);
     call = call.substr(0, place->offset) + call.substr(call.size() - place->bytes_behind);
   }
-  // A COMPOUND may have its data anywhere.
-  if (call.empty() || (call.size() > kMaxHeadBytes && version_if_write(call) != kVersion4))
+  if (call.empty() || (call.size() > kMaxHeadBytes && !may_exceed_head(call)))
     co_return bad_record("a call is empty or too large");
   co_return Next{std::move(call), data_bytes_};
 }

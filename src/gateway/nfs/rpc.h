@@ -20,6 +20,7 @@ inline constexpr uint32_t kNfsProgram = 100'003;
 inline constexpr uint32_t kMountProgram = 100'005;
 inline constexpr uint32_t kLockProgram = 100'021;
 inline constexpr uint32_t kStatusProgram = 100'024;
+inline constexpr uint32_t kAclProgram = 100'227;
 inline constexpr uint32_t kVersion3 = 3;
 inline constexpr uint32_t kVersion4 = 4;
 

@@ -27,7 +27,7 @@ void enable_keepalive(int socket) {
 
 Server::Server(const Context& context)
     : context_(context),
-      exports_(context.files),
+      exports_(context.files, context.cluster_groups),
       procedures_(context.files, exports_, context.registry),
       compounds_({context.files, context.pool, exports_, context.registry, context.wall_clock, context.boot_clock,
                   context.cluster, context.lease_time, context.delegation_policy}),
@@ -85,7 +85,8 @@ Task<void> Server::answer(RpcCall& call) {
     call.deny();
   } else if (nlm::Service::serves(head.program)) {
     co_await locks_.serve(call);
-  } else if (head.program != kNfsProgram && head.program != kMountProgram) {
+  } else if (head.program != kNfsProgram && head.program != kMountProgram &&
+             (head.program != kAclProgram || !context_.files.has_scale_format())) {
     call.accept(Accept::no_program);
   } else if (head.program == kNfsProgram && head.version == kVersion4) {
     co_await compounds_.serve(call);

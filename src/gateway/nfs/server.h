@@ -46,6 +46,7 @@ class Server {
     nlm::ReleasePolicy release_policy = nlm::ReleasePolicy::restart;
     bool unstable_writes = true;
     mem::ZeroCopy* zero_copy = nullptr;
+    GroupCache::Source cluster_groups{};
   };
 
   explicit Server(const Context& context);

@@ -77,7 +77,7 @@ Task<Result<std::vector<uint32_t>>> GidLookup::gids_of(uint32_t uid, client::Cal
   const auto user =
       co_await users_.find_user(found->second.first, {.deadline = context.deadline, .cancel = context.cancel});
   if (!user && user.code() != Errc::not_found) co_return user.error();
-  if (!user || (*user)->id != user_id || (*user)->disabled) co_return gids;
+  if (!user || (*user)->id != user_id || !users_.is_active(**user)) co_return gids;
   for (const identity::Id id : (*user)->groups) {
     if (const identity::Group* group = catalog->group_with(id); group != nullptr && group->gid != 0)
       gids.push_back(group->gid);

@@ -1,5 +1,6 @@
 #include "node/file/nfs_service.h"
 
+#include "gateway/smb/unix_groups.h"
 #include "node/network/listen_error.h"
 #include "reactor/offload.h"
 
@@ -17,6 +18,11 @@ nfs::nlm::ReleasePolicy release_policy_of(const NodeSettings& settings) {
   return settings.nfs_nlm_release == "poll" ? nfs::nlm::ReleasePolicy::poll : nfs::nlm::ReleasePolicy::restart;
 }
 
+nfs::GroupCache::Source cluster_groups_of(StorageNode& storage) {
+  const auto lookup = std::make_shared<smb::GidLookup>(storage.files(), storage.objects().directory());
+  return [lookup](uint32_t uid, client::CallContext context) { return lookup->gids_of(uid, context); };
+}
+
 }  // namespace
 
 NfsService::NfsService(const NodeContext& node, NfsPort& port, SmbService& smb)
@@ -27,13 +33,13 @@ NfsService::NfsService(const NodeContext& node, NfsPort& port, SmbService& smb)
 
 std::unique_ptr<Front<nfs::Server>> NfsService::make_front(Part& part) const {
   return std::make_unique<Front<nfs::Server>>(
-      part.reactor(), nfs::Server::Context{part.reactor(), part.pool(), part.registry(), part.storage().alarms(),
-                                           part.storage().files(), node_.wall_clock, part.lease_clock(),
-                                           node_.directory.identity().cluster_id, node_.settings.nfs_lease,
-                                           delegation_policy_of(node_.settings), part.index(), node_.parts.count(),
-                                           [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); },
-                                           release_policy_of(node_.settings),
-                                           node_.settings.nfs_unstable_writes == "on", &part.zero_copy()});
+      part.reactor(),
+      nfs::Server::Context{
+          part.reactor(), part.pool(), part.registry(), part.storage().alarms(), part.storage().files(),
+          node_.wall_clock, part.lease_clock(), node_.directory.identity().cluster_id, node_.settings.nfs_lease,
+          delegation_policy_of(node_.settings), part.index(), node_.parts.count(),
+          [this, &part] { return port_.renew_now(node_.helpers, part.reactor()); }, release_policy_of(node_.settings),
+          node_.settings.nfs_unstable_writes == "on", &part.zero_copy(), cluster_groups_of(part.storage())});
 }
 
 Task<Result<void>> NfsService::start() {

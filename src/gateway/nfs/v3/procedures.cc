@@ -13,10 +13,10 @@ namespace {
 
 using file::Status;
 
-constexpr std::array<std::string_view, kProcedures> kProcedureNames = {
+constexpr std::array<std::string_view, kProcedures + kAclProcedures - 1> kProcedureNames = {
     "null",    "getattr",     "setattr", "lookup", "access",   "readlink", "read",   "write",
     "create",  "mkdir",       "symlink", "mknod",  "remove",   "rmdir",    "rename", "link",
-    "readdir", "readdirplus", "fsstat",  "fsinfo", "pathconf", "commit"};
+    "readdir", "readdirplus", "fsstat",  "fsinfo", "pathconf", "commit",   "getacl", "setacl"};
 
 // Linux sends a call again after 60 s, and this one should have ended by then.
 constexpr Duration kProcedureTime = seconds(45);
@@ -42,7 +42,7 @@ Procedures::Procedures(file::FileClient& files, ExportTable& exports, Registry& 
       exports_(exports),
       failures_(registry.counter("nfs_failures_total", "NFS calls that failed with an I/O error or were put off")),
       io_(registry) {
-  for (size_t i = 0; i < kProcedures; ++i) {
+  for (size_t i = 0; i < calls_.size(); ++i) {
     calls_[i] = &registry.counter("nfs_calls_total", "NFS calls by procedure",
                                   fmt::format("procedure=\"{}\"", kProcedureNames[i]));
   }
@@ -50,11 +50,13 @@ Procedures::Procedures(file::FileClient& files, ExportTable& exports, Registry& 
 
 Task<void> Procedures::serve(RpcCall& call) {
   const uint32_t procedure = call.head.procedure;
-  if (procedure >= kProcedures) co_return call.accept(Accept::no_procedure);
-  calls_[procedure]->add();
+  // Its numbers are those of GETATTR and SETATTR, which take the same path.
+  const bool is_acl = call.head.program == kAclProgram;
+  if (procedure >= (is_acl ? kAclProcedures : uint32_t{kProcedures})) co_return call.accept(Accept::no_procedure);
+  calls_[is_acl && procedure != kNull ? kProcedures + procedure - 1 : procedure]->add();
   call.accept(Accept::success);
   if (procedure == kNull) co_return;
-  const std::optional<Arguments> arguments = read_arguments(procedure, call.arguments);
+  const std::optional<Arguments> arguments = (is_acl ? read_acl_arguments : read_arguments)(procedure, call.arguments);
   if (!arguments || arguments->data_bytes != call.data.size()) {
     call.data.clear();
     co_return call.accept(Accept::garbage_arguments);
@@ -109,8 +111,9 @@ Task<uint32_t> Procedures::execute(RpcCall& call, const Arguments& arguments) {
     if (reply.ok() && procedure == kRead) io_.add_read(call.data.size(), files_.loop().now() - began);
     if (reply.ok() && procedure == kWrite) io_.add_write(arguments.count, files_.loop().now() - began);
     if (procedure != kRead) call.data.clear();
+    const auto write_results = call.head.program == kAclProgram ? write_acl_success : write_success;
     if (reply.ok())
-      write_success(call, {arguments, *grant, handle->node(), other ? other->node() : file::Node(), reply});
+      write_results(call, {arguments, *grant, handle->node(), other ? other->node() : file::Node(), reply});
     co_return status_code(reply.status);
   }
 }

@@ -1,4 +1,4 @@
-// Procedures: serves the calls of NFS version 3.
+// Procedures: serves the calls of NFS version 3 and NFSACL.
 #pragma once
 
 #include <array>
@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "gateway/nfs/export_table.h"
 #include "gateway/nfs/io_metrics.h"
+#include "gateway/nfs/v3/acl.h"
 #include "gateway/nfs/v3/arguments.h"
 #include "gateway/nfs/v3/wire.h"
 
@@ -26,7 +27,7 @@ class Procedures {
 
   file::FileClient& files_;
   ExportTable& exports_;
-  std::array<Counter*, kProcedures> calls_{};
+  std::array<Counter*, kProcedures + kAclProcedures - 1> calls_{};  // one for both NULL procedures
   Counter& failures_;
   IoMetrics io_;
 };

@@ -124,7 +124,8 @@ void write_failure(RpcCall& call, uint32_t status) {
   constexpr uint8_t kAttributes[kProcedures] = {0, 0, 2, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 4, 3, 1, 1, 1, 1, 1, 2};
   call.data.clear();
   call.reply.u32(status);
-  for (uint8_t i = 0; i < kAttributes[call.head.procedure]; ++i) call.reply.flag(false);
+  const int attributes = call.head.program == kAclProgram ? 1 : kAttributes[call.head.procedure];
+  for (int i = 0; i < attributes; ++i) call.reply.flag(false);
 }
 
 }  // namespace cairn::nfs::v3

@@ -51,6 +51,7 @@ uint32_t status_code(Status status) {
     case Status::file_too_large:
       return 27;
     case Status::no_space:
+    case Status::xattr_too_large:
       return 28;
     case Status::read_only:
       return 30;

@@ -26,6 +26,7 @@ enum Attribute : uint8_t {
   kUniqueHandles = 9,
   kLeaseTime = 10,
   kRdattrError = 11,
+  kAcl = 12,
   kAclSupport = 13,
   kCanSetTime = 15,
   kCaseInsensitive = 16,
@@ -82,9 +83,15 @@ const Bitmap kOfFile = bits_of({kType, kChange, kFsid, kFileHandle, kFileId, kNu
 const Bitmap kTrue = bits_of({kLinkSupport, kSymlinkSupport, kUniqueHandles, kCanSetTime, kCasePreserving,
                               kChownRestricted, kHomogeneous, kNoTrunc, kXattrSupport});
 // Handles are persistent, and the change attribute grows.
-const Bitmap kZero = bits_of({kFhExpireType, kNamedAttr, kRdattrError, kAclSupport, kCaseInsensitive, kChangeAttrType});
+const Bitmap kZero = bits_of({kFhExpireType, kNamedAttr, kRdattrError, kCaseInsensitive, kChangeAttrType});
 const Bitmap kOfServer = bits_of({kSupportedAttrs, kLeaseTime, kMaxFileSize, kMaxLink, kMaxName, kMaxRead, kMaxWrite,
-                                  kTimeDelta, kSuppAttrExclCreat});
+                                  kTimeDelta, kSuppAttrExclCreat, kAclSupport});
+
+Bitmap supported_attributes(uint32_t minor_version, bool with_acl) {
+  static const Bitmap kAll = kSettable | kOfUsage | kOfFile | kOfServer | kTrue | kZero;
+  Bitmap supported = minor_version == 1 ? kAll & ~kOfVersion42 : kAll;
+  return supported.set(kAcl, with_acl);
+}
 
 void write_time(XdrWriter& out, int64_t unix_ns) {
   const int64_t rest = unix_ns % kSecondNs;
@@ -97,9 +104,11 @@ XdrWriter& write_of_file_system(XdrWriter& out, size_t attribute, const Attribut
   switch (attribute) {
     case kSupportedAttrs:
     case kSuppAttrExclCreat:
-      write_bitmap(out,
-                   supported_attributes(source.minor_version) & (attribute == kSupportedAttrs ? ~Bitmap() : kSettable));
+      write_bitmap(out, supported_attributes(source.minor_version, source.supports_acls) &
+                            (attribute == kSupportedAttrs ? ~Bitmap() : kSettable));
       return out;
+    case kAclSupport:
+      return out.u32(source.supports_acls ? 3U : 0U);  // entries that allow and deny
     case kLeaseTime:
       return out.u32(source.lease_seconds);
     case kFilesAvail:
@@ -141,6 +150,9 @@ XdrWriter& write_value(XdrWriter& out, size_t attribute, const AttributeSource& 
       return out.u64(file.size);
     case kFsid:
       return out.u64(file_system[0]).u64(file_system[1]);
+    case kAcl:
+      write_aces(out, *source.acl);
+      return out;
     case kFileHandle:
       return out.opaque(source.grant.handle_of(source.node).bytes());
     case kFileId:
@@ -196,22 +208,18 @@ Outcome<int64_t> read_time_to_set(XdrReader& reader) {
 
 }  // namespace
 
-Bitmap supported_attributes(uint32_t minor_version) {
-  static const Bitmap kAll = kSettable | kOfUsage | kOfFile | kOfServer | kTrue | kZero;
-  return minor_version == 1 ? kAll & ~kOfVersion42 : kAll;
-}
-
 Done check_readable(const Bitmap& wanted) {
   if ((wanted & kWriteOnly).any()) return Code::inval;
   return {};
 }
 
 bool needs_usage(const Bitmap& wanted) { return (wanted & kOfUsage).any(); }
+bool has_acl(const Bitmap& mask) { return mask[kAcl]; }
 bool has_umask(const Bitmap& mask) { return mask[kModeUmask]; }
 Bitmap only_size(const Bitmap& mask) { return mask & bits_of({kSize}); }
 
 void write_attributes(XdrWriter& out, const Bitmap& wanted, const AttributeSource& source) {
-  const Bitmap given = wanted & supported_attributes(source.minor_version) & ~kWriteOnly;
+  const Bitmap given = wanted & supported_attributes(source.minor_version, source.acl != nullptr) & ~kWriteOnly;
   write_bitmap(out, given);
   const size_t begin = out.u32(0).size();
   write_values(out, given, source);
@@ -226,7 +234,8 @@ bool write_attribute_error(XdrWriter& out, const Bitmap& wanted, Code error) {
 }
 
 Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttributes& expected) {
-  if ((expected.mask & ~supported_attributes(source.minor_version)).any()) return Code::attrnotsupp;
+  if ((expected.mask & ~supported_attributes(source.minor_version, source.acl != nullptr)).any())
+    return Code::attrnotsupp;
   if (expected.mask[kRdattrError]) return Code::inval;
   TRY(check_readable(expected.mask));
   XdrWriter actual;
@@ -234,13 +243,16 @@ Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttribut
   return actual.take() == expected.values;
 }
 
-Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version) {
+Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version, Aces* acl) {
   const Bitmap& mask = packed.mask;
-  if ((mask & ~supported_attributes(minor_version)).any()) return Code::attrnotsupp;
-  if ((mask & ~kSettable).any()) return Code::inval;
+  if ((mask & ~supported_attributes(minor_version, acl != nullptr)).any()) return Code::attrnotsupp;
+  if ((mask & ~kSettable).reset(kAcl).any()) return Code::inval;
   XdrReader reader(packed.values);
   file::AttributeChanges changes;
   if (mask[kSize]) changes.size = reader.u64();
+  if (mask[kAcl]) {
+    TRY(*acl, read_aces(reader));
+  }
   if (mask[kMode]) changes.mode = reader.u32();
   for (const auto& [attribute, id] : {std::pair(kOwner, &changes.uid), std::pair(kOwnerGroup, &changes.gid)}) {
     if (!mask[attribute]) continue;

@@ -1,10 +1,11 @@
-// File attributes (RFC 8881 section 5). Owners are numbers, and ACLs are not shown.
+// File attributes (RFC 8881 section 5). Owners are numbers.
 #pragma once
 
 #include <cstdint>
 
 #include "file/types.h"
 #include "gateway/nfs/export_table.h"
+#include "gateway/nfs/v4/acl.h"
 #include "gateway/nfs/v4/arguments.h"
 
 namespace cairn::nfs::v4 {
@@ -16,12 +17,14 @@ struct AttributeSource {
   const file::Usage& usage;  // if needs_usage()
   uint32_t lease_seconds = 0;
   uint32_t minor_version = 0;
+  bool supports_acls = false;
+  const Aces* acl = nullptr;  // null: it is left out
 };
 
-Bitmap supported_attributes(uint32_t minor_version);
 // Errors: inval, for those that can only be set.
 Done check_readable(const Bitmap& wanted);
 bool needs_usage(const Bitmap& wanted);
+bool has_acl(const Bitmap& mask);
 
 // fattr4, with those of the wanted attributes that are supported.
 void write_attributes(XdrWriter& out, const Bitmap& wanted, const AttributeSource& source);
@@ -31,8 +34,9 @@ bool write_attribute_error(XdrWriter& out, const Bitmap& wanted, Code error);
 // For VERIFY. Errors: attrnotsupp, inval.
 Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttributes& expected);
 
-// Errors: attrnotsupp, inval, badowner, badxdr.
-Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version);
+// Without `acl`, that attribute is not supported. Errors: attrnotsupp, inval, badowner, badxdr.
+Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version,
+                                             Aces* acl = nullptr);
 // Only a create may have one.
 bool has_umask(const Bitmap& mask);
 // Of the attributes in `mask`, the size alone.

@@ -144,13 +144,15 @@ Task<Done> Compound::load_attributes() {
   co_return Done();
 }
 
-AttributeSource Compound::source_of(const Target& of, const file::Usage& usage) const {
+AttributeSource Compound::source_of(const Target& of, const file::Usage& usage, const Aces* acl) const {
   return {of.grant,
           of.node,
           *of.attributes,
           usage,
           static_cast<uint32_t>(shared.lease_time.ns / seconds(1).ns),
-          arguments.minor_version};
+          arguments.minor_version,
+          shared.files.has_scale_format(),
+          acl};
 }
 
 Outcome<std::shared_ptr<State>> Compound::state_of(const Target& of, StateId id) {

@@ -15,11 +15,42 @@ namespace op = file::op;
 // RFC 8276 has only the user's namespace, and leaves the prefix out.
 constexpr std::string_view kUserPrefix = "user.";
 
-Task<Outcome<file::Usage>> load_for(Compound& compound, const Bitmap& wanted) {
+// The attributes that take requests of their own.
+struct ExtraAttributes {
+  file::Usage usage{};
+  Aces acl{};  // empty: it is not loaded
+
+  AttributeSource source(const Compound& compound) const {
+    return compound.source_of(*compound.current, usage, acl.empty() ? nullptr : &acl);
+  }
+};
+
+Task<Outcome<Aces>> load_aces(Compound& compound) {
+  CO_TRY(Target * target, compound.target());
+  if (target->is_pseudo_root()) co_return aces_of(file::AclPair{file::Acl::of_mode(0555)}, true);
+  CO_TRY(const file::Reply reply, co_await compound.require(op::GetAcls()));
+  const std::optional<file::AclPair> acls = file::AclPair::parse(reply.data);
+  if (!acls) co_return Code::io;
+  target->attributes = reply.file.after;
+  co_return aces_of(*acls, reply.file.after->is_directory());
+}
+
+Task<Outcome<op::SetAcls>> acl_change_for(Compound& compound, const Aces& aces) {
   CO_TRY(co_await compound.load_attributes());
-  if (!needs_usage(wanted) || compound.current->is_pseudo_root()) co_return file::Usage();
+  CO_TRY(const file::AclPair acls, posix_acls_of(aces, compound.current->attributes->is_directory()));
+  co_return op::SetAcls{acls.access.bytes(), acls.inherited ? acls.inherited->bytes() : std::string()};
+}
+
+Task<Outcome<ExtraAttributes>> load_for(Compound& compound, const Bitmap& wanted) {
+  ExtraAttributes extra;
+  if (has_acl(wanted) && compound.shared.files.has_scale_format()) {
+    CO_TRY(extra.acl, co_await load_aces(compound));
+  }
+  CO_TRY(co_await compound.load_attributes());
+  if (!needs_usage(wanted) || compound.current->is_pseudo_root()) co_return extra;
   CO_TRY(const file::Reply reply, co_await compound.require(op::Describe()));
-  co_return reply.usage;
+  extra.usage = reply.usage;
+  co_return extra;
 }
 
 Outcome<std::string> xattr_name(std::string_view name) {
@@ -44,28 +75,41 @@ Task<Done> perform(Compound& compound, const args::Access& operation) {
 }
 
 Task<Done> perform(Compound& compound, const args::GetAttributes& operation) {
-  CO_TRY(const file::Usage usage, co_await load_for(compound, operation.wanted));
+  CO_TRY(const ExtraAttributes extra, co_await load_for(compound, operation.wanted));
   CO_TRY(check_readable(operation.wanted));
-  write_attributes(compound.out, operation.wanted, compound.source_of(*compound.current, usage));
+  write_attributes(compound.out, operation.wanted, extra.source(compound));
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::Verify& operation) {
-  CO_TRY(const file::Usage usage, co_await load_for(compound, operation.attributes.mask));
-  CO_TRY(const bool same, has_attributes(compound.source_of(*compound.current, usage), operation.attributes));
+  CO_TRY(const ExtraAttributes extra, co_await load_for(compound, operation.attributes.mask));
+  CO_TRY(const bool same, has_attributes(extra.source(compound), operation.attributes));
   if (same != (compound.opcode() == Opcode::verify)) co_return same ? Code::same : Code::not_same;
   co_return Done();
 }
 
 Task<Done> perform(Compound& compound, const args::SetAttributes& operation) {
   CO_TRY(Target * target, co_await compound.target_to_change());
-  CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version));
+  Aces aces;
+  CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version,
+                                                      compound.shared.files.has_scale_format() ? &aces : nullptr));
   if (has_umask(operation.attributes.mask)) co_return Code::inval;
   Id128 session;
   if (changes.size) {
     CO_TRY(session, compound.session_for(*target, operation.state, file::kMayWrite));
   }
-  CO_TRY(const file::Reply reply, co_await compound.require(op::SetAttributes{changes}, {}, session));
+  std::optional<op::SetAcls> acls;
+  if (has_acl(operation.attributes.mask)) {
+    CO_TRY(acls, co_await acl_change_for(compound, aces));
+  }
+  file::Reply reply;
+  if (!acls || operation.attributes.mask.count() > 1) {
+    CO_TRY(reply, co_await compound.require(op::SetAttributes{changes}, {}, session));
+  }
+  // The ACL comes last, and so overrides a mode (RFC 8881 section 6.4.1.3).
+  if (acls) {
+    CO_TRY(reply, co_await compound.require(*std::move(acls), compound.id_of_step(1)));
+  }
   target->attributes = reply.file.after;
   write_bitmap(compound.out, operation.attributes.mask);
   co_return Done();
