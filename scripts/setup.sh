@@ -26,7 +26,7 @@ DEB_PACKAGES="$DEB_PACKAGES libgrpc++-dev"
 IMAGE_PACKAGES="$DEB_PACKAGES mmdebstrap uidmap"
 FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers tcpdump dmsetup nvme-cli
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs fonts-wqy-microhei nfs-common rpcbind dbench stress-ng
-  ctdb cifs-utils rsync $IMAGE_PACKAGES lintian debootstrap prometheus
+  ctdb cifs-utils nfs4-acl-tools rsync $IMAGE_PACKAGES lintian debootstrap prometheus
   podman runc netavark iptables skopeo podman-compose multipath-tools udev"
 # The console is built with these.
 NODE_PACKAGES="nodejs npm"

@@ -187,7 +187,7 @@ def version_42():
         assert os.lseek(file.fileno(), 0, os.SEEK_HOLE) == 1 << 20
         assert os.lseek(file.fileno(), 1 << 20, os.SEEK_DATA) == 2 << 20
     os.setxattr(FIRST / "source", "user.colour", b"green" * 10_000)
-    assert os.listxattr(SECOND / "source") == ["user.colour"]
+    assert set(os.listxattr(SECOND / "source")) - {"system.nfs4_acl"} == {"user.colour"}
     assert os.getxattr(SECOND / "source", "user.colour") == b"green" * 10_000
 
 

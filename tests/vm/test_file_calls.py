@@ -30,7 +30,7 @@ class InGuest(syscalls.MountTest):
         (top / "d").mkdir()
         os.setxattr(top / "d", ACCESS_ACL, acl(0o755, {1000: 7}))
         os.setxattr(top / "d", DEFAULT_ACL, acl(0o755, users))
-        for version, mask in (("fuse", 6), ("3", 4), ("4.1", 4), ("4.2", 6)):
+        for version, mask in (("fuse", 6), ("3", 6), ("4.1", 4), ("4.2", 6)):
             mount = top if version == "fuse" else self.mount_nfs(version)
             for exclusive in (False, True):
                 name = f"{version}-{exclusive}"
@@ -43,6 +43,34 @@ class InGuest(syscalls.MountTest):
                     self.assertEqual(outcome((mount / "d" / name).write_text, "a"), 1 if mask == 6 else "EACCES", name)
                 with as_user(1002, 1002):
                     self.assertEqual(outcome((mount / "d" / name).read_text), "EACCES", name)
+
+    def test_nfs3_sets_acls(self):
+        self.fs("allow", self.name, "127.0.0.0/8", "--no-root-squash")
+        top, mount = self.mount(), self.mount_nfs("3")
+        (mount / "d").mkdir()
+        for kind, count in ((DEFAULT_ACL, 0), (ACCESS_ACL, 1), (DEFAULT_ACL, 507), (ACCESS_ACL, 507)):
+            wanted = acl(0o750, dict.fromkeys(range(count), 5))
+            os.setxattr(mount / "d", kind, wanted)
+            self.assertEqual([os.getxattr(one / "d", kind) for one in (top, mount)], [wanted] * 2)
+        for kind in (ACCESS_ACL, DEFAULT_ACL):
+            os.removexattr(mount / "d", kind)
+        self.assertEqual(os.listxattr(top / "d"), [])
+
+    def test_nfs4_sets_acls(self):
+        self.fs("allow", self.name, "127.0.0.0/8", "--no-root-squash")
+        top, setfacl = self.mount(), suite.need("nfs4_setfacl")
+        for version in ("4.1", "4.2"):
+            path = self.mount_nfs(version) / version
+            path.mkdir(0o750)
+            suite.run([setfacl, "-a", "A:fdg:500:RWX", path])
+            self.assertIn("A:fdig:500:rwaDxtcy", suite.run([suite.need("nfs4_getfacl"), path]).stdout)
+            self.assertNotEqual(suite.run([setfacl, "-a", "A:f:1000:R", path], check=False).returncode, 0)
+            for kind in (ACCESS_ACL, DEFAULT_ACL):
+                self.assertEqual(os.getxattr(top / version, kind), acl(0o750, groups={500: 7}))
+            with as_user(1000, 500):
+                (path / "f").touch()
+            with as_user(1001, 501):
+                self.assertEqual(outcome(os.listdir, path), "EACCES")
 
 
 class Host(unittest.TestCase):

@@ -217,8 +217,12 @@ class Client:
     def keep_to_owner(self, handle):
         """Replaces the ACL by one that has only the file's owner (MS-DTYP 2.4.6)."""
         owner = self.call(16, struct.pack("<HBBI8xI4x16sx", 41, 3, 0, 512, 1, handle))[92:]
-        ace = struct.pack("<BBHI", 0, 0, 8 + len(owner), FULL_CONTROL) + owner
-        descriptor = struct.pack("<HH12xIHHI", 1, 0x9004, 20, 2, 8 + len(ace), 1) + ace
+        self.set_acl(handle, {owner: FULL_CONTROL})
+
+    def set_acl(self, handle, grants):
+        """`grants` maps binary SIDs to rights."""
+        aces = b"".join(struct.pack("<BBHI", 0, 0, 8 + len(sid), rights) + sid for sid, rights in grants.items())
+        descriptor = struct.pack("<HH12xIHHI", 1, 0x9004, 20, 2, 8 + len(aces), len(grants)) + aces
         self.call(17, struct.pack("<HBBIH2xI16s", 33, 3, 0, len(descriptor), 96, 4, handle) + descriptor)
 
     def file_system_name(self, handle):
