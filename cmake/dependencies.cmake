@@ -1,7 +1,7 @@
 # Every library comes from Debian (scripts/setup.sh). Imported as targets `dep_NAME`, system headers.
 find_package(PkgConfig REQUIRED)
 foreach(pair uring:liburing isal:libisal rocksdb:rocksdb ibverbs:libibverbs rdmacm:librdmacm jemalloc:jemalloc
-    fuse3:fuse3 numa:numa zip:libzip zstd:libzstd archive:libarchive)
+    fuse3:fuse3 numa:numa zip:libzip zstd:libzstd archive:libarchive ldap:ldap)
   string(REPLACE ":" ";" pair "${pair}")
   list(GET pair 0 name)
   list(GET pair 1 package)

@@ -15,7 +15,7 @@ set -eu
 BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
-  libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev libzstd-dev libarchive-dev python3 etcd-server smartmontools"
+  libldap-dev libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev libzstd-dev libarchive-dev python3 etcd-server smartmontools"
 TEST_PACKAGES="libgtest-dev libgmock-dev clang-tidy-19 clang-format-19 flake8 mypy git python3-swiftclient
   awscli s3cmd rclone python3-boto3 curl openssl groff-base rocksdb-tools qemu-utils qemu-block-extra iproute2 xfsprogs libiscsi-bin
   libnfs-utils samba samba-vfs-modules smbclient libfaketime chromium"
@@ -32,6 +32,8 @@ FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers 
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.
 FULL_PACKAGES="$FULL_PACKAGES python3-keystone python3-openstackclient python3-cryptography"
+# Not libnss-winbind, whose installation changes the machine's logins. Cairn's Samba needs none.
+FULL_PACKAGES="$FULL_PACKAGES slapd ldap-utils winbind samba-ad-dc samba-ad-provision krb5-user"
 # nginx starts a server on port 80, and all of them are large: only for those who ask for them.
 BENCH_PACKAGES="nginx-light ucx-utils libgrpc++-dev libcapnp-dev capnproto ceph-mon ceph-osd ceph-common radosgw tgt
   ceph-mds ceph-fuse nfs-ganesha nfs-ganesha-vfs linux-perf"
@@ -83,7 +85,7 @@ has_service() {
     [ -e "/usr/local/lib/systemd/system/$1.service" ]
 }
 unwanted_services=""
-for service in etcd prometheus rpcbind smbd nmbd samba-ad-dc ctdb nfs-ganesha smartmontools multipath-tools; do
+for service in etcd prometheus rpcbind smbd nmbd samba-ad-dc winbind slapd ctdb nfs-ganesha smartmontools multipath-tools; do
   has_service "$service" || unwanted_services="$unwanted_services $service"
 done
 finish() {

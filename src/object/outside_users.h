@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/rng.h"
@@ -21,6 +22,10 @@ struct OutsidePerson {
   bool disabled = false;
   int64_t as_of_unix_ns = 0;  // An older statement never replaces a newer one.
 };
+
+// A valid name for a user or group. `is_taken`: the first choice belongs to another.
+std::string outside_name(const identity::Provider& provider, std::string_view subject, std::string_view wanted,
+                         bool is_taken);
 
 // Returns whether the user has changed. Its memberships in groups that aren't the provider's stay.
 bool apply_person(User& user, const identity::Provider& provider, const identity::Catalog& catalog,

@@ -19,20 +19,6 @@ constexpr size_t kMaxOutsideDisplayName = 128;
 // after which the user would be suspended.
 constexpr int64_t kConfirmationsPerPeriod = 20;
 
-std::string outside_user_name(const identity::Provider& provider, const OutsidePerson& person, bool is_taken) {
-  const std::string mark = is_taken ? "-" + to_hex(sha256(provider.outside_id(person.subject))).substr(0, 8) : "";
-  const std::string suffix = fmt::format("{}@{}", mark, provider.name);
-  std::string name;
-  for (const char c : person.name.substr(0, kMaxOutsideName - suffix.size())) {
-    if (check_directory_name("", name + c)) {
-      name += c;
-    } else if (!name.empty()) {
-      name += '_';
-    }
-  }
-  return (name.empty() ? "user" : name) + suffix;
-}
-
 Error outside_user_refused() {
   return {Errc::permission_denied, "the user is disabled or suspended, or is in none of the groups that may log in"};
 }
@@ -41,7 +27,7 @@ Error outside_user_refused() {
 Task<Result<void>> add_outside_user(Directory& directory, const identity::Provider& provider,
                                     const OutsidePerson& person, User user, CallContext context) {
   for (int attempt = 0; attempt < 2; ++attempt) {
-    user.name = outside_user_name(provider, person, attempt > 0);
+    user.name = outside_name(provider, person.subject, person.name, attempt > 0);
     const Result<User> added = co_await directory.add_user(user, context);
     if (added) co_return Result<void>();
     if (added.code() != Errc::already_exists) co_return added.error();
@@ -53,6 +39,21 @@ Task<Result<void>> add_outside_user(Directory& directory, const identity::Provid
 }
 
 }  // namespace
+
+std::string outside_name(const identity::Provider& provider, std::string_view subject, std::string_view wanted,
+                         bool is_taken) {
+  const std::string mark = is_taken ? "-" + to_hex(sha256(provider.outside_id(subject))).substr(0, 8) : "";
+  const std::string suffix = fmt::format("{}@{}", mark, provider.name);
+  std::string name;
+  for (const char c : wanted.substr(0, kMaxOutsideName - suffix.size())) {
+    if (check_directory_name("", name + c)) {
+      name += c;
+    } else if (!name.empty()) {
+      name += '_';
+    }
+  }
+  return (name.empty() ? "user" : name) + suffix;
+}
 
 bool apply_person(User& user, const identity::Provider& provider, const identity::Catalog& catalog,
                   const OutsidePerson& person, Rng& rng) {

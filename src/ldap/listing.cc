@@ -1,0 +1,88 @@
+#include "ldap/listing.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "identity/records.h"
+
+namespace cairn::ldap {
+namespace {
+
+// In upper case, so that no canonical DN equals such a key.
+constexpr const char* kUidKey = "UID ";
+constexpr const char* kPrimaryGroupKey = "PRIMARY ";
+
+Error too_many_entries(size_t limit, std::string_view kind) {
+  return {Errc::too_large, fmt::format("more than {0} {1}s match; narrow --{1}-filter or the base", limit, kind)};
+}
+
+}  // namespace
+
+Result<void> Listing::add_user(const Entry& entry) {
+  const std::string subject = entry.subject(active_directory_);
+  ListedUser user{entry.value(name_attribute_), entry.value("displayName"), entry.is_disabled(as_of_unix_ns_)};
+  if (subject.empty() || user.name.empty() || (active_directory_ && entry.value("userAccountControl").empty())) {
+    ++skipped_;
+    return {};
+  }
+  if (users_.size() >= kMaxListedUsers) return too_many_entries(kMaxListedUsers, "user");
+  if (user.display_name.empty()) user.display_name = entry.value("cn");
+  user.member_keys.push_back(canonical_dn(entry.dn));
+  // A primary group doesn't list its members.
+  const std::string primary = active_directory_
+                                  ? subject.substr(0, subject.rfind('-') + 1) + entry.value("primaryGroupID")
+                                  : entry.value("gidNumber");
+  if (!primary.empty()) user.member_keys.push_back(kPrimaryGroupKey + primary);
+  if (!active_directory_ && !entry.value("uid").empty()) user.member_keys.push_back(kUidKey + entry.value("uid"));
+  users_[subject] = std::move(user);
+  return {};
+}
+
+Result<void> Listing::add_group(const Entry& entry) {
+  const std::string subject = entry.subject(active_directory_);
+  if (subject.empty() || entry.value("cn").empty()) {
+    ++skipped_;
+    return {};
+  }
+  if (!group_indexes_.contains(subject)) {
+    if (groups_.size() >= identity::kMaxGroups) return too_many_entries(identity::kMaxGroups, "group");
+    group_indexes_[subject] = groups_.size();
+    containing_[kPrimaryGroupKey + (active_directory_ ? subject : entry.value("gidNumber"))].push_back(groups_.size());
+    groups_.push_back({subject, entry.value("cn"), canonical_dn(entry.dn)});
+  }
+  const size_t index = group_indexes_.at(subject);
+  for (const auto& [name, values] : entry.attributes) {
+    const bool has_dns = name == "member" || name == "uniquemember" || name.starts_with("member;range=");
+    if (!has_dns && name != "memberuid") continue;
+    for (const std::string& value : values) {
+      containing_[has_dns ? canonical_dn(value) : kUidKey + value].push_back(index);
+      groups_[index].shows_members = true;
+    }
+  }
+  return {};
+}
+
+std::vector<std::string> Listing::groups_of(const ListedUser& user) const {
+  std::vector<std::string> subjects;
+  std::vector<bool> seen(groups_.size());  // Groups can contain each other.
+  for (std::vector<std::string> pending = user.member_keys; !pending.empty();) {
+    const auto found = containing_.find(pending.back());
+    pending.pop_back();
+    if (found == containing_.end()) continue;
+    for (const size_t index : found->second) {
+      if (seen[index]) continue;
+      seen[index] = true;
+      subjects.push_back(groups_[index].subject);
+      pending.push_back(groups_[index].dn);
+    }
+  }
+  return subjects;
+}
+
+bool Listing::shows_members(const std::string& group_subject) const {
+  const auto found = group_indexes_.find(group_subject);
+  return found != group_indexes_.end() && groups_[found->second].shows_members;
+}
+
+}  // namespace cairn::ldap

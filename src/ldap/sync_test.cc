@@ -1,0 +1,112 @@
+#include "ldap/sync.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace cairn::ldap {
+namespace {
+
+using testing::ElementsAre;
+using testing::Key;
+
+// Its name and its id consist of one hexadecimal digit.
+Entry entry_named(char digit) {
+  const std::string name(1, digit);
+  Entry entry{"cn=" + name};
+  entry.attributes["cn"] = {name};
+  entry.attributes["entryuuid"] = {std::string(36, digit)};
+  return entry;
+}
+
+// The cluster has the users a, b and c, all in the group f.
+class LdapSync : public testing::Test {
+ protected:
+  LdapSync() {
+    catalog_.add(identity::Group{.id = 5, .name = "f", .outside_id = provider_.outside_id(std::string(36, 'f'))});
+    for (const char digit : {'a', 'b', 'c'}) {
+      object::User& user = users_.emplace_back();
+      user.name = user.display_name = std::string(1, digit);
+      user.groups = {5};
+      user.login_secret = "secret";
+      user.outside_id = provider_.outside_id(std::string(36, digit));
+    }
+  }
+
+  void list_users(std::string_view digits) {
+    for (const char digit : digits) EXPECT_TRUE(listing_.add_user(entry_named(digit)));
+  }
+  void list_group(char digit, std::string_view members, const char* attribute = "member") {
+    Entry entry = entry_named(digit);
+    for (const char member : members) entry.attributes[attribute].push_back(std::string("CN = ") + member);
+    EXPECT_TRUE(listing_.add_group(entry));
+  }
+  SyncPlan plan(bool accepts = false) const { return plan_sync(listing_, provider_, catalog_, users_, accepts); }
+
+  const identity::Provider provider_{.id = 7, .name = "corp"};
+  identity::Catalog catalog_;
+  std::vector<object::User> users_;
+  Listing listing_{Settings{.name_attribute = "cn"}, 1};
+};
+
+TEST_F(LdapSync, FollowsNestedGroupsThroughCyclesAndRanges) {
+  list_users("abcd");
+  list_group('f', "a", "member;range=0-0");
+  list_group('f', "e", "member;range=1-*");
+  list_group('e', "bcf");
+  EXPECT_TRUE(plan().changed.empty());
+  EXPECT_EQ(plan().held_memberships, 0U);
+  EXPECT_EQ(plan().added.size(), 1U);
+}
+
+TEST_F(LdapSync, AppliesOrdinaryRemovals) {
+  list_users("ab");
+  list_group('f', "d");
+  const SyncPlan made = plan();
+  ASSERT_THAT(made.changed, ElementsAre(Key("a"), Key("b"), Key("c")));
+  EXPECT_TRUE(made.changed.at("a").groups.empty());
+  EXPECT_FALSE(made.changed.at("a").disabled);
+  EXPECT_TRUE(made.changed.at("c").disabled);
+}
+
+TEST_F(LdapSync, HoldsVanishedUsersButStillDisables) {
+  EXPECT_EQ(plan().held_users, 3U);
+  EXPECT_TRUE(plan().changed.empty());
+  Entry locked = entry_named('a');
+  locked.attributes["nsaccountlock"] = {"TRUE"};
+  ASSERT_TRUE(listing_.add_user(locked));
+  EXPECT_THAT(plan().changed, ElementsAre(Key("a")));
+  EXPECT_EQ(plan(true).changed.size(), 3U);
+}
+
+TEST_F(LdapSync, HoldsTheMembershipsOfGroupsThatVanishOrHideTheirMembers) {
+  list_users("abc");
+  EXPECT_EQ(plan().held_memberships, 3U);
+  list_group('f', "");
+  list_group('e', "d");
+  EXPECT_TRUE(plan().changed.empty());
+  EXPECT_EQ(plan(true).changed.size(), 3U);
+}
+
+TEST(LdapEntry, ReadsTheAttributesOfActiveDirectory) {
+  Entry entry;
+  entry.attributes["objectsid"] = {std::string("\1\2\0\0\0\0\0\5\x20\0\0\0\x20\2\0\0", 16)};
+  entry.attributes["accountexpires"] = {"116444736000000010"};
+  entry.attributes["member;range=0-1499"] = {"cn=a"};
+  EXPECT_EQ(entry.subject(true), "S-1-5-32-544");
+  EXPECT_EQ(entry.next_member().value_or(0), 1500U);
+  EXPECT_FALSE(entry.is_disabled(900));
+  EXPECT_TRUE(entry.is_disabled(1000));
+  entry.attributes["objectsid"][0].pop_back();
+  EXPECT_EQ(entry.subject(true), "");
+  EXPECT_EQ(escape_filter("a*)(\\"), "a\\2a\\29\\28\\5c");
+}
+
+TEST(LdapSettings, AcceptsOnlyUrlsOfOneServer) {
+  EXPECT_EQ(ServerUrl::parse("ldaps://[::1]").value().port, 636);
+  for (const char* url :
+       {"", "ldap://", "ldapi://a", "ldap://a ldap://b", "ldap://a/dc=b", "ldap://u:p@a", "ldap://a:70000"})
+    EXPECT_FALSE(ServerUrl::parse(url)) << url;
+}
+
+}  // namespace
+}  // namespace cairn::ldap
