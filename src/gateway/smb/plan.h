@@ -27,10 +27,11 @@ struct Site {
   std::vector<std::string> ctdb_nodes{};  // IP addresses, in the same order on all nodes; empty: no cluster
   std::string ctdb_address{};
   uint16_t ctdb_port = 0;
+  std::optional<Domain> domain{};
 
   auto fields(this auto& self) {
     return std::tie(self.cluster, self.address, self.srpc_address, self.requires_signing, self.ctdb_nodes,
-                    self.ctdb_address, self.ctdb_port);
+                    self.ctdb_address, self.ctdb_port, self.domain);
   }
   bool operator==(const Site&) const = default;
   bool is_cluster() const { return !ctdb_nodes.empty(); }
@@ -57,8 +58,9 @@ struct Plan {
 struct Report {
   std::string plan_digest{};  // of the plan that is in effect in full; empty: there is none
   std::string problem{};
+  ControllerState controller = ControllerState::unknown;
 
-  auto fields(this auto& self) { return std::tie(self.plan_digest, self.problem); }
+  auto fields(this auto& self) { return std::tie(self.plan_digest, self.problem, self.controller); }
 };
 
 std::string digest_of(std::string_view encoded_plan);

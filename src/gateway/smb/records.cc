@@ -114,6 +114,7 @@ Result<Account*> Shares::ensure_account(const std::string& user, Id128 user_id) 
   }
   if (accounts.size() >= kMaxAccounts)
     return Error(Errc::too_large, fmt::format("at most {} users can use SMB", kMaxAccounts));
+  if (domain && domain->has_id(next_uid)) next_uid = domain->last_id() + 1;
   while (std::ranges::count(accounts, next_uid, &Account::uid) > 0) ++next_uid;
   return &*accounts.emplace(std::ranges::lower_bound(accounts, user, {}, &Account::user), user, user_id, next_uid++);
 }
@@ -121,11 +122,51 @@ Result<Account*> Shares::ensure_account(const std::string& user, Id128 user_id) 
 Result<void> Shares::set_uid(Account& account, uint64_t uid) const {
   if (uid == 0 || uid == kNobodyUid || uid > kMaxUid)
     return Error(Errc::invalid_argument, fmt::format("a uid must be from 1 to {}, and not {}", kMaxUid, kNobodyUid));
+  if (domain && domain->has_id(uid)) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("the uids from {} to {} are those of the domain", domain->first_id, domain->last_id()));
+  }
   const auto other = std::ranges::find(accounts, uid, &Account::uid);
   if (other != accounts.end() && other->user != account.user)
     return Error(Errc::already_exists, fmt::format("user '{}' has the uid {}", other->user, uid));
   account.uid = static_cast<uint32_t>(uid);
   return {};
+}
+
+Result<void> Shares::join(Domain joined) {
+  TRY(joined.check());
+  if (domain && (domain->user_prefix != joined.user_prefix || domain->computer != joined.computer ||
+                 domain->first_id != joined.first_id)) {
+    return Error(Errc::condition_failed,
+                 fmt::format("SMB is in {} as '{}', with ids from {}; to change that, run 'cairn domain leave' first",
+                             domain->dns_name, domain->computer, domain->first_id));
+  }
+  for (const Account& account : accounts) {
+    if (account.nt_hash.empty() || !joined.has_id(account.uid)) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("user '{}' has the uid {}, and the domain needs {} to {}; choose another --first-id",
+                             account.user, account.uid, joined.first_id, joined.last_id()));
+  }
+  if (domain) joined.previous_password = domain->password;
+  domain = std::move(joined);
+  return {};
+}
+
+// Samba finds a user of the domain by uid, and a local one by name in any case. Neither may find the other.
+void Shares::set_domain_accounts(const std::vector<Account>& members) {
+  for (const Account& member : members) {
+    // A namesake inherits no grants.
+    if (const Account* old = find_account(member.user); old != nullptr && old->user_id != member.user_id)
+      remove_account(member.user);
+  }
+  std::erase_if(accounts,
+                [&](const Account& account) { return account.nt_hash.empty() || domain->has_id(account.uid); });
+  std::set<std::string> local_names;
+  for (const Account& account : accounts) local_names.insert(lower_case(account.user));
+  for (const Account& member : members) {
+    if (!local_names.contains(lower_case(member.user))) accounts.push_back(member);
+  }
+  std::ranges::sort(accounts, {}, &Account::user);
 }
 
 void Shares::remove_account(const std::string& user) {

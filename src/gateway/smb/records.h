@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -11,6 +12,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "file/packed.h"
+#include "gateway/smb/domain/domain.h"
 
 namespace cairn::smb {
 
@@ -25,6 +27,9 @@ inline constexpr uint32_t kMaxUid = 2'000'000'000;
 inline constexpr uint32_t kNobodyUid = 65'534;
 // The group of all accounts. Debian calls it "users".
 inline constexpr uint32_t kUsersGid = 100;
+
+// Stands for the NT hash of a user whom the domain verifies. It is never stored.
+inline constexpr const char* kVerifiedByDomain = "domain";
 
 // What SMB knows of a user. A user has one from its first password or share on.
 struct Account {
@@ -95,7 +100,8 @@ struct Shares {
   // The cluster whose machine SID the ACLs of restored files contain. Zero: this one. It needs cluster format 4, and is
   // stored after the other fields.
   Id128 sid_cluster{};
-  bool is_split = false;  // the accounts are stored in records of their own
+  bool is_split = false;           // the accounts are stored in records of their own
+  std::optional<Domain> domain{};  // needs cluster format 4, and is stored last
 
   auto fields(this auto& self) {
     return std::tie(self.revision, self.next_uid, self.ctdb_port, self.accounts, self.shares);
@@ -112,6 +118,10 @@ struct Shares {
   Result<Account*> ensure_account(const std::string& user, Id128 user_id);
   // Errors: invalid_argument, already_exists.
   Result<void> set_uid(Account& account, uint64_t uid) const;
+  // For a member, it replaces only the password. Errors: invalid_argument, condition_failed.
+  Result<void> join(Domain joined);
+  // Before resolve(): these become the only accounts that have uids of the domain.
+  void set_domain_accounts(const std::vector<Account>& members);
   // With its grants.
   void remove_account(const std::string& user);
   // Keeps only the accounts of these users, and turns the grants to their groups into grants to them. A user's own

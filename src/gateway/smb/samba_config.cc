@@ -19,8 +19,6 @@ namespace {
 
 constexpr std::string_view kFixedGlobals = R"(# cairnd writes this file, and overwrites all changes.
 [global]
-server role = standalone server
-netbios name = CAIRN
 server string = Cairn
 disable netbios = yes
 server min protocol = SMB2_10
@@ -83,7 +81,8 @@ std::string_view yes_or_no(bool value) { return value ? "yes" : "no"; }
 
 bool can_log_in(const Account& account) {
   std::array<std::byte, 16> hash{};
-  return object::check_directory_name("a user", account.user) && account.uid != 0 && from_hex(account.nt_hash, hash);
+  return object::check_directory_name("a user", account.user) && account.uid != 0 &&
+         (account.nt_hash == kVerifiedByDomain || from_hex(account.nt_hash, hash));
 }
 
 // Samba would take a user called "S-1-1-0" for everybody. The list begins with nobody, since an empty one admits all.
@@ -159,6 +158,8 @@ Address reachable(const Address& listener) {
 std::string smb_conf(const Site& site, const Shares& shares, const std::set<std::string>& withdrawn) {
   const Address at = Address::parse(site.address).value_or(Address::loopback(0));
   std::string text(kFixedGlobals);
+  text += site.domain && site.domain->check() ? domain_globals(*site.domain)
+                                              : "server role = standalone server\nnetbios name = CAIRN\n";
   text += fmt::format("passdb backend = smbpasswd:{}\nsmb ports = {}\nserver signing = {}\nclustering = {}\n",
                       kPasswordFile, at.port(), site.requires_signing ? "mandatory" : "default",
                       yes_or_no(site.is_cluster()));
@@ -211,7 +212,7 @@ std::string group_file(const std::vector<UnixGroup>& groups) {
 std::string smbpasswd_file(const Shares& shares) {
   std::string text;
   for (const Account& account : shares.accounts) {
-    if (!can_log_in(account)) continue;
+    if (!can_log_in(account) || account.nt_hash == kVerifiedByDomain) continue;
     text += fmt::format("{}:{}:{}:{}:[UX         ]:LCT-00000001:\n", account.user, account.uid, std::string(32, 'X'),
                         account.nt_hash);
   }

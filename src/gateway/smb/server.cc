@@ -39,10 +39,23 @@ Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options&
   plan.site = {.cluster = plan.shares.sid_cluster.is_zero() ? map.cluster : plan.shares.sid_cluster,
                .address = options.address.to_string(),
                .srpc_address = reachable(options.srpc_address).to_string(),
-               .requires_signing = options.requires_signing};
+               .requires_signing = options.requires_signing,
+               .domain = plan.shares.domain};
   if (map.is_cluster()) plan.site.set_cluster(map, options.node, plan.shares.ctdb_port);
   if (map.find_node(options.node) == nullptr) plan.shares.shares.clear();  // It has been removed from the cluster.
   return plan;
+}
+
+std::vector<Account> domain_accounts(const Domain& domain, const std::vector<object::User>& users,
+                                     const identity::Catalog& catalog) {
+  std::vector<Account> accounts;
+  const identity::ProviderPtr provider = catalog.provider_with(domain.provider);
+  if (!provider || provider->disabled) return accounts;
+  for (const object::User& user : users) {
+    const std::optional<uint32_t> uid = domain.uid_of(user.outside_id);
+    if (uid && !user.disabled_outside) accounts.push_back({user.name, user.id, *uid, kVerifiedByDomain});
+  }
+  return accounts;
 }
 
 }  // namespace
@@ -175,6 +188,7 @@ Task<Result<void>> Server::resolve_shares(Plan& plan, client::CallContext call) 
   for (object::User& user : users) {
     if (!user.disabled) enabled[user.id] = std::move(user.groups);
   }
+  if (shares.domain) shares.set_domain_accounts(domain_accounts(*shares.domain, users, *catalog));
   shares.resolve(enabled);
   plan.groups = unix_groups_of(shares, *catalog, enabled);
   plan.shares = std::move(shares);
@@ -236,7 +250,7 @@ Server::Status Server::apply(const Plan& plan) {
     last_failure_ = with_place(report.problem);
   } else if (report.plan_digest == digest_of(encoded)) {
     last_failure_.clear();
-    return {State::serving};
+    return {State::serving, "", report.controller};
   }
   if (runs && encoded != written_plan_) {
     const Result<void> written = replace_file(directory_ + kPlanFile, encoded, 0600);

@@ -41,6 +41,7 @@ class Server {
   struct Status {
     State state = State::idle;
     std::string problem{};
+    ControllerState controller = ControllerState::unknown;
   };
 
   Server(Context context, Options options);

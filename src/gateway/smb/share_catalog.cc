@@ -66,12 +66,12 @@ std::vector<kv::Mutation> mutations_between(const Shares& before, Shares after) 
 }  // namespace
 
 std::string encode_shares(const Shares& shares) {
-  if (shares.is_split || shares.has_group_grants()) {
+  if (shares.is_split || shares.has_group_grants() || shares.domain) {
     std::vector<std::vector<GroupGrant>> groups;
     groups.reserve(shares.shares.size());
     for (const Share& share : shares.shares) groups.push_back(share.groups);
     return control::seal(kSharesType, kSharesWithGroupsVersion,
-                         file::encode(shares, shares.sid_cluster, shares.is_split, groups));
+                         file::encode(shares, shares.sid_cluster, shares.is_split, groups, shares.domain));
   }
   if (shares.sid_cluster.is_zero()) return control::seal(kSharesType, kSharesVersion, file::encode(shares));
   return control::seal(kSharesType, kSharesWithSidVersion, file::encode(shares, shares.sid_cluster));
@@ -83,7 +83,7 @@ Result<Shares> decode_shares(const std::optional<std::string>& stored) {
   TRY(const std::string_view bytes, control::unseal(kSharesType, kSharesWithGroupsVersion, "SMB shares", *stored));
   if (!file::decode(bytes, shares) && !file::decode(bytes, shares, shares.sid_cluster)) {
     std::vector<std::vector<GroupGrant>> groups;
-    if (!file::decode(bytes, shares, shares.sid_cluster, shares.is_split, groups) ||
+    if (!file::decode(bytes, shares, shares.sid_cluster, shares.is_split, groups, shares.domain) ||
         groups.size() != shares.shares.size())
       return Error(Errc::corrupt, "SMB shares: can't be parsed");
     for (size_t i = 0; i < groups.size(); ++i) shares.shares[i].groups = std::move(groups[i]);

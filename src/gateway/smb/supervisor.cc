@@ -36,7 +36,7 @@ constexpr Duration kToolTime = seconds(60);
 // A start that takes longer is reported as a problem.
 constexpr Duration kUsualStartTime = seconds(60);
 constexpr uintmax_t kMaxLogBytes = uintmax_t{8} << 20;
-constexpr std::array kLogNames = {"supervisor.log", "mount.log", "smbd.log", "ctdbd.log"};
+constexpr std::array kLogNames = {"supervisor.log", "mount.log", "smbd.log", "ctdbd.log", "winbindd.log"};
 
 std::string own_file(std::string_view name) { return fmt::format("{}/{}", kConfigDirectory, name); }
 
@@ -126,9 +126,9 @@ int supervise(const std::string& data_directory) {
   StopSignals signals;
   const Fd own(::open((data_directory + kOwnDirectory).c_str(), O_PATH | O_CLOEXEC));
   const std::string directory = fmt::format("/proc/self/fd/{}", own.get());  // valid however far the next step gets
+  Supervisor supervisor;                                                     // It reads the machine's DNS settings.
   if (const Result<void> entered = enter_mount_namespace(data_directory); !entered)
     return fail_with(directory, entered.error());
-  Supervisor supervisor;
   std::string reported;
   do {
     const Result<Report> report = supervisor.step();
@@ -153,6 +153,7 @@ int run_supervisor(const std::string& data_directory) {
 
 Result<Report> Supervisor::step() {
   TRY(check_processes());
+  TRY(report_.controller, winbind_.watch(clock_.now()));
   if (std::string bytes = read_file(std::string(kConfigDirectory) + kPlanFile); bytes != plan_bytes_) {
     if (!file::decode(bytes, plan_)) return Error(Errc::corrupt, "the node's plan for Samba can't be parsed");
     plan_bytes_ = std::move(bytes);
@@ -291,6 +292,12 @@ Result<std::string> Supervisor::start_ctdb() {
 
 Result<std::string> Supervisor::start_smbd() {
   if (smbd_listens_ || (plan_.site.is_cluster() && !ctdb_ready_)) return std::string();
+  if (plan_.site.domain) {
+    TRY(const bool responds, winbind_.start(*plan_.site.domain, plan_.site.cluster));
+    if (!responds)
+      return std::string(clock_.now() < started_ + kUsualStartTime ? ""
+                                                                   : "winbindd does not respond; see winbindd.log");
+  }
   // Clients would take a share that is yet to be mounted for one that doesn't exist.
   const bool is_mounting =
       std::ranges::any_of(mounts_, [](const auto& entry) { return !entry.second.mounted && !entry.second.has_failed; });
@@ -311,6 +318,7 @@ Result<std::string> Supervisor::start_smbd() {
 void Supervisor::stop() {
   smbd_.stop(kSmbdStopTime);
   mounts_.clear();
+  winbind_.stop();
   ctdbd_.stop(kCtdbStopTime);
 }
 

@@ -1,6 +1,6 @@
 // Supervisor: the first process of the sandbox. Brings mounts, CTDB and smbd to what the plan says. Blocks.
 //
-//   mounts ─► ctdbd, in a cluster ─► the machine's SID ─► smbd ─► reloads, as the plan changes
+//   mounts ─► ctdbd, in a cluster ─► winbindd, in a domain ─► the machine's SID ─► smbd ─► reloads, as the plan changes
 //
 // Invariant: smb.conf has a share only while its file system is mounted.
 //
@@ -14,6 +14,7 @@
 
 #include "base/time.h"
 #include "cluster/etcd/child_process.h"
+#include "gateway/smb/domain/winbind.h"
 #include "gateway/smb/plan.h"
 
 namespace cairn::smb {
@@ -54,6 +55,7 @@ class Supervisor {
   Time next_log_check_{};
   std::map<Id128, Mount> mounts_;
   cluster::ChildProcess ctdbd_;
+  Winbind winbind_;
   cluster::ChildProcess smbd_;
   bool ctdbd_started_ = false;
   bool ctdb_ready_ = false;

@@ -40,6 +40,13 @@ Task<void> SmbService::drain() {
 }
 
 void SmbService::add_health(cluster::NodeReport& report) const {
+  if (server_.status().controller == smb::ControllerState::failed) {
+    report.alarms.push_back({.code = "smb_domain_failed",
+                             .what = smb::kControllerAdvice,
+                             .danger = "users of the domain may be unable to log in to SMB through that node",
+                             .cure = "remove the cause; winbind keeps trying",
+                             .unhealthy = false});
+  }
   const std::string& problem = server_.status().problem;
   if (!node_.serving.load() || problem.empty()) return;
   report.alarms.push_back({.code = "smb_failed",

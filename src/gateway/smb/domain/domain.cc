@@ -1,0 +1,103 @@
+#include "gateway/smb/domain/domain.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+
+#include "base/decimal.h"
+#include "base/printable.h"
+#include "file/codec.h"
+#include "gateway/smb/records.h"
+
+namespace cairn::smb {
+namespace {
+
+constexpr size_t kMaxNetbiosBytes = 15;
+// Leaves room for the uids that local users are given.
+constexpr uint32_t kLowestFirstId = 200'000;
+constexpr uint32_t kWorkstationChannel = 2;
+
+std::string in_capitals(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return text;
+}
+
+bool is_plain_name(std::string_view name, size_t max_bytes, std::string_view marks) {
+  const auto allowed = [&](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || marks.contains(c); };
+  return !name.empty() && name.size() <= max_bytes && !marks.contains(name.front()) &&
+         std::ranges::all_of(name, allowed);
+}
+
+std::string secrets_record(const Domain& domain, std::string_view name, std::string_view value) {
+  const std::string key = fmt::format("SECRETS/{}/{}", name, in_capitals(domain.workgroup));
+  std::string text = fmt::format("{{\nkey({}) = \"{}\"\ndata({}) = \"", key.size(), key, value.size());
+  for (const char c : value) text += fmt::format("\\{:02X}", unsigned{static_cast<unsigned char>(c)});
+  return text + "\"\n}\n";
+}
+
+}  // namespace
+
+std::optional<uint32_t> Domain::uid_of(std::string_view outside_id) const {
+  if (!outside_id.starts_with(user_prefix)) return std::nullopt;
+  const uint32_t rid = parse_decimal<uint32_t>(outside_id.substr(user_prefix.size())).value_or(kDomainIdCount);
+  if (rid >= kDomainIdCount) return std::nullopt;
+  return first_id + rid;
+}
+
+Result<void> Domain::check() const {
+  if (!is_plain_name(computer, kMaxNetbiosBytes, "-") || in_capitals(computer) == in_capitals(workgroup)) {
+    return Error(Errc::invalid_argument,
+                 "the computer's name has 1 to 15 letters, digits and hyphens, doesn't begin "
+                 "with a hyphen, and differs from the domain's");
+  }
+  if (!is_plain_name(dns_name, 253, "-._") || !is_plain_name(workgroup, kMaxNetbiosBytes, "-._") ||
+      !is_plain_name(sid, 64, "-")) {
+    return Error(Errc::invalid_argument,
+                 fmt::format("the domain's names '{}' and '{}' and its SID '{}' must consist of ASCII letters, digits "
+                             "and characters of -._",
+                             printable(dns_name), printable(workgroup), printable(sid)));
+  }
+  if (first_id >= kLowestFirstId && first_id <= kMaxUid - kDomainIdCount) return {};
+  return Error(Errc::invalid_argument,
+               fmt::format("the first id must be from {} to {}", kLowestFirstId, kMaxUid - kDomainIdCount));
+}
+
+std::string domain_globals(const Domain& domain) {
+  return fmt::format(R"(server role = member server
+security = ads
+netbios name = {0}
+workgroup = {1}
+realm = {2}
+allow trusted domains = no
+# Samba's databases are in memory, so it must neither change the password nor allocate ids.
+machine password timeout = 0
+ctdb:secrets.tdb = no
+winbind nested groups = no
+idmap config * : backend = tdb
+idmap config * : read only = yes
+idmap config * : range = {5}-{6}
+idmap config {1} : backend = rid
+idmap config {1} : range = {3}-{4}
+)",
+                     in_capitals(domain.computer), in_capitals(domain.workgroup), in_capitals(domain.dns_name),
+                     domain.first_id, domain.last_id(), kMaxUid + 1, kMaxUid + 1000);
+}
+
+std::string krb5_conf(const Domain& domain) {
+  return fmt::format("[libdefaults]\ndefault_realm = {}\ndns_lookup_realm = false\ndns_lookup_kdc = true\n",
+                     in_capitals(domain.dns_name));
+}
+
+// Samba derives its Kerberos keys from these (secrets_fetch_or_upgrade_domain_info).
+std::string secrets_dump(const Domain& domain) {
+  const auto changed = static_cast<uint32_t>(domain.joined_unix_ns / 1'000'000'000);
+  std::string text = secrets_record(domain, "MACHINE_PASSWORD", domain.password + '\0') +
+                     secrets_record(domain, "MACHINE_LAST_CHANGE_TIME", file::encode(changed)) +
+                     secrets_record(domain, "MACHINE_SEC_CHANNEL_TYPE", file::encode(kWorkstationChannel));
+  if (!domain.previous_password.empty())
+    text += secrets_record(domain, "MACHINE_PASSWORD.PREV", domain.previous_password + '\0');
+  return text;
+}
+
+}  // namespace cairn::smb

@@ -1,0 +1,56 @@
+// The cluster's membership in an Active Directory domain, and the files that tell Samba of it. These are pure
+// functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+
+#include "base/status.h"
+
+namespace cairn::smb {
+
+inline constexpr uint32_t kDomainIdCount = 100'000'000;
+
+struct Domain {
+  uint64_t provider = 0;      // an identity::Id
+  std::string user_prefix{};  // A user's outside id is this and its RID.
+  std::string dns_name{};
+  std::string workgroup{};
+  std::string sid{};
+  std::string computer = "cairn";
+  uint32_t first_id = 1'000'000;  // A uid or gid is this plus the RID, so none is stored.
+  std::string password{};
+  std::string previous_password{};  // for the tickets that clients still hold
+  int64_t joined_unix_ns = 0;
+
+  auto fields(this auto& self) {
+    return std::tie(self.provider, self.user_prefix, self.dns_name, self.workgroup, self.sid, self.computer,
+                    self.first_id, self.password, self.previous_password, self.joined_unix_ns);
+  }
+  bool operator==(const Domain&) const = default;
+
+  uint32_t last_id() const { return first_id + kDomainIdCount - 1; }
+  bool has_id(uint64_t id) const { return id >= first_id && id <= last_id(); }
+  // None: it is no user of this domain.
+  std::optional<uint32_t> uid_of(std::string_view outside_id) const;
+  // Then its names have no character that means something in Samba's configuration. Errors: invalid_argument.
+  Result<void> check() const;
+};
+
+// What winbind's last login to a controller has shown.
+enum class ControllerState : uint8_t { unknown, reached, failed };
+constexpr ControllerState last_value(ControllerState /*unused*/) { return ControllerState::failed; }
+inline constexpr const char* kControllerAdvice =
+    "winbind has not logged in to a domain controller; check the node's DNS and clock, and smb/winbindd.log in its "
+    "data directory; if the computer account has been reset, run 'cairn domain join' again";
+
+// Lines for smb.conf.
+std::string domain_globals(const Domain& domain);
+std::string krb5_conf(const Domain& domain);
+// secrets.tdb, in the format of tdbdump(8).
+std::string secrets_dump(const Domain& domain);
+
+}  // namespace cairn::smb
