@@ -27,6 +27,10 @@ namespace cairn::remote {
 class ClientFactory;
 }
 
+namespace cairn::ldap {
+class Service;
+}
+
 namespace cairn::file {
 class FileClient;
 }
@@ -63,6 +67,7 @@ class Api {
     remote::ClientFactory* remotes = nullptr;
     KeyRotator* rotator = nullptr;
     AuditSource* audit = nullptr;
+    ldap::Service* directories = nullptr;
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.

@@ -70,7 +70,8 @@ bool is_long_request(const CLI::App& app) {
   const CLI::App* check = app.get_subcommand("check");
   return check->got_subcommand("lost") || check->got_subcommand("orphans") || check->got_subcommand("repairs") ||
          app.got_subcommand("checkpoint") || app.get_subcommand("fs")->got_subcommand("salvage") ||
-         app.get_subcommand("cluster")->got_subcommand("rotate-keys");
+         app.get_subcommand("cluster")->got_subcommand("rotate-keys") ||
+         app.get_subcommand("ldap")->got_subcommand("create") || app.get_subcommand("ldap")->got_subcommand("sync");
 }
 
 int run(int argc, char** argv) {
@@ -116,6 +117,8 @@ int run(int argc, char** argv) {
   add_user_commands(app, chosen);
   add_group_commands(app, chosen);
   add_named_policy_commands(app, chosen);
+  add_ldap_commands(app, chosen);
+  add_domain_commands(app, chosen);
   add_self_commands(app, chosen);
   add_key_commands(app, chosen);
   add_token_commands(app, chosen);

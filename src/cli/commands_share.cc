@@ -50,8 +50,9 @@ std::string render_share_users(const json& share, const Style& style) {
     table.add({{name, Tone::strong},
                text_of(user, "access"),
                std::to_string(number_of(user, "uid")),
-               is_set(user, "has_password") ? Table::Cell("set")
-                                            : Table::Cell("none; run: cairn user password " + name, Tone::warning)});
+               is_set(user, "in_domain")      ? Table::Cell("in the domain")
+               : is_set(user, "has_password") ? Table::Cell("set")
+                                              : Table::Cell("none; run: cairn user password " + name, Tone::warning)});
   }
   return table.render(style) + (has_groups ? "\n" + groups.render(style) : "");
 }

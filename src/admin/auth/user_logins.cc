@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "gateway/smb/share_catalog.h"
+#include "ldap/service.h"
 #include "object/directory.h"
 
 namespace cairn::admin {
@@ -53,7 +54,18 @@ std::string issue_login_token(const object::User& user, int64_t now_unix_ns) {
   return sign_login(user, now_unix_ns + UserLogins::kLoginTime.ns);
 }
 
+// Local users come first, so that they never wait for a directory.
 Task<Result<std::string>> UserLogins::log_in(std::string name, std::string password) const {
+  Result<std::string> token = co_await log_in_locally(name, password);
+  if (token.code() != Errc::unauthenticated || directories_ == nullptr || !name.contains('@')) co_return token;
+  const ldap::Credentials login{std::move(name), std::move(password)};
+  const Result<object::UserPtr> user = co_await directories_->log_in(login, false);
+  if (user.code() == Errc::not_found) co_return token;
+  if (!user) co_return user.error();
+  co_return issue_login_token(**user, wall_clock_.unix_ns());
+}
+
+Task<Result<std::string>> UserLogins::log_in_locally(std::string name, std::string password) const {
   const Error wrong(Errc::unauthenticated,
                     "the user's name or password is wrong, or the user is disabled or has no login; an administrator "
                     "sets a password with 'cairn user password'");

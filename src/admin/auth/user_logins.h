@@ -14,6 +14,10 @@
 #include "object/directory.h"
 #include "object/object_store.h"
 
+namespace cairn::ldap {
+class Service;
+}
+
 namespace cairn::file {
 class FileClient;
 }
@@ -33,19 +37,23 @@ class UserLogins {
  public:
   static constexpr Duration kLoginTime = seconds(12L * 3600);
 
-  // All outlive it. Without `files`, nobody has a password.
-  UserLogins(object::ObjectStore& objects, file::FileClient* files, const Clock& clock, const WallClock& wall_clock)
-      : objects_(objects), files_(files), clock_(clock), wall_clock_(wall_clock) {}
+  // All outlive it. Without `files`, nobody has a password. Without `directories`, only local users have one.
+  UserLogins(object::ObjectStore& objects, file::FileClient* files, const Clock& clock, const WallClock& wall_clock,
+             ldap::Service* directories = nullptr)
+      : objects_(objects), files_(files), clock_(clock), wall_clock_(wall_clock), directories_(directories) {}
 
   // Errors of both: unauthenticated, unavailable.
   Task<Result<std::string>> log_in(std::string name, std::string password) const;
   Task<Result<Principal>> verify(std::string token) const;
 
  private:
+  Task<Result<std::string>> log_in_locally(std::string name, std::string password) const;
+
   object::ObjectStore& objects_;
   file::FileClient* files_;
   const Clock& clock_;
   const WallClock& wall_clock_;
+  ldap::Service* directories_;
 };
 
 }  // namespace cairn::admin

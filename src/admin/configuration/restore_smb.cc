@@ -46,6 +46,13 @@ Result<Outcome> add_smb_account(const RestoreRun& run, smb::Shares& all, const s
   return Outcome();
 }
 
+Task<Result<Outcome>> restore_domain(RestoreRun& run, smb::Domain saved) {
+  CO_TRY(const smb::Shares current, co_await share_catalog(run).read_head());
+  if (current.domain) co_return *current.domain == saved ? Outcome() : Outcome::exists();
+  CO_TRY(co_await change_shares(run, [&](smb::Shares& all) { return all.domain ? Result<void>() : all.join(saved); }));
+  co_return Outcome();
+}
+
 Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, smb::Share share) {
   const auto local = run.local_ids.find({backup::SourceKind::file_system, share.file_system_id});
   if (local == run.local_ids.end())
@@ -135,6 +142,7 @@ Task<Result<void>> restore_smb_accounts(RestoreRun& run) {
     first = outcomes.size();
   } while (first < saved.accounts.size());
   for (size_t i = 0; i < outcomes.size(); ++i) run.report.add({"smb_account", saved.accounts[i].user}, outcomes[i]);
+  if (saved.domain) run.report.add({"smb", "domain"}, co_await restore_domain(run, *saved.domain));
   if (sid_cluster != saved.sid_cluster) {
     run.report.add({"smb", "machine SID"},
                    Outcome::skip("this cluster has SMB accounts and keeps its own SID, so the entries for "

@@ -17,10 +17,12 @@
 #include "admin/routes/cluster/cluster_routes.h"
 #include "admin/routes/conversions/conversion_routes.h"
 #include "admin/routes/devices/device_routes.h"
+#include "admin/routes/domain/domain_routes.h"
 #include "admin/routes/encryption_keys/encryption_key_routes.h"
 #include "admin/routes/file_salvage/file_salvage_routes.h"
 #include "admin/routes/file_systems/file_system_routes.h"
 #include "admin/routes/gateways/gateway_routes.h"
+#include "admin/routes/ldap/ldap_routes.h"
 #include "admin/routes/nlm_clients/nlm_client_routes.h"
 #include "admin/routes/node/node_routes.h"
 #include "admin/routes/overview/overview_routes.h"
@@ -82,6 +84,9 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<FileSalvageRoutes>(context.files, context.rng));
   table.add(std::make_unique<NlmClientRoutes>(context.files));
   table.add(std::make_unique<ShareRoutes>(context.node, context.objects, context.files, shares, context.wall_clock));
+  table.add(std::make_unique<LdapRoutes>(context.objects, context.directories, shares, context.wall_clock));
+  table.add(
+      std::make_unique<DomainRoutes>(context.node, context.objects, context.directories, shares, context.wall_clock));
   table.add(std::make_unique<VolumeRoutes>(context.node));
   table.add(std::make_unique<VolumeSalvageRoutes>(context.node, context.client, context.clock));
   table.add(std::make_unique<ActivityRoutes>(context.node, context.clock));

@@ -2,6 +2,7 @@
 // Call& and either answer or return an error, which the handler turns into XML.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -36,6 +37,9 @@ struct Settings {
   Duration request_time = seconds(3600);  // deadline of a whole request
 };
 
+// Returns the user's outside id. Errors: as ldap::Service::log_in(), and busy after too many failures of this peer.
+using LdapLogin = std::function<Task<Result<std::string>>(std::string name, std::string password, std::string peer)>;
+
 // What every call on a reactor shares.
 struct Environment {
   Loop& loop;
@@ -43,6 +47,7 @@ struct Environment {
   object::ObjectStore& store;
   const Settings& settings;
   Md5Batch md5_batch{loop};
+  LdapLogin ldap_login{};
 };
 
 struct Call;

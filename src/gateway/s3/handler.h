@@ -35,6 +35,8 @@ class Handler final : public http::Handler {
   Task<void> refuse(int status, std::string_view reason, http::ResponseWriter& response) override;
   // Whether the request is signed for S3, or names a bucket by its host.
   bool is_addressed(const http::Request& request) const;
+  // Before the first request.
+  void use_ldap(const LdapLogin& login) { environment_.ldap_login = login; }
   // Swift's requests count here, too.
   objects::BucketTraffic& traffic() { return traffic_; }
 

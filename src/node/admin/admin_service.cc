@@ -29,7 +29,7 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
                     [&nfs = context.nfs] { return nfs.address(); },
                     [&nfs = context.nfs](Address address) { return nfs.check_floating_address(address); }, &relay_,
                     &context.monitor, stopping_.token(), &context.backups.manager(), &part.remotes(), &context.rotator,
-                    &context.audit}),
+                    &context.audit, &context.directories}),
       api_(api_context_, node.directory.admin_token()),
       console_({.api = api_,
                 .rng = part.rng(),

@@ -38,6 +38,7 @@ class AdminService final : public NodeService {
     NodeSecrets& secrets;
     admin::KeyRotator& rotator;
     admin::AuditSource& audit;
+    ldap::Service& directories;
   };
   explicit AdminService(const Context& context) : AdminService(context, context.node, context.node.parts.first()) {}
 

@@ -12,6 +12,7 @@
 #include "node/file/smb_service.h"
 #include "node/groups/node_map.h"
 #include "node/groups/storage_service.h"
+#include "node/ldap/ldap_service.h"
 #include "node/monitoring/load_monitor.h"
 #include "node/process/process.h"
 #include "node/rotation/rotation_coordinator.h"
@@ -38,6 +39,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());
+  auto& directories = services.add<LdapService>(node, cluster, volumes, web);
   auto& smb = services.add<SmbService>(node, cluster, ports_.smb, ports_.srpc.address());
   auto& nfs = services.add<NfsService>(node, ports_.nfs, smb);
   auto& backups = services.add<BackupService>(node, cluster, volumes);
@@ -48,7 +50,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& audit = services.add<AuditRecorder>(node);
   services.add<AdminService>(AdminService::Context{node, line_.settings, started_, ports_.admin.address(), keeper,
                                                    cluster, volumes, web, nfs, smb, backups, monitor, secrets, rotator,
-                                                   audit});
+                                                   audit, directories.service()});
 }
 
 }  // namespace cairn::node

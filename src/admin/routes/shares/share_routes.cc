@@ -39,6 +39,7 @@ json share_json(const smb::Shares& all, const smb::Share& share, const identity:
                      {"access", kRoleNames[std::to_underlying(grant.role)]},
                      {"uid", account->uid},
                      {"has_password", !account->nt_hash.empty()}});
+    if (all.domain && all.domain->has_id(account->uid)) users.back()["in_domain"] = true;
   }
   return {{"name", share.name},
           {"file_system", share.file_system},
@@ -51,7 +52,8 @@ json share_json(const smb::Shares& all, const smb::Share& share, const identity:
 }
 
 Result<void> grant_role(smb::Shares& all, std::string_view share_name, const object::User& user, smb::Role role) {
-  TRY(all.ensure_account(user.name, user.id));
+  TRY(smb::Account* const account, all.ensure_account(user.name, user.id));
+  if (all.domain) account->uid = all.domain->uid_of(user.outside_id).value_or(account->uid);
   TRY(smb::Share* const share, all.find_share(share_name));
   const auto place = std::ranges::lower_bound(share->grants, user.name, {}, &smb::Grant::user);
   if (place != share->grants.end() && place->user == user.name) {

@@ -41,7 +41,7 @@ Task<Result<smb::Shares>> ShareStore::read_head_if_any() {
 
 Task<Result<void>> ShareStore::update_account(std::string user, bool removes) {
   CO_TRY(const json account, co_await describe_account(user));
-  if (account.is_null()) co_return Result<void>{};
+  if (account.is_null()) co_return co_await update_domain_users();
   // The new revision makes all nodes read the users again.
   CO_TRY(co_await change([&](smb::Shares& all) {
     if (removes) all.remove_account(user);
@@ -70,6 +70,17 @@ Task<Result<std::vector<std::string>>> ShareStore::shares_of_group(identity::Id 
     if (std::ranges::count(share.groups, group, &smb::GroupGrant::group) > 0) names.push_back(share.name);
   }
   co_return names;
+}
+
+Task<Result<std::optional<smb::Domain>>> ShareStore::read_domain() {
+  CO_TRY(smb::Shares head, co_await read_head_if_any());
+  co_return std::move(head.domain);
+}
+
+Task<Result<void>> ShareStore::update_domain_users() {
+  CO_TRY(const auto domain, co_await read_domain());
+  if (domain) CO_TRY(co_await change([](smb::Shares& /*all*/) { return Result<void>(); }));
+  co_return Result<void>{};
 }
 
 JsonTask ShareStore::describe_account(std::string user) {

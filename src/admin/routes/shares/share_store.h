@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,9 @@ class ShareStore {
   // Call it after the group's members have changed, or before it is removed.
   Task<Result<void>> update_group(identity::Id group, bool removes);
   Task<Result<std::vector<std::string>>> shares_of_group(identity::Id group);
+  Task<Result<std::optional<smb::Domain>>> read_domain();
+  // Call it after a change of users who may be the domain's. Otherwise Samba follows within half a minute.
+  Task<Result<void>> update_domain_users();
   // Null if the user has no account.
   JsonTask describe_account(std::string user);
   // Errors: condition_failed.

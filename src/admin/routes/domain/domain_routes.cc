@@ -1,0 +1,133 @@
+#include "admin/routes/domain/domain_routes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "admin/requests/input.h"
+#include "admin/routes/identity_members.h"
+#include "admin/routes/ldap/ldap_routes.h"
+#include "admin/secrets.h"
+#include "base/typed_text.h"
+#include "gateway/smb/domain/winbind.h"
+#include "gateway/smb/server.h"
+
+namespace cairn::admin {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kMaxContainerDnBytes = 1024;
+
+Error no_domain_joined() { return {Errc::not_found, "SMB is in no domain; see 'cairn domain join'"}; }
+
+// What the body leaves out is as in `current`.
+Result<smb::Domain> requested_domain(const json& body, const smb::Domain& current, const ldap::DomainFacts& facts) {
+  smb::Domain domain{.dns_name = facts.dns_name, .workgroup = facts.netbios_name, .sid = facts.sid};
+  TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
+  domain.computer = has_member(body, "name") ? lower_case(name) : current.computer;
+  TRY(const uint64_t first_id, number_member(body, "first_id", current.first_id));
+  domain.first_id = static_cast<uint32_t>(std::min<uint64_t>(first_id, UINT32_MAX));
+  return domain;
+}
+
+}  // namespace
+
+std::vector<Route> DomainRoutes::routes() {
+  return {
+      {"GET", "/v1/domain", kViewers, handler(&DomainRoutes::show_domain)},
+      {"DELETE", "/v1/domain", kAdministrators, handler(&DomainRoutes::leave_domain)},
+      {"POST", "/v1/domain/join", kAdministrators, handler(&DomainRoutes::join_domain), Input::body},
+      {"POST", "/v1/domain/test", kAdministrators, handler(&DomainRoutes::test_domain)},
+  };
+}
+
+JsonTask DomainRoutes::show_domain(const Call& call) {
+  CO_TRY(const auto domain, co_await shares_.read_domain());
+  if (!domain) co_return json{{"joined", false}};
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  const identity::ProviderPtr provider = catalog->provider_with(domain->provider);
+  co_return json{{"joined", true},
+                 {"directory", provider ? provider->name : ""},
+                 {"domain", domain->dns_name},
+                 {"workgroup", domain->workgroup},
+                 {"sid", domain->sid},
+                 {"name", domain->computer},
+                 {"first_id", domain->first_id},
+                 {"last_id", domain->last_id()},
+                 {"joined_unix_ns", domain->joined_unix_ns},
+                 {"smb", smb_status_json(node_)}};
+}
+
+JsonTask DomainRoutes::join_domain(const Call& call) {
+  CO_TRY(const json body,
+         parse_body(call.request, {"directory", "user", "password", "name", "ou", "first_id", "replace"}));
+  CO_TRY(const std::string directory, text_member(body, "directory", kMaxNameBytes));
+  CO_TRY(const ldap::Credentials administrator, ldap_credentials_of(body));
+  CO_TRY(const std::string container, text_member(body, "ou", kMaxContainerDnBytes));
+  CO_TRY(const bool replaces, flag_member(body, "replace"));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::ProviderPtr provider, catalog->find_provider(directory, identity::ProviderKind::ldap));
+  CO_TRY(const ldap::Settings settings, ldap::Settings::decode(provider->settings));
+  if (!settings.active_directory)
+    co_return Error(Errc::invalid_argument, "only a directory that was created with --active-directory can be joined");
+  if (node_.smb()->status().state != smb::Server::State::off) CO_TRY(smb::Winbind::check_installed());
+  const auto facts = co_await service_->inspect_domain(settings, "");
+  if (!facts) co_return failed_ldap_step(facts.error());
+
+  CO_TRY(smb::Shares trial, co_await shares_.catalog().read());
+  const bool is_member = trial.domain.has_value();
+  CO_TRY(smb::Domain domain, requested_domain(body, trial.domain.value_or(smb::Domain()), *facts));
+  domain.provider = provider->id;
+  domain.user_prefix = provider->outside_id(domain.sid + "-");
+  domain.password = "aA1-" + random_secret_key(call.secrets);  // The prefix meets any rule of complexity.
+  domain.joined_unix_ns = wall_clock_.unix_ns();
+  // A request that is refused must leave the domain as it is.
+  CO_TRY(trial.join(domain));
+  const ldap::ComputerAccount account{domain.computer, domain.password, container, replaces || is_member};
+  const Result<void> written = co_await service_->join_domain(settings, *facts, administrator, account);
+  if (!written) co_return failed_ldap_step(written.error());
+  auto stored = co_await shares_.change([&](smb::Shares& all) { return all.join(domain); });
+  if (!stored) {
+    co_return std::move(stored).error().with_context(
+        "the computer account has a new password, which may not have been stored; join again with --replace");
+  }
+  co_return co_await show_domain(call);
+}
+
+JsonTask DomainRoutes::test_domain(const Call& call) {
+  CO_TRY(const auto domain, co_await shares_.read_domain());
+  if (!domain) co_return no_domain_joined();
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  const identity::ProviderPtr provider = catalog->provider_with(domain->provider);
+  if (!provider || provider->disabled)
+    co_return Error(Errc::condition_failed, "step 'directory': it is disabled or removed; see 'cairn ldap list'");
+  CO_TRY(const ldap::Settings settings, ldap::Settings::decode(provider->settings));
+  const auto facts = co_await service_->inspect_domain(settings, domain->computer);
+  if (!facts) co_return failed_ldap_step(facts.error());
+  const smb::Server::Status status = node_.smb()->status();
+  if (status.state != smb::Server::State::serving) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("step 'samba': its state on this node is '{}': {}", smb::name_of(status.state),
+                    status.problem.empty() ? "the last step needs a node that serves a share" : status.problem));
+  }
+  if (status.controller != smb::ControllerState::reached)
+    co_return Error(Errc::condition_failed, fmt::format("step 'netlogon': {}", smb::kControllerAdvice));
+  co_return co_await show_domain(call);
+}
+
+JsonTask DomainRoutes::leave_domain(const Call& /*call*/) {
+  CO_TRY(const auto domain, co_await shares_.read_domain());
+  if (!domain) co_return no_domain_joined();
+  const auto forget = [](smb::Shares& all) {
+    all.domain.reset();
+    return Result<void>();
+  };
+  CO_TRY(co_await shares_.change(forget));
+  co_return json{{"deleted", domain->computer}};
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,196 @@
+// ldap list, create, show, update, test, sync, disable, enable, remove.
+#include <fmt/format.h>
+
+#include <memory>
+#include <optional>
+
+#include "base/units.h"
+#include "cli/input.h"
+#include "cli/object_settings.h"
+#include "cli/progress_line.h"
+#include "cli/users/commands.h"
+#include "cli/users/options.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kMaxLdapCaBytes = 32768;
+
+struct LdapArguments {
+  std::string name;
+  json body = json::object();
+  std::optional<std::string> ca_file;
+  std::optional<std::string> refresh;
+  bool reads_password = false;
+
+  std::string path() const { return "/v1/ldap/" + percent_encode(name); }
+};
+
+std::string render_ldap_list(const json& answer, const Style& style) {
+  if (list_of(answer, "directories").empty()) return "no directories; see: cairn ldap create --help\n";
+  Table table({{"DIRECTORY"}, {"STATE"}, {"BASE"}, {"SERVERS"}});
+  for (const json& directory : list_of(answer, "directories")) {
+    table.add({{text_of(directory, "name"), Tone::strong},
+               std::string(is_set(directory, "disabled") ? "disabled" : "enabled"),
+               text_of(directory, "base_dn"),
+               joined_texts(list_of(directory, "urls"))});
+  }
+  return table.render(style);
+}
+
+std::string render_ldap_directory(const json& directory, const Style& style) {
+  const std::string base = text_of(directory, "base_dn");
+  const std::string group_base = text_of(directory, "group_base_dn");
+  return labelled("directory", style(Tone::strong, text_of(directory, "name"))) +
+         labelled("state", is_set(directory, "disabled") ? "disabled" : "enabled") +
+         labelled("servers", joined_texts(list_of(directory, "urls"))) +
+         labelled("bind as", text_of(directory, "bind_dn")) +
+         labelled("users", fmt::format("{} in {}", text_of(directory, "user_filter"), base)) +
+         labelled("groups",
+                  fmt::format("{} in {}", text_of(directory, "group_filter"), group_base.empty() ? base : group_base)) +
+         labelled("login", fmt::format("<{}>@{}", text_of(directory, "name_attribute"), text_of(directory, "name"))) +
+         labelled("sync", fmt::format("every {} s", number_of(directory, "refresh_seconds")));
+}
+
+std::string render_ldap_summary(const json& summary, const Style& /*style*/) {
+  std::string out = fmt::format("the directory shows {} users and {} groups\n", number_of(summary, "users"),
+                                number_of(summary, "groups"));
+  if (const uint64_t skipped = number_of(summary, "skipped"))
+    out += fmt::format("skipped {} entries whose id, name or state the bind account can't read\n", skipped);
+  if (number_of(summary, "held_users") + number_of(summary, "held_memberships") == 0) return out;
+  return out + fmt::format(
+                   "{} users and {} memberships have vanished, and are kept: restore the rights of the bind "
+                   "account, or pass --accept-removals\n",
+                   number_of(summary, "held_users"), number_of(summary, "held_memberships"));
+}
+
+// Completes the body from files and standard input, and sends it.
+AdminClient::Answer post_ldap(const Session& session, const std::string& path, LdapArguments& given) {
+  if (given.refresh) {
+    const auto interval = option_value("--refresh", parse_duration(*given.refresh));
+    if (!interval) return std::unexpected(interval.error());
+    given.body["refresh_seconds"] = interval->ms() / 1000;
+  }
+  if (given.ca_file) given.body["ca_pem"] = "";
+  if (given.ca_file && !given.ca_file->empty()) {
+    const auto pem = read_text(*given.ca_file, kMaxLdapCaBytes);
+    if (!pem) return std::unexpected(pem.error());
+    given.body["ca_pem"] = *pem;
+  }
+  if (given.reads_password || given.body.contains("bind_dn") || given.body.contains("user")) {
+    const auto password = read_password("Password: ", false);
+    if (!password) return std::unexpected(password.error());
+    given.body["password"] = *password;
+  }
+  const ProgressLine progress(!session.json);
+  progress.show("reading the directory...");
+  return session.client.post(path, given.body);
+}
+
+std::expected<std::string, Failure> sync_ldap(Session& session, LdapArguments& given) {
+  const AdminClient::Answer summary = post_ldap(session, given.path() + "/sync", given);
+  if (summary && number_of(*summary, "held_users") + number_of(*summary, "held_memberships") > 0)
+    session.exit = Exit::error;
+  return show(session, summary, &render_ldap_summary);
+}
+
+// It waits for the first sync, so that the next command finds the groups.
+std::expected<std::string, Failure> create_ldap(Session& session, LdapArguments& given) {
+  given.body["name"] = given.name;
+  const AdminClient::Answer created = post_ldap(session, "/v1/ldap", given);
+  if (!created) return std::unexpected(created.error());
+  LdapArguments none;
+  AdminClient::Answer summary = post_ldap(session, given.path() + "/sync", none);
+  if (!summary) {
+    summary.error().message.insert(0, "the directory has been added, but its first sync has failed: ");
+    return std::unexpected(summary.error());
+  }
+  return show(session, created, [&](const json& directory, const Style& style) {
+    return render_ldap_directory(directory, style) + render_ldap_summary(*summary, style);
+  });
+}
+
+std::expected<std::string, Failure> remove_ldap(Session& session, const LdapArguments& given) {
+  if (session.asks) {
+    const auto agreed = confirm("Lock this directory's users out for good? Adding it again creates new users.");
+    if (!agreed) return std::unexpected(agreed.error());
+  }
+  return show(session, session.client.remove(given.path()), [](const json& answer, const Style&) {
+    return fmt::format("deleted directory {}; its users are locked out, and keep their buckets\n",
+                       text_of(answer, "deleted"));
+  });
+}
+
+void add_ldap_settings(CLI::App& command, LdapArguments& given, bool is_new) {
+  const auto text = [&](const char* option, const char* member, const char* type, const char* help) {
+    return add_member_option(command, option, given.body, member, help)->type_name(type);
+  };
+  add_names_option(command, "--url", given.body, "urls", "ldaps://HOST, or ldap://HOST for StartTLS; can be repeated")
+      ->type_name("URL")
+      ->required(is_new);
+  text("--bind-dn", "bind_dn", "DN", "the account that searches; standard input has its password")->required(is_new);
+  text("--base", "base_dn", "DN", "where users and groups are searched")->required(is_new);
+  text("--group-base", "group_base_dn", "DN", "where groups are searched, if that differs");
+  text("--user-filter", "user_filter", "FILTER", "the users that may log in (default: all)");
+  text("--group-filter", "group_filter", "FILTER", "the groups that are copied (default: all)");
+  text("--name-attribute", "name_attribute", "NAME", "of a login name (default: uid or sAMAccountName)");
+  command.add_option("--ca-file", given.ca_file, "the servers' authorities (default: those of each node)")
+      ->type_name("FILE");
+  command.add_option("--refresh", given.refresh, "the time between syncs, from 5s to 4m (default: 2m)")
+      ->type_name("TIME");
+}
+
+}  // namespace
+
+void add_ldap_commands(CLI::App& app, Action& chosen) {
+  auto* noun = app.add_subcommand("ldap", "take users and groups from LDAP or Active Directory");
+  noun->require_subcommand(1);
+  noun->footer(
+      "Examples:\n  cairn ldap create corp --url ldaps://ldap.example.com --base dc=corp --bind-dn cn=cairn,dc=corp\n"
+      "  cairn ldap test corp --user alice");
+  noun->add_subcommand("list", "list all directories")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/ldap"), &render_ldap_list); };
+  });
+
+  const auto given = std::make_shared<LdapArguments>();
+  const auto add = [&](const char* verb, const char* help, const Action& action) {
+    auto* command = noun->add_subcommand(verb, help);
+    command->add_option("name", given->name, "the directory's name in Cairn")->required()->type_name("NAME");
+    return command->callback([&chosen, action] { chosen = action; });
+  };
+  const auto set_disabled = [given](bool disabled) -> Action {
+    return [given, disabled](Session& s) {
+      return show(s, s.client.post(given->path() + "/update", {{"disabled", disabled}}), &render_ldap_directory);
+    };
+  };
+
+  auto* create = add("create", "test a directory, add it, and copy its users and groups",
+                     [given](Session& s) { return create_ldap(s, *given); });
+  add_ldap_settings(*create, *given, true);
+  create->add_flag_callback(
+      "--active-directory", [given] { given->body["active_directory"] = true; }, "the servers are domain controllers");
+  add("show", "show a directory's settings",
+      [given](Session& s) { return show(s, s.client.get(given->path()), &render_ldap_directory); });
+  auto* update = add("update", "test and store new settings", [given](Session& s) {
+    return show(s, post_ldap(s, given->path() + "/update", *given), &render_ldap_directory);
+  });
+  add_ldap_settings(*update, *given, false);
+  update->add_flag("--new-password", given->reads_password, "read the bind account's password from standard input");
+  auto* test = add("test", "try each server, and name the step that fails", [given](Session& s) {
+    return show(s, post_ldap(s, given->path() + "/test", *given), &render_ldap_summary);
+  });
+  add_member_option(*test, "--user", given->body, "user", "also log in; standard input has the password")
+      ->type_name("USER");
+  add("sync", "copy the users and groups now", [given](Session& s) { return sync_ldap(s, *given); })
+      ->add_flag_callback(
+          "--accept-removals", [given] { given->body["accept_removals"] = true; },
+          "also if most users or memberships have vanished");
+  add("disable", "lock its users out, and end their logins", set_disabled(true));
+  add("enable", "let its users in again", set_disabled(false));
+  add("remove", "remove a directory, which locks its users out for good",
+      [given](Session& s) { return remove_ldap(s, *given); });
+}
+
+}  // namespace cairn::cli
