@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Logins and groups from OpenLDAP's slapd, also while it fails or hides its entries."""
+
+import json
+import pathlib
+import signal
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import directories, health, smb, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.directories import PASSWORD, Person, assume_role, cairn, log_in  # noqa: E402
+
+ALICE = "uid=alice,ou=people,dc=corp"
+TEAM = "cn=team,ou=groups,dc=corp"
+
+
+class Ldap(unittest.TestCase):
+    def setUp(self):
+        self.slapd = self.enterContext(directories.Slapd(self.new_folder()))
+        self.slapd.add_users("alice", "bob", "admin")
+        self.slapd.change(f"dn: {TEAM}\nobjectClass: groupOfNames\nmember: UID=Alice, ou=People,dc=corp",
+                          f"dn: cn=All Staff,ou=groups,dc=corp\nobjectClass: groupOfNames\nmember: {TEAM}",
+                          "dn: cn=ops,ou=groups,dc=corp\nobjectClass: posixGroup\ngidNumber: 500\nmemberUid: bob")
+
+    def new_folder(self):
+        return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def connected(self, node=None):
+        node = node or self.enterContext(Member())
+        cairn(node, "ldap", "create", "corp", *self.slapd.options())
+        directories.let_group_read(node, "All_Staff@corp")
+        return node
+
+    def test_settings_that_fail_name_the_step_and_are_not_stored(self):
+        node = self.enterContext(Member())
+        foreign = directories.make_certificate(self.new_folder(), "IP:127.0.0.1")
+        closed = f"ldaps://127.0.0.1:{self.slapd.ports[0] + 2}"
+        for step, change in (("connect", {"url": closed}), ("tls", {"ca_file": foreign}),
+                             ("tls", {"url": self.slapd.plain_url, "ca_file": foreign}),
+                             ("tls", {"url": self.slapd.url.replace("127.0.0.1", "127.0.0.2")}),
+                             ("bind", {"bind_dn": "cn=nobody,dc=corp"}), ("users", {"base": "ou=none,dc=corp"}),
+                             ("users", {"user_filter": "(uid=none)"}), ("groups", {"group_filter": "((cn=a)"})):
+            done = cairn(node, "ldap", "create", "corp", *self.slapd.options(**change), check=False)
+            self.assertIn(f"step '{step}'", done.stdout)
+        self.assertEqual(node.answer("ldap", "list")["directories"], [])
+        cairn(node, "ldap", "create", "corp", *self.slapd.options(url=self.slapd.plain_url))
+        self.assertIn("step 'login'", cairn(node, "ldap", "test", "corp", "--user=bob", password="x", check=False).stdout)
+        api = AdminApi(node)
+        summary = api.ok("POST", "/v1/ldap/corp/test", {"user": "bob", "password": PASSWORD})
+        self.assertEqual((summary["users"], summary["groups"]), (3, 3))
+        self.assertEqual(api.call("POST", "/v1/ldap/corp/update", {"password": "wrong"}).status, 409)
+        self.assertNotIn(PASSWORD, json.dumps(api.ok("GET", "/v1/ldap")) + node.log())
+
+    def test_logins_get_the_rights_of_their_groups(self):
+        node = self.connected()
+        node.answer("group", "update", "ops@corp", "--role", "operator")
+        alice = Person(node, "alice@corp")
+        self.assertEqual(alice.access(), [True] * 3)
+        self.assertEqual(Person(node, "admin@corp").access(), [True, False, False])
+        self.assertEqual([log_in(node, f"{name}@corp").body["role"] for name in ("bob", "admin")], ["operator", "user"])
+        self.slapd.add_users("new")
+        self.assertEqual(assume_role(node, "new").status, 200)
+        for user, password in (("alice", ""), ("alice", "wrong"), ("ali*", PASSWORD), ("alice)(uid=*", PASSWORD),
+                               ("alice\0", PASSWORD), ("", PASSWORD)):
+            self.assertIn(log_in(node, f"{user}@corp", password).status, (400, 401), user)
+            self.assertEqual(assume_role(node, user, password).status, 403, user)
+        eventually(lambda: assume_role(node, "alice", "wrong").status == 503, "wrong passwords are limited", interval=0)
+        self.slapd.replace(TEAM, "member", "uid=bob,ou=people,dc=corp")
+        eventually(lambda: alice.access() == [True, False, False], "alice has left the group")
+        node.answer("ldap", "disable", "corp")
+        self.assertEqual((alice.access(), log_in(node, "alice@corp").status), ([False] * 3, 401))
+
+    def test_a_user_is_known_by_its_id_and_not_by_its_name(self):
+        node = self.connected()
+        self.slapd.change(f"dn: {ALICE}\nchangetype: modrdn\nnewrdn: uid=alicia\ndeleteoldrdn: 1")
+        self.slapd.add_users("alice")
+        self.assertEqual(log_in(node, "alicia@corp").body["user"], "alice@corp")
+        self.assertRegex(log_in(node, "alice@corp").body["user"], r"^alice-\w{8}@corp$")
+
+    def test_disabled_and_deleted_users_lose_access_while_a_node_is_down(self):
+        with Cluster(3, settings={"reactors": 2, "memory.arena": "128MiB"}) as cluster:
+            self.connected(cluster.nodes[0])
+            alice, bob = Person(cluster.nodes[1], "alice@corp"), Person(cluster.nodes[2], "bob@corp")
+            cluster.nodes[0].kill()
+            eventually(lambda: all(alice.access()) and any(bob.access()), "the others serve")
+            self.slapd.replace(ALICE, "pwdAccountLockedTime", "000001010000Z")
+            self.slapd.change("dn: uid=bob,ou=people,dc=corp\nchangetype: delete")
+            eventually(lambda: not any(alice.access() + bob.access()), "both are locked out", 300)
+            self.assertEqual([log_in(cluster.nodes[1], f"{name}@corp").status for name in ("alice", "admin")], [401, 200])
+            cluster.nodes[0].start()
+
+    def test_what_the_bind_account_cannot_see_is_not_removed(self):
+        node = self.connected()
+        alice = Person(node, "alice@corp")
+        for part, vanished in (("people", "3 users"), ("groups", "3 memberships")):
+            self.slapd.replace(f"cn={part},dc=corp", "member", "cn=root,dc=corp")
+            health.wait_for(node, "ldap_removals_held", vanished)
+            self.assertEqual(node.cli("ldap", "sync", "corp").returncode, 1)
+            self.assertEqual(alice.access(), [True] * 3)
+            self.slapd.replace(f"cn={part},dc=corp", "member", "cn=cairn,dc=corp")
+            eventually(lambda: "ldap_removals_held" not in health.problems(node), "the warning ends")
+        self.slapd.replace("cn=people,dc=corp", "member", "cn=root,dc=corp")
+        health.run_cure(node, health.wait_for(node, "ldap_removals_held"))
+        self.assertEqual(alice.access(), [False] * 3)
+
+    def test_all_pages_are_read_and_a_truncated_list_changes_nothing(self):
+        self.slapd.add_users(*(f"early{number}" for number in range(520)))
+        node = self.connected()
+        self.assertEqual(len(node.answer("user", "list")["users"]), 524)
+        self.slapd.add_users(*(f"late{number}" for number in range(100)))
+        health.wait_for(node, "ldap_sync_failed", "Size limit exceeded")
+        self.assertEqual(Person(node, "alice@corp").access(), [True] * 3)
+
+    def test_an_outage_blocks_no_start_no_local_login_and_no_request(self):
+        node = self.connected()
+        smb.add_user(node, "local@corp", PASSWORD)
+        alice = Person(node, "alice@corp")
+        for fail, step in ((lambda: self.slapd.process.send_signal(signal.SIGSTOP), "tls"), (self.slapd.stop, "connect")):
+            fail()
+            health.wait_for(node, "ldap_sync_failed", f"step '{step}'")
+            node.restart()
+            self.assertEqual([log_in(node, name).status for name in ("local@corp", "alice@corp")], [200, 503])
+            self.assertEqual(assume_role(node, "alice").xml.findtext(".//Code"), "IDPCommunicationError")
+            self.assertEqual(alice.access(), [True] * 3)
+        self.slapd.start()
+        self.assertEqual(log_in(node, "alice@corp").status, 200)
+
+
+if __name__ == "__main__":
+    suite.main()
