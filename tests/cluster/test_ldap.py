@@ -48,7 +48,8 @@ class Ldap(unittest.TestCase):
             self.assertIn(f"step '{step}'", done.stdout)
         self.assertEqual(node.answer("ldap", "list")["directories"], [])
         cairn(node, "ldap", "create", "corp", *self.slapd.options(url=self.slapd.plain_url))
-        self.assertIn("step 'login'", cairn(node, "ldap", "test", "corp", "--user=bob", password="x", check=False).stdout)
+        done = cairn(node, "ldap", "test", "corp", "--user=bob", password="x", check=False)
+        self.assertIn("step 'login'", done.stdout)
         api = AdminApi(node)
         summary = api.ok("POST", "/v1/ldap/corp/test", {"user": "bob", "password": PASSWORD})
         self.assertEqual((summary["users"], summary["groups"]), (3, 3))
@@ -90,7 +91,7 @@ class Ldap(unittest.TestCase):
             self.slapd.replace(ALICE, "pwdAccountLockedTime", "000001010000Z")
             self.slapd.change("dn: uid=bob,ou=people,dc=corp\nchangetype: delete")
             eventually(lambda: not any(alice.access() + bob.access()), "both are locked out", 300)
-            self.assertEqual([log_in(cluster.nodes[1], f"{name}@corp").status for name in ("alice", "admin")], [401, 200])
+            self.assertEqual([log_in(alice.node, f"{name}@corp").status for name in ("alice", "admin")], [401, 200])
             cluster.nodes[0].start()
 
     def test_what_the_bind_account_cannot_see_is_not_removed(self):
@@ -119,7 +120,8 @@ class Ldap(unittest.TestCase):
         node = self.connected()
         smb.add_user(node, "local@corp", PASSWORD)
         alice = Person(node, "alice@corp")
-        for fail, step in ((lambda: self.slapd.process.send_signal(signal.SIGSTOP), "tls"), (self.slapd.stop, "connect")):
+        for fail, step in ((lambda: self.slapd.process.send_signal(signal.SIGSTOP), "tls"),
+                           (self.slapd.stop, "connect")):
             fail()
             health.wait_for(node, "ldap_sync_failed", f"step '{step}'")
             node.restart()
