@@ -26,6 +26,10 @@ find_package(Threads REQUIRED)
 find_library(PUGIXML_LIBRARY NAMES pugixml REQUIRED)
 add_library(dep_pugixml INTERFACE)
 target_link_libraries(dep_pugixml INTERFACE ${PUGIXML_LIBRARY})
+# Its .pc file requires jansson's, which Debian's package does not depend on.
+find_library(CJOSE_LIBRARY NAMES cjose REQUIRED)
+add_library(dep_cjose INTERFACE)
+target_link_libraries(dep_cjose INTERFACE ${CJOSE_LIBRARY})
 find_package(GTest)
 
 # Optional: `make run` installs no gRPC. Each query of pkg-config walks Abseil's dependencies for seconds, and

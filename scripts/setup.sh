@@ -12,7 +12,7 @@
 # The last two unpack two of Debian's kernels into /var/cache/cairn-vm, for the tests in a virtual machine.
 set -eu
 
-BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config
+BUILD_PACKAGES="clang-19 lld-19 llvm-19 libclang-rt-19-dev cmake ninja-build ccache pkg-config libcjose-dev
   liburing-dev libisal-dev librocksdb-dev libssl-dev libfmt-dev libspdlog-dev nlohmann-json3-dev libpugixml-dev
   libcli11-dev libtomlplusplus-dev libboost-dev libcurl4-openssl-dev libprotobuf-dev protobuf-compiler libibverbs-dev librdmacm-dev
   libldap-dev libjemalloc-dev libnuma-dev libfuse3-dev robin-map-dev libzip-dev libzstd-dev libarchive-dev python3 etcd-server smartmontools"

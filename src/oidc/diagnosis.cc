@@ -1,0 +1,91 @@
+#include "oidc/diagnosis.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/printable.h"
+#include "oidc/code_flow.h"
+
+namespace cairn::oidc {
+namespace {
+
+constexpr Duration kWatchInterval = seconds(10);
+
+Step groups_step(const Federation::Source& source, const identity::Catalog& catalog) {
+  if (source.issuer->settings().allow_anyone) return {"groups", true, "anyone whom the provider knows may log in"};
+  const auto count = std::ranges::count_if(catalog.groups(), [&](const auto& item) {
+    return source.provider->subject_of(item.second.outside_id).has_value();
+  });
+  if (count > 0) return {"groups", true, fmt::format("{} linked", count)};
+  return {"groups", false,
+          fmt::format("nobody may log in; run: cairn group create NAME --provider {} --outside-group GROUP",
+                      source.provider->name)};
+}
+
+Task<Result<std::string>> describe_token(Issuer& issuer, const Probe& probe) {
+  CO_TRY(const Token token, Token::parse(probe.token));
+  CO_TRY(co_await issuer.verify(token, probe.now_unix_ns));
+  const auto groups = list_claim(token.claims, issuer.settings().groups_claim);
+  co_return printable(fmt::format("subject '{}', audiences [{}], groups [{}]", token.subject,
+                                  fmt::join(token.audiences, ", "), fmt::join(groups, ", ")));
+}
+
+Alarm provider_alarm(const std::string& name, const Issuer::Fault& fault) {
+  return {.code = "oidc_unavailable",
+          .what = fmt::format("identity provider '{}' fails at the step '{}': {}", name, fault.step, fault.cause),
+          .danger = "new logins through it may fail; sessions, access keys and local logins still work",
+          .cure = "cairn oidc test " + name,
+          .unhealthy = false};
+}
+
+}  // namespace
+
+Task<std::vector<Step>> test_provider(Federation::Source source, identity::CatalogPtr catalog, Probe probe) {
+  Issuer& issuer = *source.issuer;
+  co_await issuer.fetch(Duration{});
+  const auto fault = issuer.fault();
+  std::vector<Step> steps;
+  if (issuer.needs_discovery() && (!fault || fault->step != "discovery"))
+    steps.push_back({"discovery", true, issuer.settings().issuer});
+  steps.push_back(fault ? Step{fault->step, false, fault->cause}
+                        : Step{"keys", true, fmt::format("{} for signatures", issuer.keys().size())});
+  const bool has_logins = !issuer.settings().client_id.empty();
+  if (steps.back().ok && has_logins) {
+    const Result<void> client = co_await check_client(source.issuer, probe.redirect_uri);
+    steps.push_back(
+        {"client", client.has_value(), client ? "the token endpoint accepts the client" : client.error().message()});
+  }
+  if (steps.back().ok && !probe.token.empty()) {
+    const Result<std::string> token = co_await describe_token(issuer, probe);
+    steps.push_back({"token", token.has_value(), token ? *token : token.error().message()});
+  }
+  if (steps.back().ok && has_logins) steps.push_back(groups_step(source, *catalog));
+  co_return steps;
+}
+
+Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, CancelToken cancel) {
+  std::set<std::string> raised;
+  while (co_await loop->sleep(kWatchInterval, cancel)) {
+    const auto sources = co_await federation->sources({.deadline = loop->now() + kWatchInterval, .cancel = cancel});
+    if (!sources) continue;
+    std::set<std::string> failing;
+    for (const Federation::Source& source : *sources) {
+      if (cancel.reason() != Errc::ok) co_return;
+      (void)co_await source.issuer->load();
+      if (!source.issuer->fault()) continue;
+      const std::string key = "oidc/" + source.provider->name;
+      alarms->raise(key, provider_alarm(source.provider->name, *source.issuer->fault()));
+      failing.insert(key);
+    }
+    for (const std::string& key : raised) {
+      if (!failing.contains(key)) alarms->clear(key);
+    }
+    raised = std::move(failing);
+  }
+}
+
+}  // namespace cairn::oidc
