@@ -22,6 +22,10 @@
 #include "reactor/loop.h"
 #include "reactor/task.h"
 
+namespace cairn::oidc {
+class Federation;
+}
+
 namespace cairn::s3 {
 
 struct Settings {
@@ -46,6 +50,7 @@ struct Environment {
   const WallClock& wall_clock;
   object::ObjectStore& store;
   const Settings& settings;
+  oidc::Federation* federation = nullptr;
   Md5Batch md5_batch{loop};
   LdapLogin ldap_login{};
 };

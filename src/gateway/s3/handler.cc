@@ -176,7 +176,7 @@ Task<void> answer_error(Call& call, const S3Error& error) {
 
 Handler::Handler(const Context& context, Settings settings)
     : settings_(std::move(settings)),
-      environment_{context.loop, context.wall_clock, context.store, settings_},
+      environment_{context.loop, context.wall_clock, context.store, settings_, context.federation},
       request_ids_(context.loop.rng().next()),
       access_log_(context.access_log),
       refused_(context.registry.counter("s3_requests_refused_total",

@@ -27,6 +27,7 @@ class Handler final : public http::Handler {
     object::ObjectStore& store;
     Registry& registry;
     objects::AccessLog* access_log = nullptr;
+    oidc::Federation* federation = nullptr;
   };
   // What `context` refers to outlives the handler.
   Handler(const Context& context, Settings settings);

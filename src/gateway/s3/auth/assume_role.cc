@@ -9,6 +9,7 @@
 #include "gateway/http/date.h"
 #include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/auth/ldap_identity.h"
+#include "gateway/s3/auth/web_identity.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/xml_writer.h"
 
@@ -89,6 +90,8 @@ S3Result<SessionGrant> read_session_terms(const Call& call, std::initializer_lis
 
 Answer assume_role(Call& call) {
   if (parameter(call.query, "Action") == "AssumeRoleWithLDAPIdentity") co_return co_await assume_role_with_ldap(call);
+  if (parameter(call.query, "Action") == "AssumeRoleWithWebIdentity")
+    co_return co_await assume_role_with_web_identity(call);
   // Otherwise credentials could renew themselves for ever, and shed their policy.
   if (call.user().empty() || is_temporary_access_key(call.authorization.access_key)) {
     co_return S3Error(Code::AccessDenied, "AssumeRole must be signed with a stored access key.");
