@@ -35,6 +35,10 @@ namespace cairn::file {
 class FileClient;
 }
 
+namespace cairn::oidc {
+class Federation;
+}
+
 namespace cairn::admin {
 
 class AuditSource;
@@ -68,6 +72,7 @@ class Api {
     KeyRotator* rotator = nullptr;
     AuditSource* audit = nullptr;
     ldap::Service* directories = nullptr;
+    oidc::Federation* federation = nullptr;
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.

@@ -116,6 +116,7 @@ int run(int argc, char** argv) {
   add_replication_commands(app, chosen);
   add_user_commands(app, chosen);
   add_group_commands(app, chosen);
+  add_oidc_commands(app, chosen);
   add_named_policy_commands(app, chosen);
   add_ldap_commands(app, chosen);
   add_domain_commands(app, chosen);

@@ -17,6 +17,7 @@ std::string user_path(std::string_view name) { return "/v1/users/" + percent_enc
 
 Table::Cell user_state(const json& user) {
   if (is_set(user, "disabled")) return {"disabled", Tone::warning};
+  if (is_set(user, "suspended")) return {"suspended", Tone::warning};
   if (is_set(user, "service_account")) return {"service account"};
   if (is_set(user, "limited")) return {"limited"};
   return {is_set(user, "administrator") ? "administrator" : "enabled"};
@@ -74,6 +75,7 @@ std::string render_user(const json& user, const Style& style) {
   return labelled("user", style(Tone::strong, name)) + labelled("state", style(state.tone, state.text)) +
          labelled("created", is_set(user, "administrator") ? "" : created_of(user)) +
          labelled("display name", text_of(user, "display_name")) + labelled("email", text_of(user, "email")) +
+         labelled("provider", text_of(user, "provider")) + trust_lines(user) +
          labelled("groups", joined_texts(list_of(user, "groups"))) +
          labelled("policies", joined_texts(list_of(user, "policies"))) +
          labelled("login", is_set(user, "has_login") ? "yes; role: " + text_of(user, "role") : "") +

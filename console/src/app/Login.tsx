@@ -1,6 +1,7 @@
 import { type ReactNode, useEffect, useState } from "react";
 import { ApiError, messageOf } from "../api/client";
 import { t } from "../i18n";
+import { SingleSignOn } from "../oidc/SingleSignOn";
 import { Choice } from "../ui/Choice";
 import { Field, type FieldSpec, Values } from "../ui/Field";
 import { Notice } from "../ui/Status";
@@ -91,6 +92,7 @@ export function Login({ problem }: { problem?: string }): ReactNode {
         <button className="button primary" aria-busy={busy}>
           {t("Log in")}
         </button>
+        <SingleSignOn onError={setError} />
       </form>
       <Preferences />
     </main>

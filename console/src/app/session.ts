@@ -2,6 +2,7 @@ import { ApiError, call, csrfToken, messageOf, sessionEnded } from "../api/clien
 import { queryClient } from "../api/queries";
 import type { Role } from "../api/types";
 import { t } from "../i18n";
+import { isBackFromProvider, redeemCode } from "../oidc/flow";
 import { redirect } from "./route";
 import { createStore } from "./store";
 
@@ -80,7 +81,7 @@ export async function logOut(notice?: string): Promise<void> {
   redirect();
 }
 
-/** At the start: with a login link, or with the cookie. */
+/** At the start: with a login link, with a provider's code, or with the cookie. */
 export async function resumeSession(): Promise<void> {
   const code = /^#login=(.*)/.exec(location.hash)?.[1];
   let problem: string | undefined;
@@ -89,6 +90,13 @@ export async function resumeSession(): Promise<void> {
     redirect();
     try {
       return await logIn({ code });
+    } catch (error) {
+      problem = messageOf(error);
+    }
+  }
+  if (isBackFromProvider()) {
+    try {
+      csrfToken.set(await redeemCode());
     } catch (error) {
       problem = messageOf(error);
     }

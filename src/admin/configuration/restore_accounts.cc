@@ -127,8 +127,9 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
-    // Every gateway must know the groups before it can meet their members.
-    if (accounts.section == Section::user_group && !run.archive[accounts.section].empty())
+    // Every gateway must know the providers and groups before it can meet their members.
+    if ((accounts.section == Section::user_group || accounts.section == Section::identity_provider) &&
+        !run.archive[accounts.section].empty())
       (void)co_await run.services.clock.sleep(object::kSettleTime);
   }
   // Objects in other groups are unreadable without their encryption key.

@@ -99,6 +99,20 @@ TEST_F(ClusterRestoreTest, AUserIsRestoredOnlyWithItsGroupsAndTheirPolicies) {
   EXPECT_FALSE(taken.records().contains("U/bob"));
 }
 
+TEST_F(ClusterRestoreTest, OutsideUsersAreRecognizedAgain) {
+  old_.post("/v1/oidc-providers", {{"name", "corp"}, {"issuer", "https://id.test"}});
+  object::Directory* const directory = &old_.store.directory();
+  const auto catalog = old_.world.loop.run(&identity::CatalogStore::read, &directory->catalog(), client::CallContext());
+  const object::User ann{.name = "ann@corp", .outside_id = catalog.value()->providers().at("corp")->outside_id("1")};
+  ASSERT_TRUE(old_.world.loop.run(&object::Directory::add_user, directory, ann, object::CallContext()));
+  old_.back_up();
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  const auto found = new_.world.loop.run(&object::Directory::find_outside_user, &new_.store.directory(), ann.outside_id,
+                                         object::CallContext());
+  ASSERT_TRUE(found && (*found)->provider);
+  EXPECT_EQ((*found)->provider->name, "corp");
+}
+
 TEST_F(ClusterRestoreTest, ResumesAfterEachLostCheckpoint) {
   for (int stores = 0; stores < 6; ++stores) {
     TestSite site(3, server_);

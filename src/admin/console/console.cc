@@ -18,6 +18,7 @@ namespace cairn::admin {
 namespace {
 
 constexpr std::string_view kCsrfHeader = "x-cairn-csrf";
+constexpr std::string_view kSignOnCodePath = "/console/oidc/code";
 constexpr size_t kMaxCredentialBytes = 1024;
 // The page loads nothing from elsewhere, runs no inline script, and can't be framed.
 constexpr std::string_view kPagePolicy =
@@ -43,7 +44,10 @@ Task<void> send_asset(const Asset* asset, const http::Request* request, http::Re
 }  // namespace
 
 Console::Console(Context context)
-    : context_(std::move(context)), sessions_(context_.objects.clock, context_.rng), browser_(context_.objects) {}
+    : context_(std::move(context)),
+      sessions_(context_.objects.clock, context_.rng),
+      browser_(context_.objects),
+      sign_on_(context_.federation, context_.objects.clock, context_.objects.wall_clock, context_.rng) {}
 
 const Asset* Console::find_asset(const http::Request& request) const {
   if (request.method() != http::Method::get && request.method() != http::Method::head) return nullptr;
@@ -98,10 +102,15 @@ Task<Result<std::optional<Response>>> Console::serve(http::Request* request, htt
   }
   CO_TRY(Request call, co_await read_request(request));
   Result<Response> served = not_logged_in();
-  if (call.method == "POST" && (call.path == "/console/session" || call.path == "/console/token")) {
+  if (call.method == "POST" &&
+      (call.path == "/console/session" || call.path == "/console/token" || call.path == kSignOnCodePath)) {
     served = co_await log_in(&call, request, response);
   } else if (call.method == "POST" && call.path == "/console/links") {
     served = co_await offer_link(&call);
+  } else if (call.method == "GET" && call.path == "/console/oidc") {
+    served = co_await sign_on_.list();
+  } else if (call.method == "POST" && call.path == "/console/oidc") {
+    served = co_await sign_on_.start(&call);
   } else if (session != nullptr) {
     served = co_await serve_session(session, std::move(call), request, response);
   }
@@ -172,6 +181,10 @@ Task<Result<Response>> Console::offer_link(const Request* call) {
 }
 
 Task<Result<Login>> Console::verify_credentials(const Request* call) {
+  if (call->path == kSignOnCodePath) {
+    CO_TRY(std::string issued, co_await sign_on_.finish(call));
+    co_return co_await verify_token(std::move(issued));
+  }
   CO_TRY(const nlohmann::json body,
          parse_body(*call, {"token", "code", "access_key", "secret_key", "user", "password"}));
   if (body.contains("user") || call->path == "/console/token") {

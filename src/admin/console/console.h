@@ -5,6 +5,7 @@
 //   GET    /console/session    who is logged in; DELETE logs out
 //   POST   /console/links      with a bearer token: a code that logs in as that token, once
 //   POST   /console/token      with {"user", "password"}: a login token, for `cairn login`
+//   GET    /console/oidc       the providers; POST starts a login there, and POST /console/oidc/code completes it
 //   POST   /console/presign    a download or share link
 //   *      /console/s3         see ObjectBrowser
 //   *      /v1/*               with a session in place of a bearer token
@@ -23,6 +24,7 @@
 #include "admin/console/login_limiter.h"
 #include "admin/console/object_browser.h"
 #include "admin/console/sessions.h"
+#include "admin/console/single_sign_on.h"
 #include "gateway/http/handler.h"
 
 namespace cairn::admin {
@@ -35,6 +37,7 @@ class Console {
     Rng& rng;
     std::span<const Asset> assets;
     ObjectBrowser::Context objects;
+    oidc::Federation& federation;
     std::function<std::string()> s3_address;  // that the gateway listens on
     std::string s3_public_host;               // or ""
   };
@@ -65,6 +68,7 @@ class Console {
   Sessions sessions_;
   LoginLimiter limiter_;
   ObjectBrowser browser_;
+  SingleSignOn sign_on_;
 };
 
 }  // namespace cairn::admin

@@ -25,6 +25,7 @@
 #include "admin/routes/ldap/ldap_routes.h"
 #include "admin/routes/nlm_clients/nlm_client_routes.h"
 #include "admin/routes/node/node_routes.h"
+#include "admin/routes/oidc/oidc_routes.h"
 #include "admin/routes/overview/overview_routes.h"
 #include "admin/routes/policies/policy_routes.h"
 #include "admin/routes/pools/pool_routes.h"
@@ -72,6 +73,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<UserRoutes>(context.objects, context.client, shares, context.clock, context.wall_clock));
   table.add(std::make_unique<UserGroupRoutes>(context.objects, shares, context.wall_clock));
   table.add(std::make_unique<PolicyRoutes>(context.objects, context.wall_clock));
+  table.add(std::make_unique<OidcRoutes>(context.objects, context.federation, context.wall_clock));
   table.add(std::make_unique<SelfRoutes>(context.objects, context.client, shares, logins, context.wall_clock));
   table.add(std::make_unique<AccessKeyRoutes>(context.objects, context.client, context.wall_clock));
   table.add(std::make_unique<EncryptionKeyRoutes>(context.objects, context.rng));

@@ -83,7 +83,17 @@ Result<UserOrGroup> UserOrGroup::parse(const json& body) {
 json memberships_json(const object::User& user, const identity::Catalog& catalog) {
   return {{"groups", catalog.group_names(user.groups)},
           {"policies", catalog.policy_names(user.policies)},
+          {"provider", provider_json(user.outside_id, catalog)},
           {"role", group_role_name(user.rights.role)}};
+}
+
+json trusts_json(const object::User& user, const identity::Catalog& catalog) {
+  json list = json::array();
+  for (const identity::Trust& trust : user.trusts) {
+    if (const identity::ProviderPtr provider = catalog.provider_with(trust.provider))
+      list.push_back(json{{"provider", provider->name}, {"audience", trust.audience}, {"subject", trust.subject}});
+  }
+  return list;
 }
 
 Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,

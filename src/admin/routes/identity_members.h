@@ -35,8 +35,10 @@ struct UserOrGroup {
   static Result<UserOrGroup> parse(const nlohmann::json& body);
 };
 
-// A user's "groups", "policies" and "role".
+// A user's "groups", "policies", "role" and "provider".
 nlohmann::json memberships_json(const object::User& user, const identity::Catalog& catalog);
+// Without those of removed providers.
+nlohmann::json trusts_json(const object::User& user, const identity::Catalog& catalog);
 // The names of the users that have `id` in this list.
 Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,
                                                   identity::Ids object::User::* list, identity::Id id);

@@ -14,8 +14,9 @@ constexpr size_t kMaxLoggedBytes = 2048;
 // So that labels or a policy leave room for the names behind them.
 constexpr size_t kMaxLoggedMemberBytes = 384;
 constexpr size_t kMaxLoggedUserBytes = 128;
-constexpr std::array<std::string_view, 9> kSecretMembers = {
-    "key", "new_password", "password", "proxy", "secret", "secret_key", "target_secret", "tls_key", "token"};
+constexpr std::array<std::string_view, 10> kSecretMembers = {"client_secret", "key",    "new_password", "password",
+                                                             "proxy",         "secret", "secret_key",   "target_secret",
+                                                             "tls_key",       "token"};
 
 // Many services put a webhook's credential into its path or query.
 std::string without_path(const std::string& url) {

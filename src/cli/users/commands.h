@@ -9,6 +9,7 @@ void add_group_commands(CLI::App& app, Action& chosen);
 void add_named_policy_commands(CLI::App& app, Action& chosen);
 void add_ldap_commands(CLI::App& app, Action& chosen);
 void add_domain_commands(CLI::App& app, Action& chosen);
+void add_oidc_commands(CLI::App& app, Action& chosen);
 // "login" and "self".
 void add_self_commands(CLI::App& app, Action& chosen);
 

@@ -27,7 +27,8 @@ std::string render_user_groups(const json& answer, const Style& style) {
 std::string render_user_group(const json& group, const Style& style) {
   std::string out = labelled("group", style(Tone::strong, text_of(group, "name"))) +
                     labelled("description", text_of(group, "description")) + labelled("created", created_of(group)) +
-                    labelled("role", text_of(group, "role"));
+                    labelled("role", text_of(group, "role")) + labelled("provider", text_of(group, "provider")) +
+                    labelled("linked to", text_of(group, "outside_group"));
   if (const uint64_t gid = number_of(group, "gid"); gid != 0)
     out += labelled("gid", std::to_string(gid)) + labelled("SID", text_of(group, "sid"));
   for (const char* list : {"policies", "shares", "users"}) {
@@ -75,6 +76,10 @@ void add_group_commands(CLI::App& app, Action& chosen) {
   });
   add_group_settings(*create, *body);
   add_names_option(*create, "--attach", *body, "policies", "a named policy that its members get; can be repeated");
+  add_member_option(*create, "--provider", *body, "provider", "take its members from this OpenID Connect provider")
+      ->type_name("NAME");
+  add_member_option(*create, "--outside-group", *body, "outside_group", "the group there, as tokens name it")
+      ->type_name("GROUP");
   add("show", "show a group with its users and shares",
       [path](Session& s) { return show(s, s.client.get(path()), &render_user_group); });
   auto* update = add("update", "change a group's role, description or gid", [path, body](Session& s) {

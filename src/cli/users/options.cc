@@ -1,5 +1,6 @@
 #include "cli/users/options.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <iostream>
@@ -31,6 +32,15 @@ std::string joined_texts(const json& list) {
     if (item.is_string()) out.append(out.empty() ? "" : ", ").append(item.get_ref<const std::string&>());
   }
   return out.empty() ? "none" : printable(out);
+}
+
+std::string trust_lines(const json& user) {
+  std::string out;
+  for (const json& trust : list_of(user, "trusts")) {
+    out += labelled("trusts", fmt::format("{} from {}, with the audience {}", text_of(trust, "subject"),
+                                          text_of(trust, "provider"), text_of(trust, "audience")));
+  }
+  return out;
 }
 
 CLI::Option* add_names_option(CLI::App& command, const char* option, json& body, const char* member, const char* help) {

@@ -12,6 +12,8 @@ namespace cairn::cli {
 
 // "a, b", or "none".
 std::string joined_texts(const nlohmann::json& list);
+// The lines of `show` with the tokens that a user trusts.
+std::string trust_lines(const nlohmann::json& user);
 // A repeatable option whose values become a list in `body`, which must outlive the parsing.
 CLI::Option* add_names_option(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
                               const char* help);

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "oidc/diagnosis.h"
+
 namespace cairn::node {
 namespace {
 
@@ -75,6 +77,7 @@ Result<std::unique_ptr<WebFront::Shared>> WebFront::Shared::create(const NodeSet
   if (shared->tls || !settings.s3_access_log.empty())
     shared->file_thread = std::make_unique<OffloadPool>("cairn-files", 1);
   shared->webhook_threads = std::make_unique<OffloadPool>("cairn-webhook", kCallerThreads);
+  shared->oidc_threads = std::make_unique<OffloadPool>("cairn-oidc", kCallerThreads);
   if (!settings.swift_keystone_url.empty())
     shared->keystone_threads = std::make_unique<OffloadPool>("cairn-keystone", kCallerThreads);
   return shared;
@@ -84,7 +87,9 @@ WebFront::WebFront(const Context& context)
     : context_(context),
       access_log_(access_log_of(context)),
       keystone_(keystone_caller_of(context)),
-      s3_({context.reactor, context.wall_clock, context.store, context.registry, access_log_.get()},
+      oidc_caller_(*context.shared.oidc_threads, context.reactor),
+      federation_(context.reactor, context.wall_clock, context.store, oidc_caller_),
+      s3_({context.reactor, context.wall_clock, context.store, context.registry, access_log_.get(), &federation_},
           s3_settings(context.settings)),
       swift_({context.reactor, context.wall_clock, context.store, context.registry, s3_, keystone_.get(),
               access_log_.get()},
@@ -101,6 +106,10 @@ Result<void> WebFront::open(const Address& at) {
     background_.spawn(&WebFront::follow_certificate, this);
   }
   if (access_log_) background_.spawn(&WebFront::write_access_log, this);
+  if (context_.first) {
+    Loop* const loop = &context_.reactor;
+    background_.spawn(&oidc::watch_providers, &federation_, loop, &context_.alarms, background_.token());
+  }
   return front_.open(at);
 }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/alarms.h"
 #include "gateway/http/server.h"
 #include "gateway/s3/handler.h"
 #include "gateway/swift/handler.h"
@@ -13,6 +14,7 @@
 #include "node/web/access_log_file.h"
 #include "node/web/curl_caller.h"
 #include "node/web/tls_files.h"
+#include "oidc/federation.h"
 #include "reactor/offload.h"
 
 namespace cairn::node {
@@ -30,6 +32,7 @@ class WebFront {
     std::unique_ptr<OffloadPool> file_thread{};
     std::unique_ptr<OffloadPool> webhook_threads{};
     std::unique_ptr<OffloadPool> keystone_threads{};
+    std::unique_ptr<OffloadPool> oidc_threads{};
   };
   struct Context {
     const Shared& shared;
@@ -40,6 +43,7 @@ class WebFront {
     Registry& registry;
     const WallClock& wall_clock;
     object::ObjectStore& store;
+    Alarms& alarms;
     bool first;  // the reactor that reloads the certificate
   };
   // Before the reactor runs. What `context` refers to outlives the front.
@@ -49,6 +53,7 @@ class WebFront {
   void share_certificate_with(http::Server& server) { servers_.push_back(&server); }
 
   s3::Handler& s3() { return s3_; }
+  oidc::Federation& federation() { return federation_; }
 
   // The rest: on the reactor's thread.
   Result<void> open(const Address& at);
@@ -63,6 +68,8 @@ class WebFront {
   Context context_;
   std::unique_ptr<AccessLogFile> access_log_;
   std::unique_ptr<CurlCaller> keystone_;
+  CurlCaller oidc_caller_;
+  oidc::Federation federation_;
   s3::Handler s3_;
   swift::Handler swift_;
   Front<http::Server> front_;

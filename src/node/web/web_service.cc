@@ -14,6 +14,7 @@ WebService::WebService(const NodeContext& node, const WebFront::Shared& shared, 
                                                             .registry = part.registry(),
                                                             .wall_clock = node.wall_clock,
                                                             .store = part.storage().objects(),
+                                                            .alarms = part.storage().alarms(),
                                                             .first = part.index() == 0});
       })) {}
 

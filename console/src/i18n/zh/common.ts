@@ -25,6 +25,7 @@ export const common = {
   Close: "关闭",
   Cluster: "集群",
   Connect: "连接方法",
+  "Continue with {name}": "使用 {name} 登录",
   Copied: "已复制",
   Copy: "复制",
   Create: "创建",
@@ -127,6 +128,7 @@ export const common = {
   "The node does not respond.": "节点没有响应。",
   "The node has not responded. Check whether the change was made before you try again.":
     "节点没有响应。重试前请先确认更改是否已经生效。",
+  "The provider has refused the login: {reason}": "身份提供方拒绝了登录：{reason}",
   "The request has failed with status {status}.": "请求失败，状态码为 {status}。",
   "The state of {time} is destroyed. Current data and clones are not affected.":
     "{time} 的状态将被销毁。当前数据和克隆不受影响。",
@@ -137,6 +139,7 @@ export const common = {
     "此连接未加密。请在节点上设置 tls.certificate。",
   "This page can't be shown: {error}": "无法显示此页面：{error}",
   "This page does not exist, or your role may not see it.": "此页面不存在，或您的角色无权查看。",
+  "This tab has not started that login. Log in again.": "该登录不是从此标签页发起的。请重新登录。",
   "This token is mistyped, has expired or has been removed.": "此令牌输入有误、已过期或已被删除。",
   Token: "令牌",
   "Try again": "重试",

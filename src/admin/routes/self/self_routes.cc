@@ -62,6 +62,8 @@ JsonTask SelfRoutes::change_password(const Call& call) {
   CO_TRY(std::string current, text_member(body, "password", kMaxBodyBytes));
   CO_TRY(std::string wanted, text_member(body, "new_password", kMaxBodyBytes));
   CO_TRY(const object::UserPtr user, co_await caller(call));
+  if (!user->outside_id.empty())
+    co_return Error(Errc::invalid_argument, "change your password at your identity provider");
   if (wanted.size() < kMinOwnPasswordBytes)
     co_return Error(Errc::invalid_argument,
                     fmt::format("the new password needs at least {} bytes", kMinOwnPasswordBytes));

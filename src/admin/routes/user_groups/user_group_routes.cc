@@ -10,6 +10,7 @@
 #include "admin/requests/page.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "base/printable.h"
 #include "gateway/smb/unix_groups.h"
 
 namespace cairn::admin {
@@ -18,10 +19,14 @@ namespace {
 using nlohmann::json;
 
 constexpr size_t kMaxGroupDescriptionBytes = 256;
+constexpr size_t kMaxOutsideGroupBytes = 512;
 constexpr size_t kMaxMemberChanges = 256;
 
 json user_group_json(const identity::Group& group, const identity::Catalog& catalog) {
+  const identity::ProviderPtr provider = catalog.provider_with(identity::provider_id_of(group.outside_id));
   return {{"name", group.name},
+          {"provider", provider_json(group.outside_id, catalog)},
+          {"outside_group", provider ? printable(provider->subject_of(group.outside_id).value_or("")) : ""},
           {"description", group.description},
           {"role", group_role_name(group.role)},
           {"gid", group.gid == 0 ? json() : json(group.gid)},
@@ -37,6 +42,18 @@ Result<void> apply_group_settings(const json& body, identity::Group& group) {
   if (!has_member(body, "description")) return {};
   TRY(group.description, text_member(body, "description", kMaxGroupDescriptionBytes));
   return {};
+}
+
+// Empty for a local group.
+Result<std::string> linked_group_id(const json& body, const identity::Catalog& catalog) {
+  if (!has_member(body, "provider") && !has_member(body, "outside_group")) return std::string();
+  TRY(const std::string name, text_member(body, "provider", kMaxNameBytes));
+  TRY(const std::string subject, text_member(body, "outside_group", kMaxOutsideGroupBytes));
+  if (name.empty() || subject.empty())
+    return Error(Errc::invalid_argument,
+                 "a linked group needs both a provider and an outside group, as its tokens name it");
+  TRY(const identity::ProviderPtr provider, catalog.find_provider(name, identity::ProviderKind::oidc));
+  return provider->outside_id(subject);
 }
 
 }  // namespace
@@ -72,7 +89,8 @@ JsonTask UserGroupRoutes::show_group(const Call& call) {
 }
 
 JsonTask UserGroupRoutes::create_group(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"name", "description", "role", "gid", "policies"}));
+  CO_TRY(const json body,
+         parse_body(call.request, {"name", "description", "role", "gid", "policies", "provider", "outside_group"}));
   identity::CatalogStore& store = objects_.directory().catalog();
   identity::Group group{.id = store.new_id(), .created_unix_ns = wall_clock_.unix_ns()};
   CO_TRY(group.name, text_member(body, "name", kMaxNameBytes));
@@ -81,6 +99,7 @@ JsonTask UserGroupRoutes::create_group(const Call& call) {
   json answer;
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     if (catalog.groups().contains(group.name)) return naming("group", group.name, Error(Errc::already_exists));
+    TRY(group.outside_id, linked_group_id(body, catalog));
     TRY(group.policies, policy_ids_member(body, catalog));
     answer = user_group_json(group, catalog);
     return identity::Changes{.groups = {group}};

@@ -61,6 +61,11 @@ Task<json> user_with_usage(object::ObjectStore& store, const User& user, const s
   const std::vector<std::string> names = buckets_of(user.name, all);
   json answer = user_json(user);
   answer["buckets"] = names;
+  if (!user.outside_id.empty()) {
+    // A user from a list lacks its provider.
+    const auto found = co_await store.directory().find_user(user.name, context);
+    if (found) answer["suspended"] = !user.disabled && !store.directory().is_active(**found);
+  }
   answer["usage"] = answer["incomplete_uploads"] = nullptr;
   object::Usage sum;
   for (const std::string& name : names) {
@@ -224,6 +229,7 @@ JsonTask UserRoutes::show_user(const Call& call) {
   CO_TRY(answer["smb"], co_await shares_.describe_account(call.name));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
   answer.update(memberships_json(*user, *catalog));
+  answer["trusts"] = trusts_json(*user, *catalog);
   json& own_keys = answer["keys"] = json::array();
   for (const auto& key : keys) {
     if (key.user == user->name && key.user_id == user->id) own_keys.push_back(key.access_key);
