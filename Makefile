@@ -162,4 +162,4 @@ image: setup-image deb
 
 ## make clean               remove what was built (not ./run, which holds data)
 clean:
-	rm -rf build console/generated console/node_modules tests/e2e/js/node_modules
+	rm -rf build console/generated console/node_modules tests/e2e/js/node_modules tests/cluster/oidc/node_modules

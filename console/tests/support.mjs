@@ -29,6 +29,8 @@ const browser = await chromium.launch({
   args: ["--disable-gpu", "--disable-background-networking", "--disable-component-update"],
 });
 const complaints = [];
+/** Servers of the test that pages may visit beside the nodes. */
+export const otherHosts = [];
 
 /** Runs the tests in their order. The last one fails if any page has thrown, or has left the cluster's ports. */
 export function story(title, tests) {
@@ -59,7 +61,7 @@ export async function newPage(options = {}) {
   page.setDefaultTimeout(Number(process.env.CAIRN_BROWSER_TIMEOUT_MS ?? 60_000));
   page.on("pageerror", (error) => complaints.push(String(error)));
   page.on("console", (line) => /Content Security Policy/.test(line.text()) && complaints.push(line.text()));
-  const hosts = nodes.flatMap(({ endpoints }) => [endpoints.admin, endpoints.s3]);
+  const hosts = nodes.flatMap(({ endpoints }) => [endpoints.admin, endpoints.s3]).concat(otherHosts);
   context.on("request", (request) => {
     const url = new URL(request.url());
     if (url.protocol !== "blob:" && !hosts.includes(url.host)) complaints.push(`request to ${url.href}`);
