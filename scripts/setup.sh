@@ -28,6 +28,8 @@ FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers 
   libiscsi-dev open-iscsi e2fsprogs zstd nftables restic s3fs fonts-wqy-microhei nfs-common rpcbind dbench stress-ng
   ctdb cifs-utils nfs4-acl-tools rsync $IMAGE_PACKAGES lintian debootstrap prometheus
   podman runc netavark iptables skopeo podman-compose multipath-tools udev"
+# The package `tang` would add a server on port 80.
+FULL_PACKAGES="$FULL_PACKAGES cryptsetup-bin clevis-luks tang-common"
 # The console is built with these.
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.

@@ -81,6 +81,7 @@ struct DeviceStatus {
   std::vector<ShardStatus> shards{};
   std::string device_class{};
   std::optional<DeviceHardware> hardware{};  // none for a file
+  std::optional<bool> encrypted{};           // by dm-crypt; none while it is missing
 };
 
 struct DeviceAdded {

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/device_hardware.h"
+#include "cli/encryption/commands.h"
 #include "cli/initiators.h"
 #include "cli/input.h"
 #include "cli/losses.h"
@@ -257,6 +258,8 @@ std::string render_devices(const json& answer, const Style& style) {
                {"READ", Align::right},
                {"FLUSH", Align::right}});
   std::string notes;
+  const bool any_encrypted =
+      std::ranges::any_of(list_of(answer, "devices"), [](const json& one) { return is_set(one, "encrypted"); });
   for (const auto& device : list_of(answer, "devices")) {
     const std::string state = text_of(device, "state");
     const std::string id = text_of(device, "id").substr(0, 8);
@@ -290,6 +293,8 @@ std::string render_devices(const json& answer, const Style& style) {
     if (number_of(device, "groups") > 0 && !drain.empty())
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
     notes += store_note(device, style);
+    if (any_encrypted && device.contains("encrypted") && !is_set(device, "encrypted"))
+      notes += style(Tone::warning, path + " is not encrypted") + "\n";
     if (state == "missing") {
       notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to replace it: "
                                             "cairn device add PATH, then cairn device remove {}",
@@ -321,7 +326,7 @@ std::string render_device_check(const json& answer, const Style& style) {
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {
-  auto* device = app.add_subcommand("device", "list, add, drain, remove, salvage and check devices");
+  auto* device = app.add_subcommand("device", "list, encrypt, add, drain, remove, salvage and check devices");
   device->require_subcommand(1);
   device->footer(
       "Examples:\n"
@@ -362,6 +367,8 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   add->add_flag("--format", *format, "erase it if it was removed from this cluster with its data");
   add->callback(
       [&chosen, name, format] { chosen = [name, format](Session& s) { return add_device(s, *name, *format); }; });
+
+  add_device_encrypt_command(*device, chosen);
 
   auto* salvage = device->add_subcommand(
       "salvage", "take the fragments that coded pools lack back from a removed or corrupt device");

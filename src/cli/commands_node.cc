@@ -41,6 +41,14 @@ std::string render_gateways(const json& status, const Style& style) {
   return table.render(style);
 }
 
+// Missing devices, and nodes of an earlier release, don't say.
+std::string disk_encryption_line(const json& status) {
+  const json& devices = list_of(status, "devices");
+  const auto known = std::ranges::count_if(devices, [](const json& one) { return one.contains("encrypted"); });
+  const auto encrypted = std::ranges::count_if(devices, [](const json& one) { return is_set(one, "encrypted"); });
+  return known == 0 ? "" : fmt::format("at rest  {} of {} devices use dm-crypt\n", encrypted, known);
+}
+
 // Nothing for a single node with the default settings.
 std::string network_line(const json& status) {
   const std::string encryption = text_of(status, "network_encryption");
@@ -67,6 +75,7 @@ std::string render_status(const json& answer, const Style& style) {
   }
   out += fmt::format("groups   {} replicas and positions on this node\n", list_of(answer, "groups").size());
   out += network_line(answer);
+  out += disk_encryption_line(answer);
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);
   for (const auto& problem : list_of(answer, "problems")) {

@@ -55,12 +55,13 @@ bool read_piece(int from, const std::function<void(std::string_view)>& sink) {
 }  // namespace
 
 std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& arguments,
-                                               const std::function<void(std::string_view)>& output) {
+                                               const std::function<void(std::string_view)>& output, int input) {
   Pipe out;
   Pipe err;
   if (out.read_end() < 0 || err.read_end() < 0) return std::unexpected(failure_to_run(errno, arguments.front()));
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
+  if (input >= 0) ::posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, out.write_end(), STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, err.write_end(), STDERR_FILENO);
   std::vector<char*> argv;

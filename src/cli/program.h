@@ -17,8 +17,8 @@ struct ProgramEnd {
 };
 
 // The first argument is the program's name, looked for in PATH. `output` gets its standard output in pieces as they
-// come. Failures: not_found (no such program), error.
+// come. `input` is a descriptor for its standard input; -1: ours. Failures: not_found (no such program), error.
 std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& arguments,
-                                               const std::function<void(std::string_view)>& output);
+                                               const std::function<void(std::string_view)>& output, int input = -1);
 
 }  // namespace cairn::cli

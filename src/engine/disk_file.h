@@ -2,6 +2,8 @@
 // UringDevice per reactor.
 #pragma once
 
+#include <sys/types.h>
+
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -43,6 +45,8 @@ class DiskFile {
   // Whole blocks.
   uint64_t size_bytes() const { return size_; }
   bool is_block_device() const { return block_device_; }
+  // Its own number, or that of a file's file system.
+  dev_t backing_device() const { return backing_device_; }
   // A hard disk, or a file on one.
   bool is_rotational() const { return rotational_; }
   bool is_solid_state() const { return solid_state_; }
@@ -79,6 +83,7 @@ class DiskFile {
   std::string path_;
   Fd fd_;
   uint64_t size_ = 0;
+  dev_t backing_device_ = 0;
   bool block_device_ = false;
   bool rotational_ = false;
   bool solid_state_ = false;

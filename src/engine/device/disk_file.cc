@@ -66,6 +66,7 @@ Result<DiskFile> DiskFile::open(const std::string& path, std::optional<bool> rot
     return Error(Errc::unsupported, what + ": neither a file nor a block device");
   }
   file.block_device_ = S_ISBLK(status.st_mode);
+  file.backing_device_ = file.block_device_ ? status.st_rdev : status.st_dev;
   const bool writes = access == Access::read_write;
   const bool locks = access != Access::read_unlocked;
   const int flags = (writes ? O_RDWR : O_RDONLY) | O_CLOEXEC | (locks && file.block_device_ ? O_EXCL : 0);

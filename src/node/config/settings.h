@@ -28,6 +28,7 @@ struct NodeSettings {
   std::optional<uint64_t> device_size;
   std::optional<uint64_t> device_shards;
   std::string device_protection;
+  std::string device_encryption;
   std::string device_smartctl;
   std::string device_smart_reports;
   std::string device_rotational;

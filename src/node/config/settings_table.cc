@@ -76,6 +76,11 @@ const Setting kTable[] = {
      .choices = "none|auto|1|2|3",
      .help = "how many failed devices a new single node survives, with coded objects and replicated volumes and files; "
              "auto: by the number of devices; none: it keeps one copy. Used at the first start"},
+    {.name = "device.encryption",
+     .member = &S::device_encryption,
+     .default_text = "optional",
+     .choices = "optional|required",
+     .help = "required: the node refuses devices, a data directory and swap that are not on dm-crypt"},
     {.name = "device.smartctl",
      .member = &S::device_smartctl,
      .default_text = "smartctl",

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "cluster/advice.h"
 #include "node/devices/device_file.h"
+#include "node/devices/hardware/encryption_checks.h"
 #include "node/devices/outdated_copies.h"
 #include "reactor/turn.h"
 
@@ -31,6 +32,7 @@ Task<Result<void>> DeviceKeeper::start() {
     const Turn turn(devices_.changing());
     co_await growth_.grow_enlarged_devices();
     co_await shared_disks_.update();
+    co_await update_encryption();
   }
   if (!map_.current().is_cluster()) map_.rebalancer().start();
   for (const MissingDevice& gone : devices_.missing()) log_missing(gone);
@@ -93,8 +95,36 @@ Task<void> DeviceKeeper::watch_devices() {
     co_await wipes_.poll();
     co_await growth_.grow_enlarged_devices();
     co_await shared_disks_.update();
+    if (is_note_due || std::ranges::any_of(devices_.open(), [](const auto& own) { return !own->encrypted; }))
+      co_await update_encryption();
     if (is_note_due) co_await store_journal_positions(node_, map_.current());
   }
+}
+
+Task<void> DeviceKeeper::update_encryption() {
+  ASSERT(devices_.is_locked());
+  bool has_encrypted_disk = false;
+  for (const auto& own : devices_.open()) {
+    const dev_t number = own->disk.backing_device();
+    if (!own->encrypted)
+      own->encrypted = co_await offload(node_.helpers, node_.home(), [number] { return is_on_dm_crypt(number); });
+    has_encrypted_disk = has_encrypted_disk || (*own->encrypted && own->disk.is_block_device());
+  }
+  std::string plain;
+  if (has_encrypted_disk) {
+    plain = co_await offload(node_.helpers, node_.home(),
+                             [this] { return find_unencrypted_host_storage(node_.directory.absolute_path()); });
+  }
+  Alarms& alarms = node_.parts.first().storage().alarms();
+  if (plain.empty()) {
+    alarms.clear("encryption");
+    co_return;
+  }
+  alarms.raise("encryption", {.code = "encryption_incomplete",
+                              .what = fmt::format("it has encrypted devices, but {} is not on dm-crypt", plain),
+                              .danger = "that disk may expose the cluster's secrets",
+                              .cure = "move it to an encrypted device, then run cairn cluster rotate-keys",
+                              .unhealthy = false});
 }
 
 Task<void> DeviceKeeper::watch_missing() {
@@ -200,6 +230,7 @@ std::vector<admin::DeviceStatus> DeviceKeeper::status() const {
                                .state = entry->draining ? "draining" : "active",
                                .groups = map_.groups_on(id)};
     status.device_class = entry->device_class;
+    status.encrypted = own->encrypted;
     status.store = devices_.stores().status(*own);
     if (entry->draining) status.drain = map_.drain_status(id);
     devices_.metrics().fill(status);

@@ -39,6 +39,7 @@ class DeviceKeeper final : public NodeService {
 
  private:
   void log_missing(const MissingDevice& gone) const;
+  Task<void> update_encryption();
   // Each has a task of its own, since a change of devices may hold the lock for long.
   Task<void> watch_latencies();
   Task<void> watch_devices();

@@ -15,6 +15,7 @@
 #include "node/devices/device_file.h"
 #include "node/devices/device_search.h"
 #include "node/devices/foreign_signatures.h"
+#include "node/devices/hardware/encryption_checks.h"
 #include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
 #include "node/machine/task_limit.h"
@@ -253,6 +254,7 @@ Task<Result<OwnDevices>> make_devices(const DeviceSetup& setup) {
     for (const auto& other : devices) {
       if (engine::same_device(other->disk.path(), path)) co_return twice(other->disk.path(), path);
     }
+    CO_TRY(check_device_encryption(setup.settings, path));
     CO_TRY(auto disk, find_or_create_device(path, setup.settings));
     CO_TRY(auto info, co_await recognise_device(setup, disk));
     if (info && setup.blank_only) {
@@ -363,6 +365,7 @@ Task<Result<std::unique_ptr<OwnDevice>>> open_without_store(const DeviceSetup& s
   // Whoever is about to let go of it has until the next look.
   CO_TRY(auto disk, co_await offload(helpers, setup.reactor, [&]() -> Result<engine::DiskFile> {
            if (!exists(device.path)) return nothing_there();
+           if (auto allowed = check_device_encryption(setup.settings, device.path); !allowed) return allowed.error();
            return open_disk(device.path, setup.settings);
          }));
   CO_TRY(const auto info, co_await recognise_device(setup, disk));

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ struct OwnDevice {
   std::unique_ptr<DeviceStore> store{};  // null: it has none
   // The only device of a cluster's node stays open even if none of its shards does, so that it can be rebuilt.
   bool stays_open = false;
+  std::optional<bool> encrypted{};  // by dm-crypt; set by DeviceKeeper, on reactor 0
 
   bool is_self_contained() const { return store != nullptr && store->is_complete(); }
 };

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/devices/hardware/encryption_checks.h"
 #include "node/directory/files.h"
 #include "node/directory/last_run.h"
 #include "node/machine/host_checks.h"
@@ -83,6 +84,7 @@ T GatewayProcess::wait_for(std::future<T> future) {
 Result<void> GatewayProcess::start() {
   raise_file_limit();
   TRY(check_web_settings(settings()));
+  TRY(check_host_encryption(settings(), line_.data_directory));
   TRY(directory_, DataDirectory::open(line_.data_directory, rng_, wall_clock_));
   if (!directory_->devices().empty()) {
     return Error(Errc::invalid_argument,

@@ -12,6 +12,7 @@
 #include "node/devices/changes/zero_device.h"
 #include "node/devices/concurrently.h"
 #include "node/devices/device_setup.h"
+#include "node/devices/hardware/encryption_checks.h"
 #include "node/devices/hardware/first_disks.h"
 #include "node/directory/files.h"
 #include "node/directory/last_run.h"
@@ -60,6 +61,7 @@ T Process::wait_for(std::future<T> future) {
 Result<void> Process::prepare() {
   raise_file_limit();
   TRY(web_, WebFront::Shared::create(line_.settings.values()));
+  TRY(check_host_encryption(line_.settings.values(), line_.data_directory));
   TRY(recover_data_directory(line_, {progress_, hung_disks_}));
   TRY(enrolment_.load());
   if (enrolment_.has_token()) {
@@ -161,6 +163,7 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
     TRY(devices_, wait_for(worker.call(&make_devices, std::cref(devices))));
   } else {
     TRY(find_own_devices(setup, control, stored));
+    for (const auto& own : devices_) TRY(check_device_encryption(line_.settings.values(), own->disk.path()));
   }
   // Hard disks have one shard each. The remaining reactors serve gateways, and the disks that are added later.
   const bool has_hard_disk = std::ranges::any_of(devices_, [](const auto& own) { return own->disk.is_rotational(); });

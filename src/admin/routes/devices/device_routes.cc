@@ -79,6 +79,7 @@ json to_json(const DeviceStatus& device) {
                     {"has_key_copy", store.has_key_copy},   {"total_bytes", store.total_bytes},
                     {"left_bytes", store.left_bytes},       {"problem", store.problem}};
   }
+  if (device.encrypted) out["encrypted"] = *device.encrypted;
   if (device.hardware) out["hardware"] = hardware_json(*device.hardware);
   if (device.state == "draining") {
     out["drain"] = {{"left_bytes", device.drain.left_bytes},

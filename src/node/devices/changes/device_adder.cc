@@ -16,6 +16,7 @@
 #include "kv/raw_device.h"
 #include "node/devices/device_file.h"
 #include "node/devices/foreign_signatures.h"
+#include "node/devices/hardware/encryption_checks.h"
 #include "node/devices/hardware/first_disks.h"
 #include "node/devices/hardware/sysfs_disk.h"
 #include "node/devices/outdated_copies.h"
@@ -72,6 +73,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
   CO_TRY(co_await devices_.lock());
   const Turn turn(devices_.changing());
   CO_TRY(co_await offload(node_.helpers, node_.home(), [] { return check_threads_for_device(); }));
+  CO_TRY(co_await offload(node_.helpers, node_.home(), [&] { return check_device_encryption(node_.settings, path); }));
   for (const auto& own : devices_.open()) {
     if (!is_path_of(own->disk, path)) continue;
     if (format)

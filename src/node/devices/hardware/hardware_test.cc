@@ -249,6 +249,16 @@ class SysfsDiskTest : public testing::Test {
   const std::filesystem::path root_ = testing::TempDir() + "sysfs-disk-" + std::to_string(::getpid());
 };
 
+TEST_F(SysfsDiskTest, IsEncryptedOnlyIfAllDisksBelowAre) {
+  EXPECT_FALSE(is_on_dm_crypt(root_ / "sda"));
+  put("dm-2/slaves/dm-0/dm/uuid", "CRYPT-LUKS2-0123-one");
+  put("dm-2/part1/partition", "1");
+  EXPECT_TRUE(is_on_dm_crypt(root_ / "dm-2"));
+  EXPECT_TRUE(is_on_dm_crypt(root_ / "dm-2/part1"));
+  put("dm-2/slaves/dm-1/dm/uuid", "CRYPT-INTEGRITY-two");
+  EXPECT_FALSE(is_on_dm_crypt(root_ / "dm-2"));
+}
+
 TEST_F(SysfsDiskTest, RefusesZones) {
   for (const char* model : {"host-managed", "host-aware"}) {
     put("sda/queue/zoned", model);

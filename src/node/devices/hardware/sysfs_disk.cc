@@ -139,4 +139,23 @@ std::optional<std::string> SysfsDisk::write_unit_warning() const {
       format_size_exact(write_unit_bytes));
 }
 
+bool is_on_dm_crypt(const std::filesystem::path& folder) {
+  const std::filesystem::path disk = whole_disk_of(folder);
+  // Mappings of dm-verity and dm-integrity also begin with "CRYPT-".
+  const std::string uuid = sysfs_text(disk / "dm/uuid");
+  if (uuid.starts_with("CRYPT-LUKS") || uuid.starts_with("CRYPT-PLAIN")) return true;
+  std::error_code error;
+  const std::filesystem::directory_iterator end;
+  std::filesystem::directory_iterator below(disk / "slaves", error);
+  if (below == end) return false;
+  for (; !error && below != end; below.increment(error)) {
+    if (!is_on_dm_crypt(below->path())) return false;
+  }
+  return !error;
+}
+
+bool is_on_dm_crypt(dev_t number) {
+  return is_on_dm_crypt(fmt::format("/sys/dev/block/{}:{}", major(number), minor(number)));
+}
+
 }  // namespace cairn::node

@@ -40,4 +40,8 @@ struct SysfsDisk {
   std::set<std::string> drives{};
 };
 
+// Whether every way down from the block device passes through dm-crypt.
+bool is_on_dm_crypt(const std::filesystem::path& folder);
+bool is_on_dm_crypt(dev_t number);
+
 }  // namespace cairn::node
