@@ -71,7 +71,8 @@ bool is_long_request(const CLI::App& app) {
   return check->got_subcommand("lost") || check->got_subcommand("orphans") || check->got_subcommand("repairs") ||
          app.got_subcommand("checkpoint") || app.get_subcommand("fs")->got_subcommand("salvage") ||
          app.get_subcommand("cluster")->got_subcommand("rotate-keys") ||
-         app.get_subcommand("ldap")->got_subcommand("create") || app.get_subcommand("ldap")->got_subcommand("sync");
+         app.get_subcommand("ldap")->got_subcommand("create") || app.get_subcommand("ldap")->got_subcommand("sync") ||
+         app.get_subcommand("kms")->got_subcommand("server");
 }
 
 int run(int argc, char** argv) {
@@ -102,7 +103,7 @@ int run(int argc, char** argv) {
       "using, or before a migration that replaces or leaves out something");
   app.add_option("--timeout", timeout_text,
                  "how long to wait for a response (60s; 24h for check lost, check orphans, check repairs, checkpoint, "
-                 "cluster rotate-keys "
+                 "cluster rotate-keys, kms server "
                  "and fs salvage)")
       ->type_name("TIME");
 

@@ -1,9 +1,11 @@
-// kms list, create, remove.
+// kms list, create, rotate, remove.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "cli/commands.h"
+#include "cli/encryption/commands.h"
 #include "cli/input.h"
 
 namespace cairn::cli {
@@ -32,13 +34,16 @@ std::expected<std::string, Failure> remove_encryption_key(const Session& session
 
 std::string render_encryption_keys(const json& answer, const Style& style) {
   if (list_of(answer, "keys").empty()) return "no encryption keys; create one with: cairn kms create NAME\n";
-  Table table({{"KEY"}, {"CREATED"}});
-  for (const json& key : list_of(answer, "keys")) table.add({{text_of(key, "name"), Tone::strong}, created_of(key)});
+  Table table({{"KEY"}, {"CREATED"}, {"VERSIONS"}});
+  for (const json& key : list_of(answer, "keys"))
+    table.add({{text_of(key, "name"), Tone::strong},
+               created_of(key),
+               std::to_string(std::max<uint64_t>(number_of(key, "versions"), 1))});
   return table.render(style);
 }
 
 void add_kms_commands(CLI::App& app, Action& chosen) {
-  auto* kms = app.add_subcommand("kms", "create, list and remove the named encryption keys of SSE-KMS");
+  auto* kms = app.add_subcommand("kms", "manage the master keys of SSE-KMS and SSE-S3, and their key server");
   kms->require_subcommand(1);
   kms->footer(
       "Examples:\n  cairn kms create payroll\n"
@@ -54,7 +59,7 @@ void add_kms_commands(CLI::App& app, Action& chosen) {
     sub->add_option("name", *name, "the key's name")->required()->type_name("NAME");
     return sub;
   };
-  add_named("create", "create a random key, which never leaves the cluster")->callback([&chosen, name] {
+  add_named("create", "create a random key, which can't be exported")->callback([&chosen, name] {
     chosen = [name](Session& s) {
       return show(s, s.client.post("/v1/kms/keys", {{"name", *name}}), [](const json& answer, const Style&) {
         return fmt::format("created encryption key {}\n", text_of(answer, "name"));
@@ -63,6 +68,21 @@ void add_kms_commands(CLI::App& app, Action& chosen) {
   });
   add_named("remove", "remove a key, which makes its objects unreadable for good; asks first, or needs --yes")
       ->callback([&chosen, name] { chosen = [name](Session& s) { return remove_encryption_key(s, *name); }; });
+
+  const auto sse_s3 = std::make_shared<bool>(false);
+  auto* rotate = kms->add_subcommand("rotate", "add a version of a key, which new objects then use");
+  rotate->add_option("name", *name, "the key's name")->type_name("NAME");
+  rotate->add_flag("--sse-s3", *sse_s3, "rotate the key of SSE-S3");
+  rotate->callback([&chosen, name, sse_s3] {
+    chosen = [name, sse_s3](Session& s) {
+      return show(s, s.client.post("/v1/kms/rotate", {{"name", *name}, {"sse_s3", *sse_s3}}),
+                  [](const json& answer, const Style&) {
+                    return fmt::format("new objects use version {}; existing ones keep theirs\n",
+                                       number_of(answer, "versions"));
+                  });
+    };
+  });
+  add_key_server_commands(*kms, chosen);
 }
 
 }  // namespace cairn::cli

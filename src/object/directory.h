@@ -14,6 +14,7 @@
 #include "access/policy.h"
 #include "access/swift_acl.h"
 #include "identity/catalog_store.h"
+#include "object/master_keys.h"
 #include "object/object_store.h"
 
 namespace cairn::object {
@@ -54,14 +55,13 @@ struct User {
 };
 using UserPtr = std::shared_ptr<const User>;
 
-// An encryption key, or a webhook with its bearer token.
+// A webhook with its bearer token.
 struct Secret {
   std::string name{};
   int64_t created_unix_ns = 0;
   std::string secret{};
   std::string url{};
 };
-enum class SecretKind : uint8_t { encryption_key, webhook };
 
 // From their stored records. An empty one is the administrator's, as long as nothing has been set on it.
 Result<User> decode_user(std::string_view bytes);
@@ -77,6 +77,7 @@ class Directory {
  public:
   explicit Directory(Core& core);
 
+  MasterKeys& master_keys() { return master_keys_; }
   // Groups and named policies.
   identity::CatalogStore& catalog() { return catalog_; }
   // As identity::check_format().
@@ -101,12 +102,12 @@ class Directory {
   // Its access keys stop working with it. Errors: not_found "user", invalid_argument.
   Task<Result<void>> remove_user(std::string name, CallContext context);
 
-  // Errors: not_found "encryption key" or "webhook".
-  Task<Result<Secret>> find_secret(SecretKind kind, std::string name, CallContext context);
-  Task<Result<std::vector<Secret>>> list_secrets(SecretKind kind, CallContext context);
+  // Errors: not_found "webhook".
+  Task<Result<Secret>> find_webhook(std::string name, CallContext context);
+  Task<Result<std::vector<Secret>>> list_webhooks(CallContext context);
   // Errors: already_exists.
-  Task<Result<void>> add_secret(SecretKind kind, Secret secret, CallContext context);
-  Task<Result<void>> remove_secret(SecretKind kind, std::string name, CallContext context);
+  Task<Result<void>> add_webhook(Secret secret, CallContext context);
+  Task<Result<void>> remove_webhook(std::string name, CallContext context);
 
  private:
   struct Cached {
@@ -133,6 +134,7 @@ class Directory {
   Task<Result<void>> erase(std::string key, Error if_missing, CallContext context);
 
   Core& core_;
+  MasterKeys master_keys_{core_};
   std::map<std::string, Cached> cache_;
   identity::CatalogStore catalog_;
   std::unordered_map<std::string, Member> members_;

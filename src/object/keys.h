@@ -9,6 +9,7 @@
 //     L/sessions                            the loss after which session numbers were skipped (client/losses.h)
 //     L/unnamed/ bucket                     BucketRecord: it was removed as lost, and may return
 //     M/ name                               named encryption key; the managed key's name is empty
+//     MS/transit                            KeyServer
 //     N/                                    the last session number
 //     N/ session                            the session's settled data (commits/settled_data.h)
 //     P/ pool                               an index in another pool may refer to its chunks (sweep_gaps.h)
@@ -83,6 +84,8 @@ inline constexpr std::string_view kParts = "p/";
 inline constexpr std::string_view kFenceEpoch = "e/";
 inline constexpr std::string_view kGarbage = "q/";
 inline constexpr std::string_view kEncryptionKeys = "M/";
+inline constexpr std::string_view kKeyServers = "MS/";
+inline constexpr std::string_view kKeyServerName = "transit";
 inline constexpr std::string_view kUsers = "U/";
 inline constexpr std::string_view kWebhooks = "W/";
 inline constexpr std::string_view kVersions = "r/";

@@ -68,6 +68,7 @@ struct Encryption {
   std::string key_name{};
   std::string wrapped_key{};  // the object's own key, encrypted with the managed, named or customer's key
   std::string key_arn{};      // as in EncryptionChoice
+  uint64_t key_version = 0;   // the id of the master key's version; 0: its first
 };
 
 enum class ReplicationState : uint8_t { none, pending, completed, failed, replica };

@@ -15,6 +15,7 @@ enum class Section : char {
   user_group = 'G',
   identity_provider = 'I',
   named_policy = 'P',
+  key_server = 'V',
   address = 'a',
   bucket = 'b',
   cluster = 'c',

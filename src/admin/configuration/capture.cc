@@ -49,9 +49,12 @@ class Capture {
       CO_TRY(co_await load_previous());
       CO_TRY(co_await save_replicas(services_, previous_[Section::replica], archive_));
     }
+    CO_TRY(const Records key_server, co_await scan(object::keys::kKeyServers));
     for (auto accounts = kAccountSections.rbegin(); accounts != kAccountSections.rend(); ++accounts) {
       CO_TRY(archive_[accounts->section], co_await scan(accounts->prefix));
     }
+    // The saved keys could need settings that are gone.
+    if (archive_[Section::key_server] != key_server) co_return Error(Errc::busy, "the key server is being changed");
     CO_TRY(co_await save_rollback(previous_unix_ns));
     co_return std::move(archive_);
   }
@@ -324,7 +327,8 @@ Task<Result<std::set<std::string>>> list_pull_prerequisites(Services services, b
   }
   if (all.empty()) co_return all;
   // A pull encrypts each version with the key that it had.
-  for (const auto& [name, record] : archive[Section::encryption_key]) all.insert("key " + name);
+  // After a rewrap, the old record may need a transit key that is about to be deleted.
+  for (const auto& [name, record] : archive[Section::encryption_key]) all.insert("key " + to_hex(sha256(record)));
   co_return all;
 }
 

@@ -38,12 +38,13 @@ struct AccountSection {
   std::string_view prefix;
 };
 // Each comes before those that refer to it.
-inline constexpr std::array<AccountSection, 8> kAccountSections{{
+inline constexpr std::array<AccountSection, 9> kAccountSections{{
     {Section::identity_provider, "provider", identity::kProviderPrefix},
     {Section::named_policy, "policy", identity::kPolicyPrefix},
     {Section::user_group, "group", identity::kGroupPrefix},
     {Section::user, "user", object::keys::kUsers},
     {Section::access_key, "access_key", object::keys::kAccessKeys},
+    {Section::key_server, "key_server", object::keys::kKeyServers},
     {Section::encryption_key, "encryption_key", object::keys::kEncryptionKeys},
     {Section::webhook, "webhook", object::keys::kWebhooks},
     {Section::token, "token", kTokenKeyPrefix},
@@ -54,12 +55,13 @@ struct NamedSection {
   Section section;
   const char* kind;
 };
-inline constexpr std::array<NamedSection, 16> kNamedSections{{
+inline constexpr std::array<NamedSection, 17> kNamedSections{{
     {Section::identity_provider, "provider"},
     {Section::named_policy, "policy"},
     {Section::user_group, "group"},
     {Section::user, "user"},
     {Section::access_key, "access_key"},
+    {Section::key_server, "key_server"},
     {Section::encryption_key, "encryption_key"},
     {Section::webhook, "webhook"},
     {Section::token, "token"},

@@ -49,6 +49,14 @@ Result<AccountIdentity> identify_account(Section section, std::string_view recor
     TRY(const TokenRecord token, TokenRecord::unseal(record));
     return AccountIdentity{token.principal.name};
   }
+  if (section == Section::key_server) {
+    TRY(object::KeyServer::decode(record));
+    return AccountIdentity{std::string(object::keys::kKeyServerName)};
+  }
+  if (section == Section::encryption_key) {
+    TRY(const auto key, object::MasterKey::decode(record));
+    return AccountIdentity{key.name};
+  }
   TRY(const object::Secret secret, object::decode_secret(record));
   return AccountIdentity{secret.name};
 }
@@ -58,6 +66,26 @@ Task<Result<void>> check_saved_gid(RestoreRun& run, const std::string& record) {
   if (group.gid == 0) co_return Result<void>();
   CO_TRY(const auto catalog, co_await run.services.objects.directory().catalog().read(run.services.call()));
   co_return catalog->check_gid(group);
+}
+
+// A recovery of the system group may have undone a rotation, whose objects still exist.
+Task<Result<Outcome>> restore_key_versions(RestoreRun& run, const std::string& key, const std::string& current,
+                                           const std::string& record) {
+  CO_TRY(auto merged, object::MasterKey::decode(current));
+  CO_TRY(const auto saved, object::MasterKey::decode(record));
+  if (merged.versions.front().id != saved.versions.front().id) co_return Outcome::exists();
+  const size_t known = merged.versions.size();
+  for (const object::KeyVersion& version : saved.versions) {
+    if (merged.find(version.id) == nullptr) merged.versions.push_back(version);
+  }
+  if (merged.versions.size() == known || run.is_dry()) co_return Outcome();
+  client::Client& client = run.services.client;
+  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::equals, current}}, .mutations = {{key, merged.encode()}}};
+  Result<void> stored =
+      co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
+  if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was changed at the same time");
+  CO_TRY(std::move(stored));
+  co_return Outcome{"its missing versions are added"};
 }
 
 Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, const std::string& name,
@@ -71,6 +99,9 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   const std::string key = std::string(accounts.prefix) + name;
   CO_TRY(const auto current, co_await client.kv_get(client.system_group(), key, run.services.call()));
   if (current == record) co_return Outcome();
+  if (current && accounts.section == Section::key_server) co_return Outcome{"it keeps the settings that it has now"};
+  if (current && accounts.section == Section::encryption_key)
+    co_return co_await restore_key_versions(run, key, *current, record);
   if (current && saved.catalog_id != 0) {
     CO_TRY(const AccountIdentity existing, identify_account(accounts.section, *current));
     if (existing.catalog_id == saved.catalog_id) co_return Outcome{"it keeps the settings that it has now"};

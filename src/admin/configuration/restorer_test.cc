@@ -113,6 +113,15 @@ TEST_F(ClusterRestoreTest, OutsideUsersAreRecognizedAgain) {
   EXPECT_EQ((*found)->provider->name, "corp");
 }
 
+TEST_F(ClusterRestoreTest, AddsTheMissingVersionsOfAKey) {
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  old_.post("/v1/kms/rotate", {{"name", "vault"}});
+  old_.back_up();
+  ASSERT_NE(new_.records().at("M/vault"), old_.records().at("M/vault"));
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  EXPECT_EQ(new_.records().at("M/vault"), old_.records().at("M/vault"));
+}
+
 TEST_F(ClusterRestoreTest, ResumesAfterEachLostCheckpoint) {
   for (int stores = 0; stores < 6; ++stores) {
     TestSite site(3, server_);

@@ -22,6 +22,7 @@
 #include "admin/routes/file_salvage/file_salvage_routes.h"
 #include "admin/routes/file_systems/file_system_routes.h"
 #include "admin/routes/gateways/gateway_routes.h"
+#include "admin/routes/key_server/key_server_routes.h"
 #include "admin/routes/ldap/ldap_routes.h"
 #include "admin/routes/nlm_clients/nlm_client_routes.h"
 #include "admin/routes/node/node_routes.h"
@@ -76,11 +77,12 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<OidcRoutes>(context.objects, context.federation, context.wall_clock));
   table.add(std::make_unique<SelfRoutes>(context.objects, context.client, shares, logins, context.wall_clock));
   table.add(std::make_unique<AccessKeyRoutes>(context.objects, context.client, context.wall_clock));
-  table.add(std::make_unique<EncryptionKeyRoutes>(context.objects, context.rng));
+  table.add(std::make_unique<EncryptionKeyRoutes>(context.objects));
+  table.add(std::make_unique<KeyServerRoutes>(context.objects));
   table.add(std::make_unique<WebhookRoutes>(context.objects));
   table.add(std::make_unique<GroupMigrationRoutes>(context.objects, context.wall_clock));
   table.add(std::make_unique<UserMigrationRoutes>(context.objects, shares, context.wall_clock));
-  table.add(std::make_unique<BucketMigrationRoutes>(context.objects, context.rng));
+  table.add(std::make_unique<BucketMigrationRoutes>(context.objects));
   table.add(std::make_unique<AddressRoutes>(context.files, context.wall_clock, context.check_floating_address));
   table.add(std::make_unique<FileSystemRoutes>(context.files, shares, context.rng, context.nfs_address));
   table.add(std::make_unique<FileSalvageRoutes>(context.files, context.rng));

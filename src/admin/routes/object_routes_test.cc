@@ -219,7 +219,8 @@ TEST_F(ObjectRoutesTest, EncryptionKeysShowOnlyTheirNames) {
   EXPECT_EQ(outcome(post("/v1/kms/keys", {{"name", ""}})), "400 invalid_argument");
   const json keys = get("/v1/kms/keys")["keys"];
   ASSERT_EQ(keys.size(), 1u);
-  EXPECT_EQ(keys[0].size(), 2u);
+  EXPECT_EQ(keys[0].size(), 3u);
+  EXPECT_EQ(keys[0]["versions"], 1);
   EXPECT_EQ(outcome(call("DELETE", "/v1/kms/keys/")), "404 not_found");
 
   edit_photos([](object::BucketInfo&, object::BucketConfig& config) {

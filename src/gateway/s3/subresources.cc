@@ -154,8 +154,7 @@ EditTask set_object_lock(Call& /*call*/, std::string body) {
 EditTask set_notifications(Call& call, std::string body) {
   CO_TRY(const auto rules, parse_notifications(body));
   for (const object::NotificationRule& rule : rules) {
-    const auto known =
-        co_await call.store().directory().find_secret(object::SecretKind::webhook, rule.webhook, call.context());
+    const auto known = co_await call.store().directory().find_webhook(rule.webhook, call.context());
     if (known.code() == Errc::not_found) {
       co_return S3Error(Code::InvalidArgument, "There is no webhook '" + rule.webhook +
                                                    "'. An administrator adds one with 'cairn webhook create'.");

@@ -12,6 +12,7 @@
 #include "node/file/smb_service.h"
 #include "node/groups/node_map.h"
 #include "node/groups/storage_service.h"
+#include "node/key_server/key_server_service.h"
 #include "node/ldap/ldap_service.h"
 #include "node/monitoring/load_monitor.h"
 #include "node/process/process.h"
@@ -26,6 +27,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_), progress_);
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
   services.add<ClientKeyService>(node);
+  services.add<KeyServerService>(node);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
   agent_ = &cluster;

@@ -22,15 +22,10 @@ constexpr Duration kMemberLease = seconds(60);
 constexpr size_t kUsersPerTurn = 256;
 
 Error no_user() { return {Errc::not_found, "user"}; }
-Error no_secret(SecretKind kind) {
-  return {Errc::not_found, kind == SecretKind::webhook ? "webhook" : "encryption key"};
-}
+Error no_webhook() { return {Errc::not_found, "webhook"}; }
 std::string user_key(std::string_view name) { return std::string(keys::kUsers).append(name); }
 std::string outside_key(std::string_view id) { return std::string(identity::kOutsidePrefix).append(id); }
-std::string_view secret_prefix(SecretKind kind) {
-  return kind == SecretKind::webhook ? keys::kWebhooks : keys::kEncryptionKeys;
-}
-std::string secret_key(SecretKind kind, std::string_view name) { return std::string(secret_prefix(kind)).append(name); }
+std::string webhook_key(std::string_view name) { return std::string(keys::kWebhooks).append(name); }
 
 Result<void> derive(User& user) {
   user.parsed_policy.reset();
@@ -336,14 +331,14 @@ Task<Result<void>> Directory::remove_user(std::string name, CallContext context)
   co_return co_await erase(user_key(name), no_user(), context);
 }
 
-Task<Result<Secret>> Directory::find_secret(SecretKind kind, std::string name, CallContext context) {
-  CO_TRY(const Cached* const found, co_await read(secret_key(kind, name), context));
-  if (found == nullptr) co_return no_secret(kind);
+Task<Result<Secret>> Directory::find_webhook(std::string name, CallContext context) {
+  CO_TRY(const Cached* const found, co_await read(webhook_key(name), context));
+  if (found == nullptr) co_return no_webhook();
   co_return decode_secret(found->bytes);
 }
 
-Task<Result<std::vector<Secret>>> Directory::list_secrets(SecretKind kind, CallContext context) {
-  CO_TRY(const auto values, co_await read_all(secret_prefix(kind), context));
+Task<Result<std::vector<Secret>>> Directory::list_webhooks(CallContext context) {
+  CO_TRY(const auto values, co_await read_all(keys::kWebhooks, context));
   std::vector<Secret> secrets;
   for (const std::string& bytes : values) {
     CO_TRY(secrets.emplace_back(), decode_secret(bytes));
@@ -351,22 +346,22 @@ Task<Result<std::vector<Secret>>> Directory::list_secrets(SecretKind kind, CallC
   co_return secrets;
 }
 
-Task<Result<void>> Directory::add_secret(SecretKind kind, Secret secret, CallContext context) {
+Task<Result<void>> Directory::add_webhook(Secret secret, CallContext context) {
   proto::Secret message;
   message.set_name(secret.name);
   message.set_created_unix_ns(core_.wall.unix_ns());
   message.set_secret(secret.secret);
   message.set_url(secret.url);
   CO_TRY(const bool added,
-         co_await swap(secret_key(kind, secret.name), std::nullopt, seal(RecordType::secret, message), context));
-  if (!added) co_return Error(Errc::already_exists, no_secret(kind).message());
-  // Objects in other groups are unreadable without their encryption key.
+         co_await swap(webhook_key(secret.name), std::nullopt, seal(RecordType::secret, message), context));
+  if (!added) co_return Error(Errc::already_exists, no_webhook().message());
+  // Buckets in other groups refer to it.
   co_await core_.client.await_copies(core_.client.system_group(), core_.loop.now(), context.cancel);
   co_return Result<void>{};
 }
 
-Task<Result<void>> Directory::remove_secret(SecretKind kind, std::string name, CallContext context) {
-  return erase(secret_key(kind, name), no_secret(kind), context);
+Task<Result<void>> Directory::remove_webhook(std::string name, CallContext context) {
+  return erase(webhook_key(name), no_webhook(), context);
 }
 
 }  // namespace cairn::object

@@ -38,7 +38,7 @@ Task<Result<bool>> EventSender::send(engine::GroupId group, CallContext context)
 
 Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
                                           CallContext context) {
-  const Result<Secret> target = co_await directory_.find_secret(SecretKind::webhook, webhook, context);
+  const Result<Secret> target = co_await directory_.find_webhook(webhook, context);
   if (!target && target.code() != Errc::not_found) co_return target.error();
   kv::Batch dropped;
   kv::Batch sent;

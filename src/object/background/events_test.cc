@@ -8,7 +8,7 @@ namespace {
 class EventsTest : public ConfiguredTest, public HttpCaller {
  public:
   EventsTest() {
-    EXPECT_TRUE(run(&Directory::add_secret, &store->directory(), SecretKind::webhook,
+    EXPECT_TRUE(run(&Directory::add_webhook, &store->directory(),
                     Secret{.name = "hook", .secret = "token", .url = "http://127.0.0.1/hook"}, CallContext{}));
     EXPECT_TRUE(configure([](BucketConfig& config) {
       config.notifications = {{.webhook = "hook", .events = {"s3:ObjectCreated:*"}, .prefix = "in/", .suffix = ".txt"}};

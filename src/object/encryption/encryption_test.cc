@@ -97,18 +97,15 @@ TEST_F(EncryptionTest, PartsOfAnySizeAreReadInRangesAndNeverShareAKeyStream) {
 
 TEST_F(EncryptionTest, ObjectsOfANamedKeyCannotBeReadWithoutThatKey) {
   const EncryptionChoice named{EncryptionMode::named_key, "backup"};
-  const auto add_key = [&](char fill) {
-    return run(&Directory::add_secret, &store->directory(), SecretKind::encryption_key,
-               Secret{.name = named.key, .secret = std::string(kKeyBytes, fill)}, CallContext{});
-  };
+  MasterKeys* const masters = &store->directory().master_keys();
+  const auto add_key = [&] { return run(&MasterKeys::create, masters, named.key, CallContext{}); };
   EXPECT_EQ(put_key("text", named).error().message(), "encryption key");
-  ASSERT_TRUE(add_key('1'));
+  ASSERT_TRUE(add_key());
   ASSERT_TRUE(put_key("text", named));
   EXPECT_EQ(read_key(""), "text");
-  ASSERT_TRUE(
-      run(&Directory::remove_secret, &store->directory(), SecretKind::encryption_key, named.key, CallContext{}));
+  ASSERT_TRUE(run(&MasterKeys::remove, masters, named.key, CallContext{}));
   EXPECT_EQ(read_key("").error().message(), "encryption key");
-  ASSERT_TRUE(add_key('2'));
+  ASSERT_TRUE(add_key());
   EXPECT_EQ(read_key("").error().message(), "encryption key");
 }
 

@@ -16,21 +16,22 @@ Task<Result<ObjectKey>> make_object_key(Core& core, Directory& directory, Encryp
     co_return out;
   }
   if (choice.mode == EncryptionMode::named_key) out.stored.key_name = choice.key;
-  Result<Secret> master = co_await directory.find_secret(SecretKind::encryption_key, out.stored.key_name, context);
+  MasterKeys& masters = directory.master_keys();
+  Result<MasterKeys::Usable> master = co_await masters.get(out.stored.key_name, std::nullopt, context);
   if (master.code() == Errc::not_found && choice.mode == EncryptionMode::managed) {
-    const Result<void> added =
-        co_await directory.add_secret(SecretKind::encryption_key, {.secret = random_key(core.loop.rng())}, context);
+    const Result<void> added = co_await masters.create("", context);
     if (!added && added.code() != Errc::already_exists) co_return added.error();
-    master = co_await directory.find_secret(SecretKind::encryption_key, "", context);
+    master = co_await masters.get("", std::nullopt, context);
   }
   if (!master) co_return master.error();
-  out.stored.wrapped_key = wrap_key(master->secret, out.key);
+  out.stored.wrapped_key = wrap_key(master->bytes, out.key);
+  out.stored.key_version = master->version;
   co_return out;
 }
 
 Task<Result<std::string>> recover_object_key(Directory& directory, Encryption stored, CallContext context) {
-  CO_TRY(const Secret master, co_await directory.find_secret(SecretKind::encryption_key, stored.key_name, context));
-  Result<std::string> key = unwrap_key(master.secret, stored.wrapped_key);
+  CO_TRY(const auto master, co_await directory.master_keys().get(stored.key_name, stored.key_version, context));
+  Result<std::string> key = unwrap_key(master.bytes, stored.wrapped_key);
   if (!key) co_return Error(Errc::not_found, "encryption key");
   co_return key;
 }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "object/core.h"
+#include "object/key_records.h"
 #include "object/object_attributes.h"
 
 namespace cairn::object {
@@ -16,7 +17,7 @@ class LostEncryptionKeys {
   Task<Result<bool>> affect(const Base& base, const Encryption& stored, client::CallContext context);
 
  private:
-  std::map<std::string, std::string> known_;  // by name
+  std::map<std::string, MasterKey> known_;  // by name
 };
 
 }  // namespace cairn::object

@@ -56,12 +56,17 @@ void set_encryption(proto::Encryption& out, const Encryption& encryption) {
   out.set_mode(std::to_underlying(encryption.mode));
   out.set_key_name(encryption.key_name);
   out.set_wrapped_key(encryption.wrapped_key);
+  out.set_key_version(encryption.key_version);
   out.set_key_arn(encryption.key_arn);
 }
 
 Result<Encryption> get_encryption(const proto::Encryption& in) {
   TRY(const EncryptionMode mode, get_enum(in.mode(), EncryptionMode::customer));
-  return Encryption{.mode = mode, .key_name = in.key_name(), .wrapped_key = in.wrapped_key(), .key_arn = in.key_arn()};
+  return Encryption{.mode = mode,
+                    .key_name = in.key_name(),
+                    .wrapped_key = in.wrapped_key(),
+                    .key_arn = in.key_arn(),
+                    .key_version = in.key_version()};
 }
 
 void set_attributes(proto::Attributes& out, const Attributes& attributes) {

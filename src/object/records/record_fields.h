@@ -33,6 +33,7 @@ enum class RecordType : uint8_t {
   replication_mark = 18,
   replication_job = 19,
   version_origin = 20,
+  key_server = 21,
 };
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.
@@ -42,6 +43,7 @@ inline constexpr uint8_t kLimitedVersion = 4;
 // Of a record that names a data pool, a storage class, stripes or a first id. Only in cluster format 3.
 inline constexpr uint8_t kPlacedVersion = 5;
 // Of a user with groups, named policies or a login, of a service account, and of a key that expires. Cluster format 4.
+// Also of a master key with versions.
 inline constexpr uint8_t kIdentityVersion = 6;
 
 inline std::string seal(RecordType type, const google::protobuf::MessageLite& message,

@@ -80,6 +80,7 @@ VersionOrigin VersionOrigin::of(const ObjectInfo& info, bool object_lock) {
                        .object_lock = object_lock,
                        .details = encode_details(info, false)};
   origin.encryption.wrapped_key.clear();
+  origin.encryption.key_version = 0;
   origin.digest = digest_of_details(origin.details);
   return origin;
 }

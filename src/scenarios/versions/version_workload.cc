@@ -27,7 +27,7 @@ VersionWorkload::VersionWorkload(ClusterWorld& world)
 }
 
 Task<Result<void>> VersionWorkload::make_bucket(Access access) {
-  CO_TRY(co_await access.store().directory().add_secret(object::SecretKind::webhook, {.name = "hook"}, access.context));
+  CO_TRY(co_await access.store().directory().add_webhook({.name = "hook"}, access.context));
   object::BucketConfig config{.versioning = object_lock_ ? object::Versioning::enabled : object::Versioning::off,
                               .object_lock = object_lock_,
                               .default_retention = default_retention_};

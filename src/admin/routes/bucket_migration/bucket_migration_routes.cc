@@ -11,7 +11,6 @@
 #include "admin/routes/object_members.h"
 #include "gateway/s3/names.h"
 #include "migration/minio_bucket.h"
-#include "object/cipher.h"
 #include "object/directory.h"
 
 namespace cairn::admin {
@@ -46,14 +45,12 @@ std::vector<Route> BucketMigrationRoutes::routes() {
 // The copy decrypts each object and encrypts it again, so only the key's name must be the same.
 Task<Result<void>> BucketMigrationRoutes::provide_encryption_key(const Call& call, MigrationStep& step,
                                                                  std::string name) {
-  const auto known = co_await objects_.directory().find_secret(object::SecretKind::encryption_key, name, call.within());
+  const auto known = co_await objects_.directory().master_keys().find(name, call.within());
   if (known) co_return Result<void>();
   if (known.code() != Errc::not_found) co_return known.error();
   step.findings.note(fmt::format("the encryption key '{}' is created, with new key material", name));
   if (step.dry_run) co_return Result<void>();
-  object::Secret key{.name = name, .secret = object::random_key(rng_)};
-  const auto added =
-      co_await objects_.directory().add_secret(object::SecretKind::encryption_key, std::move(key), call.within());
+  const auto added = co_await objects_.directory().master_keys().create(name, call.within());
   co_return added.code() == Errc::already_exists ? Result<void>() : added;
 }
 
@@ -99,7 +96,7 @@ JsonTask BucketMigrationRoutes::migrate_minio_bucket(const Call& call) {
         fmt::format("Cairn already has this bucket, and it belongs to the user '{}'", (*old)->info.user));
   if (old && !info.pool.empty() && (*old)->info.pool != info.pool)
     step.findings.note(fmt::format("the existing bucket stays in the pool '{}'", (*old)->info.pool));
-  CO_TRY(const auto webhooks, co_await objects_.directory().list_secrets(object::SecretKind::webhook, call.within()));
+  CO_TRY(const auto webhooks, co_await objects_.directory().list_webhooks(call.within()));
   std::set<std::string> webhook_names;
   for (const object::Secret& webhook : webhooks) webhook_names.insert(webhook.name);
 

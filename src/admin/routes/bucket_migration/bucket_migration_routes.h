@@ -8,7 +8,6 @@
 #include "admin/requests/json_response.h"
 #include "admin/routes/migration_step.h"
 #include "admin/routing/route.h"
-#include "base/rng.h"
 #include "object/object_store.h"
 #include "reactor/task.h"
 
@@ -16,7 +15,7 @@ namespace cairn::admin {
 
 class BucketMigrationRoutes final : public RouteGroup {
  public:
-  BucketMigrationRoutes(object::ObjectStore& objects, Rng& rng) : objects_(objects), rng_(rng) {}
+  explicit BucketMigrationRoutes(object::ObjectStore& objects) : objects_(objects) {}
 
   std::vector<Route> routes() override;
 
@@ -28,7 +27,6 @@ class BucketMigrationRoutes final : public RouteGroup {
                                       object::BucketConfig wanted);
 
   object::ObjectStore& objects_;
-  Rng& rng_;
 };
 
 }  // namespace cairn::admin

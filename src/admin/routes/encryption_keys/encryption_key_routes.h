@@ -5,24 +5,23 @@
 
 #include "admin/requests/json_response.h"
 #include "admin/routing/route.h"
-#include "base/rng.h"
 #include "object/object_store.h"
 
 namespace cairn::admin {
 
 class EncryptionKeyRoutes final : public RouteGroup {
  public:
-  EncryptionKeyRoutes(object::ObjectStore& objects, Rng& rng) : objects_(objects), rng_(rng) {}
+  explicit EncryptionKeyRoutes(object::ObjectStore& objects) : objects_(objects) {}
 
   std::vector<Route> routes() override;
 
  private:
   JsonTask list_encryption_keys(const Call& call);
   JsonTask create_encryption_key(const Call& call);
+  JsonTask rotate_encryption_key(const Call& call);
   JsonTask delete_encryption_key(const Call& call);
 
   object::ObjectStore& objects_;
-  Rng& rng_;
 };
 
 }  // namespace cairn::admin

@@ -25,9 +25,9 @@ json secrets_not_replaced(const std::string& first_access_key) {
   add("other access keys, and Swift's temporary URL keys", "create new ones, and remove the old");
   add("SMB passwords", "cairn user password USER");
   add("secrets of NVMe and iSCSI hosts", "give each host a new one");
-  add("credentials of remotes and webhooks", "change them at their servers");
+  add("credentials of remotes, webhooks and the key server", "change them at their servers");
   add("keys that seal backups", "back up to a new remote with a new key");
-  add("master keys of SSE-S3 and SSE-KMS", "copy the objects under a new key from cairn kms create");
+  add("master keys of SSE-S3 and SSE-KMS", "cairn kms rotate, then copy the objects onto themselves");
   add("named tokens and client keys", "remove any that you did not create");
   return secrets;
 }

@@ -58,7 +58,7 @@ std::vector<Route> WebhookRoutes::routes() {
 
 JsonTask WebhookRoutes::list_webhooks(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const auto webhooks, co_await objects_.directory().list_secrets(object::SecretKind::webhook, call.within()));
+  CO_TRY(const auto webhooks, co_await objects_.directory().list_webhooks(call.within()));
   json list = json::array();
   for (const object::Secret& webhook : webhooks) {
     if (!page.take(webhook.name)) continue;
@@ -80,14 +80,13 @@ JsonTask WebhookRoutes::create_webhook(const Call& call) {
     co_return Error(Errc::invalid_argument,
                     "a token may contain only visible ASCII characters; leave out the word 'Bearer'");
   }
-  const auto added = co_await objects_.directory().add_secret(object::SecretKind::webhook, webhook, call.within());
+  const auto added = co_await objects_.directory().add_webhook(webhook, call.within());
   if (!added) co_return naming("webhook", webhook.name, added.error());
   co_return webhook_json(webhook);
 }
 
 JsonTask WebhookRoutes::delete_webhook(const Call& call) {
-  const auto removed =
-      co_await objects_.directory().remove_secret(object::SecretKind::webhook, call.name, call.within());
+  const auto removed = co_await objects_.directory().remove_webhook(call.name, call.within());
   if (!removed) co_return naming("webhook", call.name, removed.error());
   co_return json{{"deleted", call.name}};
 }

@@ -1,0 +1,104 @@
+// kms server show, set, test, rewrap, remove.
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "base/secret_input.h"
+#include "cli/encryption/commands.h"
+#include "cli/input.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kMaxKeyServerCaBytes = 16'384;
+
+std::string render_key_server(const json& answer, const Style& style) {
+  const std::string state = text_of(answer, "state");
+  std::string out = "key server   none\n";
+  if (state != "none") {
+    out = fmt::format("key server   {}\ntransit key  {}/{}\nlogin        {}\n", text_of(answer, "url"),
+                      text_of(answer, "transit_mount"), text_of(answer, "transit_key"), text_of(answer, "login"));
+  }
+  out += fmt::format("master keys  {}, of which {} are stored unencrypted\n", number_of(answer, "keys"),
+                     number_of(answer, "unencrypted_keys"));
+  if (state == "unfinished") out += style(Tone::warning, "a change is unfinished: cairn kms server rewrap") + "\n";
+  if (state == "removing")
+    out +=
+        style(Tone::warning, "the removal is unfinished: run it again, or undo it with cairn kms server rewrap") + "\n";
+  if (const uint64_t count = number_of(answer, "unreadable_keys"); count > 0) {
+    out += style(Tone::bad,
+                 fmt::format("{} keys have versions that are unreadable until their key server is set again", count)) +
+           "\n";
+  }
+  return out;
+}
+
+std::expected<std::string, Failure> set_key_server(const Session& session, json body) {
+  if (body.contains("ca_pem")) {
+    const auto pem = read_text(body["ca_pem"].get<std::string>(), kMaxKeyServerCaBytes);
+    if (!pem) return std::unexpected(pem.error());
+    body["ca_pem"] = *pem;
+  }
+  const Result<std::string> secret = read_secret_key();
+  if (!secret || !is_utf8_text(*secret)) {
+    return std::unexpected(
+        Failure{Exit::usage, "invalid_argument", "give the AppRole's secret id, or a token, on standard input"});
+  }
+  body["secret"] = *secret;
+  return show(session, session.client.post("/v1/kms/server", body), &render_key_server);
+}
+
+std::expected<std::string, Failure> test_key_server(const Session& session) {
+  return show(session, session.client.post("/v1/kms/server/test", json::object()),
+              [](const json& answer, const Style& style) {
+                return render_key_server(answer, style) + style(Tone::good, "all steps succeeded") + "\n";
+              });
+}
+
+}  // namespace
+
+void add_key_server_commands(CLI::App& kms, Action& chosen) {
+  auto* server = kms.add_subcommand("server", "let Vault or OpenBao protect the master keys");
+  server->require_subcommand(1);
+  server->footer("Example:\n  cairn kms server set https://vault:8200 --transit-key cairn --role-id ID <secret-id");
+  server->add_subcommand("show", "show the key server, and how many keys it protects")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/kms/server"), &render_key_server); };
+  });
+  server->add_subcommand("test", "connect, log in, encrypt, and decrypt every key; names the step that fails")
+      ->callback([&chosen] { chosen = &test_key_server; });
+
+  const auto body = std::make_shared<json>(json::object());
+  auto* set = server->add_subcommand(
+      "set", "wrap all keys with this server; reads the AppRole's secret id, or a token, from standard input");
+  add_member_option(*set, "url", *body, "url", "https://HOST[:PORT]")->required()->type_name("URL");
+  add_member_option(*set, "--transit-key", *body, "transit_key", "the key of the transit engine")->required();
+  add_member_option(*set, "--transit-mount", *body, "transit_mount", "the path of the transit engine (transit)");
+  add_member_option(*set, "--role-id", *body, "role_id", "log in with this AppRole instead of a token");
+  add_member_option(*set, "--approle-mount", *body, "approle_mount", "the path of the AppRole method (approle)");
+  add_member_option(*set, "--namespace", *body, "namespace", "the namespace of both");
+  add_member_option(*set, "--server-ca", *body, "ca_pem", "trust these PEM certificates instead of the system's")
+      ->type_name("FILE");
+  set->callback([&chosen, body] { chosen = [body](Session& s) { return set_key_server(s, *body); }; });
+
+  const auto add_change = [&](const char* verb, const char* help) {
+    return server->add_subcommand(verb, help)->callback([&chosen, body, verb] {
+      chosen = [body, verb](Session& s) {
+        return show(s, s.client.post(fmt::format("/v1/kms/server/{}", verb), *body), &render_key_server);
+      };
+    });
+  };
+  auto* rewrap = add_change("rewrap", "wrap all keys with the newest version of the transit key");
+  auto* removal = add_change("remove", "decrypt all keys, store them in the cluster, and forget the server");
+  removal->add_flag_callback(
+      "--store-keys-unencrypted", [body] { (*body)["store_keys_unencrypted"] = true; },
+      "confirm that whoever has a disk may then read the keys");
+  for (CLI::App* command : {set, rewrap, removal}) {
+    command->add_flag_callback(
+        "--allow-unreadable", [body] { (*body)["allow_unreadable"] = true; },
+        "for a lost server: keep the versions that can't be decrypted as they are, and add new ones");
+  }
+}
+
+}  // namespace cairn::cli

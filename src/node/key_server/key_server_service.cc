@@ -1,0 +1,86 @@
+#include "node/key_server/key_server_service.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+
+#include "base/alarms.h"
+#include "object/directory.h"
+#include "object/key_server_control.h"
+#include "reactor/offload_start.h"
+
+namespace cairn::node {
+namespace {
+
+constexpr Duration kKeyServerInterval = seconds(30);
+constexpr const char* kKeyServerFailing = "key_server_failing";
+constexpr const char* kKeyServerUnfinished = "key_server_unfinished";
+
+Alarm failing_key_server_alarm(const Error& error) {
+  return {.code = kKeyServerFailing,
+          .what = error.message(),
+          .danger = "within five minutes, objects with SSE-S3 or SSE-KMS can't be read or written",
+          .cure = "start or unseal the key server, or give new credentials with cairn kms server set",
+          .unhealthy = false};
+}
+
+Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
+  return {.code = kKeyServerUnfinished,
+          .what = fmt::format("a change of the key server is unfinished; {} of {} master keys are stored unencrypted",
+                              status.plain_keys(), status.keys.size()),
+          .danger = "a stolen disk may expose those keys, and the others may still need the old key server",
+          .cure = status.server->removing ? "run cairn kms server remove again, or undo it: cairn kms server rewrap"
+                                          : "cairn kms server rewrap",
+          .unhealthy = false};
+}
+
+}  // namespace
+
+KeyServerService::KeyServerService(const NodeContext& node)
+    : node_(node), callers_(node.parts.make_each([](Part& part) {
+        auto caller = std::make_unique<Caller>(part.reactor());
+        part.storage().objects().directory().master_keys().set_caller(caller.get());
+        return caller;
+      })) {}
+
+Task<Result<object::HttpCaller::Response>> KeyServerService::Caller::call(Request request) {
+  CO_TRY(start_offload_pool(thread_, "cairn-kms", 1));
+  if (!curl_) curl_.emplace(*thread_, reactor_);
+  co_return co_await curl_->call(std::move(request));
+}
+
+Task<Result<void>> KeyServerService::start() {
+  scope_.spawn(&KeyServerService::watch, this);
+  co_return Result<void>();
+}
+
+Task<void> KeyServerService::watch() {
+  // While the system group is unavailable, the alarms stay as they are.
+  while (co_await node_.home().sleep(kKeyServerInterval, scope_.token())) (void)co_await update_alarms();
+}
+
+Task<Result<void>> KeyServerService::update_alarms() {
+  StorageNode& storage = node_.parts.first().storage();
+  object::KeyServerControl server(storage.objects().directory().master_keys(), scope_.token());
+  CO_TRY(const bool has_server, co_await server.has_server());
+  object::KeyServerStatus status;
+  if (has_server) {
+    CO_TRY(status, co_await server.status());
+  }
+  if (status.is_unfinished()) {
+    storage.alarms().raise(kKeyServerUnfinished, unfinished_key_server_alarm(status));
+  } else {
+    storage.alarms().clear(kKeyServerUnfinished);
+  }
+  const Result<void> probed = co_await server.probe(status, round_);
+  if (probed) {
+    ++round_;
+    storage.alarms().clear(kKeyServerFailing);
+  } else {
+    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(probed.error()));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,42 @@
+// KeyServerService: connects each reactor to the key server of SSE-S3 and SSE-KMS, and reports its faults to health.
+#pragma once
+
+#include <optional>
+
+#include "node/services/node_context.h"
+#include "node/services/node_service.h"
+#include "node/web/curl_caller.h"
+#include "reactor/scope.h"
+
+namespace cairn::node {
+
+class KeyServerService final : public NodeService {
+ public:
+  explicit KeyServerService(const NodeContext& node);
+
+  Task<Result<void>> start() override;
+  Task<void> stop() override { return scope_.close(); }
+
+ private:
+  // It has a thread of its own from the first call on, so that a webhook that hangs delays no object.
+  class Caller final : public object::HttpCaller {
+   public:
+    explicit Caller(Reactor& reactor) : reactor_(reactor) {}
+    Task<Result<Response>> call(Request request) override;
+
+   private:
+    Reactor& reactor_;
+    std::optional<OffloadPool> thread_;
+    std::optional<CurlCaller> curl_;
+  };
+
+  Task<void> watch();
+  Task<Result<void>> update_alarms();
+
+  const NodeContext& node_;
+  PerReactor<Caller> callers_;
+  uint64_t round_ = 0;  // advances only after a success, so that an alarm about one key stays
+  Scope scope_{node_.home()};
+};
+
+}  // namespace cairn::node

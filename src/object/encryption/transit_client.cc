@@ -1,0 +1,144 @@
+#include "object/encryption/transit_client.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/base64.h"
+#include "base/json_text.h"
+#include "base/printable.h"
+#include "object/cipher.h"
+
+namespace cairn::object {
+namespace {
+
+constexpr Duration kTransitBackoff = seconds(2);
+constexpr size_t kMaxTransitWordBytes = 4096;
+constexpr size_t kMaxTransitErrorBytes = 300;
+
+// Empty unless the response is a success, and has a word there that can go into a header.
+std::string transit_member(const HttpCaller::Response& response, const char* section, const char* name) {
+  const nlohmann::json document = nlohmann::json::parse(response.body, nullptr, false);
+  const auto outer = document.find(section);
+  if (response.status != 200 || outer == document.end()) return {};
+  const auto inner = outer->find(name);
+  if (inner == outer->end() || !inner->is_string()) return {};
+  const auto& text = inner->get_ref<const std::string&>();
+  const bool is_word = std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+  return is_word && text.size() <= kMaxTransitWordBytes ? text : std::string();
+}
+
+std::string transit_refusal(const HttpCaller::Response& response) {
+  const nlohmann::json document = nlohmann::json::parse(response.body, nullptr, false);
+  const auto errors = document.find("errors");
+  if (errors == document.end() || !errors->is_array() || errors->empty() || !errors->front().is_string())
+    return fmt::format("HTTP {} with an unexpected body", response.status);
+  std::string text = errors->front().get_ref<const std::string&>().substr(0, kMaxTransitErrorBytes);
+  std::erase(text, '\n');
+  std::ranges::replace(text, '\t', ' ');
+  return fmt::format("HTTP {}: {}", response.status, printable(text));
+}
+
+Error transit_error(const TransitSettings& settings, std::string_view step, std::string_view why) {
+  return {Errc::unavailable, fmt::format("key server {}: step '{}' failed: {}", settings.url, step, why)};
+}
+
+}  // namespace
+
+TransitClient::TransitClient(Loop& loop, HttpCaller* caller, const KeyServer& server) : loop_(loop), caller_(caller) {
+  ASSERT(!server.transits.empty());
+  endpoints_.reserve(server.transits.size());
+  for (const TransitSettings& settings : server.transits)
+    endpoints_.push_back({.settings = settings, .token = settings.role_id.empty() ? settings.secret : ""});
+}
+
+Task<Result<KeyVersion>> TransitClient::wrap(std::string key) {
+  const std::string body = fmt::format(R"({{"plaintext":"{}"}})", to_base64(std::as_bytes(std::span(key))));
+  KeyVersion version{.id = key_version_id(key)};
+  CO_TRY(version.ciphertext, co_await transform(&endpoints_.front(), "encrypt", body, "ciphertext"));
+  CO_TRY(co_await decrypt(&endpoints_.front(), version));
+  co_return version;
+}
+
+Task<Result<std::string>> TransitClient::unwrap(KeyVersion version) {
+  if (!version.is_wrapped()) co_return version.plain;
+  std::string failures;
+  for (Endpoint& endpoint : endpoints_) {
+    Result<std::string> key = co_await decrypt(&endpoint, version);
+    if (key) co_return key;
+    failures.append(failures.empty() ? "" : "; ").append(key.error().message());
+  }
+  co_return Error(Errc::unavailable, std::move(failures));
+}
+
+Task<void> TransitClient::renew_token() {
+  for (Endpoint& endpoint : endpoints_) {
+    if (endpoint.settings.role_id.empty()) (void)co_await post(&endpoint, "auth/token/renew-self", "{}");
+  }
+}
+
+Task<Result<std::string>> TransitClient::decrypt(Endpoint* endpoint, KeyVersion version) {
+  const std::string body = fmt::format(R"({{"ciphertext":"{}"}})", json_escape(version.ciphertext));
+  CO_TRY(const std::string encoded, co_await transform(endpoint, "decrypt", body, "plaintext"));
+  std::string key = from_base64(encoded).value_or("");
+  if (key.size() == kKeyBytes && key_version_id(key) == version.id) co_return key;
+  co_return transit_error(endpoint->settings, "decrypt", "the result is not the key that was encrypted");
+}
+
+Task<Result<std::string>> TransitClient::transform(Endpoint* endpoint, const char* operation, std::string body,
+                                                   const char* result) {
+  const TransitSettings& settings = endpoint->settings;
+  const std::string path = fmt::format("{}/{}/{}", settings.transit_mount, operation, settings.transit_key);
+  HttpCaller::Response response{.status = 403};
+  if (!endpoint->token.empty()) {
+    CO_TRY(response, co_await post(endpoint, path, body));
+  }
+  // There is no token yet, or it has expired or been revoked.
+  if (response.status == 403 && !settings.role_id.empty()) {
+    CO_TRY(co_await log_in(endpoint));
+    CO_TRY(response, co_await post(endpoint, path, body));
+  }
+  if (std::string value = transit_member(response, "data", result); !value.empty()) co_return value;
+  std::string why = transit_refusal(response);
+  // One bad ciphertext must not hold up the other keys.
+  if (response.status == 400) co_return transit_error(settings, operation, why);
+  if (response.status == 403) why += fmt::format(" (the key must exist, and a valid token needs 'update' on {})", path);
+  co_return fail(*endpoint, operation, why);
+}
+
+Task<Result<void>> TransitClient::log_in(Endpoint* endpoint) {
+  const TransitSettings& settings = endpoint->settings;
+  const std::string path = fmt::format("auth/{}/login", settings.approle_mount);
+  const std::string body = fmt::format(R"({{"role_id":"{}","secret_id":"{}"}})", json_escape(settings.role_id),
+                                       json_escape(settings.secret));
+  endpoint->token.clear();
+  CO_TRY(const HttpCaller::Response response, co_await post(endpoint, path, body));
+  endpoint->token = transit_member(response, "auth", "client_token");
+  if (endpoint->token.empty()) co_return fail(*endpoint, "login", transit_refusal(response));
+  co_return Result<void>();
+}
+
+Task<Result<HttpCaller::Response>> TransitClient::post(Endpoint* endpoint, std::string path, std::string body) {
+  if (endpoint->failure && loop_.now() < endpoint->retry_at) co_return *endpoint->failure;
+  if (caller_ == nullptr) co_return fail(*endpoint, "connect", "this process has no HTTP client");
+  const TransitSettings& settings = endpoint->settings;
+  HttpCaller::Request request{.url = settings.url + "/v1/" + path,
+                              .headers = {"Content-Type: application/json", "X-Vault-Request: true"},
+                              .body = std::move(body),
+                              .ca_pem = settings.ca_pem};
+  if (!endpoint->token.empty()) request.headers.push_back("X-Vault-Token: " + endpoint->token);
+  if (!settings.vault_namespace.empty()) request.headers.push_back("X-Vault-Namespace: " + settings.vault_namespace);
+  Result<HttpCaller::Response> response = co_await caller_->call(std::move(request));
+  if (!response) co_return fail(*endpoint, "connect", response.error().message());
+  co_return response;
+}
+
+Error TransitClient::fail(Endpoint& endpoint, std::string_view step, std::string_view why) {
+  endpoint.retry_at = loop_.now() + kTransitBackoff;
+  return endpoint.failure.emplace(transit_error(endpoint.settings, step, why));
+}
+
+}  // namespace cairn::object

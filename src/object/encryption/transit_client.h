@@ -1,0 +1,49 @@
+// TransitClient: wraps and unwraps versions of master keys with the transit API of Vault or OpenBao.
+//
+// Every error is Errc::unavailable and names the step that failed. No response can make a key look removed.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "object/http_caller.h"
+#include "object/key_records.h"
+#include "reactor/loop.h"
+
+namespace cairn::object {
+
+class TransitClient {
+ public:
+  // Without a caller, every request fails.
+  TransitClient(Loop& loop, HttpCaller* caller, const KeyServer& server);
+
+  // Uses the first transit key, and verifies that the result can be unwrapped.
+  Task<Result<KeyVersion>> wrap(std::string key);
+  // Tries all transit keys. A plain version needs none.
+  Task<Result<std::string>> unwrap(KeyVersion version);
+  // Extends the life of a configured token, if it is renewable.
+  Task<void> renew_token();
+
+ private:
+  struct Endpoint {
+    TransitSettings settings{};
+    std::string token{};
+    // The last failure is repeated for a while, so that requests don't each wait for a server that hangs.
+    std::optional<Error> failure{};
+    Time retry_at{};
+  };
+
+  Task<Result<std::string>> decrypt(Endpoint* endpoint, KeyVersion version);
+  // Returns the member `result` of the response's data.
+  Task<Result<std::string>> transform(Endpoint* endpoint, const char* operation, std::string body, const char* result);
+  Task<Result<void>> log_in(Endpoint* endpoint);
+  Task<Result<HttpCaller::Response>> post(Endpoint* endpoint, std::string path, std::string body);
+  Error fail(Endpoint& endpoint, std::string_view step, std::string_view why);
+
+  Loop& loop_;
+  HttpCaller* caller_;
+  std::vector<Endpoint> endpoints_;  // never resized
+};
+
+}  // namespace cairn::object

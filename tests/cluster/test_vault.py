@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Master keys that a real Vault wraps, while it is sealed, rotated, replaced and removed."""
+
+import base64
+import json
+import mmap
+import pathlib
+import re
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
+from cairntest import node as nodes, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import Cluster, eventually  # noqa: E402
+from cairntest.tenants import answer  # noqa: E402
+from cairntest.vault import POLICY, Vault  # noqa: E402
+
+SSE = "x-amz-server-side-encryption"
+MODES = {"s3": {SSE: "AES256"}, "kms": {SSE: "aws:kms", SSE + "-aws-kms-key-id": "payroll"}}
+REMOVE = ("kms", "server", "remove", "--store-keys-unencrypted")
+
+
+def stored_matches(node, pattern):
+    found = set()
+    for path in node.data.rglob("*"):
+        if path.is_file() and path.stat().st_size:
+            with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
+                found.update(re.findall(pattern, content))
+    return found
+
+
+class KeyServer(unittest.TestCase):
+    def setUp(self):
+        self.vault = self.enterContext(Vault())
+        self.written = []
+
+    def start(self):
+        return self.enterContext(nodes.Node(device_size="512MiB", settings={"reactors": 1, "mode": "economy"}))
+
+    def fill(self, node):
+        answer(node, "kms", "create", "payroll")
+        node.s3().create_bucket("bucket")
+        self.write(node)
+
+    def protected_node(self):
+        node = self.start()
+        AdminApi(node).ok("POST", "/v1/kms/server", self.vault.settings())
+        self.fill(node)
+        return node
+
+    def write(self, node):
+        for mode, headers in MODES.items():
+            self.written.append(key := f"{mode}-{len(self.written)}")
+            node.s3().put("bucket", key, key.encode() * 5000, headers)
+
+    def assert_readable(self, node):
+        for key in self.written:
+            self.assertEqual(node.s3().get("bucket", key).body, key.encode() * 5000)
+
+    def assert_state(self, node, state, unencrypted):
+        status = AdminApi(node).ok("GET", "/v1/kms/server")
+        self.assertEqual((status["state"], status["unencrypted_keys"]), (state, unencrypted))
+
+    def assert_refused(self, node, command, message):
+        done = node.cli(*command)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(message, done.stderr)
+
+    def test_all_nodes_follow_rotations_and_log_in_again(self):
+        vault = self.vault
+        with Cluster(3) as cluster:
+            first, second, third = cluster.nodes
+            self.fill(first)
+            suite.run([nodes.bin_folder() / "cairn", "--data", first.data, "kms", "server", "set", vault.url,
+                       "--transit-key", "cairn", "--role-id", vault.role_id, "--server-ca", vault.ca],
+                      input=vault.secret_id.encode())
+            self.assert_state(second, "active", 0)
+            self.write(second)
+            vault.call("sys/leases/revoke-prefix/auth/approle/login")
+            self.assertEqual(answer(first, "kms", "rotate", "payroll")["versions"], 3)
+            self.assertEqual(answer(second, "kms", "rotate", "--sse-s3")["versions"], 3)
+            self.write(second)
+            vault.call("transit/keys/cairn/rotate")
+            answer(second, "kms", "server", "rewrap")
+            vault.call("transit/keys/cairn/config", min_decryption_version=2)
+            answer(third, "kms", "server", "test")
+            for node in cluster.nodes:
+                self.assert_readable(node)
+                self.assertNotIn(vault.secret_id, node.log())
+
+    def test_a_sealed_vault_fails_only_its_objects(self):
+        node = self.protected_node()
+        self.vault.call("sys/seal")
+        self.assert_readable(node)
+        client = node.restart().s3()
+        client.put("bucket", "plain", b"plain")
+        self.assertEqual(client.get("bucket", "plain").body, b"plain")
+        for key, headers in zip(self.written, MODES.values()):
+            self.assertEqual(client.request("GET", "bucket", key).status, 503)
+            self.assertEqual(client.request("PUT", "bucket", key, headers=headers).status, 503)
+        for command in (("kms", "create", "more"), ("kms", "server", "test"), REMOVE):
+            self.assert_refused(node, command, "sealed")
+        self.assert_state(node, "active", 0)
+        eventually(lambda: "key_server_failing" in node.cli("--json", "health").stdout, "health reports it")
+        self.vault.unseal()
+        eventually(lambda: "key_server_failing" not in node.cli("--json", "health").stdout, "health recovers")
+        self.assert_readable(node)
+
+    def test_keys_reach_the_disk_only_with_a_confirmed_removal(self):
+        node = self.protected_node()
+        self.assert_refused(node, (*REMOVE[:3], "--yes"), REMOVE[3])
+        node.kill()
+        keys = {base64.b64decode(self.vault.call("transit/decrypt/cairn", ciphertext=one.decode())["data"]["plaintext"])
+                for one in stored_matches(node, rb"vault:v1:[A-Za-z0-9+/]{80}")}
+        self.assertEqual([bool(stored_matches(node, re.escape(key))) for key in keys], [False, False])
+        self.assertIn("2 are stored unencrypted", node.start().cli(*REMOVE).stdout)
+        self.vault.call("sys/seal")
+        node.kill()
+        self.assertEqual([bool(stored_matches(node, re.escape(key))) for key in keys], [True, True])
+        self.assert_readable(node.start())
+        self.assert_state(node, "none", 2)
+
+    def test_keys_move_to_another_vault_whose_token_is_renewed(self):
+        node, other = self.protected_node(), self.enterContext(Vault())
+        token = other.token()
+        AdminApi(node).ok("POST", "/v1/kms/server", other.settings(role_id=None, secret=token))
+        self.vault.call("sys/seal")
+        self.assert_readable(node.restart())
+        eventually(lambda: other.call("auth/token/lookup", token=token)["data"].get("last_renewal_time"), "a renewal")
+
+    def test_wrong_settings_name_their_step_and_change_nothing(self):
+        node = self.protected_node()
+        self.vault.call("sys/policies/acl/half", policy=POLICY.splitlines()[0])
+        for step, changes in (("connect", {"ca_pem": None}), ("login", {"secret": "wrong"}),
+                              ("encrypt", {"transit_key": "other"}),
+                              ("decrypt", {"role_id": None, "secret": self.vault.token("half")})):
+            reply = AdminApi(node).call("POST", "/v1/kms/server", self.vault.settings(**changes))
+            self.assertIn(f"step '{step}' failed", json.dumps(reply.body))
+        self.assert_readable(node.restart())
+
+    def test_a_backup_restores_the_server_and_its_keys(self):
+        old, far, new = self.protected_node(), self.start(), self.start()
+        far.s3().create_bucket("backups")
+        remote = {"name": "far", "url": far.url + "/backups", "access_key": far.access_key,
+                  "secret_key": far.secret_key, "key": "a" * 64}
+        for node, path, body in ((old, "/v1/backups", {"remote": "far", "all": True}),
+                                 (new, "/v1/remotes/far/restore", {"configuration_only": True})):
+            api = AdminApi(node)
+            api.ok("POST", "/v1/remotes", remote)
+            job = "/v1/backup-jobs/" + api.ok("POST", path, body)["id"]
+            eventually(lambda: api.ok("GET", job)["state"] in ("done", "failed"), "the job ends")
+            self.assertEqual(api.ok("GET", job)["state"], "done", api.ok("GET", job))
+        self.assertEqual(answer(new, "kms", "server", "test")["keys"], 2)
+        self.assert_state(new, "active", 0)
+
+
+if __name__ == "__main__":
+    suite.main()
