@@ -77,7 +77,7 @@ Result<std::unique_ptr<WebFront::Shared>> WebFront::Shared::create(const NodeSet
   if (shared->tls || !settings.s3_access_log.empty())
     shared->file_thread = std::make_unique<OffloadPool>("cairn-files", 1);
   shared->webhook_threads = std::make_unique<OffloadPool>("cairn-webhook", kCallerThreads);
-  shared->oidc_threads = std::make_unique<OffloadPool>("cairn-oidc", kCallerThreads);
+  shared->oidc_threads = std::make_unique<LazyThreads>("cairn-oidc", kCallerThreads);
   if (!settings.swift_keystone_url.empty())
     shared->keystone_threads = std::make_unique<OffloadPool>("cairn-keystone", kCallerThreads);
   return shared;

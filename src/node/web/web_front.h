@@ -13,6 +13,7 @@
 #include "node/network/front.h"
 #include "node/web/access_log_file.h"
 #include "node/web/curl_caller.h"
+#include "node/web/lazy_caller.h"
 #include "node/web/tls_files.h"
 #include "oidc/federation.h"
 #include "reactor/offload.h"
@@ -32,7 +33,7 @@ class WebFront {
     std::unique_ptr<OffloadPool> file_thread{};
     std::unique_ptr<OffloadPool> webhook_threads{};
     std::unique_ptr<OffloadPool> keystone_threads{};
-    std::unique_ptr<OffloadPool> oidc_threads{};
+    std::unique_ptr<LazyThreads> oidc_threads{};
   };
   struct Context {
     const Shared& shared;
@@ -68,7 +69,7 @@ class WebFront {
   Context context_;
   std::unique_ptr<AccessLogFile> access_log_;
   std::unique_ptr<CurlCaller> keystone_;
-  CurlCaller oidc_caller_;
+  LazyCaller oidc_caller_;
   oidc::Federation federation_;
   s3::Handler s3_;
   swift::Handler swift_;
