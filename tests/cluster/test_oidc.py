@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Single sign-on and AssumeRoleWithWebIdentity, with npm's oidc-provider, Kubernetes, Chromium and boto3."""
 
+import importlib.util
 import json
+import os
 import pathlib
 import socket
 import sys
@@ -10,10 +12,14 @@ import unittest
 import urllib.error
 import urllib.request
 
-import boto3
-import botocore.config
-import botocore.credentials
-import botocore.exceptions
+# Debian's python3-boto3 belongs to Debian's interpreter.
+if importlib.util.find_spec("boto3") is None and sys.executable != "/usr/bin/python3":
+    os.execv("/usr/bin/python3", ["/usr/bin/python3", *sys.argv])
+
+import boto3  # noqa: E402
+import botocore.config  # noqa: E402
+import botocore.credentials  # noqa: E402
+import botocore.exceptions  # noqa: E402
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import browser, health, kubernetes, oidc, suite  # noqa: E402
