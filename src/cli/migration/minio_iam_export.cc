@@ -205,7 +205,7 @@ class IamReader {
             {.kind = "identity",
              .name = name,
              .omissions = {
-                 "it has policies but is no user or group of MinIO's own; LDAP and OpenID are not supported"}});
+                 "it has policies but is no user or group of MinIO's own; LDAP and OpenID are not migrated"}});
       }
     };
     add_external(user_policies_, users_);
