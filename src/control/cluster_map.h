@@ -109,6 +109,8 @@ struct GroupEntry {
   // How often `recovered` or `lost_chunks` has been set. Earlier releases do not count.
   uint32_t losses = 0;
   // The member that `last_member` is to replace on the same node, or from format 4 on anywhere; 0: none.
+  // In a coded group that has a source, from format 4 on: 1 if that source has every write that the position
+  // acknowledged before its owner changed; 0: it may lack some.
   uint32_t replaced = 0;
 
   // In a coded pool (sets.h). Such a group has no members. Its first replica owns it, and a second one is the source of
