@@ -72,4 +72,4 @@ def run(ctx: lib.Context) -> list[dict[str, Any]]:
             new, old = (functools.partial(cpu_us_per_get, ctx, side, requests[:active]) for side, requests in sides)
             cases.append(ctx.compare(f"GET 4 KiB, {active} users active", "us CPU", "lower", new, old, peer,
                                      f"{users} users, each in {groups_each} groups"))
-        return cases
+    return cases

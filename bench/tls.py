@@ -32,4 +32,5 @@ def run(ctx: lib.Context) -> list[Case]:
                          {"srpc.keys": "required", "srpc.tls": tls, "srpc.rdma": "off"}, volumes=WIDE)
         encrypted, plain = cluster("required"), cluster("off")
         cases = [(name + suffix, unit, better) for name in WORKLOADS for suffix, unit, better, _ in METRICS]
-        return list(ctx.compare_many(cases, lambda: measure(encrypted), lambda: measure(plain), "plain TCP"))
+        compared = list(ctx.compare_many(cases, lambda: measure(encrypted), lambda: measure(plain), "plain TCP"))
+    return compared
