@@ -55,7 +55,7 @@ story("identity", (it) => {
     await perform(page, "Edit policy", { [POLICY]: policyFor(["s3:Get*", "s3:List*"]) });
     await sees(card(page, "Policy"), "s3:List*");
     await go(page, "groups");
-    await perform(page, "Create group", { Name: "staff", Description: MARKUP });
+    await perform(page, "Create group", { Name: "staff", Description: MARKUP, GID: "5000" });
     await perform(page, "Attach policy", { Policy: "readers" });
     await sees(page, MARKUP);
     assert.deepEqual((await read("groups/staff")).policies, ["readers"]);
@@ -84,7 +84,8 @@ story("identity", (it) => {
   it("gives the group a share", async () => {
     await api("POST", "file-systems", { name: "home" });
     await go(page, "shares");
-    await perform(page, "Create share", { Name: "home", "File system": "home", User: "alice" });
+    await perform(page, "Create share", { Name: "home", "File system": "home", User: "alice", ACLs: "windows" });
+    await sees(page, "Windows, only for SMB");
     await perform(page, "Allow group", { Group: "staff", Access: "read-only" });
     assert.deepEqual((await read("shares/home")).groups, [{ group: "staff", access: "read-only" }]);
     await inspect(page, "identity-share");
@@ -122,6 +123,7 @@ story("identity", (it) => {
   it("gives the user the group's role, until they are disabled", async () => {
     await open(page, "groups", "staff");
     await perform(page, "Edit", { Role: "viewer" });
+    assert.equal((await read("groups/staff")).gid, 5000);
     alice = await logInAlice("second password");
     await open(alice, "groups", "staff");
     await sees(card(alice, "Users"), "alice");

@@ -182,7 +182,8 @@ story("an administrator's tasks", (it) => {
       await perform(page, "Take snapshot", { Name: "monday" });
     }
     await sees(card(page, "Connect"), /mount -t nfs -o vers=4.2,port=\d+ 127.0.0.1:\/projects/);
-    await perform(page, "Allow network", { Network: "192.0.2.0/24", "Read only": true });
+    await perform(page, "Allow network", { Network: "192.0.2.0/24", "Read only": true, "Server groups": true });
+    await sees(card(page, "Allowed networks"), "Server groups");
     await perform(page, "Allow network", { Network: "198.51.100.0/24" });
     await perform(page, "Revoke 198.51.100.0/24");
     await perform(page, "Set quota", { Files: "5000" });

@@ -61,6 +61,8 @@ export const access = {
   "It may use only names that begin with this.": "只能使用以此开头的名称。",
   "It opens only what you name here. Within a file system, it has the rights of root.":
     "它只能访问此处指定的资源。在文件系统内，它拥有 root 权限。",
+  "Its number in files and their ACLs. Files keep the old number after a change.":
+    "该组在文件及其 ACL 中的编号。修改后，文件仍保留原编号。",
   "Its users are kept, but lose its role, policies and shares.": "其用户会保留，但将失去该组的角色、策略和共享。",
   "Last used": "上次使用",
   "Limit it with a policy": "用策略限制此密钥",

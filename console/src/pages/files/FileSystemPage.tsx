@@ -37,6 +37,7 @@ function Networks({ system }: { system: FileSystem }): ReactNode {
               <>
                 <span>{one.read_only ? t("Read only") : t("Read and write")}</span>
                 {one.root_squash && <Badge>{t("Root squash")}</Badge>}
+                {one.server_groups && <Badge>{t("Server groups")}</Badge>}
               </>
             ),
           },

@@ -36,6 +36,10 @@ function accessNames(): Record<Member["access"], string> {
   return { "read-write": t("Read and write"), "read-only": t("Read only"), admin: t("Full control") };
 }
 
+export function aclNames(): Record<NonNullable<Share["acls"]>, string> {
+  return { posix: t("POSIX, for all protocols"), windows: t("Windows, only for SMB") };
+}
+
 function allow(share: Share, kind: Member["kind"], earlier?: Member): void {
   const isUser = kind === "user";
   const who = { name: "name", label: isUser ? t("User") : t("Group"), suggest: isUser ? USERS : GROUPS };
@@ -179,6 +183,7 @@ export function SharePage({ name }: { name: string }): ReactNode {
               facts={[
                 [t("File system"), <a href={href("file-systems", share.file_system)}>{share.file_system}</a>],
                 [t("Other protocols"), share.profile === "shared" ? t("Read and write") : t("Read only")],
+                [t("ACLs"), share.acls && aclNames()[share.acls]],
                 [t("Encryption"), share.encrypt ? t("Required") : t("Not required")],
                 [t("Created"), formatUnixNs(share.created_unix_ns)],
               ]}

@@ -10,6 +10,7 @@ import { ask } from "../../ui/Dialog";
 import { Page } from "../../ui/Page";
 import { PagedTable } from "../../ui/Table";
 import { USERS } from "../access/Users";
+import { aclNames } from "./SharePage";
 
 function createShare(): void {
   ask({
@@ -23,6 +24,12 @@ function createShare(): void {
         optional: true,
         suggest: USERS,
         hint: t("You can allow more users afterwards."),
+      },
+      {
+        name: "acls",
+        label: t("ACLs"),
+        options: [["", t("Automatic")], ...Object.entries(aclNames())],
+        hint: t("Automatic prefers POSIX, unless the share is SMB only or the file system has Windows ACLs."),
       },
       { name: "encrypt", kind: "checkbox", label: t("Require encryption") },
       {
@@ -38,6 +45,7 @@ function createShare(): void {
         name: values.text("name"),
         file_system: values.text("file_system"),
         users: values.text("user") ? [values.text("user")] : [],
+        acls: values.optional("acls"),
         encrypt: values.flag("encrypt"),
         profile: values.flag("smb_only") ? "smb-only" : "shared",
       });

@@ -70,11 +70,22 @@ export function allowNetwork(system: FileSystem, earlier?: FileSystem["exports"]
         initial: earlier?.root_squash ?? true,
         hint: t("Root on these machines has no special rights."),
       },
+      {
+        name: "server_groups",
+        kind: "checkbox",
+        label: t("Server groups"),
+        initial: earlier?.server_groups,
+        hint: t("The cluster looks up each user's groups, in place of the list that the client sends."),
+      },
     ],
     submit: earlier ? t("Save") : t("Allow"),
     run: async (values) => {
       const network = earlier?.network ?? values.text("network");
-      const options = { read_only: values.flag("read_only"), root_squash: values.flag("root_squash") };
+      const options = {
+        read_only: values.flag("read_only"),
+        root_squash: values.flag("root_squash"),
+        server_groups: values.flag("server_groups"),
+      };
       await post(`${pathOf(system)}/allow`, { network, ...options });
       return { done: t("Allowed {name}", { name: network }) };
     },

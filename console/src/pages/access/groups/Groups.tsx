@@ -33,10 +33,21 @@ function settingFields(group?: UserGroup): FieldSpec[] {
         ["administrator", t("Administrator: everything")],
       ],
     },
+    {
+      name: "gid",
+      label: "GID",
+      initial: group?.gid?.toString(),
+      optional: true,
+      hint: t("Its number in files and their ACLs. Files keep the old number after a change."),
+    },
   ];
 }
 
-const settingsOf = (values: Values): object => ({ description: values.text("description"), role: values.text("role") });
+const settingsOf = (values: Values): object => ({
+  description: values.text("description"),
+  role: values.text("role"),
+  gid: values.count("gid"),
+});
 
 function createGroup(): void {
   ask({
@@ -121,6 +132,8 @@ export function GroupPage({ name }: { name: string }): ReactNode {
               facts={[
                 [t("Description"), group.description],
                 [t("Role"), roleName(group.role)],
+                ["GID", group.gid],
+                ["SID", group.sid],
                 [t("Created"), formatUnixNs(group.created_unix_ns)],
               ]}
             />
