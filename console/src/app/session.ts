@@ -11,7 +11,7 @@ export interface Session {
   /** Of the token or the user; empty for the admin token. */
   name: string;
   role: Role | "user";
-  /** Of a user who has logged in with a password, not with a key. */
+  /** Of a user who has logged in with a password or through a provider, not with a key. */
   login: boolean;
   version: string;
   s3: { address: string; public_host: string; region: string };

@@ -13,6 +13,7 @@ export const access = {
   "Add users": "添加用户",
   Administrator: "管理员",
   "Administrator: everything": "管理员：全部权限",
+  "An OpenID Connect provider that decides who is in this group.": "由该 OpenID Connect 提供方决定此组的成员。",
   "An account for a program. It has no password, and may do only what policies allow.":
     "供程序使用的账户。它没有密码，只能执行策略允许的操作。",
   "Attach policy": "关联策略",
@@ -55,6 +56,8 @@ export const access = {
   Expires: "到期时间",
   "For S3 and Swift clients. The object browser also needs one, without a policy.":
     "供 S3 和 Swift 客户端使用。对象浏览器也需要一个不带策略的密钥。",
+  "Group at the provider": "提供方的用户组",
+  "Identity provider": "身份提供方",
   "It also applies to SMB. All your sessions end; your access keys keep working.":
     "此密码也用于 SMB。您的所有会话都将结束，访问密钥仍然有效。",
   "It applies to SMB and to this console.": "此密码用于 SMB 和控制台。",
@@ -126,11 +129,12 @@ export const access = {
   "This is refused while a user or a group has it.": "仍有用户或用户组关联此策略时无法删除。",
   Time: "时间",
   "Token (shown only once)": "令牌（仅显示一次）",
+  "Trusted tokens": "信任的令牌",
   "Try it": "试用",
   "Valid for days": "有效天数",
   Viewer: "查看者",
   "Viewer: reads the state": "查看者：查看状态",
   "What it allows and what it denies both end at once.": "它的允许和拒绝规则都将立即失效。",
-  "What its users may manage when they log in with their password.": "其用户用密码登录后可以管理的范围。",
+  "What its users may manage when they log in.": "其用户登录后可以管理的范围。",
   "Who has changed what, on all nodes.": "所有节点上的变更及其操作者。",
 };

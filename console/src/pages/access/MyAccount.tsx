@@ -29,14 +29,16 @@ function changePassword(): void {
 
 export function MyAccount(): ReactNode {
   const query = useApi<Self>("/v1/self");
+  const isLocal = query.data && !query.data.provider;
   return (
-    <Page title={t("My account")} actions={<Action label={t("Change password")} run={changePassword} />}>
+    <Page title={t("My account")} actions={isLocal && <Action label={t("Change password")} run={changePassword} />}>
       <Loaded query={query}>
         {(self) => (
           <Facts
             facts={[
               [t("User"), self.user],
               [t("Display name"), self.display_name],
+              [t("Identity provider"), self.provider],
               [t("Role"), self.role !== "none" && roleName(self.role)],
               [t("Groups"), self.groups.join(", ")],
               [t("Named policies"), self.policies.join(", ")],

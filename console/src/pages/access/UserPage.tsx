@@ -21,6 +21,7 @@ import { roleName } from "./Tokens";
 import { limitedField, UserState } from "./Users";
 
 const pathOf = (name: string): string => url`/v1/users/${name}`;
+const takesPassword = (user: User): boolean => !user.service_account && !user.provider;
 
 function editUser(user: User): void {
   ask({
@@ -101,8 +102,13 @@ function Details({ user }: { user: User }): ReactNode {
           [t("Email address"), user.email],
           [t("Space used"), usage && formatUse(usage.version_bytes, quota.bytes, formatBytes)],
           [t("Objects"), usage && formatUse(usage.versions, quota.objects, formatNumber)],
-          [t("Password"), !user.service_account && passwordState(user)],
+          [t("Password"), takesPassword(user) && passwordState(user)],
+          [t("Identity provider"), user.provider],
           [t("Role"), user.role && user.role !== "none" && roleName(user.role)],
+          [
+            t("Trusted tokens"),
+            user.trusts?.map((one) => `${one.provider}: ${one.subject} (${one.audience})`).join(", "),
+          ],
           [t("Created"), user.created_unix_ns > 0 && formatUnixNs(user.created_unix_ns)],
         ]}
       />
@@ -145,7 +151,7 @@ export function UserPage({ name }: { name: string }): ReactNode {
           })
         }
       />
-      {!user.service_account && <Action label={t("Set password")} needs="administer" run={() => setPassword(name)} />}
+      {takesPassword(user) && <Action label={t("Set password")} needs="administer" run={() => setPassword(name)} />}
       <Action
         label={user.disabled ? t("Enable") : t("Disable")}
         needs="administer"

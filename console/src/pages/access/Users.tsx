@@ -62,6 +62,7 @@ function createUser(isService: boolean): void {
 
 export function UserState({ user }: { user: User }): ReactNode {
   if (user.disabled) return <Badge tone="warning">{t("Disabled")}</Badge>;
+  if (user.suspended) return <Badge tone="warning">{t("Suspended")}</Badge>;
   if (user.administrator) return <Badge>{t("Administrator")}</Badge>;
   if (user.service_account) return <Badge tone="good">{t("Service account")}</Badge>;
   return <Badge tone="good">{user.limited ? t("Limited") : t("Active")}</Badge>;

@@ -23,6 +23,7 @@ interface Member {
   name: string;
   access: Share["users"][number]["access"];
   has_password?: boolean;
+  in_domain?: boolean;
 }
 
 function membersOf({ users, groups = [] }: Share): Member[] {
@@ -102,11 +103,11 @@ function Members({ share }: { share: Share }): ReactNode {
           {
             title: t("Name"),
             kind: "name",
-            cell: ({ kind, name, has_password }) => (
+            cell: ({ kind, name, has_password, in_domain }) => (
               <>
                 <a href={href(`${kind}s`, name)}>{name}</a>
                 {kind === "group" && <Badge>{t("Group")}</Badge>}
-                {has_password === false && <Badge tone="warning">{t("Needs a password")}</Badge>}
+                {has_password === false && !in_domain && <Badge tone="warning">{t("Needs a password")}</Badge>}
               </>
             ),
           },
@@ -116,7 +117,7 @@ function Members({ share }: { share: Share }): ReactNode {
             kind: "actions",
             cell: (member) => (
               <>
-                {member.kind === "user" && (
+                {member.kind === "user" && !member.in_domain && (
                   <Action
                     label={t("Set password")}
                     of={member.name}

@@ -25,7 +25,7 @@ function settingFields(group?: UserGroup): FieldSpec[] {
       name: "role",
       label: t("Role"),
       initial: group?.role,
-      hint: t("What its users may manage when they log in with their password."),
+      hint: t("What its users may manage when they log in."),
       options: [
         ["none", t("None")],
         ["viewer", t("Viewer: reads the state")],
@@ -52,10 +52,26 @@ const settingsOf = (values: Values): object => ({
 function createGroup(): void {
   ask({
     title: t("Create group"),
-    fields: [{ name: "name", label: t("Name") }, ...settingFields()],
+    fields: [
+      { name: "name", label: t("Name") },
+      ...settingFields(),
+      {
+        name: "provider",
+        label: t("Identity provider"),
+        optional: true,
+        suggest: { path: "/v1/oidc-providers", member: "providers" },
+        hint: t("An OpenID Connect provider that decides who is in this group."),
+      },
+      { name: "outside_group", label: t("Group at the provider"), shown: (values) => values.text("provider") !== "" },
+    ],
     submit: t("Create"),
     run: async (values) => {
-      const { name } = await post<UserGroup>("/v1/groups", { name: values.text("name"), ...settingsOf(values) });
+      const { name } = await post<UserGroup>("/v1/groups", {
+        name: values.text("name"),
+        ...settingsOf(values),
+        provider: values.optional("provider"),
+        outside_group: values.optional("outside_group"),
+      });
       return { done: t("Created {name}", { name }), after: () => navigate("groups", name) };
     },
   });
@@ -132,6 +148,8 @@ export function GroupPage({ name }: { name: string }): ReactNode {
               facts={[
                 [t("Description"), group.description],
                 [t("Role"), roleName(group.role)],
+                [t("Identity provider"), group.provider],
+                [t("Group at the provider"), group.outside_group],
                 ["GID", group.gid],
                 ["SID", group.sid],
                 [t("Created"), formatUnixNs(group.created_unix_ns)],
@@ -141,7 +159,7 @@ export function GroupPage({ name }: { name: string }): ReactNode {
               <AttachedPolicies kind="group" name={name} names={group.policies} />
               <NameCard title={t("SMB shares")} section="shares" names={group.shares} />
             </div>
-            <UsersOfGroup group={name} names={group.users} />
+            <UsersOfGroup group={group} />
           </>
         )}
       </Loaded>

@@ -1,6 +1,7 @@
 // Membership, as a group's page and a user's page show it.
 import type { ReactNode } from "react";
 import { post, url } from "../../../api/client";
+import type { UserGroup } from "../../../api/types";
 import { t } from "../../../i18n";
 import { ask, type Outcome, warningsOf } from "../../../ui/Dialog";
 import { GROUPS } from "../fields";
@@ -38,14 +39,16 @@ function removeMember(group: string, user: string): void {
   });
 }
 
-export function UsersOfGroup({ group, names }: { group: string; names?: string[] }): ReactNode {
+export function UsersOfGroup({ group }: { group: UserGroup }): ReactNode {
+  // The provider decides who is in its groups.
+  if (group.provider) return <NameCard title={t("Users")} section="users" names={group.users} />;
   return (
     <NameCard
       title={t("Users")}
       section="users"
-      names={names}
-      add={{ label: t("Add users"), run: () => addUsers(group) }}
-      remove={{ label: t("Remove"), run: (user) => removeMember(group, user) }}
+      names={group.users}
+      add={{ label: t("Add users"), run: () => addUsers(group.name) }}
+      remove={{ label: t("Remove"), run: (user) => removeMember(group.name, user) }}
     />
   );
 }
