@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import directories, health, network, smb, suite  # noqa: E402
+from cairntest import directories, health, network, nfs, nfs4, smb, suite  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.directories import PASSWORD, Person, cairn  # noqa: E402
@@ -80,6 +80,21 @@ class Domain(unittest.TestCase, smb.Assertions):
         self.dc.tool("user", "disable", "leaver")
         eventually(lambda: not any(leaver.access()) and session.is_disconnected(), "the user is locked out", 300, 1)
         self.assertIn("session setup failed", self.with_tickets(other, tickets))
+
+    def test_nfs_gives_a_user_the_groups_of_the_domain(self):
+        node = self.join("groups")
+
+        def id_of(kind, name):
+            return 1_000_000 + int(re.search(r"objectSid: \S+-(\d+)", self.dc.tool(kind, "show", name))[1])
+
+        def connect(uid):
+            return self.enterContext(nfs.Client(node.endpoint("nfs"), uid, uid, source=""))
+        root = connect(0)
+        node.answer("fs", "allow", "projects", root.socket.getsockname()[0], "--server-groups", "--no-root-squash")
+        handle = root.create(root.mount("/projects"), "plans", 0o640)
+        root.setattr(handle, gid=id_of("group", "staff"))
+        self.assertEqual([nfs4.status_of(connect(id_of("user", user)).read, handle) for user in ("alice", "bob")],
+                         ["OK", "ACCES"])
 
     def test_the_join_survives_a_restart_of_all_nodes_during_an_outage(self):
         self.join("restarted")

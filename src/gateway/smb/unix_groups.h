@@ -35,11 +35,13 @@ class GidLookup {
   GidLookup(file::FileClient& files, object::Directory& users)
       : files_(files), users_(users), reader_(files.loop(), 1) {}
 
-  // An unknown or disabled user has none.
+  // A user of the domain also has those that winbind gives its groups. An unknown or disabled user has none.
   Task<Result<std::vector<uint32_t>>> gids_of(uint32_t uid, client::CallContext context);
 
  private:
-  Task<Result<void>> refresh(client::CallContext context);
+  // `revision` is that of the shares' record. Errors: not_found.
+  Task<Result<object::UserPtr>> find_local_user(uint32_t uid, uint64_t revision, client::CallContext context);
+  Task<Result<void>> refresh(uint64_t revision, client::CallContext context);
 
   file::FileClient& files_;
   object::Directory& users_;
