@@ -17,7 +17,7 @@ NFSACL, GETACL, SETACL = 100227, 1, 2
 ALLOW, DENY, AUDIT = range(3)
 INHERIT, GROUP = 3, 0x40
 R, RW, RWX_DIRECTORY = 1, 7, 0x67
-CHANGE_ACL = 0x60000
+APPEND, CHANGE_ACL = 4, 0x60000
 USERS_GID = 100
 
 
@@ -132,6 +132,17 @@ class SharedAcls(syscalls.MountTest):
             self.check_rights(path, "bob", "")
         self.assertFalse(alice.is_disconnected())
 
+    def test_what_samba_approximates_is_the_same_for_all(self):
+        self.share()
+        path, alice = self.mount() / "f", self.session("alice")
+        alice.close(alice.open("f"))
+        # Appending becomes writing, and the other two ACLs are ignored.
+        for grants in ({sid(f"S-1-22-1-{self.uids['bob']}"): smb.READ | APPEND}, {},
+                       {sid("S-1-5-21-1-2-3-4"): smb.READ}):
+            alice.set_acl(alice.open("f", CHANGE_ACL), grants)
+            for user, expected in (("alice", "rw"), ("bob", "rw"), ("carol", "")):
+                self.check_rights(path, user, expected)
+
     def test_a_file_system_keeps_its_windows_acls(self):
         for options in (("--profile", "smb-only"), ()):
             self.assertEqual(self.share(*options), "windows")
@@ -156,6 +167,15 @@ class SharedAcls(syscalls.MountTest):
         reply = self.connect().call(GETACL, opaque(handle) + words(15), program=NFSACL)
         self.assertEqual(reply.optional_attributes().mode, 0o775)
         self.assertEqual(reply.data[reply.at:], words(15) + entries(longest) + entries(longest, 0x1000))
+
+    def test_only_a_directory_keeps_its_setgid_bit(self):
+        top = self.mount()
+        for name, make, expected in (("d", self.nfs.mkdir, 0o2770), ("f", self.nfs.create, 0o770)):
+            handle = make(self.root, name)
+            os.chown(top / name, -1, 500)
+            os.chmod(top / name, 0o2750)
+            set_by_v3(self.nfs, handle, acl(0o750, {7: 7}))
+            self.assertEqual(self.nfs.getattr(handle).mode, expected)
 
     def test_nfs4_refuses_what_does_not_map(self):
         path, client, handle = self.mount() / "d", self.connect4(), self.nfs.mkdir(self.root, "d")

@@ -132,12 +132,15 @@ FsResult<void> perform(const Call& call, const op::SetAcls& operation) {
   TRY(Xattrs xattrs, find_xattrs(call.transaction, file));
   call.reply.file.before = file.attributes();
   const size_t bytes_before = xattr_bytes_of(xattrs);
+  const uint32_t set_gid = file.attributes().mode & kSetGid;
   for (const std::string_view name : {kAccessAcl, kDefaultAcl}) {
     const std::optional<std::string>& value = name == kAccessAcl ? operation.access : operation.inherited;
     if (!value) continue;
     const op::SetXattr change{std::string(name), value->empty() ? std::nullopt : value};
     TRY(change_acl(file, xattrs, call.request.caller, change));
   }
+  // An NFSv3 client sets the inherited ACLs after each mkdir, also for a user outside the directory's group.
+  if (file.attributes().is_directory()) file.attributes().mode |= set_gid;
   return save_with_xattrs(call, file, xattrs, xattr_bytes_of(xattrs) > bytes_before);
 }
 
