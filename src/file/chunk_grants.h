@@ -31,15 +31,23 @@ Id128 family_of_chunk(Id128 chunk);
 
 class ChunkGrants {
  public:
-  void note(const Request& request, const Reply& reply, Time now);
+  void note(const Request& request, const Reply& reply, Time arrived, Time now);
+  // The file system may have a new snapshot. It can change until the grants from before have expired.
+  void note_snapshot(Id128 file_system, Time now);
+  bool may_change_snapshot(Id128 file_system, Time now) const;
   ChunkRights rights(Id128 file_system, Id128 chunk, Time now) const;
   void expire(Time now);
 
  private:
   using Expiries = std::map<std::pair<Id128, Id128>, Time>;  // by file system and id
+  struct NewSnapshot {
+    Time created{};
+    Time writable_until{};
+  };
 
   Expiries families_;
   Expiries writable_;
+  std::map<Id128, NewSnapshot> snapshots_;  // by file system
 };
 
 }  // namespace cairn::file

@@ -23,6 +23,12 @@ void remove_secrets(const Request& request, Reply& reply) {
     reply.conflict->session = {};
 }
 
+// Also a request that has timed out may have.
+bool may_have_created_snapshot(const Request& request, const Reply& reply) {
+  return reply.status != Status::exists && (std::holds_alternative<op::CreateSnapshot>(request.operation) ||
+                                            std::holds_alternative<op::CreateLabeledSnapshot>(request.operation));
+}
+
 }  // namespace
 
 Service::Service(const Context& context)
@@ -87,6 +93,10 @@ Task<Result<void>> Service::execute(engine::GroupId group, const Request& reques
   if (!space->is_open()) CO_TRY(co_await space->open(cancel));
   Result<void> done = co_await space->execute(request, reply, cancel);
   forget_if_missing(space, request.file_system);
+  if (may_have_created_snapshot(request, reply)) grants_.note_snapshot(request.file_system, shared_.loop.now());
+  if (std::holds_alternative<op::AwaitSnapshot>(request.operation) && reply.ok() &&
+      grants_.may_change_snapshot(request.file_system, shared_.loop.now()))
+    reply.status = Status::try_again;
   co_return done;
 }
 
@@ -114,9 +124,10 @@ Task<Result<srpc::Message<srpc::None>>> Service::serve(srpc::CallContext& contex
   if (shared_.client.group_of_key(request.file_system) != group)
     co_return Error(Errc::invalid_argument, "the file system belongs to another group");
   Reply reply;
+  const Time arrived = shared_.loop.now();
   CO_TRY(groups_.hinted(number, co_await execute(group, request, reply, context.cancel)));
   if (context.has_client_key) {
-    grants_.note(request, reply, shared_.loop.now());
+    grants_.note(request, reply, arrived, shared_.loop.now());
     remove_secrets(request, reply);
   }
   std::string bytes = encode_message(reply);
