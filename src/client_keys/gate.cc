@@ -138,7 +138,7 @@ Gate::Gate(const Context& context)
       client_(context.files.client()),
       keys_(context.files.loop(), context.wall_clock, client_, [this] { return review(); }),
       files_(context.files),
-      volumes_(context.files.loop(), client_) {
+      volumes_(context.files.loop(), client_, context.announced_layer) {
   context.server.set_client_gate(this);
 }
 
@@ -175,9 +175,12 @@ Task<Result<bool>> Gate::allows(const KeyRecord& key, srpc::ClientCall& call, sr
     if (key.read_only && use->access != ChunkAccess::read) co_return false;
     if (!control::VersionedChunk::is(use->chunk) || !control::VersionedChunk::is(use->source.value_or(use->chunk)))
       co_return false;
-    CO_TRY(const bool allowed, co_await allows_chunk(key, use->chunk, use->access, within));
-    if (!allowed || !use->source) co_return allowed;
-    co_return co_await allows_chunk(key, *use->source, ChunkAccess::read, within);
+    // The right to write comes last, because it can end during a wait.
+    if (use->source) {
+      CO_TRY(const bool may_read, co_await allows_chunk(key, *use->source, ChunkAccess::read, within));
+      if (!may_read) co_return false;
+    }
+    co_return co_await allows_chunk(key, use->chunk, use->access, within);
   }
   if (const auto get = request_of<storage::KvGet>(call)) {
     if (get->meta.group != control::kSystemGroup.value || get->tail.size() > storage::kMaxKeyBytes) co_return false;

@@ -19,6 +19,7 @@ class Gate final : public srpc::ClientGate {
     srpc::Server& server;
     const WallClock& wall_clock;
     file::FileClient& files;
+    VolumeRights::AnnouncedLayer announced_layer;
     Counter& refusals;
     // The one lease that clients may renew, and for how long.
     Id128 alarm_lease;

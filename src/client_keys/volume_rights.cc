@@ -10,9 +10,10 @@
 namespace cairn::client_keys {
 namespace {
 
-// For this long, a client that ignores a pause can still write the layer of a new snapshot.
+// For this long, a node that is cut off from the manager accepts writes to the layer of a new snapshot.
 constexpr Duration kTopLayerLifetime = seconds(10);
 constexpr Duration kUnusedVolumeLifetime = seconds(600);
+constexpr const char* kLayersChanging = "the volume's layers are changing";
 
 }  // namespace
 
@@ -36,6 +37,7 @@ bool VolumeRights::is_known_to_allow(const Volume& volume, Id128 chunk, ChunkAcc
   if (access == ChunkAccess::read) return volume.readable.contains(layer);
   if (access == ChunkAccess::wait) return layer.family == volume.record.layer.family;
   return layer == volume.record.layer && loop_.now() < volume.writable_until &&
+         volume.announced_layer == announced_layer_(volume.record.id) &&
          uint64_t{block::LayerId::number_of_chunk(chunk)} * engine::kChunkBytes < volume.record.bytes;
 }
 
@@ -58,6 +60,7 @@ Task<Result<bool>> VolumeRights::allows(const KeyRecord& key, Id128 chunk, Chunk
 
 Task<Result<bool>> VolumeRights::load_record(Volume& volume, CancelToken cancel) {
   const Time until = loop_.now() + kTopLayerLifetime;
+  const uint32_t announced = announced_layer_(volume.record.id);
   auto record = co_await block::load_volume_record(client_, volume.record.id, volume.record.name, cancel);
   // A scan can miss a volume that is being renamed.
   if (record.code() == Errc::not_found)
@@ -65,6 +68,8 @@ Task<Result<bool>> VolumeRights::load_record(Volume& volume, CancelToken cancel)
   if (record.code() == Errc::not_found) co_return false;
   CO_TRY(volume.record, std::move(record));
   volume.writable_until = until;
+  volume.announced_layer = announced;
+  if (announced != announced_layer_(volume.record.id)) co_return Error(Errc::unavailable, kLayersChanging);
   if (loop_.now() + kTopLayerLifetime / 2 > until)
     co_return Error(Errc::timed_out, "the volume catalog responded late");
   co_return true;
@@ -83,7 +88,7 @@ Task<Result<bool>> VolumeRights::ask_catalog(std::shared_ptr<Volume> volume, Id1
     while (layer.number != 0 && chain.insert(layer).second) {
       const std::string key = block::LayerRecord{.id = layer}.key();
       CO_TRY(const auto stored, co_await client_.kv_get(client_.system_group(), key, context));
-      if (!stored) co_return Error(Errc::unavailable, "the volume's layers are changing");
+      if (!stored) co_return Error(Errc::unavailable, kLayersChanging);
       CO_TRY(const auto record, block::LayerRecord::decode(*stored));
       layer.number = record.parent;
     }

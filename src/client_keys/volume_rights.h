@@ -4,9 +4,11 @@
 // Invariant: a refusal rests on a read of the catalog that began after the request had arrived.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "block/catalog.h"
@@ -18,7 +20,12 @@ namespace cairn::client_keys {
 
 class VolumeRights {
  public:
-  VolumeRights(Loop& loop, client::Client& client) : loop_(loop), client_(client) {}
+  // The number of a volume's top layer as the manager has told this reactor, which it does before a snapshot completes.
+  // It may be stale or zero, so it grants nothing: its change only ends the cached right to write.
+  using AnnouncedLayer = std::function<uint32_t(Id128 volume)>;
+
+  VolumeRights(Loop& loop, client::Client& client, AnnouncedLayer announced_layer)
+      : loop_(loop), client_(client), announced_layer_(std::move(announced_layer)) {}
 
   Task<Result<bool>> allows(const KeyRecord& key, Id128 chunk, ChunkAccess access, client::CallContext context);
   // The current records of the key's volumes that still exist, by name.
@@ -31,6 +38,7 @@ class VolumeRights {
 
     block::VolumeRecord record;
     Time writable_until;
+    uint32_t announced_layer = 0;  // before `record` was read
     std::set<block::LayerId> readable;
     Time used_at;
     Semaphore loading;
@@ -45,6 +53,7 @@ class VolumeRights {
 
   Loop& loop_;
   client::Client& client_;
+  const AnnouncedLayer announced_layer_;
   std::map<Id128, std::shared_ptr<Volume>> volumes_;
 };
 

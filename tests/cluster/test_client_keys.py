@@ -139,9 +139,8 @@ class Methods(KeyTest):
             self.assertEqual(client.call(*call)[0], DENIED, call)
         self.assertEqual(client.features & raw_srpc.RDMA, 0)
 
-    def wait_until_frozen(self, key, chunk):
-        client = self.connect(key)
-        eventually(lambda: client.call(0x010e, GROUP + chunk + bytes(20))[0] == DENIED, "the snapshot is protected")
+    def assert_frozen(self, key, chunk):
+        self.assertEqual(self.connect(key).call(0x010e, GROUP + chunk + bytes(20))[0], DENIED)
 
     def test_volumes(self):
         def write(volume, key):
@@ -154,7 +153,7 @@ class Methods(KeyTest):
         writer, reader = self.key("rw", "--volume", "own"), self.key("ro", "--volume", "own", "--read-only")
         frozen = write("own", writer)
         self.cairn("snapshot", "create", "own@s")
-        self.wait_until_frozen(writer, frozen)
+        self.assert_frozen(writer, frozen)
         self.cairn("volume", "create", "sibling", "--from", "own@s")
         top, foreign = write("own", writer), write("sibling", self.key("other", "--volume", "sibling"))
         own, sibling = self.id_in("vv/own", 2), self.id_in("vv/sibling", 2)
@@ -181,7 +180,7 @@ class Methods(KeyTest):
         (self.mount("other", self.key("both", "--fs", "own", "--fs", "other")) / "f").write_bytes(os.urandom(65536))
         foreign = self.new_chunk()
         self.cairn("fs", "snapshot", "create", "own@s")
-        self.wait_until_frozen(writer, frozen)
+        self.assert_frozen(writer, frozen)
         own, other = self.id_in("F/own", 0), self.id_in("F/other", 0)
         remove, remove_snapshot, destroy = b"\5\1\0\0\0x\0", b"\x1c\1\0\0\0s", b"\x1d\1"
 

@@ -26,7 +26,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& map = services.add<NodeMap>(node, map_, node_record(), devices_);
   auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_), progress_);
   auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
-  services.add<ClientKeyService>(node);
+  auto& key_gates = services.add<ClientKeyService>(node);
   services.add<KeyServerService>(node);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);
   auto& cluster = services.add<ClusterAgent>(node, enrolment_, map, storage, keeper.remover());
@@ -40,6 +40,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   access_key_ = &services.add<FirstAccessKey>(node, incarnation_ == 1);
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
+  key_gates.use_volumes(volumes);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());
   auto& directories = services.add<LdapService>(node, cluster, volumes, web);
   auto& smb = services.add<SmbService>(node, cluster, ports_.smb, ports_.srpc.address());

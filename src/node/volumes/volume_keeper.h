@@ -48,6 +48,7 @@ class VolumeKeeper final : public NodeService,
 
   block::VolumeManager& manager() { return manager_; }
   block::VolumeHost& first_host() { return reactors_.first().host(); }
+  block::VolumeHost& host_of(Part& part) { return reactors_.of(part).host(); }
   // Whether this node's manager accepts changes.
   bool is_managing() const { return running_ && (in_cluster_ ? election_.managing() : manager_.known().has_value()); }
 
