@@ -204,6 +204,7 @@ class Methods(KeyTest):
                                 (["k", "--fs", "f", "--output", str(short)], "File exists")):
             self.assertIn(text, self.members[0].cli("client-key", "create", *arguments).stderr)
         self.assertEqual(self.states(), {"short": "expired", "lasting": "active"})
+        eventually(lambda: "have expired: short" in self.members[0].cli("--json", "health").stdout, "health warns")
         self.cairn("fs", "remove", "f")
         self.cairn("fs", "create", "f")
         self.assert_no_mount("f", lasting, "does not allow")

@@ -4,6 +4,7 @@
 #include "node/admin/admin_service.h"
 #include "node/audit/audit_recorder.h"
 #include "node/backup/backup_service.h"
+#include "node/client_keys/client_key_monitor.h"
 #include "node/client_keys/client_key_service.h"
 #include "node/cluster/agent.h"
 #include "node/devices/device_keeper.h"
@@ -41,6 +42,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
 
   auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
   key_gates.use_volumes(volumes);
+  services.add<ClientKeyMonitor>(node, cluster, volumes);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());
   auto& directories = services.add<LdapService>(node, cluster, volumes, web);
   auto& smb = services.add<SmbService>(node, cluster, ports_.smb, ports_.srpc.address());
