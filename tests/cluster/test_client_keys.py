@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Client keys: what each SRPC method allows them, and mounts and hypervisors that use them."""
 
+import contextlib
 import os
 import pathlib
 import struct
@@ -89,9 +90,9 @@ class KeyTest(vhost.VhostMixin, unittest.TestCase):
         return [nodes.bin_folder() / "cairn", "fs", "mount", name, folder, "--key-file", key, "--foreground",
                 "--node", self.members[0].endpoint("srpc")]
 
-    def mount(self, name, key, *options):
+    def mount(self, name, key, *options, log=None):
         folder = pathlib.Path(self.folder())
-        process = subprocess.Popen([*self.mount_command(name, folder, key), *options])
+        process = subprocess.Popen([*self.mount_command(name, folder, key), *options], stderr=log)
         self.addCleanup(suite.run, ["fusermount3", "-uz", folder], check=False)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -257,6 +258,24 @@ class OnACluster(KeyTest):
         daemon.wait_for_log("was removed")
         self.assertEqual(self.disk("v", self.key("volume", "--volume", "v"))[1].read(0, 4096), b"a" * 4096)
         daemon.kill()
+
+    def test_removal_cuts_off_a_running_mount(self):
+        log = pathlib.Path(self.folder()) / "log"
+        revoked = self.mount("f", self.files, log=self.enterContext(log.open("w")))
+        (revoked / "a").write_bytes(b"a" * MIB)
+        self.cairn("client-key", "remove", "files")
+        eventually(lambda: "was removed" in log.read_text(), "the mount logs the cause")
+        writer = subprocess.Popen(["dd", "if=/dev/zero", f"of={revoked / 'a'}", "count=1", "conv=notrunc,fsync"])
+        self.addCleanup(writer.kill)
+        other = self.mount("f", self.key("files", "--fs", "f"))
+        (other / "later").write_text("secret")
+        reader = subprocess.Popen(["cat", revoked / "later"])
+        self.addCleanup(reader.kill)
+        for program in (writer, reader):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.assertNotEqual(program.wait(timeout=3), 0)
+        self.assertTrue((other / "a").read_bytes() == b"a" * MIB)
+        self.assert_no_mount("f", self.files, "was removed")
 
     def test_a_recovery_does_not_undo_a_removal(self):
         survivor, *lost = self.members
