@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 #include "block/testing/block_world.h"
 
@@ -17,7 +18,7 @@ class VolumeRightsTest : public ::testing::Test {
   }
   block::LayerId top_of(const std::string& name) { return world_.manager->catalog().volumes.at(name).layer; }
   Result<void> snapshot() {
-    return world_.run(&block::VolumeManager::create_snapshot, std::string("v"), std::string("s"));
+    return world_.run(&block::VolumeManager::snapshot, std::vector<std::string>{"v"}, std::string("s"));
   }
   static Task<Result<bool>> ask(VolumeRightsTest* self, Id128 chunk, ChunkAccess access) {
     return self->rights_.allows(self->key_, chunk, access, {});

@@ -5,7 +5,6 @@
 
 #include "srpc/channel.h"
 #include "srpc/key_file.h"
-#include "srpc/rdma/testing/upgrade_pair.h"
 #include "srpc/shm/shm_connector.h"
 #include "srpc/shm/shm_listener.h"
 #include "srpc/tcp/tcp_connector.h"
@@ -104,33 +103,6 @@ TEST_F(ClientKeys, TheirTlsKeyCarriesNoProofOfTheClusterKey) {
   ClientKeys* self = this;
   EXPECT_EQ(host->run(&echo, self, Way::tcp), "");
   EXPECT_THAT(host->run(&echo, self, Way::tls), HasSubstr("not_authenticated"));
-}
-
-class ClientKeysWithRdma : public rdma::testing::UpgradeTest, public ClientGate {
- protected:
-  Result<SharedKey> find(const PublicKey& /*client*/, Time /*since*/) override { return server_secret_; }
-  Task<Result<void>> admit(const PublicKey& /*client*/, ClientCall& /*call*/, CallContext& context) override {
-    EXPECT_EQ(context.features & uint64_t{kFeatureRdma}, 0U);
-    co_return Result<void>{};
-  }
-
-  const SharedKey server_secret_{sha256("server")};
-  KeyRing ring_{{client_tls_key()}};
-};
-
-TEST_F(ClientKeysWithRdma, TheServerDeclinesTheFeature) {
-  start();
-  there->host->call([this] {
-    server->set_client_gate(this);
-    return 0;
-  });
-  ring_.set_client(
-      std::make_shared<const ClientKey>(ClientKey{SharedKey(sha256("client")), public_key_of(server_secret_)}));
-  Channel& limited = connect(tcp::Upgrade::if_possible, {.keys = &ring_});
-  wait_for(connect(), "rdma");
-  wait_connected(limited);
-  EXPECT_EQ(echo(limited, 3, 60'000), 0);
-  EXPECT_EQ(transport(limited), "tcp");
 }
 
 TEST(ClientKeySignature, FitsOneRoleAndOneChannel) {

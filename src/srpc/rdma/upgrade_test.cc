@@ -86,5 +86,32 @@ TEST_F(UpgradeTest, ConnectionsThatWerePlacedGoOver) {
   (*process)->stop(seconds(1));
 }
 
+class ClientKeysWithRdma : public rdma::testing::UpgradeTest, public ClientGate {
+ protected:
+  Result<SharedKey> find(const PublicKey& /*client*/, Time /*since*/) override { return server_secret_; }
+  Task<Result<void>> admit(const PublicKey& /*client*/, ClientCall& /*call*/, CallContext& context) override {
+    EXPECT_EQ(context.features & uint64_t{kFeatureRdma}, 0U);
+    co_return Result<void>{};
+  }
+
+  const SharedKey server_secret_{sha256("server")};
+  KeyRing ring_{{client_tls_key()}};
+};
+
+TEST_F(ClientKeysWithRdma, TheServerDeclinesTheFeature) {
+  start();
+  there->host->call([this] {
+    server->set_client_gate(this);
+    return 0;
+  });
+  ring_.set_client(
+      std::make_shared<const ClientKey>(ClientKey{SharedKey(sha256("client")), public_key_of(server_secret_)}));
+  Channel& limited = connect(tcp::Upgrade::if_possible, {.keys = &ring_});
+  wait_for(connect(), "rdma");
+  wait_connected(limited);
+  EXPECT_EQ(echo(limited, 3, 60'000), 0);
+  EXPECT_EQ(transport(limited), "tcp");
+}
+
 }  // namespace
 }  // namespace cairn::srpc::rdma
