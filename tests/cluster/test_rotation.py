@@ -200,6 +200,21 @@ class Erasure(unittest.TestCase):
         os.rename(path, node.folder / "unplugged")
         self.assertRegex(node.start().cli("device", "remove", path).stdout, "(?s)not zeroed.*cluster rotate-keys")
 
+    def test_a_restart_resumes_only_on_the_same_disk(self):
+        node = self.enterContext(Member("512MiB"))
+        node.stop()
+        same, other = node.folder / "same", node.folder / "other"
+        content = bytes(1 << 20) + b"s" * (1 << 20) + f"cairn erasing {'1' * 32} 0".encode().ljust(1 << 20, b"\0")
+        for digit, path in (("1", same), ("2", other)):
+            path.write_bytes(content)
+            (node.data / f"erasing-{digit * 32}").write_text(str(path))
+        node.start()
+        health.wait_for(node, "device_not_erased", str(other))
+        (node.data / f"erasing-{'2' * 32}").unlink()
+        eventually(lambda: not {"device_erasing", "device_not_erased"} & set(health.problems(node)), "the reports end")
+        self.assertFalse(any(same.read_bytes()))
+        self.assertTrue(other.read_bytes() == content)
+
     def test_a_removed_node(self):
         cluster = self.enterContext(Cluster(3, "512MiB"))
         leaving = cluster.nodes[0]

@@ -91,7 +91,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
         fmt::format("{} has been deleted, so this node can't take a device; see cairn health before you stop it",
                     node_.directory.store_path()));
   }
-  co_await eraser_.abandon(path);
+  const Id128 unerased = co_await eraser_.interrupt(path);
   CO_TRY(co_await devices_.wait_until_released(path));
   if (!format) {
     CO_TRY(co_await close_if_replugged(path));
@@ -100,7 +100,9 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
     CO_TRY(const auto movable, co_await moves_.find_movable(path));
     if (movable) co_return co_await moves_.move_here(*movable, path);
   }
-  co_return co_await add_new(std::move(path), format);
+  Result<admin::DeviceAdded> added = co_await add_new(std::move(path), format);
+  if (added && !unerased.is_zero()) co_await eraser_.forget(unerased);
+  co_return added;
 }
 
 // A disk that is plugged in again gets a new device number, while the node still has the dead one open.

@@ -22,13 +22,15 @@ constexpr Duration kEraseReportInterval = seconds(2);
 constexpr std::string_view kEraseMarkerPrefix = "erasing-";
 constexpr const char* kUnerasedDanger = "whoever gets the disk can read data and the cluster's secrets";
 
-// The paths of the devices, by marker.
-std::map<std::string, std::string> read_erase_markers(const std::string& directory) {
-  std::map<std::string, std::string> markers;
+// The paths of the devices, by id.
+std::map<Id128, std::string> read_erase_markers(const std::string& directory) {
+  std::map<Id128, std::string> markers;
   std::error_code error;
   for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-    if (!at->path().filename().string().starts_with(kEraseMarkerPrefix)) continue;
-    markers[at->path().string()] = read_small_file(at->path().string()).value_or("?");
+    const std::string name = at->path().filename().string();
+    if (!name.starts_with(kEraseMarkerPrefix)) continue;
+    const auto id = Id128::parse(name.substr(kEraseMarkerPrefix.size()));
+    if (id) markers[*id] = read_small_file(at->path().string()).value_or("?");
   }
   return markers;
 }
@@ -38,7 +40,7 @@ std::map<std::string, std::string> read_erase_markers(const std::string& directo
 Task<void> DeviceEraser::start() {
   const auto markers = co_await offload(node_.helpers, node_.home(),
                                         [this] { return read_erase_markers(node_.directory.absolute_path()); });
-  for (const auto& [marker, path] : markers) scope_.spawn(&DeviceEraser::report_unerased, this, path, marker);
+  for (const auto& [id, path] : markers) scope_.spawn(&DeviceEraser::report_progress, this, begin(id, path, nullptr));
 }
 
 Task<void> DeviceEraser::close() {
@@ -46,44 +48,68 @@ Task<void> DeviceEraser::close() {
   co_await scope_.close();
 }
 
-Task<admin::DeviceErasure> DeviceEraser::erase(std::unique_ptr<OwnDevice> device) {
-  if (scope_.token().cancelled()) co_return admin::DeviceErasure::failed;
-  const std::string marker =
-      fmt::format("{}/{}{}", node_.directory.absolute_path(), kEraseMarkerPrefix, device->info.device.to_string());
-  const auto job = std::make_shared<Job>(node_.home());
-  job->path = device->disk.path();
+std::string DeviceEraser::marker_of(Id128 device) const {
+  return fmt::format("{}/{}{}", node_.directory.absolute_path(), kEraseMarkerPrefix, device.to_string());
+}
+
+std::shared_ptr<DeviceEraser::Job> DeviceEraser::begin(Id128 id, std::string path, std::unique_ptr<OwnDevice> device) {
+  auto job = std::make_shared<Job>(node_.home());
+  job->id = id;
+  job->path = std::move(path);
   job->device = std::move(device);
   running_.push_back(job);
   scope_.spawn(&DeviceEraser::run, this, job);
+  return job;
+}
+
+Task<admin::DeviceErasure> DeviceEraser::erase(std::unique_ptr<OwnDevice> device) {
+  const Id128 id = device->info.device;
+  const std::string path = device->disk.path();
+  const auto mark = [&] {
+    std::error_code ignored;
+    return write_file_durably(marker_of(id), std::filesystem::absolute(path, ignored).string(), 0600);
+  };
+  const Result<void> marked = co_await offload(node_.helpers, node_.home(), mark);
+  if (scope_.token().cancelled()) co_return admin::DeviceErasure::failed;
+  const std::shared_ptr<Job> job = begin(id, path, std::move(device));
   Deadline foreground(node_.home(), node_.home().now() + kForegroundEraseTime);
-  if (co_await job->ended.wait(foreground.token())) {
+  (void)co_await job->ended.wait(foreground.token());
+  if (scope_.token().cancelled() && !job->is_erased) co_return admin::DeviceErasure::failed;
+  if (job->has_ended) {
+    co_await forget(id);  // The response reports a failure.
     co_return job->is_erased ? admin::DeviceErasure::done : admin::DeviceErasure::failed;
   }
-  const Result<void> marked =
-      co_await offload(node_.helpers, node_.home(), [&] { return write_file_durably(marker, job->path, 0600); });
   // Without the marker, an interruption would look like success.
-  if (!marked || scope_.token().cancelled()) co_return admin::DeviceErasure::failed;
-  scope_.spawn(&DeviceEraser::report_progress, this, job, marker);
+  if (!marked) co_return admin::DeviceErasure::failed;
+  scope_.spawn(&DeviceEraser::report_progress, this, job);
   co_return admin::DeviceErasure::running;
 }
 
-Task<void> DeviceEraser::abandon(std::string path) {
+Task<void> DeviceEraser::forget(Id128 device) {
+  const std::string marker = marker_of(device);
+  co_await offload(node_.helpers, node_.home(), [&marker] { remove_file(marker); });
+  alarms().clear(marker);
+}
+
+Task<Id128> DeviceEraser::interrupt(std::string path) {
   std::shared_ptr<Job> found;
   for (const auto& job : running_) {
     if (engine::same_device(job->path, path)) found = job;
   }
-  if (found == nullptr) co_return;
-  found->is_abandoned = true;
+  if (found == nullptr) co_return Id128{};
   found->progress.cancelled.store(true);
   (void)co_await found->ended.wait(scope_.token());
+  co_return found->id;
 }
 
 Task<void> DeviceEraser::run(std::shared_ptr<Job> job) {
   std::optional<OffloadPool> thread;
   Result<void> zeroed = start_offload_pool(thread, "cairn-erase", 1);
-  if (zeroed) {
-    zeroed = co_await offload(*thread, node_.home(), [&job] { return zero_device(job->device->disk, job->progress); });
-  }
+  const auto zero = [&job] {
+    if (job->device == nullptr) return resume_zeroing(job->path, job->id, job->progress);
+    return zero_device(job->device->disk, job->id, job->progress);
+  };
+  if (zeroed) zeroed = co_await offload(*thread, node_.home(), zero);
   job->is_erased = zeroed.has_value();
   if (zeroed) {
     LOG(info, "device {} is erased", job->path);
@@ -92,12 +118,14 @@ Task<void> DeviceEraser::run(std::shared_ptr<Job> job) {
   }
   job->device.reset();
   running_.remove(job);
+  job->has_ended = true;
   job->ended.set();
 }
 
-Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job, std::string marker) {
-  while (job->device != nullptr) {
-    const uint64_t left = job->device->disk.size_bytes() - job->progress.done_bytes.load();
+Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
+  const std::string marker = marker_of(job->id);
+  while (!job->has_ended) {
+    const uint64_t left = job->progress.left_bytes.load();
     alarms().raise(
         marker, {.code = "device_erasing",
                  .what = fmt::format("the removed device {} is being zeroed, {} to go", job->path, format_size(left)),
@@ -108,8 +136,8 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job, std::string m
     (void)co_await job->ended.wait(next.token());
   }
   alarms().clear(marker);
-  if (job->is_erased || job->is_abandoned) {
-    co_await offload(node_.helpers, node_.home(), [&marker] { remove_file(marker); });
+  if (job->is_erased) {
+    co_await forget(job->id);
   } else {
     co_await report_unerased(job->path, marker);
   }

@@ -1,8 +1,11 @@
 // Zeroes a whole device. Journals and the metadata store may have left secrets on any of its pages.
+//
+// Until the end, the last MiB holds a stamp with the device's id and the offset below which all is durably zero.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 
 #include "base/status.h"
 #include "node/devices/own_device.h"
@@ -11,7 +14,7 @@ namespace cairn::node {
 
 // Shared with the thread that zeroes.
 struct ZeroProgress {
-  std::atomic<uint64_t> done_bytes{0};
+  std::atomic<uint64_t> left_bytes{0};
   std::atomic<bool> cancelled{false};
 };
 
@@ -20,7 +23,10 @@ struct ZeroProgress {
 // False also if another program has taken the disk over: its data is not Cairn's to destroy.
 bool has_own_header(const OwnDevice& device);
 // Durable when it returns. It can take hours. Errors: io_error, cancelled.
-Result<void> zero_device(const engine::DiskFile& disk, ZeroProgress& progress);
+Result<void> zero_device(const engine::DiskFile& disk, Id128 device, ZeroProgress& progress);
+// Continues at the stamp. Errors: also condition_failed (it is another disk, or has been formatted since), and those
+// of DiskFile::open().
+Result<void> resume_zeroing(const std::string& path, Id128 device, ZeroProgress& progress);
 // For a node that has been removed. The outcome of each device goes to the log.
 void zero_devices(const OwnDevices& devices);
 
