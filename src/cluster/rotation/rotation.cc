@@ -12,7 +12,7 @@
 namespace cairn::cluster {
 namespace {
 
-constexpr uint8_t kRotationSeal = 0x7d;
+constexpr uint8_t kRotationSeal = 0x7a;
 constexpr uint8_t kRotationVersion = 1;
 // A node refuses to start with a shorter one.
 constexpr size_t kMinAdminTokenBytes = 16;
