@@ -148,10 +148,10 @@ std::string render_removed(const json& answer, const Style& style) {
         Tone::warning,
         "It holds secrets until the node has zeroed all of it. Leave it attached while cairn health reports that.\n");
   } else if (!is_set(answer, "erased")) {
-    out +=
-        style(Tone::warning,
-              "It was not zeroed, and may still hold data and the cluster's secrets. Once cairn health reports no\n"
-              "problem, zero it with blkdiscard --zeroout, or destroy it. If you can't: cairn cluster rotate-keys\n");
+    out += style(Tone::warning,
+                 "It was not zeroed, and may still hold data and the cluster's secrets. Once cairn health reports no\n"
+                 "problem, zero it with blkdiscard --zeroout, or destroy it. If you can't:\n  cairn cluster "
+                 "rotate-keys --revoke-s3\n");
   }
   if (const uint64_t groups = number_of(answer, "lost_groups"); groups > 0) {
     out += style(Tone::warning,

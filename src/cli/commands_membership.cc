@@ -122,7 +122,7 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
                 ? "Its disks are not erased, and hold the cluster's secrets. Zero or destroy them after the rebuild.\n"
                 : "Before it exits it zeroes its devices, and logs the outcome for each. Its data directory keeps\n"
                   "the cluster's secrets: wipe that, and any device that the log does not report as erased.\n";
-    text += "If you can't: cairn cluster rotate-keys\n";
+    text += "If you can't: cairn cluster rotate-keys --revoke-s3\n";
   }
   if (const uint64_t lost = number_of(*answer, "lost_groups"); lost > 0) {
     text +=

@@ -20,6 +20,7 @@ using Outcome = std::expected<std::string, Failure>;
 struct RotationArguments {
   std::vector<std::string> without;
   bool force = false;
+  bool revoke_s3 = false;
 };
 
 std::string rotation_list(const json& answer, const char* name) {
@@ -36,6 +37,12 @@ std::string render_rotated(const json& answer, const Style& style) {
   std::string out =
       fmt::format("Replaced: {}.\nThe new admin token is in the file admin_token in each node's data directory.\n\n{}",
                   rotation_list(answer, "replaced"), kept.render(style));
+  if (const std::string failed = rotation_list(answer, "failed"); !failed.empty())
+    out += "\n" + style(Tone::warning, "Run this again, because it failed to replace " + failed) + "\n";
+  if (answer.contains("secret_key")) {
+    out += fmt::format("\nIn place of the first access key (shown only once):\naccess key  {}\nsecret key  {}\n",
+                       text_of(answer, "access_key"), text_of(answer, "secret_key"));
+  }
   if (const std::string nodes = rotation_list(answer, "left_out"); !nodes.empty()) {
     out += "\n" + style(Tone::warning, "These nodes are locked out: " + nodes) +
            "\nTo bring one back with its data, run cairn cluster token, and start its cairnd once with --join TOKEN.\n";
@@ -51,13 +58,14 @@ const char* rotation_work_after(const std::string& phase) {
   return "step 3 of 3: retiring the old secrets";
 }
 
-Outcome rotate_cluster_keys(const Session& session, const RotationArguments& given) {
+Outcome rotate_cluster_keys(Session& session, const RotationArguments& given) {
   if (session.asks) {
-    const auto agreed =
-        confirm("Copies of the admin token, the cluster key and join tokens will stop working. Continue?");
+    const auto agreed = confirm(fmt::format(
+        "Logins, join tokens, and copies of the admin token and cluster key will stop working.{} Continue?",
+        given.revoke_s3 ? " So will the first access key and temporary credentials from identity providers." : ""));
     if (!agreed) return std::unexpected(agreed.error());
   }
-  const json body = {{"without", given.without}, {"force", given.force}};
+  const json body = {{"without", given.without}, {"force", given.force}, {"revoke_s3", given.revoke_s3}};
   const ProgressLine progress(!session.json);
   AdminClient client = session.client;
   for (std::string phase;;) {
@@ -65,6 +73,7 @@ Outcome rotate_cluster_keys(const Session& session, const RotationArguments& giv
     const auto answer = client.post("/v1/cluster/rotate-keys", body);
     if (!answer) return std::unexpected(answer.error());
     phase = text_of(*answer, "phase");
+    if (!list_of(*answer, "failed").empty()) session.exit = Exit::error;
     if (phase == "finished") return show(session, answer, &render_rotated);
     if (answer->contains("admin_token")) client = session.client.with_token(text_of(*answer, "admin_token"));
   }
@@ -81,6 +90,9 @@ void add_rotation_command(CLI::App& cluster, Action& chosen) {
                    "go on without this node, which is down; it returns with a new join token")
       ->type_name("NODE");
   rotate->add_flag("--force", given->force, "lock out the mounts and gateway processes that still use the old key");
+  rotate->add_flag("--revoke-s3", given->revoke_s3,
+                   "after a leak: also replace the first access key, and end temporary credentials from identity "
+                   "providers; S3 clients that use them fail");
   rotate->footer("If it is interrupted, run it again on any node. It also works on a single node.");
   rotate->callback([&chosen, given] { chosen = [given](Session& s) { return rotate_cluster_keys(s, *given); }; });
 }

@@ -239,6 +239,11 @@ class People(Federated):
         for node in self.nodes:
             node.ready = json.loads(node.ready_path.read_text())
         self.assertEqual([reads(person), reads(role), tab.send("/v1/self")[0]], ["ok", "ok", 401])
+        self.cairn("cluster", "rotate-keys", "--revoke-s3", timeout=600)
+        for node in self.nodes:
+            node.ready = json.loads(node.ready_path.read_text())
+        self.assertEqual([reads(person), reads(role)], ["InvalidToken"] * 2)
+        person, role = self.assume(token), self.assume(self.provider.id_token(EVE, "other"), SHOP)
 
         self.assert_refused("has users or roles", "oidc", "remove", "corp")
         self.cairn("oidc", "disable", "corp")

@@ -12,7 +12,7 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, health, srpc, suite, vhost  # noqa: E402
+from cairntest import files, health, network, s3, smb, srpc, suite, vhost  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.checked_load import CheckedLoad, Snapshots, Worker, require  # noqa: E402
@@ -22,8 +22,8 @@ ROTATE = ("cluster", "rotate-keys")
 
 
 class Guest(Worker):
-    def __init__(self, cluster, disk):
-        super().__init__(cluster, "guest")
+    def __init__(self, cluster, name, disk):
+        super().__init__(cluster, name)
         self.disk = disk
 
     def step(self):
@@ -44,6 +44,19 @@ class FileWriter(Worker):
             os.fsync(file.fileno())
         require(self.path.read_bytes() == data, "the mount reads other data")
         self.path.unlink()
+
+
+class ShareWriter(Worker):
+    """Keeps one handle, which a restart of Samba would end."""
+
+    def __init__(self, cluster, client):
+        super().__init__(cluster, "smb")
+        self.client, self.file = client, client.open("smb")
+
+    def step(self):
+        data = self.rng.randbytes(30_000)
+        self.client.write(self.file, 0, data)
+        require(self.client.read(self.file, 0, len(data)) == data, "the share reads other data")
 
 
 def reread_ready_files(*members):
@@ -67,7 +80,8 @@ def opened_by(node, secrets):
     """The services of `node` that accept the secrets in a data directory."""
     api = AdminApi(node)
     api.token = (secrets / "admin_token").read_text().strip()
-    ping = srpc.run("srpc-ping", node.endpoint("srpc"), "-c", 1, "--key-file", secrets / "cluster_key")
+    ping = srpc.run("srpc-ping", node.endpoint("srpc"), "-c", 1, "--key-file", secrets / "cluster_key",
+                    *(["--tls"] if node.endpoint("srpc").startswith(network.SUBNET) else []))
     accepted = {"admin": api.call("GET", "/v1/identity").status == 200, "srpc": ping.returncode == 0,
                 "etcd": (secrets / "etcd").exists() and etcd_accepts(node, secrets)}
     return {service for service, accepts in accepted.items() if accepts}
@@ -91,8 +105,20 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         eventually(lambda: opened_by(node, node.data) == {"admin", "srpc", "etcd"}, "the new secrets work")
         self.assertEqual(opened_by(node, old), set())
 
+    def client_key(self, name, *scope):
+        path = f"{self.folder()}/key"
+        self.members[0].answer("client-key", "create", name, *scope, "--output", path)
+        return path
+
     def test_under_load_with_a_node_down(self):
-        cluster = self.enterContext(Cluster(3))
+        self.rotate_under_load(self.enterContext(Cluster(3)), with_smb=False)
+
+    def test_the_same_between_machines_with_tls_and_smb(self):
+        cluster = self.enterContext(network.NetworkCluster(3))
+        self.assertEqual(cluster.nodes[0].answer("status")["network_encryption"], "tcp")
+        self.rotate_under_load(cluster, with_smb=True)
+
+    def rotate_under_load(self, cluster, with_smb):
         first, second, down = cluster.nodes
         self.members = [first, second]
         old, copied = self.copy_secrets(first), self.copy_secrets(first) / "cluster_key"
@@ -102,12 +128,20 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         self.assert_fails(first, ROTATE, f"--without {down.id[:8]}")
 
         first.answer("fs", "create", "f")
-        first.answer("volume", "create", "guest", "64MiB")
+        for volume in ("guest", "limited"):
+            first.answer("volume", "create", volume, "64MiB")
         load = CheckedLoad(cluster)
         # That worker uses the admin token.
         load.workers = [worker for worker in load.workers if not isinstance(worker, Snapshots)]
-        load.workers.append(Guest(cluster, self.serve("guest")[1]))
-        for options in ((), ("--key-file", copied)):
+        for volume, key in (("guest", None), ("limited", self.client_key("volume", "--volume", "limited"))):
+            load.workers.append(Guest(cluster, volume, self.attach(self.launch(volume, key_file=key).wait_ready())))
+        if with_smb:
+            smb.add_user(first, "alice")
+            first.answer("fs", "create", "share")
+            first.answer("share", "create", "share", "--fs", "share", "--user", "alice")
+            eventually(lambda: {smb.state(first), smb.state(second)} == {"serving"}, "Samba serves", 180)
+            load.workers.append(ShareWriter(cluster, self.enterContext(smb.Client(second, "share"))))
+        for options in ((), ("--key-file", copied), ("--key-file", self.client_key("files", "--fs", "f"))):
             load.workers.append(FileWriter(cluster, self.enterContext(files.mounted(first, "f", *options))[0]))
         with load:
             failed = {worker.name: worker.failed for worker in load.workers}
@@ -125,6 +159,8 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
             self.assertIn(first.access_key, answer["not_replaced"][0]["cure"])
 
             joiner = cluster.make_node()
+            if isinstance(cluster, network.NetworkCluster):
+                self.addCleanup(joiner.machine.close)
             self.addCleanup(joiner.close)
             self.assertRaisesRegex(nodes.NodeError, "keys were rotated", joiner.start)
             down.token = first.answer("cluster", "token")["join_token"]
@@ -156,6 +192,26 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         self.assertNotIn("rotation_unfinished", health.problems(first))
         for node in cluster.nodes:
             self.assert_only_new_secrets_work(node, old)
+
+    def test_logins_and_the_first_access_key_end(self):
+        node = self.enterContext(Member())
+        smb.add_user(node, "alice")
+
+        def log_in():
+            api = AdminApi(node)
+            api.token = suite.run([nodes.bin_folder() / "cairn", "--data", node.data, "login", "alice"],
+                                  input=smb.PASSWORD.encode() + b"\n").stdout.strip()
+            self.assertEqual(api.send("GET", "/v1/self").status, 200)
+            return api
+        login, old_key = log_in(), (node.access_key, node.secret_key)
+        answer = node.answer(*ROTATE, "--revoke-s3", timeout=600)
+        self.assertEqual(login.send("GET", "/v1/self").status, 401)
+        node.restart()
+        log_in()
+        with self.assertRaises(s3.S3Error) as refused:
+            s3.Client(node.endpoint(), *old_key).create_bucket("old")
+        self.assertEqual(refused.exception.code, "InvalidAccessKeyId")
+        s3.Client(node.endpoint(), answer["access_key"], answer["secret_key"]).create_bucket("new")
 
     def test_a_single_node_recovers_the_new_secrets_from_its_device(self):
         node = Member(settings={"srpc.keys": "required"})
@@ -229,4 +285,5 @@ class Erasure(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    network.enter_own_network()
     suite.main()

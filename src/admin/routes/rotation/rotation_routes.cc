@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "admin/requests/input.h"
+#include "admin/secrets.h"
 #include "object/directory.h"
 
 namespace cairn::admin {
@@ -12,33 +13,81 @@ namespace {
 
 using nlohmann::json;
 
+constexpr size_t kLoginsPerRotationBatch = 200;
+
+void note_not_replaced(json& answer, const std::string& secret, const std::string& cure) {
+  answer["not_replaced"].push_back(json{{"secret", secret}, {"cure", cure}});
+}
+
+// `outcome` is false if there was no such secret.
+void note_replacement(json& answer, const std::string& secret, const Result<bool>& outcome) {
+  if (outcome.value_or(false)) answer["replaced"].push_back(secret);
+  if (outcome) return;
+  answer["failed"].push_back(secret + ": " + outcome.error().message());
+  note_not_replaced(answer, secret, "rotate again");
+}
+
 // The old cluster key could read these. Other parties hold them too, so only the operator can replace them.
-json secrets_not_replaced(const std::string& first_access_key) {
-  json secrets = json::array();
-  const auto add = [&secrets](const std::string& secret, const std::string& cure) {
-    secrets.push_back(json{{"secret", secret}, {"cure", cure}});
-  };
-  if (!first_access_key.empty()) {
-    add("the first access key, which is on every device",
-        "cairn key create, then cairn key remove " + first_access_key);
-  }
+void note_secrets_of_others(json& answer) {
+  const auto add = [&answer](const char* secret, const char* cure) { note_not_replaced(answer, secret, cure); };
   add("other access keys, and Swift's temporary URL keys", "create new ones, and remove the old");
-  add("SMB passwords", "cairn user password USER");
+  add("passwords of users", "cairn user password USER");
+  add("the machine password of a domain member", "cairn domain join");
   add("secrets of NVMe and iSCSI hosts", "give each host a new one");
   add("credentials of remotes, webhooks and the key server", "change them at their servers");
   add("keys that seal backups", "back up to a new remote with a new key");
   add("master keys of SSE-S3 and SSE-KMS", "cairn kms rotate, then copy the objects onto themselves");
   add("named tokens and client keys", "remove any that you did not create");
-  return secrets;
+}
+
+// The new key is stored first, because a single node without any key restores the first one at its start.
+Task<Result<bool>> replace_first_access_key(object::ObjectStore& objects, const Call& call, std::string name,
+                                            int64_t now_unix_ns, json* answer) {
+  auto key = co_await objects.get_access_key(name, call.within());
+  if (key.code() == Errc::not_found) co_return false;
+  if (!key) co_return key.error();
+  key->access_key = random_access_key(call.secrets);
+  key->secret_key = random_secret_key(call.secrets);
+  key->created_unix_ns = now_unix_ns;
+  key->note = "replaces the first key";
+  CO_TRY(co_await objects.put_access_key(*key, call.within()));
+  (*answer)["access_key"] = key->access_key;
+  (*answer)["secret_key"] = key->secret_key;
+  CO_TRY(co_await objects.remove_access_key(name, call.within()));
+  co_return true;
+}
+
+// Whoever has a local user's secret can sign its logins. Those of other users also need their provider's key.
+Task<Result<bool>> rotate_login_secrets(object::Directory& directory, const Call& call) {
+  CO_TRY(const auto users, co_await directory.list_users(call.within()));
+  std::vector<std::vector<std::string>> batches;
+  for (const object::User& user : users) {
+    if (user.login_secret.empty() || !user.outside_id.empty()) continue;
+    if (batches.empty() || batches.back().size() == kLoginsPerRotationBatch) batches.emplace_back();
+    batches.back().push_back(user.name);
+  }
+  const auto edit = [&call](object::User& user) {
+    if (!user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
+    return Result<void>();
+  };
+  for (const auto& names : batches) CO_TRY(co_await directory.update_users(names, edit, call.within()));
+  co_return !batches.empty();
 }
 
 // False: there are no providers.
-Task<Result<bool>> rotate_provider_keys(object::Directory& directory, const Call& call, int64_t now_unix_ns) {
+Task<Result<bool>> rotate_provider_keys(object::Directory& directory, const Call& call, int64_t now_unix_ns,
+                                        bool revokes) {
   bool has_any = false;
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     identity::Changes changes;
-    for (const auto& [name, provider] : catalog.providers())
-      changes.providers.emplace_back(*provider).rotate_keys(call.secrets, now_unix_ns);
+    for (const auto& [name, provider] : catalog.providers()) {
+      identity::Provider& changed = changes.providers.emplace_back(*provider);
+      if (revokes) {
+        changed.reset_keys(call.secrets);
+      } else {
+        changed.rotate_keys(call.secrets, now_unix_ns);
+      }
+    }
     has_any = !changes.providers.empty();
     return changes;
   };
@@ -56,7 +105,8 @@ std::vector<Route> RotationRoutes::routes() {
 }
 
 JsonTask RotationRoutes::rotate_keys(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"without", "force"}));
+  CO_TRY(const json body, parse_body(call.request, {"without", "force", "revoke_s3"}));
+  CO_TRY(const bool revokes, flag_member(body, "revoke_s3"));
   KeyRotator::Options options;
   CO_TRY(options.force, flag_member(body, "force"));
   if (has_member(body, "without")) {
@@ -77,21 +127,27 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
 
   std::vector<std::string> replaced{"the cluster key", "the admin token"};
   if (progress.is_cluster) replaced.insert(replaced.end(), {"all join tokens", "etcd's certificate authority"});
-  const Result<bool> providers = co_await rotate_provider_keys(objects_.directory(), call, wall_clock_.unix_ns());
-  if (providers.value_or(false)) replaced.emplace_back("the keys that sign sessions from identity providers");
   answer["replaced"] = replaced;
-  const auto first_key = co_await objects_.get_access_key(progress.first_access_key, call.within(seconds(3)));
-  answer["not_replaced"] = secrets_not_replaced(first_key.code() == Errc::not_found ? "" : progress.first_access_key);
-  if (!providers) {
-    answer["not_replaced"].push_back(json{{"secret", "the keys that sign sessions from identity providers"},
-                                          {"cure", "rotate again; this failed: " + providers.error().message()}});
+  answer["failed"] = json::array();
+  const int64_t now_unix_ns = wall_clock_.unix_ns();
+  const std::string& first_key = progress.first_access_key;
+  if (revokes) {
+    const Result<bool> key = co_await replace_first_access_key(objects_, call, first_key, now_unix_ns, &answer);
+    note_replacement(answer, "the first access key", key);
+  } else if ((co_await objects_.get_access_key(first_key, call.within(seconds(3)))).code() != Errc::not_found) {
+    note_not_replaced(answer, "the first access key, which is on every device",
+                      "cairn key create, then cairn key remove " + first_key);
   }
-  if (providers.value_or(true)) {
-    answer["not_replaced"].push_back(
-        json{{"secret", "temporary credentials from identity providers, for up to 12 hours"},
-             {"cure", "disable and enable each provider"}});
-    answer["not_replaced"].push_back(json{{"secret", "passwords and client secrets of identity providers"},
-                                          {"cure", "change them at their servers"}});
+  const Result<bool> logins = co_await rotate_login_secrets(objects_.directory(), call);
+  note_replacement(answer, "the keys that sign users' logins", logins);
+  const Result<bool> providers = co_await rotate_provider_keys(objects_.directory(), call, now_unix_ns, revokes);
+  note_replacement(answer, "the keys that sign sessions from identity providers", providers);
+  note_secrets_of_others(answer);
+  if (!providers.value_or(true)) co_return answer;
+  note_not_replaced(answer, "passwords and client secrets of identity providers", "change them at their servers");
+  if (!revokes) {
+    note_not_replaced(answer, "temporary credentials from identity providers, for up to 12 hours",
+                      "cairn cluster rotate-keys --revoke-s3");
   }
   co_return answer;
 }

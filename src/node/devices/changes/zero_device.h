@@ -32,6 +32,6 @@ void zero_devices(const OwnDevices& devices);
 
 inline constexpr const char* kUnerasedDeviceCure =
     "zero it with blkdiscard --zeroout once no rebuild needs it, or destroy it; if that is impossible, run: cairn "
-    "cluster rotate-keys";
+    "cluster rotate-keys --revoke-s3";
 
 }  // namespace cairn::node
