@@ -25,7 +25,7 @@ def policy_of(group: str) -> dict[str, str]:
 
 
 def populate(node: nodes.Node, users: int, groups_each: int, has_groups: bool) -> list[str]:
-    """Returns one request of each user. The routes of a migration create users without searching for old grants."""
+    """Returns one request of each user. A migration creates a user with its policy in one request."""
     api, admin = AdminApi(node), node.s3()
     groups = [f"team{number}" for number in range(2 * groups_each)]
     admin.create_bucket(BUCKET)

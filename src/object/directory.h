@@ -92,6 +92,8 @@ class Directory {
   // Of a user from those two: it is not disabled, and its provider, if any, still vouches for it.
   bool is_active(const User& user) const;
   Task<Result<std::vector<User>>> list_users(CallContext context);
+  // All users that have this email address, or this name in their policy or their account ACL, and maybe others.
+  Task<Result<std::vector<User>>> users_mentioning(std::string text, CallContext context);
   // Gives it an id, an incarnation and a time. Errors: already_exists, invalid_argument.
   Task<Result<User>> add_user(User user, CallContext context);
   // Atomically; `edit` may be called more than once. Errors: its own, not_found "user", invalid_argument.

@@ -8,6 +8,7 @@
 #include "admin/configuration/restore_run.h"
 #include "object/directory.h"
 #include "object/records.h"
+#include "object/user_mentions.h"
 
 namespace cairn::admin::configuration {
 namespace {
@@ -130,6 +131,7 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   }
   if (accounts.section == Section::user_group) CO_TRY(co_await check_saved_gid(run, record));
   if (run.is_dry()) co_return Outcome();
+  if (accounts.section == Section::user) batch.mutations.push_back({object::kMentionsStateKey, std::nullopt});
   if (saved.catalog_id != 0)
     batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});
   Result<void> stored =

@@ -89,6 +89,31 @@ TEST_F(UserGroupsTest, ACachedMemberFollowsEachAcknowledgedChange) {
   EXPECT_EQ(user_on_other_node("ann").code(), Errc::not_found);
 }
 
+TEST_F(UserGroupsTest, ASearchReadsOnlyTheUsersThatMentionItsText) {
+  const auto search = [&](const std::string& text) {
+    const auto users = run(&Directory::users_mentioning, &other->directory(), text, CallContext{}).value();
+    std::string names;
+    for (const User& user : users) names.append(user.name).append(" ");
+    return names;
+  };
+  ASSERT_TRUE(add_user({.name = "ann", .email = "Ann@example.org"}));
+  EXPECT_EQ(search("zoe"), "admin ann ") << "the first search builds the index";
+  EXPECT_EQ(search("ann@example.org"), "ann ");
+  const std::string become_zoe =
+      R"({"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": "arn:aws:iam:::role/zoe"}})";
+  ASSERT_TRUE(add_user({.name = "bob", .policy = become_zoe}));
+  EXPECT_EQ(search("zoe"), "bob ");
+  ASSERT_TRUE(update_user("bob", [](User& user) { user.policy.clear(); }));
+  EXPECT_EQ(search("zoe"), "");
+
+  // As a node does that has not seen the format step yet.
+  set_cluster_format(control::kRecoveryFormat);
+  ASSERT_TRUE(add_user({.name = "cat", .policy = become_zoe}));
+  set_cluster_format(control::kScaleFormat);
+  EXPECT_EQ(search("zoe"), "admin ann bob cat ");
+  EXPECT_EQ(search("zoe"), "cat ");
+}
+
 TEST_F(UserGroupsTest, NothingThatAnEarlierReleaseWouldIgnoreIsStoredBeforeTheFormatStep) {
   set_cluster_format(control::kRecoveryFormat);
   EXPECT_EQ(change_catalog({.groups = {{.id = 1, .name = "ops"}}}), Errc::condition_failed);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "control/cluster_map.h"
@@ -10,6 +11,7 @@
 #include "object/commits/commit.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
+#include "object/user_mentions.h"
 
 namespace cairn::object {
 namespace {
@@ -91,6 +93,21 @@ Result<std::string> encode_user(const Core& core, User& user) {
   }
   if (needs_identity_version(user)) return seal(RecordType::user, message, kIdentityVersion);
   return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
+}
+
+void update_mentions(const Core& core, Commit& commit, const std::optional<std::string>& before,
+                     const std::optional<std::string>& after) {
+  const User user = decode_user(after.value_or("")).value_or(User());
+  const std::set<std::string> entries = mention_keys(user);
+  if (core.client.map().format < control::kScaleFormat) {
+    // Another node may have seen the format step, and have built the index.
+    if (!entries.empty()) commit.erase(kMentionsStateKey);
+    return;
+  }
+  for (const std::string& entry : entries) commit.put(entry, user.name);
+  for (const std::string& entry : mention_keys(decode_user(before.value_or("")).value_or(User()))) {
+    if (!entries.contains(entry)) commit.erase(entry);
+  }
 }
 
 }  // namespace
@@ -196,6 +213,7 @@ Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> b
     commit.put(outside_key(user.outside_id), user.name);
   }
   if (!user.outside_id.empty() && !after) commit.erase(outside_key(user.outside_id));
+  if (key.starts_with(keys::kUsers)) update_mentions(core_, commit, before, after);
   commit.require_unchanged(Guard::record, key, std::move(before));
   after ? commit.put(key, *std::move(after)) : commit.erase(key);
   // Not sent again: a lost attempt that applied late could undo a later change, such as a revocation.
@@ -274,6 +292,10 @@ Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {
   if (std::ranges::count(users, access::kAdministrator, &User::name) == 0) users.push_back(*decode_user(""));
   std::ranges::sort(users, {}, &User::name);
   co_return users;
+}
+
+Task<Result<std::vector<User>>> Directory::users_mentioning(std::string text, CallContext context) {
+  return search_mentions(core_, *this, std::move(text), context);
 }
 
 Task<Result<User>> Directory::add_user(User user, CallContext context) {

@@ -58,6 +58,8 @@ GrantPlaces strip_account(User& other, std::string_view user) {
 std::vector<std::string> policies_naming(const identity::Catalog& catalog, std::string_view user) {
   std::vector<std::string> names;
   for (const auto& [name, policy] : catalog.policies()) {
+    // Parsing all of them would hold up the reactor. JSON's escapes can hide a name.
+    if (!policy.text.contains(user) && !policy.text.contains('\\')) continue;
     if (access::retire_user_in(policy.text, user)) names.push_back(name);
   }
   return names;
@@ -69,7 +71,7 @@ void add_places(GrantPlaces& all, const GrantPlaces& more) { all.insert(all.end(
 
 Task<Result<GrantPlaces>> find_named_grants(ObjectStore& store, std::string user, CallContext context) {
   GrantPlaces places;
-  CO_TRY(std::vector<User> users, co_await store.directory().list_users(context));
+  CO_TRY(std::vector<User> users, co_await store.directory().users_mentioning(user, context));
   for (User& other : users) add_places(places, strip_account(other, user));
   const client::CallContext call{.deadline = context.deadline, .cancel = context.cancel};
   CO_TRY(const identity::CatalogPtr catalog, co_await store.directory().catalog().read(call));

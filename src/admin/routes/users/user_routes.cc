@@ -111,7 +111,7 @@ Task<Result<Contact>> contact_of(object::ObjectStore& objects, const Call& call,
   const std::string email = lower_case(contact.email.value_or(""));
   if (email.empty()) co_return contact;
   // An ACL may name its grantee by this address.
-  CO_TRY(const auto users, co_await objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await objects.directory().users_mentioning(email, call.within()));
   for (const User& other : users) {
     if (other.name == name || lower_case(other.email) != email) continue;
     co_return Error(Errc::already_exists, fmt::format("user '{}' already has this email address", other.name));

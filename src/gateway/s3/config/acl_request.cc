@@ -83,7 +83,7 @@ S3Result<Acl> canned_acl(std::string_view name, const std::string& owner, const 
 }
 
 Task<S3Result<std::string>> user_by_email(Call& call, std::string email) {
-  const auto users = co_await call.store().directory().list_users(call.context());
+  const auto users = co_await call.store().directory().users_mentioning(email, call.context());
   if (!users) co_return to_s3_error(users.error());
   const auto has_it = [&](const object::User& user) {
     return !email.empty() && http::equals_ignoring_case(user.email, email);
