@@ -15,7 +15,7 @@ namespace cairn::admin {
 Api::Api(Context context, std::string admin_token)
     : authenticator_(std::make_unique<Authenticator>(
           std::move(admin_token), context.client, context.clock, context.wall_clock,
-          UserLogins(context.objects, context.files, context.clock, context.wall_clock, context.directories))),
+          UserLogins(context.objects, context.passwords, context.clock, context.wall_clock, context.directories))),
       routes_(std::make_unique<RouteTable>()) {
   const Dispatcher::Stages stages{.routes = *routes_,
                                   .access = {*authenticator_, context.node},

@@ -47,6 +47,7 @@ class Dispatcher;
 class FanOut;
 class KeyRotator;
 class Monitor;
+class PasswordHasher;
 class RouteTable;
 struct Route;
 
@@ -73,6 +74,7 @@ class Api {
     AuditSource* audit = nullptr;
     ldap::Service* directories = nullptr;
     oidc::Federation* federation = nullptr;
+    PasswordHasher* passwords = nullptr;  // null: no local user has a login
   };
 
   // Every path under /v1 asks for a bearer token: `admin_token`, or a named one whose role the route allows.

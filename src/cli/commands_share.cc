@@ -115,11 +115,13 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
   }
   const auto password = read_password("Password: ", true);
   if (!password) return std::unexpected(password.error());
-  json body = {{"password", *password}};
+  json body = options.body;
+  body["password"] = *password;
   if (options.uid) body["uid"] = *options.uid;
   return show(session, session.client.post(user_path + "/password", body), [](const json& answer, const Style&) {
-    return fmt::format("set the password of user {}, whose uid is {}\n", text_of(answer, "user"),
-                       number_of(answer, "uid"));
+    return fmt::format(
+        "set the password of user {}, whose uid is {}\n{}", text_of(answer, "user"), number_of(answer, "uid"),
+        is_set(answer, "has_password") ? "" : "It is only for logins; --smb makes it work for SMB too.\n");
   });
 }
 
@@ -134,8 +136,12 @@ void add_password_command(CLI::App& user, Action& chosen) {
                       "the owner of the user's files, as NFS and FUSE show it; default: a new number; existing files "
                       "keep their owner")
                   ->type_name("N");
+  auto* for_smb = password->add_flag_function(
+      "--smb,!--no-smb", [options](int64_t count) { options->body["smb"] = count > 0; },
+      "whether it also works for SMB, which stores a weak hash; default: as before, and at first it does");
   password->add_flag("--remove", options->removes, "remove the password, so that the user can't use SMB or log in")
-      ->excludes(uid);
+      ->excludes(uid)
+      ->excludes(for_smb);
   password->footer("Examples:\n  cairn user password alice\n  cairn user password alice --uid 1000 < password.txt");
   password->callback([&chosen, options] { chosen = [options](Session& s) { return change_password(s, *options); }; });
 }

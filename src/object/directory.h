@@ -44,6 +44,7 @@ struct User {
   bool disabled_outside = false;  // by its provider, which must not undo an administrator's `disabled`
   int64_t confirmed_unix_ns = 0;  // by its provider; not every login is recorded
   std::vector<identity::Trust> trusts{};
+  std::string password_hash{};  // of a local user with a login; see admin::PasswordHasher
 
   // Derived from the above when the user is read.
   std::shared_ptr<const access::Policy> parsed_policy{};

@@ -154,6 +154,19 @@ class Identity(tenants.TenantTest, smb.Assertions):
         self.assertEqual(api.call("GET", "/v1/self").status, 401)
         self.assertNotIn("battery staple", self.node.log())
 
+    def test_a_login_needs_no_nt_hash(self):
+        user, api = self.person()
+        self.assertFalse(smb.set_password(self.node, user.name, "only for logins", "--no-smb")["has_password"])
+        api.token = log_in(self.node, user.name, "only for logins").stdout.strip()
+        change = {"password": "only for logins", "new_password": "battery staple"}
+        self.assertFalse(api.ok("POST", "/v1/self/password", change)["has_password"])
+        self.assertFalse(smb.set_password(self.node, user.name)["has_password"])
+        self.assertTrue(smb.set_password(self.node, user.name, smb.PASSWORD, "--smb")["has_password"])
+        smb.set_password(self.node, user.name, smb.PASSWORD, "--no-smb")
+        self.cairn("user", "password", user.name, "--remove")
+        self.assertEqual(log_in(self.node, user.name).returncode, 6)
+        self.assertEqual(self.api.call("POST", "/v1/users/admin/password", {"password": "x", "smb": False}).status, 400)
+
     def test_the_role_follows_the_groups_and_disabling_ends_everything(self):
         user, api = self.person()
         console = ConsoleSession(self.node, {"user": user.name, "password": smb.PASSWORD})

@@ -6,10 +6,10 @@
 #include <span>
 #include <utility>
 
+#include "admin/auth/password_hasher.h"
 #include "base/decimal.h"
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "gateway/smb/share_catalog.h"
 #include "ldap/service.h"
 #include "object/directory.h"
 
@@ -69,16 +69,11 @@ Task<Result<std::string>> UserLogins::log_in_locally(std::string name, std::stri
   const Error wrong(Errc::unauthenticated,
                     "the user's name or password is wrong, or the user is disabled or has no login; an administrator "
                     "sets a password with 'cairn user password'");
-  const Result<std::string> hash = smb::nt_hash_of(password);
-  if (!hash || files_ == nullptr || !object::check_directory_name("a user", name)) co_return wrong;
-  const Time deadline = clock_.now() + kLoginReadTimeout;
-  // A new password is stored before the new secret. Reading in the other order never pairs the old one with that.
-  const auto user = co_await objects_.directory().find_user(name, {.deadline = deadline});
-  smb::ShareCatalog shares(*files_, {.deadline = deadline});
-  const auto account = co_await shares.find_account(name);
-  if (user.code() == Errc::not_found) co_return wrong;
-  if (!user || !account) co_return unverified_login();
-  const bool matches = *account && (*account)->user_id == (*user)->id && equal_secret((*account)->nt_hash, *hash);
+  if (hasher_ == nullptr || !object::check_directory_name("a user", name)) co_return wrong;
+  const auto user = co_await objects_.directory().find_user(name, {.deadline = clock_.now() + kLoginReadTimeout});
+  if (!user && user.code() != Errc::not_found) co_return unverified_login();
+  std::string stored = user ? (*user)->password_hash : std::string();
+  CO_TRY(const bool matches, co_await hasher_->matches(std::move(password), std::move(stored)));
   if (!matches || !may_log_in(**user)) co_return wrong;
   co_return issue_login_token(**user, wall_clock_.unix_ns());
 }

@@ -18,11 +18,9 @@ namespace cairn::ldap {
 class Service;
 }
 
-namespace cairn::file {
-class FileClient;
-}
-
 namespace cairn::admin {
+
+class PasswordHasher;
 
 struct LoginClaims {
   std::string user;
@@ -37,12 +35,14 @@ class UserLogins {
  public:
   static constexpr Duration kLoginTime = seconds(12L * 3600);
 
-  // All outlive it. Without `files`, nobody has a password. Without `directories`, only local users have one.
-  UserLogins(object::ObjectStore& objects, file::FileClient* files, const Clock& clock, const WallClock& wall_clock,
+  // All outlive it. Without `hasher`, nobody has a password. Without `directories`, only local users have one.
+  UserLogins(object::ObjectStore& objects, PasswordHasher* hasher, const Clock& clock, const WallClock& wall_clock,
              ldap::Service* directories = nullptr)
-      : objects_(objects), files_(files), clock_(clock), wall_clock_(wall_clock), directories_(directories) {}
+      : objects_(objects), hasher_(hasher), clock_(clock), wall_clock_(wall_clock), directories_(directories) {}
 
-  // Errors of both: unauthenticated, unavailable.
+  PasswordHasher* hasher() const { return hasher_; }
+
+  // Errors of both: unauthenticated, unavailable, busy.
   Task<Result<std::string>> log_in(std::string name, std::string password) const;
   Task<Result<Principal>> verify(std::string token) const;
 
@@ -50,7 +50,7 @@ class UserLogins {
   Task<Result<std::string>> log_in_locally(std::string name, std::string password) const;
 
   object::ObjectStore& objects_;
-  file::FileClient* files_;
+  PasswordHasher* hasher_;
   const Clock& clock_;
   const WallClock& wall_clock_;
   ldap::Service* directories_;

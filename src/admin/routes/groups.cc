@@ -53,7 +53,7 @@ namespace cairn::admin {
 
 void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fan_out) {
   const ShareStore shares(context.node, context.files, context.clock);
-  const UserLogins logins(context.objects, context.files, context.clock, context.wall_clock);
+  const UserLogins logins(context.objects, context.passwords, context.clock, context.wall_clock);
 
   table.add(std::make_unique<NodeRoutes>(context.node));
   table.add(std::make_unique<DeviceRoutes>(context.node));
@@ -87,7 +87,8 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<FileSystemRoutes>(context.files, shares, context.rng, context.nfs_address));
   table.add(std::make_unique<FileSalvageRoutes>(context.files, context.rng));
   table.add(std::make_unique<NlmClientRoutes>(context.files));
-  table.add(std::make_unique<ShareRoutes>(context.node, context.objects, context.files, shares, context.wall_clock));
+  table.add(std::make_unique<ShareRoutes>(context.node, context.objects, context.files, shares, context.passwords,
+                                          context.wall_clock));
   table.add(std::make_unique<LdapRoutes>(context.objects, context.directories, shares, context.wall_clock));
   table.add(
       std::make_unique<DomainRoutes>(context.node, context.objects, context.directories, shares, context.wall_clock));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "admin/api.h"
+#include "admin/auth/password_hasher.h"
 #include "admin/console/console.h"
 #include "admin/http_handler.h"
 #include "node/admin/admin_relay.h"
@@ -55,6 +56,7 @@ class AdminService final : public NodeService {
   Scope stopping_{node_.home()};  // its token is that of the requests
   AdminView view_;
   AdminRelay relay_;
+  admin::PasswordHasher passwords_;
   const admin::Api::Context api_context_;
   admin::Api api_;
   admin::Console console_;

@@ -81,6 +81,7 @@ Result<std::string> encode_user(const Core& core, User& user) {
   for (const identity::Id id : user.policies) message.add_policies(id);
   message.set_service_account(user.service_account);
   message.set_login_secret(user.login_secret);
+  message.set_password_hash(user.password_hash);
   message.set_outside_id(user.outside_id);
   message.set_disabled_outside(user.disabled_outside);
   message.set_confirmed_unix_ns(user.confirmed_unix_ns);
@@ -134,6 +135,7 @@ Result<User> decode_user(std::string_view bytes) {
             in.outside_id(),
             in.disabled_outside(),
             in.confirmed_unix_ns()};
+  user.password_hash = in.password_hash();
   for (const proto::Trust& trust : in.trusts())
     user.trusts.push_back({trust.id(), trust.provider(), trust.audience(), trust.subject()});
   TRY(derive(user));

@@ -69,12 +69,13 @@ JsonTask SelfRoutes::change_password(const Call& call) {
                     fmt::format("the new password needs at least {} bytes", kMinOwnPasswordBytes));
   if (limiter_.charge(call.request.peer, call.clock.now()))
     co_return Error(Errc::busy, "too many wrong passwords; try again in a minute");
-  const auto proven = co_await logins_.log_in(user->name, std::move(current));
+  const auto proven = co_await logins_.log_in(user->name, current);
   // Not unauthenticated, which would end the console's session.
   if (proven.code() == Errc::unauthenticated) co_return Error(Errc::permission_denied, "the current password is wrong");
   if (!proven) co_return proven.error();
   limiter_.refund(call.request.peer);
-  co_return co_await store_password(objects_, shares_, call, user, std::move(wanted), std::nullopt);
+  PasswordChange change{.user = user, .password = std::move(wanted), .replaces = std::move(current)};
+  co_return co_await store_password(objects_, shares_, logins_.hasher(), call, std::move(change));
 }
 
 JsonTask SelfRoutes::list_keys(const Call& call) {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/auth/password_hasher.h"
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
 #include "admin/routes/identity_members.h"
@@ -64,33 +65,62 @@ Result<void> grant_role(smb::Shares& all, std::string_view share_name, const obj
   return {};
 }
 
-Task<Result<void>> set_login_secret(object::ObjectStore& objects, const Call& call, object::UserPtr user,
-                                    std::string secret) {
+Error password_was_reset() {
+  return {Errc::condition_failed, "the password has been changed meanwhile; an administrator can set it again"};
+}
+
+// `hash`: empty removes the login.
+Task<Result<void>> set_login_password(object::ObjectStore& objects, const Call& call, object::UserPtr user,
+                                      std::string hash, bool if_unchanged) {
   const auto edit = [&](object::User& stored) -> Result<void> {
     if (stored.id != user->id) return naming("user", user->name, Error(Errc::not_found));
-    stored.login_secret = secret;
+    if (if_unchanged && stored.password_hash != user->password_hash) return password_was_reset();
+    stored.password_hash = hash;
+    stored.login_secret = hash.empty() ? std::string() : random_secret_key(call.secrets);
     return {};
   };
   CO_TRY(co_await objects.directory().update_user(user->name, edit, call.within()));
   co_return Result<void>();
 }
 
+Result<void> check_has_local_password(const object::User& user) {
+  if (user.outside_id.empty()) return {};
+  return Error(Errc::invalid_argument, "this user logs in through an identity provider, and has no password here");
+}
+
 }  // namespace
 
-JsonTask store_password(object::ObjectStore& objects, ShareStore shares, const Call& call, object::UserPtr user,
-                        std::string password, std::optional<uint64_t> uid) {
-  if (!user->outside_id.empty())
-    co_return Error(Errc::invalid_argument, "this user logs in through an identity provider, and has no password here");
-  CO_TRY(const std::string hash, smb::nt_hash_of(password));
+JsonTask store_password(object::ObjectStore& objects, ShareStore shares, PasswordHasher* hasher, const Call& call,
+                        PasswordChange change) {
+  const object::User& user = *change.user;
+  CO_TRY(check_has_local_password(user));
+  CO_TRY(const std::string nt_hash, smb::nt_hash_of(change.password));
+  const Result<void> has_format = objects.directory().can_group("a password that is only for logins");
+  const bool has_login =
+      has_format && hasher != nullptr && !user.service_account && user.name != access::kAdministrator;
+  std::string login_hash;
+  if (has_login) {
+    CO_TRY(login_hash, co_await hasher->hash(change.password));
+  } else if (!change.for_smb.value_or(true)) {
+    if (!has_format) co_return has_format.error();
+    co_return Error(Errc::invalid_argument, "this user can't log in, so its password is only for SMB");
+  }
   const auto edit = [&](smb::Shares& all) -> Result<void> {
-    TRY(smb::Account* const account, all.ensure_account(user->name, user->id));
-    account->nt_hash = hash;
-    return uid ? all.set_uid(*account, *uid) : Result<void>();
+    TRY(smb::Account* const account, all.ensure_account(user.name, user.id));
+    const bool had_one = !account->nt_hash.empty();
+    if (change.replaces && had_one && account->nt_hash != nt_hash &&
+        account->nt_hash != smb::nt_hash_of(*change.replaces).value_or(""))
+      return password_was_reset();
+    account->nt_hash = change.for_smb.value_or(had_one || user.password_hash.empty()) ? nt_hash : std::string();
+    return change.uid ? all.set_uid(*account, *change.uid) : Result<void>();
   };
   CO_TRY(const smb::Shares changed, co_await shares.change(edit));
-  if (!user->service_account && user->name != access::kAdministrator && objects.directory().can_group(""))
-    CO_TRY(co_await set_login_secret(objects, call, user, random_secret_key(call.secrets)));
-  co_return account_json(*changed.find_account(user->name));
+  if (has_login) {
+    Result<void> stored =
+        co_await set_login_password(objects, call, change.user, login_hash, change.replaces.has_value());
+    if (!stored) co_return std::move(stored).error().with_context("the password may have changed only for SMB");
+  }
+  co_return account_json(*changed.find_account(user.name));
 }
 
 std::vector<Route> ShareRoutes::routes() {
@@ -254,21 +284,26 @@ JsonTask ShareRoutes::revoke_share_user(const Call& call) {
 }
 
 JsonTask ShareRoutes::set_user_password(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"password", "uid"}));
-  CO_TRY(const std::string password, text_member(body, "password", kMaxBodyBytes));
-  CO_TRY(const uint64_t uid, number_member(body, "uid", 0));
-  CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
-  co_return co_await store_password(objects_, shares_, call, user, password,
-                                    has_member(body, "uid") ? std::optional(uid) : std::nullopt);
+  CO_TRY(const json body, parse_body(call.request, {"password", "uid", "smb"}));
+  PasswordChange change;
+  CO_TRY(change.password, text_member(body, "password", kMaxBodyBytes));
+  CO_TRY(change.for_smb, optional_flag_member(body, "smb"));
+  if (has_member(body, "uid")) {
+    CO_TRY(change.uid, number_member(body, "uid", 0));
+  }
+  CO_TRY(change.user, co_await find_share_user(call, call.name));
+  co_return co_await store_password(objects_, shares_, hasher_, call, std::move(change));
 }
 
 // The account stays, since files have its uid.
 JsonTask ShareRoutes::delete_user_password(const Call& call) {
   CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
-  if (!user->login_secret.empty()) CO_TRY(co_await set_login_secret(objects_, call, user, ""));
+  CO_TRY(check_has_local_password(*user));
+  const bool has_login = !user->login_secret.empty();
+  if (has_login) CO_TRY(co_await set_login_password(objects_, call, user, "", false));
   CO_TRY(const smb::Shares changed, co_await shares_.change([&](smb::Shares& all) -> Result<void> {
     const auto account = std::ranges::find(all.accounts, call.name, &smb::Account::user);
-    if (account == all.accounts.end() || account->nt_hash.empty())
+    if (account == all.accounts.end() || (account->nt_hash.empty() && !has_login))
       return Error(Errc::not_found, fmt::format("user '{}' has no password", call.name));
     account->nt_hash.clear();
     return {};

@@ -20,11 +20,13 @@
 
 namespace cairn::admin {
 
+class PasswordHasher;
+
 class ShareRoutes final : public RouteGroup {
  public:
   ShareRoutes(NodeView& node, object::ObjectStore& objects, file::FileClient* files, ShareStore shares,
-              const WallClock& wall_clock)
-      : node_(node), objects_(objects), files_(files), shares_(shares), wall_clock_(wall_clock) {}
+              PasswordHasher* hasher, const WallClock& wall_clock)
+      : node_(node), objects_(objects), files_(files), shares_(shares), hasher_(hasher), wall_clock_(wall_clock) {}
 
   std::vector<Route> routes() override;
 
@@ -49,11 +51,20 @@ class ShareRoutes final : public RouteGroup {
   object::ObjectStore& objects_;
   file::FileClient* files_;
   ShareStore shares_;
+  PasswordHasher* hasher_;
   const WallClock& wall_clock_;
 };
 
+struct PasswordChange {
+  object::UserPtr user{};
+  std::string password{};
+  std::optional<uint64_t> uid{};
+  std::optional<bool> for_smb{};  // none: yes, unless the user's present password is only for logins
+  // Of a user who changes its own. That must not undo an administrator's reset at the same time.
+  std::optional<std::string> replaces{};
+};
 // Sets the password for SMB and for logins, and ends the user's logins. Returns its account.
-JsonTask store_password(object::ObjectStore& objects, ShareStore shares, const Call& call, object::UserPtr user,
-                        std::string password, std::optional<uint64_t> uid);
+JsonTask store_password(object::ObjectStore& objects, ShareStore shares, PasswordHasher* hasher, const Call& call,
+                        PasswordChange change);
 
 }  // namespace cairn::admin
