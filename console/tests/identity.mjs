@@ -190,7 +190,7 @@ story("identity", (it) => {
     await sees(page, /alice at .*onerror.*done \(201\)/);
     await rig("signal", 2, "kill");
     await button(page, "Show newest").click();
-    await sees(page, /The entries of node .* are missing/);
+    await sees(page, /The entries of node .* may be missing/);
     await inspect(page, "identity-audit");
     await rig("signal", 2, "start");
   });

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "cli/audit.h"
+#include "cli/object_settings.h"
 
 namespace cairn::cli {
 namespace {
@@ -20,10 +21,10 @@ std::string render_audit(const json& page, const Style& style) {
   if (const std::string cursor = text_of(page, "next_cursor"); !cursor.empty())
     out += fmt::format("\nFor older entries, add: --cursor {}\n", cursor);
   for (const json& node : list_of(page, "silent")) {
-    out += fmt::format("{} the entries of node {} are missing: {}\n", style(Tone::warning, "warning:"),
+    out += fmt::format("{} the entries of node {} may be missing: {}\n", style(Tone::warning, "warning:"),
                        text_of(node, "node_name"), text_of(part_of(node, "error"), "message"));
   }
-  return out;
+  return out + warning_lines(page, style);
 }
 
 std::string audit_path(const json& query) {

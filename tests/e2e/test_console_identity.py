@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import pathlib
+import shutil
 import sys
 import unittest
 
@@ -49,11 +50,15 @@ class AuditLog(unittest.TestCase):
         for query in ("limit=0", "limit=251", "cursor=12", "cursor=x-y", "user=alice"):
             self.assertEqual(apis[0].call("GET", "/v1/audit?" + query).status, 400, query)
 
+        def has_all():
+            return three.nodes[0].answer("audit", "--contains", "audited-")["entries"] == entries
+        # Without their files, the copies are the only source.
+        shutil.rmtree(pathlib.Path(three.nodes[2].data) / "audit")
+        cluster.eventually(has_all, "the entries are copied")
         three.nodes[2].kill()
-        self.assertRegex(three.nodes[0].cli("audit").stdout, "(?s)audited-7.*entries of node .* are missing")
+        self.assertRegex(three.nodes[0].cli("audit").stdout, "(?s)audited-7.*entries of node .* may be missing")
+        cluster.eventually(has_all, "the entries outlast their node")
         three.nodes[2].start()
-        cluster.eventually(lambda: three.nodes[0].answer("audit", "--contains", "audited-")["entries"] == entries,
-                           "the restarted node has its entries")
 
     def test_entries_need_no_log_level_and_outlast_a_stop(self):
         node = self.enterContext(nodes.Node("256MiB", {"log.level": "warn"}))

@@ -65,7 +65,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<TokenRoutes>(context.client, context.wall_clock, context.rng));
   table.add(std::make_unique<ClientKeyRoutes>(context.files, context.wall_clock));
   table.add(std::make_unique<OverviewRoutes>(context.node, fan_out, context.wall_clock));
-  table.add(std::make_unique<AuditRoutes>(fan_out));
+  table.add(std::make_unique<AuditRoutes>(fan_out, context.client));
   table.add(std::make_unique<SampleRoutes>(context.node, fan_out, context.clock));
   table.add(std::make_unique<BucketRoutes>(context.objects));
   table.add(std::make_unique<BucketSettingRoutes>(context.objects));

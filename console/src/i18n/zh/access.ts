@@ -108,7 +108,7 @@ export const access = {
   "Set the password of {name}": "设置 {name} 的密码",
   "Show newest": "显示最新记录",
   "That includes your own session.": "这包括您当前的会话。",
-  "The entries of node {name} are missing: {error}": "缺少节点 {name} 的记录：{error}",
+  "The entries of node {name} may be missing: {error}": "可能缺少节点 {name} 的记录：{error}",
   "The two passwords differ.": "两次输入的密码不一致。",
   "The user loses the group's role, policies and shares.": "该用户将失去此用户组的角色、策略和共享。",
   "The user, their password and all grants to them are deleted. This is refused while they own a bucket.":

@@ -15,7 +15,12 @@ function Entries({ page, empty }: { page: AuditPage; empty: string }): ReactNode
     <>
       {page.silent.map(({ node_id, node_name: name, error }) => (
         <Notice key={node_id} tone="warning">
-          {t("The entries of node {name} are missing: {error}", { name, error: error.message })}
+          {t("The entries of node {name} may be missing: {error}", { name, error: error.message })}
+        </Notice>
+      ))}
+      {page.warnings.map((warning) => (
+        <Notice key={warning} tone="warning">
+          {warning}
         </Notice>
       ))}
       <Table

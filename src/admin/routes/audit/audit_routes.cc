@@ -22,6 +22,8 @@ using nlohmann::json;
 
 constexpr uint64_t kDefaultAuditPage = 50;
 constexpr uint64_t kMaxAuditPage = 250;
+// The nodes' own entries must stay readable while the system group is not.
+constexpr Duration kAuditCopiesTimeout = seconds(3);
 static_assert(kMaxAuditPage * log::kMaxAuditBytes < kMiB * 3 / 4, "a node's share must fit into one response");
 
 // An entry's time, and its node.
@@ -37,20 +39,22 @@ Result<AuditPosition> parse_audit_cursor(std::string_view cursor) {
   return AuditPosition(*unix_ns, *node);
 }
 
-json merge_audit_page(const std::vector<NodeResponse>& nodes, const AuditPosition& cursor, uint64_t limit) {
+json merge_audit_page(const std::vector<NodeResponse>& nodes, std::vector<AuditCopy> all, const AuditPosition& cursor,
+                      uint64_t limit) {
   json silent = json::array();
-  std::map<AuditPosition, json, std::greater<>> newest;
   for (const NodeResponse& node : nodes) {
     for (const auto& share : decode_responses<std::vector<log::AuditEntry>>({node}, silent)) {
-      for (const log::AuditEntry& entry : share) {
-        const AuditPosition position(entry.unix_ns, node.id);
-        if (position >= cursor) continue;
-        newest[position] = {{"time_unix_ns", entry.unix_ns},
-                            {"node_id", node.id.to_string()},
-                            {"node_name", node.name},
-                            {"text", entry.text}};
-      }
+      for (const log::AuditEntry& entry : share) all.push_back({node.id, node.name, entry});
     }
+  }
+  std::map<AuditPosition, json, std::greater<>> newest;
+  for (const AuditCopy& one : all) {
+    const AuditPosition position(one.entry.unix_ns, one.node);
+    if (position >= cursor) continue;
+    newest[position] = {{"time_unix_ns", one.entry.unix_ns},
+                        {"node_id", one.node.to_string()},
+                        {"node_name", one.node_name},
+                        {"text", one.entry.text}};
   }
   json page = {{"entries", json::array()}, {"next_cursor", nullptr}, {"silent", std::move(silent)}};
   for (auto& [position, entry] : newest) {
@@ -81,7 +85,13 @@ JsonTask AuditRoutes::list_entries(const Call& call) {
   const AuditSearch search{.limit = limit + 2, .until_unix_ns = cursor.first, .contains = query.text("contains")};
   const std::vector<NodeResponse> nodes =
       co_await fan_out_.ask_each_node(call.request, kPeerAudit, file::encode(search));
-  co_return merge_audit_page(nodes, cursor, limit);
+  Result<std::vector<AuditCopy>> copies = std::vector<AuditCopy>();
+  const client::CallContext context{.deadline = call.clock.now() + kAuditCopiesTimeout, .cancel = call.cancel};
+  if (copies_.is_enabled()) copies = co_await copies_.find(search, context);
+  json page = merge_audit_page(nodes, copies.value_or(std::vector<AuditCopy>()), cursor, limit);
+  page["warnings"] = json::array();
+  if (!copies) page["warnings"].push_back("the entries of removed nodes can't be read: " + copies.error().to_string());
+  co_return page;
 }
 
 }  // namespace cairn::admin

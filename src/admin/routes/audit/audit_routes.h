@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "admin/monitoring/audit_copies.h"
 #include "admin/peers/fan_out.h"
 #include "admin/routing/route.h"
 
@@ -10,7 +11,7 @@ namespace cairn::admin {
 
 class AuditRoutes final : public RouteGroup {
  public:
-  explicit AuditRoutes(FanOut& fan_out) : fan_out_(fan_out) {}
+  AuditRoutes(FanOut& fan_out, client::Client& client) : fan_out_(fan_out), copies_(client) {}
 
   std::vector<Route> routes() override;
 
@@ -18,6 +19,7 @@ class AuditRoutes final : public RouteGroup {
   JsonTask list_entries(const Call& call);
 
   FanOut& fan_out_;
+  AuditCopies copies_;
 };
 
 }  // namespace cairn::admin

@@ -1,0 +1,85 @@
+#include "admin/monitoring/audit_copies.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "base/assert.h"
+#include "control/cluster_map.h"
+#include "control/sealed.h"
+#include "file/codec.h"
+#include "kv/prefix_store.h"
+
+namespace cairn::admin {
+namespace {
+
+constexpr const char* kAuditCopyPrefix = "D/audit/";
+constexpr uint8_t kAuditCopyType = 131;
+constexpr uint8_t kAuditCopyVersion = 1;
+
+std::string audit_time_prefix(int64_t unix_ns) {
+  return fmt::format("{}{:019}/", kAuditCopyPrefix, std::max<int64_t>(unix_ns, 0));
+}
+
+kv::ScanOptions audit_scan_from(int64_t unix_ns) {
+  return {.begin = kAuditCopyPrefix, .end = kv::prefix_end(audit_time_prefix(unix_ns)), .reverse = true};
+}
+
+}  // namespace
+
+bool AuditCopies::is_enabled() const {
+  return client_.map().is_cluster() && client_.map().format >= control::kScaleFormat;
+}
+
+Task<Result<void>> AuditCopies::store(std::vector<AuditCopy> copies, client::CallContext context) {
+  ASSERT(!copies.empty() && copies.size() <= kMaxBatch);
+  kv::Batch batch;
+  for (const AuditCopy& copy : copies) {
+    batch.mutations.push_back({audit_time_prefix(copy.entry.unix_ns) + copy.node.to_string(),
+                               control::seal(kAuditCopyType, kAuditCopyVersion, file::encode(copy))});
+  }
+  CO_TRY(co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::client, context));
+  until_trim_ -= std::min(until_trim_, copies.size());
+  if (until_trim_ > 0) co_return Result<void>();
+  CO_TRY(co_await trim(context));
+  until_trim_ = kept_ / 20;
+  co_return Result<void>();
+}
+
+Task<Result<void>> AuditCopies::trim(client::CallContext context) {
+  kv::ScanOptions next = audit_scan_from(INT64_MAX);
+  next.keys_only = true;
+  for (size_t seen = 0;;) {
+    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context));
+    kv::Batch batch;
+    for (const kv::KeyValue& item : page.items) {
+      if (++seen > kept_) batch.mutations.push_back({item.key, std::nullopt});
+    }
+    if (!batch.mutations.empty())
+      CO_TRY(co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context));
+    if (!page.more) co_return Result<void>();
+    next.end = page.items.back().key;
+  }
+}
+
+Task<Result<std::vector<AuditCopy>>> AuditCopies::find(AuditSearch search, client::CallContext context) {
+  std::vector<AuditCopy> found;
+  for (kv::ScanOptions next = audit_scan_from(search.until_unix_ns);;) {
+    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context));
+    for (const kv::KeyValue& item : page.items) {
+      if (found.size() >= search.limit) co_return found;
+      CO_TRY(const std::string_view bytes,
+             control::unseal(kAuditCopyType, kAuditCopyVersion, "audit entry", item.value));
+      AuditCopy copy;
+      if (!file::decode(bytes, copy)) co_return Error(Errc::corrupt, "audit entry: can't be parsed");
+      if (copy.entry.text.contains(search.contains)) found.push_back(std::move(copy));
+    }
+    if (!page.more) co_return found;
+    next.end = page.items.back().key;
+  }
+}
+
+}  // namespace cairn::admin
