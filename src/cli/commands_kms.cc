@@ -1,8 +1,9 @@
-// kms list, create, rotate, remove.
+// kms list, create, rotate, restrict, remove.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>
+#include <vector>
 
 #include "cli/commands.h"
 #include "cli/encryption/commands.h"
@@ -30,15 +31,43 @@ std::expected<std::string, Failure> remove_encryption_key(const Session& session
               });
 }
 
+std::string encryption_key_users(const json& key) {
+  if (!key.contains("groups")) return "everyone";
+  std::string text = "admin";
+  for (const json& group : list_of(key, "groups")) text.append(", group ").append(group.get<std::string>());
+  return text;
+}
+
+void add_key_restrict_command(CLI::App& kms, Action& chosen) {
+  const auto body = std::make_shared<json>(json::object());
+  const auto groups = std::make_shared<std::vector<std::string>>();
+  auto* command = kms.add_subcommand("restrict", "set the groups that may read and write objects with a key");
+  add_member_option(*command, "name", *body, "name", "the key's name")->required()->type_name("NAME");
+  command->add_option("--group", *groups, "its members may use the key; can be repeated")
+      ->allow_extra_args(false)
+      ->type_name("GROUP");
+  command->add_flag_callback("--everyone", [body] { (*body)["everyone"] = true; }, "end the restriction");
+  command->callback([&chosen, body, groups] {
+    (*body)["groups"] = *groups;
+    chosen = [body](Session& s) {
+      return show(s, s.client.post("/v1/kms/restrict", *body), [](const json& answer, const Style&) {
+        return fmt::format("encryption key {} may be used by {}\n", text_of(answer, "name"),
+                           encryption_key_users(answer));
+      });
+    };
+  });
+}
+
 }  // namespace
 
 std::string render_encryption_keys(const json& answer, const Style& style) {
   if (list_of(answer, "keys").empty()) return "no encryption keys; create one with: cairn kms create NAME\n";
-  Table table({{"KEY"}, {"CREATED"}, {"VERSIONS"}});
+  Table table({{"KEY"}, {"CREATED"}, {"VERSIONS"}, {"USERS"}});
   for (const json& key : list_of(answer, "keys"))
     table.add({{text_of(key, "name"), Tone::strong},
                created_of(key),
-               std::to_string(std::max<uint64_t>(number_of(key, "versions"), 1))});
+               std::to_string(std::max<uint64_t>(number_of(key, "versions"), 1)),
+               encryption_key_users(key)});
   return table.render(style);
 }
 
@@ -82,6 +111,7 @@ void add_kms_commands(CLI::App& app, Action& chosen) {
                   });
     };
   });
+  add_key_restrict_command(*kms, chosen);
   add_key_server_commands(*kms, chosen);
 }
 

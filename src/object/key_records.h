@@ -26,14 +26,18 @@ struct KeyVersion {
 struct MasterKey {
   std::string name{};  // empty for SSE-S3
   int64_t created_unix_ns = 0;
-  // Invariant: not empty, and only appended to. New objects use the last.
+  // Invariant: not empty, none is dropped, and the first stays first. New objects use the last.
   std::vector<KeyVersion> versions{};
+  // The ids of the groups whose members may use it. Empty: everyone may.
+  std::vector<uint64_t> groups{};
 
-  // Before cluster format 4, a key has one plain version, which objects don't name.
-  bool is_versioned() const { return versions.size() > 1 || versions.front().is_wrapped(); }
+  // Before cluster format 4, a key has no groups and one plain version, which objects don't name.
+  bool is_versioned() const { return versions.size() > 1 || versions.front().is_wrapped() || !groups.empty(); }
   // The id 0 means the first version. Null: it has no such version.
   const KeyVersion* find(uint64_t id) const;
   std::string describe() const;
+  // Takes from a backup's copy of this key the versions that are missing or unreadable. Returns whether there were any.
+  bool take_versions(const MasterKey& saved);
 
   std::string encode() const;
   static Result<MasterKey> decode(std::string_view bytes);

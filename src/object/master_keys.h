@@ -43,6 +43,8 @@ class MasterKeys {
   Task<Result<void>> create(std::string name, CallContext context);
   // Adds a version, and returns their number.
   Task<Result<size_t>> rotate(std::string name, CallContext context);
+  // Replaces MasterKey::groups.
+  Task<Result<void>> set_groups(std::string name, std::vector<uint64_t> groups, CallContext context);
   Task<Result<void>> remove(std::string name, CallContext context);
 
  private:

@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes, suite  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
-from cairntest.tenants import answer  # noqa: E402
+from cairntest.tenants import User, answer  # noqa: E402
 from cairntest.vault import POLICY, Vault  # noqa: E402
 
 SSE = "x-amz-server-side-encryption"
@@ -88,6 +88,39 @@ class KeyServer(unittest.TestCase):
             for node in cluster.nodes:
                 self.assert_readable(node)
                 self.assertNotIn(vault.secret_id, node.log())
+
+    def test_only_its_groups_use_a_restricted_key(self):
+        node = self.protected_node()
+        user = User.create(node, "owner")
+        user.create_bucket("own")
+        user.put("own", "old", b"pay", {**MODES["kms"], "x-amz-acl": "public-read"})
+        create = {"query": [("uploads", "")], "headers": MODES["kms"]}
+        upload = user.ok("POST", "own", "parts", **create).xml.findtext("UploadId")
+
+        def statuses():
+            return {response.status for response in (
+                user.request("GET", "own", "old"), user.swift()("GET", "/own/old"),
+                user.request("PUT", "own", "new", headers=MODES["kms"]), user.request("POST", "own", "new", **create),
+                user.request("PUT", "own", "parts", query=[("partNumber", "1"), ("uploadId", upload)], body=b"part"),
+                user.request("PUT", "own", "copy", headers={"x-amz-copy-source": "/own/old"}))}
+
+        restrict = ("kms", "restrict", "payroll")
+        self.assert_refused(node, restrict, "--everyone")
+        self.assert_refused(node, (*restrict, "--group", "staff"), "staff")
+        answer(node, "group", "create", "staff")
+        answer(node, *restrict, "--group", "staff")
+        answer(node, "kms", "rotate", "payroll")
+        answer(node, "kms", "server", "rewrap")
+        self.assertEqual(statuses(), {403})
+        self.assertEqual(user.unsigned("GET", "/own/old").status, 403)
+        self.assert_readable(node)
+        answer(node, "group", "add-user", "staff", user.name)
+        self.assertEqual(statuses(), {200})
+        answer(node, "--yes", "group", "remove", "staff")
+        self.assertEqual(statuses(), {403})
+        self.assertEqual(AdminApi(node).ok("GET", "/v1/kms/keys")["keys"][0]["groups"], [])
+        answer(node, *restrict, "--everyone")
+        self.assertEqual(statuses(), {200})
 
     def test_a_sealed_vault_fails_only_its_objects(self):
         node = self.protected_node()

@@ -191,7 +191,7 @@ class Tokens(suite.NodeTest):
                 ("POST", "/v1/users/aaron/update", {"disabled": True}),
                 ("POST", "/v1/buckets/his/owner", {"user": "admin"}), ("DELETE", f"/v1/keys/{key}"),
                 ("DELETE", "/v1/users/aaron"), ("POST", "/v1/kms/keys", {"name": "k"}),
-                ("POST", "/v1/kms/rotate", {"name": "k"}),
+                ("POST", "/v1/kms/rotate", {"name": "k"}), ("POST", "/v1/kms/restrict", {"name": "k", "everyone": True}),
                 ("GET", "/v1/kms/keys?limit=1"), ("POST", "/v1/webhooks", {"name": "w", "url": "http://127.0.0.1:9/"}),
                 ("GET", "/v1/webhooks?limit=1"), ("GET", "/v1/shares?limit=1"), ("GET", "/v1/pools/default"),
                 ("POST", "/v1/check/orphans"), ("POST", "/v1/check/lost"), ("POST", "/v1/cluster/scrub"),

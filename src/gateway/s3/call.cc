@@ -131,6 +131,8 @@ S3Error to_s3_error(const Error& error) {
       if (error.message() == "object lock")
         return S3Error(Code::AccessDenied, "The version is protected by object lock.");
       if (error.message() == "disabled") return S3Error(Code::AccessDenied, "The user is disabled or suspended.");
+      if (error.message() == "restricted key")
+        return S3Error(Code::AccessDenied, "The user is in no group that may use the encryption key.");
       if (error.message() == "customer key") {
         return S3Error(Code::InvalidArgument,
                        "The object is encrypted with a customer's key, and the request does not have that key.");

@@ -50,6 +50,23 @@ const KeyVersion* MasterKey::find(uint64_t id) const {
 
 std::string MasterKey::describe() const { return name.empty() ? "the key of SSE-S3" : "key '" + name + "'"; }
 
+bool MasterKey::take_versions(const MasterKey& saved) {
+  // A version that was made after the backup stays the last: the saved ones may be exposed, or need a lost server.
+  const bool has_newer = versions.size() > 1 && saved.find(versions.back().id) == nullptr;
+  bool changed = false;
+  for (const KeyVersion& version : saved.versions) {
+    const auto known = std::ranges::find(versions, version.id, &KeyVersion::id);
+    if (known == versions.end()) {
+      versions.insert(has_newer ? versions.end() - 1 : versions.end(), version);
+      changed = true;
+    } else if (known->unreadable && !version.is_wrapped()) {
+      *known = version;
+      changed = true;
+    }
+  }
+  return changed;
+}
+
 std::string MasterKey::encode() const {
   proto::Secret message;
   message.set_name(name);
@@ -65,6 +82,7 @@ std::string MasterKey::encode() const {
     out.set_ciphertext(version.ciphertext);
     out.set_unreadable(version.unreadable);
   }
+  for (const uint64_t group : groups) message.add_groups(group);
   return seal(RecordType::secret, message, kIdentityVersion);
 }
 
@@ -74,6 +92,7 @@ Result<MasterKey> MasterKey::decode(std::string_view bytes) {
   if (!in.secret().empty()) key.versions.push_back({.id = key_version_id(in.secret()), .plain = in.secret()});
   for (const auto& one : in.versions())
     key.versions.push_back({one.id(), one.plain(), one.ciphertext(), one.unreadable()});
+  key.groups.assign(in.groups().begin(), in.groups().end());
   const auto is_valid = [](const KeyVersion& one) { return one.plain.size() == (one.is_wrapped() ? 0 : kKeyBytes); };
   if (key.versions.empty() || !std::ranges::all_of(key.versions, is_valid))
     return Error(Errc::corrupt, "an encryption key record is malformed");

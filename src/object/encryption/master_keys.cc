@@ -90,6 +90,20 @@ Task<Result<size_t>> MasterKeys::rotate(std::string name, CallContext context) {
   co_return key.versions.size();
 }
 
+Task<Result<void>> MasterKeys::set_groups(std::string name, std::vector<uint64_t> groups, CallContext context) {
+  CO_TRY(identity::check_format(core_.client, "restricting an encryption key"));
+  const KeyTable table(core_, context);
+  CO_TRY(const KeyTable::Server server, co_await table.read_server());
+  CO_TRY(const KeyTable::Key before, co_await table.read_key(name));
+  if (!before.record) co_return no_master_key();
+  MasterKey key = *before.record;
+  key.groups = std::move(groups);
+  CO_TRY(co_await table.write_key(server, before, std::move(key)));
+  co_await table.await_copies();
+  co_await core_.settle();
+  co_return Result<void>();
+}
+
 Task<Result<void>> MasterKeys::remove(std::string name, CallContext context) {
   const KeyTable table(core_, context);
   CO_TRY(const KeyTable::Server server, co_await table.read_server());

@@ -1,4 +1,6 @@
 // The key of one object: made for a new one, and recovered from the record of a stored one.
+//
+// Both fail with permission_denied "restricted key" unless the context's user may use the named key.
 #pragma once
 
 #include <string>

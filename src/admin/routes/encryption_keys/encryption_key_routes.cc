@@ -4,6 +4,7 @@
 
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
+#include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
 #include "base/assert.h"
 #include "object/directory.h"
@@ -15,6 +16,8 @@ std::vector<Route> EncryptionKeyRoutes::routes() {
       {"GET", "/v1/kms/keys", kViewers, handler(&EncryptionKeyRoutes::list_encryption_keys), Input::page},
       {"POST", "/v1/kms/keys", kAdministrators, handler(&EncryptionKeyRoutes::create_encryption_key, 201), Input::body},
       {"POST", "/v1/kms/rotate", kAdministrators, handler(&EncryptionKeyRoutes::rotate_encryption_key), Input::body},
+      {"POST", "/v1/kms/restrict", kAdministrators, handler(&EncryptionKeyRoutes::restrict_encryption_key),
+       Input::body},
       {"DELETE", "/v1/kms/keys/{}", kAdministrators, handler(&EncryptionKeyRoutes::delete_encryption_key)},
   };
 }
@@ -22,11 +25,13 @@ std::vector<Route> EncryptionKeyRoutes::routes() {
 JsonTask EncryptionKeyRoutes::list_encryption_keys(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto keys, co_await objects_.directory().master_keys().list(call.within()));
+  CO_TRY(const auto catalog, co_await objects_.directory().catalog().read(call.client_context()));
   nlohmann::json list = nlohmann::json::array();
   for (const object::MasterKey& key : keys) {
     // The key of SSE-S3 has no name, so that nobody can remove it.
-    if (!key.name.empty() && page.take(key.name))
-      list.push_back({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}, {"versions", key.versions.size()}});
+    if (key.name.empty() || !page.take(key.name)) continue;
+    list.push_back({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}, {"versions", key.versions.size()}});
+    if (!key.groups.empty()) list.back()["groups"] = catalog->group_names(key.groups);
   }
   co_return page.answer("keys", std::move(list));
 }
@@ -50,6 +55,22 @@ JsonTask EncryptionKeyRoutes::rotate_encryption_key(const Call& call) {
     co_return Error(Errc::not_found, "SSE-S3 has no key until its first use");
   if (!versions) co_return naming("encryption key", name, versions.error());
   co_return nlohmann::json{{"name", name}, {"versions", *versions}};
+}
+
+JsonTask EncryptionKeyRoutes::restrict_encryption_key(const Call& call) {
+  CO_TRY(const nlohmann::json body, parse_body(call.request, {"name", "groups", "everyone"}));
+  CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(object::check_directory_name("an encryption key", name));
+  CO_TRY(const bool everyone, flag_member(body, "everyone"));
+  CO_TRY(const auto catalog, co_await objects_.directory().catalog().read(call.client_context()));
+  CO_TRY(const identity::Ids groups, group_ids_member(body, *catalog));
+  if (everyone != groups.empty())
+    co_return Error(Errc::invalid_argument, "give either --group (groups) or --everyone (everyone)");
+  const Result<void> changed = co_await objects_.directory().master_keys().set_groups(name, groups, call.within());
+  if (!changed) co_return naming("encryption key", name, changed.error());
+  nlohmann::json answer = {{"name", name}};
+  if (!everyone) answer["groups"] = catalog->group_names(groups);
+  co_return answer;
 }
 
 JsonTask EncryptionKeyRoutes::delete_encryption_key(const Call& call) {

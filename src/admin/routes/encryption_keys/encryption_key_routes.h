@@ -19,6 +19,7 @@ class EncryptionKeyRoutes final : public RouteGroup {
   JsonTask list_encryption_keys(const Call& call);
   JsonTask create_encryption_key(const Call& call);
   JsonTask rotate_encryption_key(const Call& call);
+  JsonTask restrict_encryption_key(const Call& call);
   JsonTask delete_encryption_key(const Call& call);
 
   object::ObjectStore& objects_;
