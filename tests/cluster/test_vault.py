@@ -172,8 +172,51 @@ class KeyServer(unittest.TestCase):
             self.assertIn(f"step '{step}' failed", json.dumps(reply.body))
         self.assert_readable(node.restart())
 
+    def test_uploads_copies_and_replicas_span_a_rotation_and_an_outage(self):
+        node, far = self.protected_node(), self.start()
+        client = node.s3()
+        for site, bucket in ((node, "source"), (far, "replicas")):
+            site.s3().create_bucket(bucket)
+            User(site.endpoint(), "admin", site.access_key, site.secret_key).set_versioning(bucket)
+        upload = client.ok("POST", "source", "parts", query=[("uploads", "")], headers=MODES["kms"]).xml.findtext("UploadId")
+        bodies, parts = (b"a" * (5 << 20), b"end"), []
+        for number, body in enumerate(bodies, 1):
+            query = [("partNumber", str(number)), ("uploadId", upload)]
+            parts.append((number, client.ok("PUT", "source", "parts", query=query, body=body).etag))
+            answer(node, "kms", "rotate", "payroll")
+        client.complete("source", "parts", upload, parts)
+        client.copy("source", "copy", "source", "parts", MODES["kms"])
+
+        self.vault.call("sys/seal")
+        AdminApi(node.restart()).ok("POST", "/v1/remotes", {"name": "far", "url": far.url + "/replicas",
+                                                            "access_key": far.access_key, "secret_key": far.secret_key})
+        answer(node, "replication", "enable", "source", "--remote", "far")
+        eventually(lambda: "sealed" in node.cli("--json", "replication", "status", "source").stdout, "it names the cause")
+        self.vault.unseal()
+        eventually(lambda: all(far.s3().request("HEAD", "replicas", key).status == 200 for key in ("parts", "copy")),
+                   "replication resumes")
+        answer(node, "replication", "pull", "pulled", "--remote", "far")
+        for key in ("parts", "copy"):
+            pulled = node.s3().get("pulled", key)
+            self.assertTrue(pulled.body == b"".join(bodies))
+            self.assertEqual(pulled.headers[SSE + "-aws-kms-key-id"], "payroll")
+
     def test_a_backup_restores_the_server_and_its_keys(self):
-        old, far, new = self.protected_node(), self.start(), self.start()
+        new = self.start()
+        self.restore_into(new)
+        self.assert_state(new, "active", 0)
+
+    def test_restored_keys_move_to_the_server_of_the_new_cluster(self):
+        new = self.start()
+        AdminApi(new).ok("POST", "/v1/kms/server", self.enterContext(Vault()).settings())
+        self.restore_into(new)
+        self.assert_state(new, "unfinished", 0)
+        answer(new, "kms", "server", "rewrap")
+        self.vault.call("sys/seal")
+        self.assertEqual(answer(new, "kms", "server", "test")["state"], "active")
+
+    def restore_into(self, new):
+        old, far = self.protected_node(), self.start()
         far.s3().create_bucket("backups")
         remote = {"name": "far", "url": far.url + "/backups", "access_key": far.access_key,
                   "secret_key": far.secret_key, "key": "a" * 64}
@@ -185,7 +228,6 @@ class KeyServer(unittest.TestCase):
             eventually(lambda: api.ok("GET", job)["state"] in ("done", "failed"), "the job ends")
             self.assertEqual(api.ok("GET", job)["state"], "done", api.ok("GET", job))
         self.assertEqual(answer(new, "kms", "server", "test")["keys"], 2)
-        self.assert_state(new, "active", 0)
 
 
 if __name__ == "__main__":

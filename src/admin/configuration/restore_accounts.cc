@@ -2,6 +2,7 @@
 // records and ACLs refer.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "admin/configuration/records.h"
@@ -69,24 +70,50 @@ Task<Result<void>> check_saved_gid(RestoreRun& run, const std::string& record) {
   co_return catalog->check_gid(group);
 }
 
+Task<Result<void>> replace_key_record(RestoreRun& run, const std::string& key, const std::string& current,
+                                      std::string next) {
+  if (run.is_dry()) co_return Result<void>();
+  client::Client& client = run.services.client;
+  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::equals, current}}, .mutations = {{key, std::move(next)}}};
+  Result<void> stored =
+      co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
+  if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was changed at the same time");
+  co_return stored;
+}
+
+// The saved keys need the transit keys that wrapped them, until a rewrap has moved them to the current one.
+Task<Result<Outcome>> restore_transit_keys(RestoreRun& run, const std::string& key, const std::string& current,
+                                           const std::string& record) {
+  CO_TRY(auto merged, object::KeyServer::decode(current));
+  CO_TRY(const auto saved, object::KeyServer::decode(record));
+  const size_t known = merged.transits.size();
+  for (const object::TransitSettings& transit : saved.transits) {
+    const auto is_same = [&transit](const object::TransitSettings& one) { return one.has_same_key(transit); };
+    if (std::ranges::none_of(merged.transits, is_same)) merged.transits.push_back(transit);
+  }
+  if (merged.transits.size() == known || run.checkpoint.accounts_restored)
+    co_return Outcome{"it keeps the settings that it has now"};
+  merged.revision = run.services.rng.next();
+  CO_TRY(co_await replace_key_record(run, key, current, merged.encode()));
+  co_return Outcome{"the saved server is used beside the current one until you run cairn kms server rewrap"};
+}
+
 // A recovery of the system group may have undone a rotation, whose objects still exist.
 Task<Result<Outcome>> restore_key_versions(RestoreRun& run, const std::string& key, const std::string& current,
                                            const std::string& record) {
   CO_TRY(auto merged, object::MasterKey::decode(current));
   CO_TRY(const auto saved, object::MasterKey::decode(record));
   if (merged.versions.front().id != saved.versions.front().id) co_return Outcome::exists();
-  const size_t known = merged.versions.size();
-  for (const object::KeyVersion& version : saved.versions) {
-    if (merged.find(version.id) == nullptr) merged.versions.push_back(version);
+  Outcome outcome;
+  if (merged.take_versions(saved)) {
+    CO_TRY(co_await replace_key_record(run, key, current, merged.encode()));
+    outcome.message = "its missing versions are added";
   }
-  if (merged.versions.size() == known || run.is_dry()) co_return Outcome();
-  client::Client& client = run.services.client;
-  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::equals, current}}, .mutations = {{key, merged.encode()}}};
-  Result<void> stored =
-      co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
-  if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was changed at the same time");
-  CO_TRY(std::move(stored));
-  co_return Outcome{"its missing versions are added"};
+  if (merged.groups != saved.groups) {
+    outcome.message.append(outcome.message.empty() ? "" : "; ")
+        .append("it keeps the users that it has now, which differ from the saved ones: see cairn kms restrict");
+  }
+  co_return outcome;
 }
 
 Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, const std::string& name,
@@ -100,7 +127,8 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   const std::string key = std::string(accounts.prefix) + name;
   CO_TRY(const auto current, co_await client.kv_get(client.system_group(), key, run.services.call()));
   if (current == record) co_return Outcome();
-  if (current && accounts.section == Section::key_server) co_return Outcome{"it keeps the settings that it has now"};
+  if (current && accounts.section == Section::key_server)
+    co_return co_await restore_transit_keys(run, key, *current, record);
   if (current && accounts.section == Section::encryption_key)
     co_return co_await restore_key_versions(run, key, *current, record);
   if (current && saved.catalog_id != 0) {

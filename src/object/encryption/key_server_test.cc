@@ -131,6 +131,17 @@ TEST_F(KeyServerTest, TheVersionsOfALostServerReturnWithIt) {
   EXPECT_EQ(read_uncached("new"), "new");
 }
 
+TEST(MasterKeyTest, ABackupFillsGapsAndLeavesANewerVersionLast) {
+  MasterKey key{.versions = {{.id = 1, .ciphertext = "lost", .unreadable = true}, {.id = 5, .ciphertext = "new"}}};
+  const MasterKey saved{.versions = {{.id = 1, .plain = "first"}, {.id = 3, .plain = "second"}}};
+  ASSERT_TRUE(key.take_versions(saved));
+  ASSERT_EQ(key.versions.size(), 3U);
+  EXPECT_EQ(key.versions[0].plain, "first");
+  EXPECT_EQ(key.versions[1].plain, "second");
+  EXPECT_EQ(key.versions[2].ciphertext, "new");
+  EXPECT_FALSE(key.take_versions(saved));
+}
+
 TEST_F(KeyServerTest, RefusesBadUrlsAndEarlierFormats) {
   for (const char* url : {"", "a:8200", "http://a", "http://127.0.0.1.a", "https://u@a", "https://a/v1"})
     EXPECT_EQ(set_server(url).code(), Errc::invalid_argument) << url;
