@@ -136,6 +136,7 @@ class KeyServer(unittest.TestCase):
             self.assert_refused(node, command, "sealed")
         self.assert_state(node, "active", 0)
         eventually(lambda: "key_server_failing" in node.cli("--json", "health").stdout, "health reports it")
+        self.assertNotEqual(node.cli("health").returncode, 0)
         self.vault.unseal()
         eventually(lambda: "key_server_failing" not in node.cli("--json", "health").stdout, "health recovers")
         self.assert_readable(node)
@@ -171,6 +172,14 @@ class KeyServer(unittest.TestCase):
             reply = AdminApi(node).call("POST", "/v1/kms/server", self.vault.settings(**changes))
             self.assertIn(f"step '{step}' failed", json.dumps(reply.body))
         self.assert_readable(node.restart())
+
+    def test_a_locked_role_is_explained(self):
+        api = AdminApi(self.start())
+        for _ in range(6):
+            reply = api.call("POST", "/v1/kms/server", self.vault.settings(secret="wrong"))
+        self.assertIn("-user-lockout-disable", json.dumps(reply.body))
+        self.vault.call("sys/auth/approle/tune", user_lockout_config={"lockout_disable": True})
+        api.ok("POST", "/v1/kms/server", self.vault.settings())
 
     def test_uploads_copies_and_replicas_span_a_rotation_and_an_outage(self):
         node, far = self.protected_node(), self.start()

@@ -17,12 +17,12 @@ constexpr Duration kKeyServerInterval = seconds(30);
 constexpr const char* kKeyServerFailing = "key_server_failing";
 constexpr const char* kKeyServerUnfinished = "key_server_unfinished";
 
-Alarm failing_key_server_alarm(const Error& error) {
+Alarm failing_key_server_alarm(const Error& error, bool has_keys) {
   return {.code = kKeyServerFailing,
           .what = error.message(),
           .danger = "within five minutes, objects with SSE-S3 or SSE-KMS can't be read or written",
           .cure = "start or unseal the key server, or give new credentials with cairn kms server set",
-          .unhealthy = false};
+          .unhealthy = has_keys};
 }
 
 Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
@@ -78,7 +78,7 @@ Task<Result<void>> KeyServerService::update_alarms() {
     ++round_;
     storage.alarms().clear(kKeyServerFailing);
   } else {
-    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(probed.error()));
+    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(probed.error(), !status.keys.empty()));
   }
   co_return Result<void>();
 }

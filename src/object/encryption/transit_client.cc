@@ -117,8 +117,16 @@ Task<Result<void>> TransitClient::log_in(Endpoint* endpoint) {
   endpoint->token.clear();
   CO_TRY(const HttpCaller::Response response, co_await post(endpoint, path, body));
   endpoint->token = transit_member(response, "auth", "client_token");
-  if (endpoint->token.empty()) co_return fail(*endpoint, "login", transit_refusal(response));
-  co_return Result<void>();
+  if (!endpoint->token.empty()) co_return Result<void>();
+  std::string why = transit_refusal(response);
+  // Wrong credentials give 400.
+  if (response.status == 403) {
+    why += fmt::format(
+        " (the mount '{0}' must exist; if failed logins have locked the role: vault auth tune -user-lockout-disable "
+        "{0})",
+        settings.approle_mount);
+  }
+  co_return fail(*endpoint, "login", why);
 }
 
 Task<Result<HttpCaller::Response>> TransitClient::post(Endpoint* endpoint, std::string path, std::string body) {
