@@ -29,7 +29,7 @@ FULL_PACKAGES="fio strace qemu-system-x86 busybox-static kmod ibverbs-providers 
   ctdb cifs-utils nfs4-acl-tools rsync $IMAGE_PACKAGES lintian debootstrap prometheus
   podman runc netavark iptables skopeo podman-compose multipath-tools udev"
 # The package `tang` would add a server on port 80.
-FULL_PACKAGES="$FULL_PACKAGES cryptsetup-bin clevis-luks tang-common"
+FULL_PACKAGES="$FULL_PACKAGES cryptsetup-bin clevis-luks clevis-tpm2 swtpm tang-common"
 # The console is built with these.
 NODE_PACKAGES="nodejs npm"
 # This has all of Keystone's programs. The package `keystone` would add a system service that runs them.

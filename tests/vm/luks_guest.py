@@ -108,6 +108,23 @@ class Luks(unittest.TestCase):
         suite.run(["cryptsetup", "open", "--key-file", KEY_FILE, self.directory, "directory"])
         suite.run(["mount", "/dev/mapper/directory", MOUNT])
 
+    def test_the_tpm_unlocks_until_secure_boot_changes(self):
+        self.assertEqual(socket.gethostname(), "guest")
+        device = disk(0)
+        self.assertIn("step 'encrypt with the TPM'", self.encrypt(device, "--tpm2", code=1))
+        tpm = self.enterContext(subprocess.Popen(
+            ["swtpm", "socket", "--tpm2", "--tpmstate", "dir=" + tempfile.mkdtemp(), "--server", "type=tcp,port=2321",
+             "--ctrl", "type=tcp,port=2322", "--flags", "not-need-init,startup-clear"]))
+        self.addCleanup(tpm.kill)
+        os.environ["TPM2TOOLS_TCTI"] = "swtpm:host=127.0.0.1,port=2321"
+        eventually(lambda: suite.run(["tpm2_pcrread", "sha256:7"], check=False).returncode == 0, "the TPM listens")
+        made = self.encrypt(device, "--tpm2", "--name", "data")
+        close, unlock = ["cryptsetup", "close", "data"], ["clevis", "luks", "unlock", "-d", device, "-n", "data"]
+        for command in (close, unlock, close, ["tpm2_pcrextend", "7:sha256=" + "1" * 64]):
+            suite.run(command, 300)
+        self.assertNotEqual(suite.run(unlock, 300, check=False).returncode, 0)
+        suite.run(["cryptsetup", "open", device, "data"], input=made["recovery_key"].encode() + b"\n")
+
     def test_the_life_of_an_encrypted_node(self):
         self.assertEqual(socket.gethostname(), "guest")
         self.data, self.directory, self.plain = map(disk, range(3))
