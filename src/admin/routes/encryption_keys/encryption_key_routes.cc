@@ -63,7 +63,12 @@ JsonTask EncryptionKeyRoutes::restrict_encryption_key(const Call& call) {
   CO_TRY(object::check_directory_name("an encryption key", name));
   CO_TRY(const bool everyone, flag_member(body, "everyone"));
   CO_TRY(const auto catalog, co_await objects_.directory().catalog().read(call.client_context()));
-  CO_TRY(const identity::Ids groups, group_ids_member(body, *catalog));
+  CO_TRY(const auto group_names, name_list_member(body, "groups"));
+  identity::Ids groups;
+  for (const std::string& group_name : group_names) {
+    CO_TRY(const identity::Group* const group, catalog->find_group(group_name));
+    identity::set_member(groups, group->id, true);
+  }
   if (everyone != groups.empty())
     co_return Error(Errc::invalid_argument, "give either --group (groups) or --everyone (everyone)");
   const Result<void> changed = co_await objects_.directory().master_keys().set_groups(name, groups, call.within());
