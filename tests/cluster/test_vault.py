@@ -187,7 +187,8 @@ class KeyServer(unittest.TestCase):
         for site, bucket in ((node, "source"), (far, "replicas")):
             site.s3().create_bucket(bucket)
             User(site.endpoint(), "admin", site.access_key, site.secret_key).set_versioning(bucket)
-        upload = client.ok("POST", "source", "parts", query=[("uploads", "")], headers=MODES["kms"]).xml.findtext("UploadId")
+        created = client.ok("POST", "source", "parts", query=[("uploads", "")], headers=MODES["kms"])
+        upload = created.xml.findtext("UploadId")
         bodies, parts = (b"a" * (5 << 20), b"end"), []
         for number, body in enumerate(bodies, 1):
             query = [("partNumber", str(number)), ("uploadId", upload)]
@@ -200,7 +201,7 @@ class KeyServer(unittest.TestCase):
         AdminApi(node.restart()).ok("POST", "/v1/remotes", {"name": "far", "url": far.url + "/replicas",
                                                             "access_key": far.access_key, "secret_key": far.secret_key})
         answer(node, "replication", "enable", "source", "--remote", "far")
-        eventually(lambda: "sealed" in node.cli("--json", "replication", "status", "source").stdout, "it names the cause")
+        eventually(lambda: "sealed" in node.cli("--json", "replication", "status", "source").stdout, "the cause")
         self.vault.unseal()
         eventually(lambda: all(far.s3().request("HEAD", "replicas", key).status == 200 for key in ("parts", "copy")),
                    "replication resumes")
