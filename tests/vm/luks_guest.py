@@ -65,6 +65,11 @@ class Luks(unittest.TestCase):
         first, second = self.tangs
         wrong = ("--tang", first.url, "--thumbprint=" + second.thumbprint)
         self.assertIn(f"step 'encrypt with {first.url}'", self.encrypt(self.data, *wrong, code=1))
+        with open(self.data, "r+b", buffering=0) as raw:
+            stamp_offset = raw.seek(-1 << 20, os.SEEK_END)
+            raw.write(b"cairn erasing ")
+            self.assertIn("partly erased", self.encrypt(self.data, "--key-file", KEY_FILE, code=5))
+            os.pwrite(raw.fileno(), bytes(4096), stamp_offset)
         self.assertNotIn("path", self.encrypt(self.data, "--key-file", KEY_FILE, "--dry-run"))
         suite.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "ro", "none", "/run/read-only"])
         self.assertIn("is blank again", self.encrypt(self.data, "--key-file", "/run/read-only/key", code=1))

@@ -43,6 +43,19 @@ Result<void> zero_both_ends(const std::string& path) {
   return {};
 }
 
+// A node zeroes the start of a removed device first, and notes its progress in the last MiB (zero_device.cc).
+Result<void> check_erasure_has_ended(const Fd& disk, const std::string& device) {
+  constexpr std::string_view kStamp = "cairn erasing ";
+  std::string found(kStamp.size(), '\0');
+  const off_t offset = ::lseek(disk.get(), 0, SEEK_END) - (off_t{1} << 20);
+  if (::pread(disk.get(), found.data(), found.size(), offset) != std::ssize(found))
+    return error_from_errno(errno, "read " + device);
+  if (found != kStamp) return {};
+  return Error(Errc::already_exists, device +
+                                         " is only partly erased, and the rest would stay readable; start its node and "
+                                         "let it finish, or zero the whole device");
+}
+
 }  // namespace
 
 LuksDevice::LuksDevice(Options options) : options_(std::move(options)), recovery_key_(random_passphrase()) {
@@ -106,6 +119,7 @@ Result<void> LuksDevice::check_blank() {
                                            " holds data. If it is a device of Cairn, drain and remove it; to "
                                            "discard other data, zero its first MiB");
   }
+  TRY(check_erasure_has_ended(disk, device));
   unsigned short rotates = 1;
   rotational_ = ::ioctl(disk.get(), BLKROTATIONAL, &rotates) != 0 || rotates != 0;
   return {};
