@@ -91,6 +91,21 @@ Task<Result<void>> write_computer(Connection& connection, const DomainFacts& dom
   co_return co_await connection.write("account", std::move(entry), !old);
 }
 
+Task<Result<void>> swap_computer_password(Connection& connection, std::string name, std::string from, std::string to) {
+  CO_TRY(const DomainFacts domain, co_await read_domain(connection));
+  CO_TRY(const Entry entry, co_await connection.find(computer_search(domain, name)));
+  const std::string login = fmt::format("{}\\{}$", domain.netbios_name, name);
+  Result<void> changed = co_await connection.bind("account", login, from);
+  if (changed) {
+    changed =
+        co_await connection.swap_value("account", entry.dn, "unicodePwd", unicode_password(from), unicode_password(to));
+  }
+  if (changed) co_return changed;
+  const Result<void> has_it = co_await connection.bind("account", login, to);
+  if (has_it) co_return Result<void>();
+  co_return changed;
+}
+
 Task<Result<void>> check_computer(Connection& connection, const DomainFacts& domain, std::string name) {
   CO_TRY(const Entry entry, co_await connection.find(computer_search(domain, name)));
   if (!entry.is_disabled(0)) co_return Result<void>();

@@ -29,6 +29,8 @@ Task<Result<DomainFacts>> read_domain(Connection& connection);
 Result<void> check_domain_dns(const std::string& dns_name);
 // Creates the account, or sets its password. The connection needs the right to. Errors: also already_exists.
 Task<Result<void>> write_computer(Connection& connection, const DomainFacts& domain, const ComputerAccount& account);
+// Binds as the computer. It also succeeds if the account has the password `to` already.
+Task<Result<void>> swap_computer_password(Connection& connection, std::string name, std::string from, std::string to);
 // That it exists and is enabled.
 Task<Result<void>> check_computer(Connection& connection, const DomainFacts& domain, std::string name);
 

@@ -13,6 +13,7 @@
 #include <array>
 #include <cerrno>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "base/printable.h"
@@ -90,6 +91,19 @@ struct Modification {
   std::vector<berval> values;
   std::vector<berval*> pointers;
   LDAPMod head{};
+
+  LDAPMod* point_to(int operation, const std::string& name, std::span<std::string> texts) {
+    values.reserve(texts.size());
+    for (std::string& text : texts) {
+      values.push_back({text.size(), text.data()});
+      pointers.push_back(&values.back());
+    }
+    pointers.push_back(nullptr);
+    head.mod_op = LDAP_MOD_BVALUES | operation;
+    head.mod_type = const_cast<char*>(name.c_str());
+    head.mod_bvalues = pointers.data();
+    return &head;
+  }
 };
 
 }  // namespace
@@ -235,18 +249,22 @@ Task<Result<void>> Connection::write(const char* step, Entry entry, bool is_new)
   std::vector<LDAPMod*> list;
   for (auto& [name, texts] : entry.attributes) {
     Modification& change = changes[list.size()];
-    for (std::string& text : texts) change.values.push_back({text.size(), text.data()});
-    for (berval& value : change.values) change.pointers.push_back(&value);
-    change.pointers.push_back(nullptr);
-    change.head.mod_op = LDAP_MOD_BVALUES | (is_new ? LDAP_MOD_ADD : LDAP_MOD_REPLACE);
-    change.head.mod_type = const_cast<char*>(name.c_str());
-    change.head.mod_bvalues = change.pointers.data();
-    list.push_back(&change.head);
+    list.push_back(change.point_to(is_new ? LDAP_MOD_ADD : LDAP_MOD_REPLACE, name, texts));
   }
   list.push_back(nullptr);
   const auto operation = is_new ? &::ldap_add_ext_s : &::ldap_modify_ext_s;
   co_return co_await run(step, kOperationTimeout,
                          [&] { return check(operation(handle_, entry.dn.c_str(), list.data(), nullptr, nullptr)); });
+}
+
+Task<Result<void>> Connection::swap_value(const char* step, std::string dn, std::string attribute, std::string from,
+                                          std::string to) {
+  Modification deletion;
+  Modification addition;
+  std::array<LDAPMod*, 3> list = {deletion.point_to(LDAP_MOD_DELETE, attribute, std::span(&from, 1)),
+                                  addition.point_to(LDAP_MOD_ADD, attribute, std::span(&to, 1)), nullptr};
+  const auto modify = [&] { return check(::ldap_modify_ext_s(handle_, dn.c_str(), list.data(), nullptr, nullptr)); };
+  co_return co_await run(step, kOperationTimeout, modify);
 }
 
 }  // namespace cairn::ldap

@@ -46,6 +46,9 @@ class Connection {
   Task<Result<Entry>> find(Search query);
   // Adds the entry, or replaces these attributes of it.
   Task<Result<void>> write(const char* step, Entry entry, bool is_new);
+  // Deletes one value and adds another, atomically.
+  Task<Result<void>> swap_value(const char* step, std::string dn, std::string attribute, std::string from,
+                                std::string to);
 
  private:
   Task<Result<void>> open_one(const Settings& settings, std::string url);

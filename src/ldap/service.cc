@@ -212,4 +212,15 @@ Task<Result<void>> Service::join_domain(Settings settings, DomainFacts domain, C
   co_return co_await write_computer(connection, domain, account);
 }
 
+Task<Result<void>> Service::change_computer_password(identity::Id directory, Credentials computer, std::string next) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await context_.users.catalog().read({.cancel = background_.token()}));
+  const identity::ProviderPtr provider = catalog->provider_with(directory);
+  if (!provider) co_return Error(Errc::not_found, "step 'directory': it has been removed");
+  CO_TRY(const Settings settings, Settings::decode(provider->settings));
+  CO_TRY(start_threads());
+  Connection connection(context_.reactor, *threads_, background_.token());
+  CO_TRY(co_await connection.open(settings));
+  co_return co_await swap_computer_password(connection, computer.name, computer.password, std::move(next));
+}
+
 }  // namespace cairn::ldap

@@ -63,6 +63,8 @@ class Service {
   Task<Result<DomainFacts>> inspect_domain(Settings settings, std::string computer);
   Task<Result<void>> join_domain(Settings settings, DomainFacts domain, Credentials administrator,
                                  ComputerAccount account);
+  // It can be repeated.
+  Task<Result<void>> change_computer_password(identity::Id directory, Credentials computer, std::string next);
 
  private:
   Task<void> run();

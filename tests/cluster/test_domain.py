@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster as one member of a domain of Samba's Active Directory, with smbclient and Kerberos."""
 
+import json
 import pathlib
 import re
 import sys
@@ -46,8 +47,8 @@ class Domain(unittest.TestCase, smb.Assertions):
         """smbclient's output. It has no password with which to fall back to NTLM."""
         host, _, port = node.endpoint("smb").rpartition(":")
         return suite.run([suite.need("smbclient"), *smb.client_options(node), "--realm=CORP.TEST", "-N", "-I", host,
-                          "-p", port, f"--use-krb5-ccache={tickets}", f"//{self.name}.corp.test/projects", "-c",
-                          commands], env=self.dc.kerberos, check=False).stdout
+                          "-p", port, "--use-kerberos=required", f"//{self.name}.corp.test/projects", "-c",
+                          commands], env={**self.dc.kerberos, "KRB5CCNAME": str(tickets)}, check=False).stdout
 
     def assert_member(self, tickets):
         for node in self.cluster.nodes:
@@ -105,12 +106,41 @@ class Domain(unittest.TestCase, smb.Assertions):
             for node in self.cluster.nodes:
                 node.start()
             for node in self.cluster.nodes:
-                self.wait_for_text(lambda: smb.smbclient(node, "projects", "ls", user="RESTARTED\\local", check=False),
-                                   LISTED)
+                for user in ("local", "RESTARTED\\local"):
+                    self.wait_for_text(lambda: smb.smbclient(node, "projects", "ls", user=user, check=False), LISTED)
             health.wait_for(node, "smb_domain_failed")
         finally:
             self.dc.start()
         self.assert_member(self.dc.kinit("alice"))
+
+    def test_the_password_changes_without_a_restart_and_after_an_outage(self):
+        node = self.join("rotated")
+        tickets = self.dc.kinit("alice")
+        self.assertIn(LISTED, self.with_tickets(node, tickets))
+        session = self.enterContext(smb.Client(node, "projects", "alice@corp.test", PASSWORD))
+
+        def rotates():
+            done = node.cli("--json", "cluster", "rotate-keys", timeout=600)
+            self.assertTrue(done.stdout, done.stderr)
+            for member in self.cluster.nodes:
+                member.ready = json.loads(member.ready_path.read_text())
+            return "the computer account's password" in json.loads(done.stdout)["replaced"]
+
+        def changed():
+            return node.answer("domain", "show")["password_changed_unix_ns"]
+
+        self.assertTrue(rotates())
+        self.assert_member(tickets)
+        self.assert_member(self.dc.kinit("alice"))
+        before = changed()
+        self.dc.stop()
+        try:
+            self.assertFalse(rotates())
+        finally:
+            self.dc.start()
+        eventually(lambda: changed() > before, "the change is finished", 300, 1)
+        self.assert_member(self.dc.kinit("alice"))
+        self.assertFalse(session.is_disconnected())
 
     def test_joining_again_and_leaving(self):
         node = self.join("again")
@@ -120,7 +150,7 @@ class Domain(unittest.TestCase, smb.Assertions):
         self.assertIn("domain leave", cairn(node, *JOIN, "--first-id=2000000", check=False).stdout)
         self.assertIn("domain leave", node.cli("ldap", "remove", "corp").stderr)
         cairn(node, *JOIN)
-        self.assert_member(tickets)
+        self.wait_for_text(lambda: self.with_tickets(node, tickets), "session setup failed")
         self.assert_member(self.dc.kinit("alice"))
         self.assertEqual(AdminApi(node).ok("GET", "/v1/domain")["workgroup"], "CORP")
         self.assertNotIn(PASSWORD, node.log())

@@ -48,7 +48,9 @@ Result<Outcome> add_smb_account(const RestoreRun& run, smb::Shares& all, const s
 
 Task<Result<Outcome>> restore_domain(RestoreRun& run, smb::Domain saved) {
   CO_TRY(const smb::Shares current, co_await share_catalog(run).read_head());
-  if (current.domain) co_return *current.domain == saved ? Outcome() : Outcome::exists();
+  if (current.domain)
+    co_return current.domain->without_passwords() == saved.without_passwords() ? Outcome() : Outcome::exists();
+  saved.is_restored = true;
   CO_TRY(co_await change_shares(run, [&](smb::Shares& all) { return all.domain ? Result<void>() : all.join(saved); }));
   co_return Outcome();
 }

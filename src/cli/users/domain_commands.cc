@@ -22,6 +22,8 @@ std::string render_domain(const json& domain, const Style& style) {
                                         text_of(domain, "domain"))) +
          labelled("ids", fmt::format("{}-{}", number_of(domain, "first_id"), number_of(domain, "last_id"))) +
          labelled("joined", local_time(static_cast<int64_t>(number_of(domain, "joined_unix_ns")))) +
+         labelled("password",
+                  "set " + local_time(static_cast<int64_t>(number_of(domain, "password_changed_unix_ns")))) +
          labelled("smb", text_of(samba, "state") + (problem.empty() ? "" : ": " + problem));
 }
 

@@ -18,7 +18,7 @@ inline constexpr const char* kOwnDirectory = "/smb";
 inline constexpr const char* kPlanFile = "/plan";
 inline constexpr const char* kReportFile = "/report";
 
-// What can change only with a restart of Samba.
+// What can change only with a restart of Samba, and the domain's passwords.
 struct Site {
   Id128 cluster{};        // determines the machine SID
   std::string address{};  // with the port

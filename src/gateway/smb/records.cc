@@ -147,7 +147,6 @@ Result<void> Shares::join(Domain joined) {
                  fmt::format("user '{}' has the uid {}, and the domain needs {} to {}; choose another --first-id",
                              account.user, account.uid, joined.first_id, joined.last_id()));
   }
-  if (domain) joined.previous_password = domain->password;
   domain = std::move(joined);
   return {};
 }

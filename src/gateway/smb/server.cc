@@ -46,6 +46,13 @@ Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options&
   return plan;
 }
 
+bool needs_samba_restart(Site running, Site wanted) {
+  for (Site* site : {&running, &wanted}) {
+    if (site->domain) site->domain = site->domain->without_passwords();
+  }
+  return running != wanted;
+}
+
 std::vector<Account> domain_accounts(const Domain& domain, const std::vector<object::User>& users,
                                      const identity::Catalog& catalog) {
   std::vector<Account> accounts;
@@ -228,7 +235,7 @@ Result<void> Server::check_machine(bool is_cluster) {
 }
 
 Server::Status Server::apply(const Plan& plan) {
-  if (plan.shares.shares.empty() || running_site_.value_or(plan.site) != plan.site) stop_sandbox();
+  if (plan.shares.shares.empty() || needs_samba_restart(running_site_.value_or(plan.site), plan.site)) stop_sandbox();
   if (plan.shares.shares.empty()) {
     last_failure_.clear();
     return {State::idle};

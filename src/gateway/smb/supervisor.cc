@@ -161,6 +161,7 @@ Result<Report> Supervisor::step() {
   }
   if (!report_.plan_digest.empty()) return report_;
 
+  if (plan_.site.domain) TRY(winbind_.update(*plan_.site.domain));
   TRY(report_.problem, start_mounts());
   TRY(configure());
   stop_unused_mounts();

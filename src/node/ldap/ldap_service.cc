@@ -8,11 +8,17 @@ namespace cairn::node {
 
 LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeKeeper& volumes, WebService& web)
     : home_(node.home()),
-      service_(ldap::Service::Context{home_, node.wall_clock, node.parts.first().rng(),
+      secrets_(node.parts.first().rng()),
+      volumes_(volumes),
+      service_(ldap::Service::Context{home_, node.wall_clock, secrets_,
                                       node.parts.first().storage().objects().directory(),
-                                      [&volumes] { return volumes.is_managing(); }}) {
+                                      [&volumes] { return volumes.is_managing(); }}),
+      password_(&node.parts.first().storage().files(), &service_, node.wall_clock),
+      alarms_(home_),
+      background_(home_) {
   cluster.add_health_source([this](cluster::NodeReport& report) {
     for (Alarm& alarm : service_.alarms()) report.alarms.push_back(std::move(alarm));
+    for (Alarm& alarm : alarms_.list()) report.alarms.push_back(std::move(alarm));
   });
   Part* const first = &node.parts.first();
   for (const auto& part : node.parts.all()) {
@@ -26,7 +32,30 @@ LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeK
 
 Task<Result<void>> LdapService::start() {
   service_.start();
+  background_.spawn(&LdapService::maintain_password, this);
   co_return Result<void>();
+}
+
+Task<void> LdapService::drain() {
+  background_.cancel();
+  co_await service_.stop();
+  co_await background_.join();
+}
+
+Task<void> LdapService::maintain_password() {
+  while (co_await home_.sleep(seconds(60), background_.token())) {
+    Result<void> done;
+    if (volumes_.is_managing()) done = co_await password_.maintain(secrets_, background_.token());
+    if (done) {
+      alarms_.clear("password");
+      continue;
+    }
+    alarms_.raise("password", {.code = "smb_password_unchanged",
+                               .what = "the computer account's password can't be changed: " + done.error().message(),
+                               .danger = "the old password stays valid",
+                               .cure = "remove the cause; the change is tried again each minute",
+                               .unhealthy = false});
+  }
 }
 
 Task<Result<std::string>> LdapService::log_in(LdapService* self, ldap::Credentials login, std::string peer) {

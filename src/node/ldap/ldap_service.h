@@ -1,9 +1,11 @@
-// LdapService: syncs the LDAP directories, and verifies passwords for the S3 gateways of all reactors.
+// LdapService: syncs the LDAP directories, verifies passwords for the S3 gateways of all reactors, and changes the
+// computer account's password when that is due.
 #pragma once
 
 #include <string>
 
 #include "admin/console/login_limiter.h"
+#include "admin/routes/domain/computer_password.h"
 #include "ldap/service.h"
 #include "node/cluster/agent.h"
 #include "node/services/node_context.h"
@@ -19,17 +21,23 @@ class LdapService final : public NodeService {
 
   Task<Result<void>> start() override;
   // A frozen directory must not delay the gateways' stop.
-  Task<void> drain() override { return service_.stop(); }
+  Task<void> drain() override;
 
   ldap::Service& service() { return service_; }
 
  private:
   // As s3::LdapLogin, on reactor 0.
   static Task<Result<std::string>> log_in(LdapService* self, ldap::Credentials login, std::string peer);
+  Task<void> maintain_password();
 
   Reactor& home_;
+  Rng& secrets_;
+  VolumeKeeper& volumes_;
   ldap::Service service_;
   admin::LoginLimiter limiter_;
+  admin::ComputerPassword password_;
+  Alarms alarms_;
+  Scope background_;
 };
 
 }  // namespace cairn::node

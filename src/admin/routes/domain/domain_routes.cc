@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "admin/requests/input.h"
+#include "admin/routes/domain/computer_password.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/ldap/ldap_routes.h"
-#include "admin/secrets.h"
 #include "base/typed_text.h"
 #include "gateway/smb/domain/winbind.h"
 #include "gateway/smb/server.h"
@@ -58,6 +58,7 @@ JsonTask DomainRoutes::show_domain(const Call& call) {
                  {"first_id", domain->first_id},
                  {"last_id", domain->last_id()},
                  {"joined_unix_ns", domain->joined_unix_ns},
+                 {"password_changed_unix_ns", domain->changed_unix_ns},
                  {"smb", smb_status_json(node_)}};
 }
 
@@ -82,8 +83,8 @@ JsonTask DomainRoutes::join_domain(const Call& call) {
   CO_TRY(smb::Domain domain, requested_domain(body, trial.domain.value_or(smb::Domain()), *facts));
   domain.provider = provider->id;
   domain.user_prefix = provider->outside_id(domain.sid + "-");
-  domain.password = "aA1-" + random_secret_key(call.secrets);  // The prefix meets any rule of complexity.
-  domain.joined_unix_ns = wall_clock_.unix_ns();
+  domain.password = ComputerPassword::generate(call.secrets);
+  domain.joined_unix_ns = domain.changed_unix_ns = wall_clock_.unix_ns();
   // A request that is refused must leave the domain as it is.
   CO_TRY(trial.join(domain));
   const ldap::ComputerAccount account{domain.computer, domain.password, container, replaces || is_member};

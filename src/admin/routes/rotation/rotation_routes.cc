@@ -32,7 +32,6 @@ void note_secrets_of_others(json& answer) {
   const auto add = [&answer](const char* secret, const char* cure) { note_not_replaced(answer, secret, cure); };
   add("other access keys, and Swift's temporary URL keys", "create new ones, and remove the old");
   add("passwords of users", "cairn user password USER");
-  add("the machine password of a domain member", "cairn domain join");
   add("secrets of NVMe and iSCSI hosts", "give each host a new one");
   add("credentials of remotes, webhooks and the key server", "change them at their servers");
   add("keys that seal backups", "back up to a new remote with a new key");
@@ -142,6 +141,10 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
   note_replacement(answer, "the keys that sign users' logins", logins);
   const Result<bool> providers = co_await rotate_provider_keys(objects_.directory(), call, now_unix_ns, revokes);
   note_replacement(answer, "the keys that sign sessions from identity providers", providers);
+  const Result<bool> computer = co_await computer_.replace(call.secrets, call.cancel);
+  note_replacement(answer, "the computer account's password", computer);
+  if (computer.value_or(false))
+    note_not_replaced(answer, "Kerberos tickets for the computer's old password, for 12 hours", "cairn domain join");
   note_secrets_of_others(answer);
   if (!providers.value_or(true)) co_return answer;
   note_not_replaced(answer, "passwords and client secrets of identity providers", "change them at their servers");

@@ -5,14 +5,16 @@
 
 #include "admin/key_rotator.h"
 #include "admin/requests/json_response.h"
+#include "admin/routes/domain/computer_password.h"
 #include "admin/routing/route.h"
 
 namespace cairn::admin {
 
 class RotationRoutes final : public RouteGroup {
  public:
-  RotationRoutes(KeyRotator* rotator, object::ObjectStore& objects, const WallClock& wall_clock)
-      : rotator_(rotator), objects_(objects), wall_clock_(wall_clock) {}
+  RotationRoutes(KeyRotator* rotator, object::ObjectStore& objects, const WallClock& wall_clock,
+                 ComputerPassword computer)
+      : rotator_(rotator), objects_(objects), wall_clock_(wall_clock), computer_(computer) {}
 
   std::vector<Route> routes() override;
 
@@ -22,6 +24,7 @@ class RotationRoutes final : public RouteGroup {
   KeyRotator* rotator_;
   object::ObjectStore& objects_;
   const WallClock& wall_clock_;
+  ComputerPassword computer_;
 };
 
 }  // namespace cairn::admin

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "base/decimal.h"
 #include "base/printable.h"
+#include "base/time.h"
 #include "file/codec.h"
 #include "gateway/smb/records.h"
 
@@ -17,6 +19,9 @@ constexpr size_t kMaxNetbiosBytes = 15;
 // Leaves room for the uids that local users are given.
 constexpr uint32_t kLowestFirstId = 200'000;
 constexpr uint32_t kWorkstationChannel = 2;
+constexpr Duration kComputerPasswordAge = seconds(int64_t{30} * 24 * 3600);
+// A domain's service tickets last ten hours by default.
+constexpr Duration kPreviousPasswordTime = seconds(int64_t{12} * 3600);
 
 std::string in_capitals(std::string text) {
   for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
@@ -30,10 +35,9 @@ bool is_plain_name(std::string_view name, size_t max_bytes, std::string_view mar
 }
 
 std::string secrets_record(const Domain& domain, std::string_view name, std::string_view value) {
-  const std::string key = fmt::format("SECRETS/{}/{}", name, in_capitals(domain.workgroup));
-  std::string text = fmt::format("{{\nkey({}) = \"{}\"\ndata({}) = \"", key.size(), key, value.size());
+  std::string text = fmt::format("store {} ", secrets_key(domain, name));
   for (const char c : value) text += fmt::format("\\{:02X}", unsigned{static_cast<unsigned char>(c)});
-  return text + "\"\n}\n";
+  return text + "\n";
 }
 
 }  // namespace
@@ -63,10 +67,40 @@ Result<void> Domain::check() const {
                fmt::format("the first id must be from {} to {}", kLowestFirstId, kMaxUid - kDomainIdCount));
 }
 
+Domain Domain::without_passwords() const {
+  Domain rest = *this;
+  rest.password = rest.previous_password = rest.next_password = "";
+  rest.changed_unix_ns = 0;
+  rest.is_restored = false;
+  return rest;
+}
+
+bool Domain::is_change_due(int64_t now_unix_ns) const {
+  return !is_restored && (!next_password.empty() || now_unix_ns - changed_unix_ns >= kComputerPasswordAge.ns);
+}
+
+bool Domain::has_expired_password(int64_t now_unix_ns) const {
+  return !previous_password.empty() && now_unix_ns - changed_unix_ns >= kPreviousPasswordTime.ns;
+}
+
+void Domain::finish_change(const std::string& accepted, int64_t now_unix_ns) {
+  if (next_password != accepted) return;
+  previous_password = std::exchange(password, accepted);
+  next_password.clear();
+  changed_unix_ns = now_unix_ns;
+}
+
 std::string domain_globals(const Domain& domain) {
+  // A member verifies a local user only if the client's domain is empty or one of the member's names. These are the
+  // default of clients, and the server's name before the join.
+  std::string aliases;
+  for (const char* name : {"WORKGROUP", "CAIRN"}) {
+    if (in_capitals(domain.workgroup) != name) aliases.append(" ").append(name);
+  }
   return fmt::format(R"(server role = member server
 security = ads
 netbios name = {0}
+netbios aliases ={7}
 workgroup = {1}
 realm = {2}
 allow trusted domains = no
@@ -81,7 +115,7 @@ idmap config {1} : backend = rid
 idmap config {1} : range = {3}-{4}
 )",
                      in_capitals(domain.computer), in_capitals(domain.workgroup), in_capitals(domain.dns_name),
-                     domain.first_id, domain.last_id(), kMaxUid + 1, kMaxUid + 1000);
+                     domain.first_id, domain.last_id(), kMaxUid + 1, kMaxUid + 1000, aliases);
 }
 
 std::string krb5_conf(const Domain& domain) {
@@ -89,15 +123,23 @@ std::string krb5_conf(const Domain& domain) {
                      in_capitals(domain.dns_name));
 }
 
-// Samba derives its Kerberos keys from these (secrets_fetch_or_upgrade_domain_info).
-std::string secrets_dump(const Domain& domain) {
-  const auto changed = static_cast<uint32_t>(domain.joined_unix_ns / 1'000'000'000);
-  std::string text = secrets_record(domain, "MACHINE_PASSWORD", domain.password + '\0') +
-                     secrets_record(domain, "MACHINE_LAST_CHANGE_TIME", file::encode(changed)) +
-                     secrets_record(domain, "MACHINE_SEC_CHANNEL_TYPE", file::encode(kWorkstationChannel));
-  if (!domain.previous_password.empty())
-    text += secrets_record(domain, "MACHINE_PASSWORD.PREV", domain.previous_password + '\0');
-  return text;
+std::string secrets_key(const Domain& domain, std::string_view name) {
+  return fmt::format("SECRETS/{}/{}", name, in_capitals(domain.workgroup));
+}
+
+// Samba derives MACHINE_DOMAIN_INFO, with its Kerberos keys, from the others (secrets_fetch_or_upgrade_domain_info).
+// It accepts tickets for both passwords.
+std::string secrets_script(const Domain& domain) {
+  const auto changed = static_cast<uint32_t>(domain.changed_unix_ns / 1'000'000'000);
+  const std::string& other = domain.next_password.empty() ? domain.previous_password : domain.next_password;
+  std::string text =
+      fmt::format("transaction_start\ndelete {}\ndelete {}\n", secrets_key(domain, "MACHINE_DOMAIN_INFO"),
+                  secrets_key(domain, "MACHINE_PASSWORD.PREV"));
+  text += secrets_record(domain, "MACHINE_PASSWORD", domain.password + '\0');
+  text += secrets_record(domain, "MACHINE_LAST_CHANGE_TIME", file::encode(changed));
+  text += secrets_record(domain, "MACHINE_SEC_CHANNEL_TYPE", file::encode(kWorkstationChannel));
+  if (!other.empty()) text += secrets_record(domain, "MACHINE_PASSWORD.PREV", other + '\0');
+  return text + "transaction_commit\n";
 }
 
 }  // namespace cairn::smb

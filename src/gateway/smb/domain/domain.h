@@ -24,11 +24,15 @@ struct Domain {
   uint32_t first_id = 1'000'000;  // A uid or gid is this plus the RID, so none is stored.
   std::string password{};
   std::string previous_password{};  // for the tickets that clients still hold
+  std::string next_password{};      // during a change; the controllers may have it already
   int64_t joined_unix_ns = 0;
+  int64_t changed_unix_ns = 0;  // of the password
+  bool is_restored = false;     // A change of the password could lock out the cluster that made the backup.
 
   auto fields(this auto& self) {
     return std::tie(self.provider, self.user_prefix, self.dns_name, self.workgroup, self.sid, self.computer,
-                    self.first_id, self.password, self.previous_password, self.joined_unix_ns);
+                    self.first_id, self.password, self.previous_password, self.next_password, self.joined_unix_ns,
+                    self.changed_unix_ns, self.is_restored);
   }
   bool operator==(const Domain&) const = default;
 
@@ -38,6 +42,14 @@ struct Domain {
   std::optional<uint32_t> uid_of(std::string_view outside_id) const;
   // Then its names have no character that means something in Samba's configuration. Errors: invalid_argument.
   Result<void> check() const;
+
+  // The part that a change of the password leaves as it is.
+  Domain without_passwords() const;
+  bool is_change_due(int64_t now_unix_ns) const;
+  // Whether it has a previous password whose tickets have expired.
+  bool has_expired_password(int64_t now_unix_ns) const;
+  // Does nothing unless `accepted` is still the next password.
+  void finish_change(const std::string& accepted, int64_t now_unix_ns);
 };
 
 // What winbind's last login to a controller has shown.
@@ -50,7 +62,9 @@ inline constexpr const char* kControllerAdvice =
 // Lines for smb.conf.
 std::string domain_globals(const Domain& domain);
 std::string krb5_conf(const Domain& domain);
-// secrets.tdb, in the format of tdbdump(8).
-std::string secrets_dump(const Domain& domain);
+// The key of a record in secrets.tdb.
+std::string secrets_key(const Domain& domain, std::string_view name);
+// Commands for tdbtool(8) that put the passwords into secrets.tdb, also while Samba runs.
+std::string secrets_script(const Domain& domain);
 
 }  // namespace cairn::smb

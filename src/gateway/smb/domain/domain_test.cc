@@ -29,12 +29,36 @@ TEST(SmbDomain, ASecondJoinChangesOnlyThePassword) {
   ASSERT_TRUE(shares.join(domain));
   domain.password = "new";
   ASSERT_TRUE(shares.join(domain));
-  EXPECT_THAT(secrets_dump(decode_shares(encode_shares(shares)).value().domain.value()),
-              testing::HasSubstr("PREV/CORP\"\ndata(4) = \"\\6F\\6C\\64\\00\"\n}\n"));
+  EXPECT_TRUE(decode_shares(encode_shares(shares)).value().domain.value() == domain);
   ++domain.first_id;
   EXPECT_EQ(shares.join(domain).code(), Errc::condition_failed);
   domain.workgroup = "A\n[b]";
   EXPECT_EQ(shares.join(domain).code(), Errc::invalid_argument);
+}
+
+TEST(SmbDomain, SambaKnowsBothPasswordsThroughoutAChange) {
+  constexpr int64_t kDayNs = 86'400'000'000'000;
+  Domain domain = corp_domain();
+  EXPECT_FALSE(domain.is_change_due(29 * kDayNs));
+  EXPECT_TRUE(domain.is_change_due(30 * kDayNs));
+  domain.next_password = "new";
+  domain.finish_change("of an earlier change", kDayNs);
+  EXPECT_TRUE(domain.is_change_due(kDayNs));
+  EXPECT_THAT(secrets_script(domain), ::testing::HasSubstr("PREV/CORP \\6E\\65\\77\\00\n"));
+  domain.finish_change("new", kDayNs);
+  EXPECT_THAT(secrets_script(domain), ::testing::HasSubstr("PREV/CORP \\6F\\6C\\64\\00\n"));
+  EXPECT_TRUE(domain.without_passwords() == corp_domain().without_passwords());
+  EXPECT_FALSE(domain.is_change_due(30 * kDayNs));
+  EXPECT_FALSE(domain.has_expired_password(kDayNs));
+  EXPECT_TRUE(domain.has_expired_password(2 * kDayNs));
+  domain.is_restored = true;
+  EXPECT_FALSE(domain.is_change_due(99 * kDayNs));
+}
+
+TEST(SmbDomain, NoAliasHidesTheDomain) {
+  Domain domain = corp_domain();
+  domain.workgroup = "Workgroup";
+  EXPECT_THAT(domain_globals(domain), ::testing::HasSubstr("netbios aliases = CAIRN\n"));
 }
 
 TEST(SmbDomain, LocalUsersAndThoseOfTheDomainShareNoUid) {

@@ -23,17 +23,21 @@ class Winbind {
 
   // Call it until it returns true, before anything else opens Samba's secrets. It needs no controller.
   Result<bool> start(const Domain& domain, Id128 sid_cluster);
+  // Gives a running Samba the passwords, if they have changed.
+  Result<void> update(const Domain& domain);
   // Never waits. Errors: winbindd has ended.
   Result<ControllerState> watch(Time now);
   void stop() { daemon_.stop(milliseconds(500)); }
 
  private:
   Result<void> prepare(const Domain& domain, Id128 sid_cluster) const;
+  Result<void> store_passwords(const Domain& domain);
 
   const std::string resolv_conf_;
   const std::string hosts_;
   cluster::ChildProcess daemon_;
   cluster::ChildProcess probe_;
+  std::string stored_script_;
   bool started_ = false;
   bool ready_ = false;
   bool probing_ = false;
