@@ -10,7 +10,6 @@
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
-#include "backup/repository/errors.h"
 
 namespace cairn::admin::configuration {
 namespace {
@@ -35,21 +34,20 @@ Task<Result<Listings>> list_newest(backup::Repository& repository) {
   CO_TRY(const auto chains, co_await repository.list_chains());
   Listings listings;
   for (const std::string& chain : chains) {
-    CO_TRY(listings[chain], co_await repository.list(chain, 1));
-    if (listings[chain].unreadable.empty()) continue;
-    CO_TRY(listings[chain], co_await repository.list(chain, 0));
+    CO_TRY(listings[chain], co_await repository.list_readable(chain, 1));
   }
   co_return listings;
 }
 
 Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) {
   std::map<Id128, int64_t> newest;
+  std::string cause = "check its URL, and see 'cairn backup list'";
   for (const auto& [chain, listing] : listings) {
+    if (!listing.unreadable.empty()) cause = listing.unreadable.front();
     for (const BackupInfo& info : listing.backups)
       newest[info.cluster] = std::max(newest[info.cluster], info.completed_unix_ns);
   }
-  if (newest.empty())
-    return Error(Errc::not_found, "the remote has no readable backups; check its URL, and see 'cairn backup list'");
+  if (newest.empty()) return Error(Errc::not_found, "the remote has no readable backups; " + cause);
   if (newest.contains(wanted)) return wanted;
   std::string clusters;
   std::vector<Id128> abbreviated;
@@ -67,39 +65,14 @@ Result<Id128> choose_cluster(const Listings& listings, Id128 wanted, Id128 own) 
                "the remote has backups of several clusters; choose one with --cluster: " + clusters);
 }
 
-// Whether another job committed between the head's snapshot and its commit.
-Task<Result<bool>> was_overtaken(backup::Repository& repository, const BackupInfo& head) {
-  const auto last = co_await repository.list(head.chain, 2);
-  if (backup::is_refused_object(last.code())) co_return false;  // An archived predecessor must not stop the restore.
-  if (!last) co_return last.error();
-  co_return std::ranges::any_of(last->backups, [&](const BackupInfo& info) {
-    return info.sequence < head.sequence && info.completed_unix_ns >= head.snapshot.created_unix_ns &&
-           info.completed_unix_ns <= head.completed_unix_ns;
-  });
+// Whether `other` follows `chosen` in their chain, but completed before its snapshot: the clock stepped back.
+bool follows_clock_step(const BackupInfo& other, const BackupInfo& chosen) {
+  return other.chain == chosen.chain && other.sequence > chosen.sequence &&
+         other.completed_unix_ns < chosen.snapshot.created_unix_ns;
 }
 
-// Each manifest costs a request, so older ones are read only if they can be chosen.
-Task<Result<void>> list_older(backup::Repository& repository, BackupLimits limits, Listings& listings) {
-  GroupCensus census;
-  for (const auto& [chain, listing] : listings) {
-    if (!listing.backups.empty()) census.add(listing.backups.back());
-  }
-  const bool needs_older = std::ranges::any_of(listings, [&](const auto& entry) {
-    const std::vector<BackupInfo>& backups = entry.second.backups;
-    return !backups.empty() && (!is_within(backups.back(), limits) || census.lacks_members(backups.back()));
-  });
-  for (auto& [chain, listing] : listings) {
-    if (listing.backups.empty()) continue;
-    // A manual or delayed backup may have an older snapshot than its predecessor.
-    const BackupInfo& head = listing.backups.back();
-    const bool delayed = head.completed_unix_ns - head.snapshot.created_unix_ns > seconds(5).ns;
-    if (!needs_older && !delayed && !head.schedule.empty()) {
-      CO_TRY(const bool overtaken, co_await was_overtaken(repository, head));
-      if (!overtaken) continue;
-    }
-    CO_TRY(listing, co_await repository.list(chain, 0));
-  }
-  co_return Result<void>();
+void add_warning(ChosenBackup& chosen, std::string_view text) {
+  chosen.warning.append(chosen.warning.empty() ? "" : "; ").append(text);
 }
 
 }  // namespace
@@ -121,12 +94,14 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
     const BackupInfo* best;
     bool saw_complete_group = false;
     const BackupInfo* before_loss = nullptr;
+    const BackupInfo* after_clock_step = nullptr;
   };
   std::map<SourceKey, Candidates> sources;
   for (const BackupInfo& info : backups) {
     Candidates& source = sources.try_emplace({info.source.kind, info.source.id}, &info, &info).first->second;
     if (source.before_loss == nullptr && backup::last_loss_of_backup(info) < backup::last_loss_of_backup(*source.best))
       source.before_loss = &info;
+    if (source.after_clock_step == nullptr && follows_clock_step(info, *source.newest)) source.after_clock_step = &info;
     if (source.saw_complete_group) continue;
     source.saw_complete_group = !info.group.empty() && !available.lacks_members(info);
     if (makes_up_for(available, info, *source.best)) source.best = &info;
@@ -146,14 +121,16 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
       error += fmt::format("{}backup {} is newer, but its group is incomplete", error.empty() ? "" : "; ",
                            source.newest->id);
     chosen[key].warning = error;
-    if (best.snapshot.labels.contains(backup::kUploadedAfterLossLabel)) {
-      std::string& warning = chosen[key].warning;
-      warning.append(warning.empty() ? "" : "; ").append(backup::kUploadedAfterLossWarning);
-    }
+    if (best.snapshot.labels.contains(backup::kUploadedAfterLossLabel))
+      add_warning(chosen[key], backup::kUploadedAfterLossWarning);
     if (source.before_loss != nullptr && source.before_loss > source.best) {
-      std::string& warning = chosen[key].warning;
-      warning += fmt::format("{}its pool had lost data, and backup {} is the last from before that",
-                             warning.empty() ? "" : "; ", source.before_loss->id);
+      add_warning(chosen[key], fmt::format("its pool had lost data, and backup {} is the last from before that",
+                                           source.before_loss->id));
+    }
+    if (source.after_clock_step != nullptr) {
+      add_warning(chosen[key], fmt::format("the clock stepped back, so backup {} may have newer data; use --before {}",
+                                           source.after_clock_step->id,
+                                           date_text(source.after_clock_step->completed_unix_ns + seconds(1).ns)));
     }
   }
   return chosen;
@@ -165,7 +142,11 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
   std::erase_if(listings, [&](const auto& entry) {
     return !entry.second.backups.empty() && entry.second.backups.back().cluster != limits.cluster;
   });
-  CO_TRY(co_await list_older(repository, limits, listings));
+  // Jobs can overtake each other, so a chain's last backup need not have its newest snapshot.
+  for (auto& [chain, listing] : listings) {
+    if (listing.backups.empty()) continue;
+    CO_TRY(listing, co_await repository.list_readable(chain, 0));
+  }
 
   BackupChoice choice{.limits = limits};
   std::vector<BackupInfo> eligible;
@@ -194,9 +175,10 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
     co_return Error(
         Errc::not_found,
         fmt::format("the remote has no readable backup of the configuration of cluster {}{}; 'cairn backup list' "
-                    "shows what can be restored by its id",
+                    "shows what can be restored by its id{}",
                     limits.cluster.to_string(),
-                    limits.snapshot_unix_ns == 0 ? "" : " before " + date_text(limits.snapshot_unix_ns)));
+                    limits.snapshot_unix_ns == 0 ? "" : " before " + date_text(limits.snapshot_unix_ns),
+                    choice.unreadable.empty() ? "" : "; " + choice.unreadable.front()));
   }
   choice.configuration = std::move(configuration.mapped());
   for (auto& [key, source] : choice.sources)

@@ -27,6 +27,15 @@ TEST(BackupChoiceTest, TheNewestSnapshotWins) {
   EXPECT_EQ(chosen_of({volume_backup('a', 2), volume_backup('a', 1), volume_backup('b', 1)}), "a2 b1 ");
 }
 
+TEST(BackupChoiceTest, AClockStepIsFlaggedButALateUploadIsNot) {
+  auto later = volume_backup('a', 2);
+  later.sequence = 1;
+  later.completed_unix_ns = 3;
+  EXPECT_EQ(chosen_of({volume_backup('a', 8), later}), "a8! ");
+  later.completed_unix_ns = 9;
+  EXPECT_EQ(chosen_of({volume_backup('a', 8), later}), "a8 ");
+}
+
 TEST(BackupChoiceTest, ACompleteGroupWinsOverANewerIncompleteOne) {
   EXPECT_EQ(chosen_of({volume_backup('a', 1, 2), volume_backup('b', 1, 2), volume_backup('a', 2, 2)}), "a1! b1 ");
 }

@@ -59,6 +59,8 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   CO_TRY(co_await run.store_checkpoint());
   run.report.add({"configuration", "configuration", choice.configuration.id},
                  Outcome{fmt::format("of cluster {}, as of {}", checkpoint.cluster.to_string(), date)});
+  if (!choice.configuration.warning.empty())
+    run.report.add({"backup", "configuration"}, Outcome::skip(choice.configuration.warning));
   if (choice.ignores_later)
     run.report.add({"backup", "newer"},
                    Outcome::skip("backups that completed after this job began are ignored; a new job uses them"));

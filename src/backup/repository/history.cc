@@ -41,7 +41,8 @@ Task<Result<Manifest>> read_live_manifest(Bucket& bucket, BackupId id) {
   co_return std::move(manifest);
 }
 
-Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, BackupListing& listing) {
+Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, OnRefusal on_refusal,
+                                  BackupListing& listing) {
   const bool may_be_removed = history.at(id.sequence).tombstone.original() != nullptr;
   auto manifest = co_await (may_be_removed ? read_backup : read_live_manifest)(bucket, id);
   if (manifest) {
@@ -56,6 +57,8 @@ Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& hi
     listing.backups.push_back(std::move(info));
   } else if (is_damaged_object(manifest.code()) || manifest.code() == Errc::unsupported) {
     listing.unreadable.push_back(manifest.error().message());
+  } else if (is_refused_object(manifest.code()) && on_refusal == OnRefusal::skip) {
+    listing.unreadable.push_back(fmt::format("backup {}: {}", id.to_string(), manifest.error().message()));
   } else if (manifest.code() != Errc::not_found) {
     co_return std::move(manifest).error();
   }
@@ -164,7 +167,7 @@ Task<BackupInfo> describe_backup(Bucket& bucket, BackupId id, const Manifest& ma
   co_return std::move(info);
 }
 
-Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size_t newest) {
+Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size_t newest, OnRefusal on_refusal) {
   CO_TRY(check_chain_id(chain));
   CO_TRY(const History history, co_await list_history(bucket, chain));
   const size_t limit = newest == 0 ? history.size() : newest;
@@ -182,7 +185,7 @@ Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size
     for (; next != history.rend() && listing.backups.size() + batch.size() < limit; ++next) {
       if (next->second.manifest.original() != nullptr) batch.push_back(next->first);
     }
-    const auto add = [&](size_t i) { return add_to_listing(bucket, {chain, batch[i]}, history, listing); };
+    const auto add = [&](size_t i) { return add_to_listing(bucket, {chain, batch[i]}, history, on_refusal, listing); };
     CO_TRY(co_await in_parallel(bucket.environment().loop, batch.size(), add));
   }
   std::ranges::sort(listing.backups, {}, &BackupInfo::sequence);

@@ -38,6 +38,8 @@ Task<Result<Manifest>> read_backup(Bucket& bucket, BackupId id);
 Task<Result<int64_t>> confirm_lock(Bucket& bucket, BackupId id, int64_t recorded_unix_ns, StoredObject listed = {});
 // Shows only a confirmed lock. It cannot fail, because a restore must work without the right to read locks.
 Task<BackupInfo> describe_backup(Bucket& bucket, BackupId id, const Manifest& manifest, StoredObject listed = {});
-Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size_t newest);
+
+enum class OnRefusal : uint8_t { fail, skip };
+Task<Result<BackupListing>> list_backups(Bucket& bucket, std::string chain, size_t newest, OnRefusal on_refusal);
 
 }  // namespace cairn::backup::repo

@@ -91,7 +91,11 @@ class BucketRepository final : public Repository {
   }
 
   Task<Result<BackupListing>> list(std::string chain, size_t newest) override {
-    return list_backups(bucket_, std::move(chain), newest);
+    return list_backups(bucket_, std::move(chain), newest, OnRefusal::fail);
+  }
+
+  Task<Result<BackupListing>> list_readable(std::string chain, size_t newest) override {
+    return list_backups(bucket_, std::move(chain), newest, OnRefusal::skip);
   }
 
   Task<Result<OpenBackup>> open_backup(std::string id) override {

@@ -69,6 +69,8 @@ class Repository {
   virtual Task<Result<std::vector<std::string>>> list_chains() = 0;
   // Reads only the `newest` manifests; 0: all.
   virtual Task<Result<BackupListing>> list(std::string chain, size_t newest) = 0;
+  // As list(), but an object that the server refuses, such as an archived one, counts as unreadable.
+  virtual Task<Result<BackupListing>> list_readable(std::string chain, size_t newest) = 0;
   // Errors: invalid_argument, not_found, corrupt.
   virtual Task<Result<OpenBackup>> open_backup(std::string id) = 0;
   // Reads and authenticates every node and block, and continues after damage. Updates the progress.
