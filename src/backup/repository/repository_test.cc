@@ -239,6 +239,18 @@ TEST_F(BackupRepository, ReadersPassOverAnArchivedVersionAndDoNotCallItCorrupt) 
   EXPECT_EQ(code_of([&] { return repository_->open_backup(info.id); }), Errc::permission_denied);
 }
 
+TEST_F(BackupRepository, AnArchivedManifestHidesNoOtherBackupFromARestore) {
+  const BackupInfo first = back_up(random_content(1));
+  const BackupInfo second = back_up(random_content(2));
+  bucket_.find(BackupId::parse(first.id)->manifest_name())->archived = true;
+  EXPECT_EQ(code_of([&] { return repository_->list(first.chain, 0); }), Errc::permission_denied);
+  const BackupListing listing = must([&] { return repository_->list_readable(first.chain, 0); });
+  ASSERT_EQ(listing.backups.size(), 1U);
+  EXPECT_EQ(listing.backups[0].id, second.id);
+  ASSERT_EQ(listing.unreadable.size(), 1U);
+  EXPECT_TRUE(listing.unreadable[0].contains(first.id));
+}
+
 TEST_F(BackupRepository, APastViewIgnoresLaterRemovalsAndBackups) {
   bucket_.versioning = remote::Versioning::enabled;
   restart();
