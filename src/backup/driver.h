@@ -57,6 +57,7 @@ class Driver {
 
   // Without temporary and staged ones. Includes those that are unavailable now.
   virtual Task<Result<std::vector<Source>>> list(CancelToken cancel) = 0;
+  // In the order in which they were taken, whatever their dates.
   virtual Task<Result<std::vector<Snapshot>>> snapshots(Source source, CancelToken cancel) = 0;
   // Returns one complete snapshot for each source, in their order. Volumes share one instant. An existing snapshot with
   // this name and these labels is returned. Errors: already_exists, if it has other labels.

@@ -167,6 +167,14 @@ std::set<std::string> retained_backups(const JobRun& run, const Retention& keep,
   return ids;
 }
 
+std::vector<BackupInfo> backups_by_date(const std::vector<BackupInfo>& backups, int64_t now_unix_ns) {
+  std::vector<int64_t> times(backups.size());
+  std::ranges::transform(backups, times.begin(), [](const BackupInfo& info) { return info.snapshot.created_unix_ns; });
+  std::vector<BackupInfo> sorted;
+  for (const size_t i : order_by_date(times, now_unix_ns)) sorted.push_back(backups[i]);
+  return sorted;
+}
+
 // Each may be the last intact one, so only a user removes it.
 void keep_backups_before_loss(const RetentionState& retention, const CopyRecord& copy,
                               const std::vector<BackupInfo>& backups, std::set<std::string>& kept) {
@@ -199,6 +207,7 @@ std::vector<std::string> choose_expired_backups(JobRun& run, const Retention& ke
                                                 bool keep_all) {
   const bool is_configuration = copy.source.kind == SourceKind::configuration;
   std::set<std::string> kept = retained_backups(run, keep, backups, copy);
+  kept.merge(retained_backups(run, keep, backups_by_date(backups, run.state.now_unix_ns()), copy));
   kept.insert(copy.backup);
   kept.merge(run.state.backups_in_use());
   keep_backups_before_loss(run.retention, copy, backups, kept);
@@ -260,7 +269,8 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > limit; });
   }
   const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || (!schedule.empty() && record == nullptr) ||
-                        run.state.restores_all() || (grouped && retention.damage_count != run.state.damage_count);
+                        run.state.restores_all() || is_date_uncertain(run.state.context.environment.wall) ||
+                        (grouped && retention.damage_count != run.state.damage_count);
   co_return choose_expired_backups(run, record != nullptr ? record->schedule.keep : kAutomaticConfigurations, own, copy,
                                    keep_all);
 }

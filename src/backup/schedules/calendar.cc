@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <ctime>
+#include <functional>
 #include <set>
 
+#include "base/bounded_clock.h"
 #include "base/printable.h"
 
 namespace cairn::backup {
@@ -14,6 +16,7 @@ namespace {
 constexpr size_t kMaxScheduleName = 40;  // with its suffix, it must be a valid snapshot name
 constexpr uint64_t kMaxScheduleSeconds = uint64_t{366} * 86'400;
 constexpr Duration kScheduleTolerance = seconds(300);
+constexpr Duration kDateTolerance = seconds(60);
 
 int64_t schedule_interval_ns(const Schedule& schedule) {
   return seconds(static_cast<int64_t>(schedule.interval_seconds)).ns;
@@ -106,6 +109,19 @@ std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t
   keep_periods(keep.daily, 24);
   keep_periods(keep.weekly, 168);
   return kept;
+}
+
+bool is_date_uncertain(const WallClock& wall) {
+  return earliest_unix_ns(wall) < latest_unix_ns(wall) - kDateTolerance.ns;
+}
+
+std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns) {
+  std::vector<size_t> order;
+  for (size_t i = 0; i < unix_ns.size(); ++i) {
+    if (unix_ns[i] <= now_unix_ns + kDateTolerance.ns) order.push_back(i);
+  }
+  std::ranges::sort(order, std::greater(), [&](size_t i) { return std::pair(unix_ns[i], unix_ns.size() - i); });
+  return order;
 }
 
 }  // namespace cairn::backup

@@ -29,4 +29,10 @@ bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t n
 // Takes the times newest first, and says for each whether it stays. Weeks begin on Monday.
 std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t> unix_ns);
 
+// Nothing expires while this holds.
+bool is_date_uncertain(const WallClock& wall);
+// Indexes into `unix_ns` by descending date, without future ones. Retention keeps what its rules want in this order or
+// in that of creation, so a date from a wrong clock displaces nothing.
+std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns);
+
 }  // namespace cairn::backup

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/bounded_clock.h"
 #include "base/iso8601.h"
 
 namespace cairn::backup {
@@ -24,6 +25,18 @@ TEST(ScheduleCalendar, KeepsTheNewestOfEachPeriodThatHasOne) {
   EXPECT_EQ(kept({1, 0, 3, 0}), "k--kk-");
   EXPECT_EQ(kept({1, 0, 0, 3}), "k--k-k");
   EXPECT_EQ(kept({9, 0, 0, 0}), "kkkkkk");
+}
+
+TEST(ScheduleCalendar, TheDateIsUncertainAfterAJump) {
+  struct Bounds final : BoundedClock {
+    int64_t unix_ns() const override { return ahead.ns; }
+    int64_t earliest_unix_ns() const override { return 0; }
+    int64_t latest_unix_ns() const override { return ahead.ns; }
+    Duration ahead = seconds(5);
+  } wall;
+  EXPECT_FALSE(is_date_uncertain(wall));
+  wall.ahead = seconds(61);
+  EXPECT_TRUE(is_date_uncertain(wall));
 }
 
 TEST(ScheduleCalendar, SlotsSurviveOutagesAndClockJumps) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <tuple>
 #include <utility>
 
 #include "backup/schedules/calendar.h"
@@ -176,15 +175,20 @@ Task<Result<void>> SnapshotSet::prune_source(const Member& member, std::string s
   Driver& driver = *state_.drivers.at(member.source.kind);
   CO_TRY(auto own, co_await driver.snapshots(member.source, cancel_));
   std::erase_if(own, [&](const Snapshot& snapshot) { return !snapshot_has_label(snapshot, kScheduleLabel, schedule); });
-  std::ranges::sort(own, [](const Snapshot& a, const Snapshot& b) {
-    return std::tie(a.created_unix_ns, a.name) > std::tie(b.created_unix_ns, b.name);
-  });
+  std::ranges::reverse(own);
   std::vector<int64_t> times(own.size());
   std::ranges::transform(own, times.begin(), &Snapshot::created_unix_ns);
 
   const ScheduleRecord* record = state_.find_schedule(schedule);
-  if (record == nullptr) co_return Result<void>();
-  const std::vector<bool> kept = apply_retention(record->schedule.keep, times);
+  if (record == nullptr || is_date_uncertain(state_.context.environment.wall)) co_return Result<void>();
+  std::vector<bool> kept = apply_retention(record->schedule.keep, times);
+  const std::vector<size_t> by_date = order_by_date(times, state_.now_unix_ns());
+  times.clear();
+  for (const size_t i : by_date) times.push_back(own[i].created_unix_ns);
+  const std::vector<bool> kept_by_date = apply_retention(record->schedule.keep, times);
+  for (size_t i = 0; i < by_date.size(); ++i) {
+    if (kept_by_date[i]) kept[by_date[i]] = true;
+  }
   for (size_t i = 0; i < own.size(); ++i) {
     if (kept[i] || own[i].name == member.snapshot.name || state_.snapshots_in_use().contains(own[i].name)) continue;
     // A later leader may have been told to keep more.

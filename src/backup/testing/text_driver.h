@@ -47,7 +47,8 @@ struct TextDriver final : Driver {
       if (item.broken) co_return Error(Errc::io_error, "its device has failed");
       if (std::ranges::count(item.snapshots, name, &Snapshot::name) == 0) {
         if (item.snapshots.size() >= max_snapshots) co_return Error(Errc::too_large);
-        item.snapshots.push_back({name, std::to_string(frozen.size()) + item.identity_suffix, wall.unix_ns(), labels});
+        item.snapshots.push_back(
+            {name, std::to_string(frozen.size()) + item.identity_suffix, wall.unix_ns() + clock_error.ns, labels});
         frozen[item.snapshots.back().identity] = item.text;
       }
       taken.push_back(*std::ranges::find(item.snapshots, name, &Snapshot::name));
@@ -112,6 +113,7 @@ struct TextDriver final : Driver {
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;
   bool omits_attributes = false;
+  Duration clock_error{};
   size_t largest_group = 0;
   size_t max_snapshots = SIZE_MAX;
 };

@@ -133,13 +133,14 @@ class VolumeDriver final : public Driver {
     if (volume == nullptr) return Error(Errc::not_found, fmt::format("volume '{}' has been removed", source.name));
     const uint64_t last_loss = block::last_data_loss(services_.client, volume->layer.pool());
     std::vector<Snapshot> found;
-    for (const block::SnapshotRecord* record : manager_.catalog().snapshots_of(source.id)) {
+    auto records = manager_.catalog().snapshots_of(source.id);
+    std::ranges::sort(records, {}, [](const auto* one) { return std::pair(one->layer, one->created_unix_ns); });
+    for (const block::SnapshotRecord* record : records) {
       const VolumeSnapshotIdentity identity{volume->layer.family, record->layer, record->created_unix_ns, last_loss};
       found.push_back({record->name, identity.encode(), record->created_unix_ns, record->labels, last_loss});
       std::erase_if(found.back().labels,
                     [](const auto& label) { return label.first.starts_with(block::kHoldLabelPrefix); });
     }
-    std::ranges::sort(found, {}, &Snapshot::created_unix_ns);
     return found;
   }
 
