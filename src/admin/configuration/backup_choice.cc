@@ -128,9 +128,9 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
                                            source.before_loss->id));
     }
     if (source.after_clock_step != nullptr) {
-      add_warning(chosen[key], fmt::format("the clock stepped back, so backup {} may have newer data; use --before {}",
-                                           source.after_clock_step->id,
-                                           date_text(source.after_clock_step->completed_unix_ns + seconds(1).ns)));
+      add_warning(chosen[key],
+                  fmt::format("the clock stepped back, so backup {} may have newer data; see 'cairn backup list'",
+                              source.after_clock_step->id));
     }
   }
   return chosen;

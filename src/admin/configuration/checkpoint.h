@@ -28,10 +28,11 @@ struct Checkpoint {
   std::vector<StagedCopy> staged{};
   bool pulling = false;         // pulls that the job has started may be running
   std::vector<Id128> pulled{};  // buckets whose pull has passed its checks
+  bool had_unreadable = false;  // when the job chose its backups
 
   auto fields(this auto& self) {
     return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged, self.pulling,
-                    self.pulled);
+                    self.pulled, self.had_unreadable);
   }
 };
 

@@ -91,6 +91,17 @@ void report_vanished_backup(RestoreRun& run, const std::string& name, Id128 sour
                                                   : Result<Outcome>(Error(Errc::not_found, message)));
 }
 
+// Returns a name for a new source whose own name the configuration gives to an older one.
+std::string report_namesake(RestoreRun& run, Id128 source, const ChosenBackup& newer) {
+  std::string name = "newer-" + source.to_string();
+  run.report.add({"name", newer.source_name, newer.id},
+                 Error(Errc::condition_failed,
+                       fmt::format("this name gets older data: a new source took it after the configuration was saved, "
+                                   "and is restored as '{}'; choose one, then cancel the job, which keeps both",
+                                   name)));
+  return name;
+}
+
 void report_group_error(RestoreRun& run, const std::string& name, const ChosenBackup& chosen) {
   if (chosen.group_error.empty()) return;
   run.report.add({"group", name},
@@ -380,9 +391,13 @@ Task<Result<void>> restore_sources(RestoreRun& run, ChosenBackups backups) {
       rolled_back = saved.source == key.second;
     }
     if (rolled_back) notes.erase(note);
-    SourceRestore source(run, key.first, unlisted.source_name, {.id = key.second});
+    const bool name_is_taken = run.archive[section].contains(unlisted.source_name);
+    const bool is_namesake = name_is_taken && unlisted.newer_than_configuration;
+    SourceRestore source(run, key.first,
+                         is_namesake ? report_namesake(run, key.second, unlisted) : unlisted.source_name,
+                         {.id = key.second});
     // A job saves the configuration last, so a new source can have a backup before any configuration lists it.
-    if ((rolled_back || unlisted.newer_than_configuration) && !run.archive[section].contains(unlisted.source_name)) {
+    if (unlisted.newer_than_configuration || (rolled_back && !name_is_taken)) {
       outcome = co_await source.run(unlisted, false);
       if (key.first == SourceKind::volume) volumes.push_back(source.volume(unlisted, outcome.has_value()));
       if (outcome && source.item(unlisted).backup == unlisted.id)

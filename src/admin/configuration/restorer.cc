@@ -39,10 +39,17 @@ Result<void> check_request(RestoreRun& run) {
 Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   CO_TRY(co_await run.load_checkpoint());
   Checkpoint& checkpoint = run.checkpoint;
-  const BackupLimits limits{.cluster = checkpoint.cluster.is_zero() ? run.job.request.cluster : checkpoint.cluster,
-                            .snapshot_unix_ns = run.job.request.before_unix_ns,
-                            .completed_unix_ns = checkpoint.completed_unix_ns};
+  const bool is_first = checkpoint.cluster.is_zero();
+  const BackupLimits limits{
+      .cluster = is_first || checkpoint.had_unreadable ? run.job.request.cluster : checkpoint.cluster,
+      .snapshot_unix_ns = run.job.request.before_unix_ns,
+      .completed_unix_ns = checkpoint.completed_unix_ns};
   CO_TRY(BackupChoice choice, co_await choose_backups(*run.job.repository, limits, run.services.client.map().cluster));
+  if (checkpoint.had_unreadable && choice.ignores_later) {
+    co_return Error(Errc::condition_failed,
+                    "the remote has newer backups than this job could read when it began; cancel the job, which keeps "
+                    "what is restored, and restore again");
+  }
   const std::string date = date_text(choice.configuration.snapshot_unix_ns);
   Result<Archive> archive = co_await open_archive(*run.job.repository, choice.configuration.id);
   if (archive.code() == Errc::corrupt) {
@@ -54,6 +61,7 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   CO_TRY(run.archive, std::move(archive));
   run.archive_chain = choice.configuration.chain;
   CO_TRY(check_request(run));
+  if (is_first) checkpoint.had_unreadable = !choice.unreadable.empty();
   checkpoint.cluster = choice.limits.cluster;
   checkpoint.completed_unix_ns = choice.limits.completed_unix_ns;
   CO_TRY(co_await run.store_checkpoint());

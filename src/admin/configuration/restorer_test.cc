@@ -8,6 +8,7 @@
 #include "admin/testing/restore_site.h"
 #include "backup/jobs/fenced_store.h"
 #include "backup/jobs/records.h"
+#include "backup/repository/layout.h"
 #include "base/hex.h"
 #include "object/keys.h"
 #include "object/replication.h"
@@ -164,6 +165,27 @@ TEST_F(ClusterRestoreTest, UsesTheStateAtTheChosenTime) {
   EXPECT_EQ(new_.state("bucket", "photos"), "done");
   EXPECT_EQ(new_.content("a"), 'a');
   EXPECT_EQ(new_.content("b"), 'b');
+}
+
+TEST_F(ClusterRestoreTest, ANewerVolumeWithAnOldNameIsRestoredToo) {
+  ASSERT_TRUE(old_.world.run(&block::VolumeManager::remove, "b", true));
+  ASSERT_TRUE(old_.world.create("b", 1 << 20));
+  old_.fill("b", 'x');
+  old_.back_up(*old_.volumes);
+  EXPECT_FALSE(new_.restore());
+  EXPECT_EQ(new_.state("name", "b"), "failed");
+  EXPECT_EQ(new_.content("newer-" + old_.catalog().volumes.at("b").id.to_string()), 'x');
+}
+
+TEST_F(ClusterRestoreTest, AJobThatCouldNotReadTheNewestBackupNeverSucceeds) {
+  old_.back_up();
+  const std::string manifest = backup::repo::BackupId::parse(old_.last_configuration)->manifest_name();
+  bucket_.find(manifest)->archived = true;
+  EXPECT_FALSE(new_.restore());
+  expect_restored(new_);
+  bucket_.find(manifest)->archived = false;
+  EXPECT_EQ(new_.resume().code(), Errc::condition_failed);
+  EXPECT_TRUE(new_.restore());
 }
 
 TEST_F(ClusterRestoreTest, WiderAccessFailsTheRestore) {
