@@ -29,6 +29,14 @@ bool may_have_created_snapshot(const Request& request, const Reply& reply) {
                                             std::holds_alternative<op::CreateLabeledSnapshot>(request.operation));
 }
 
+// How long the snapshots that exist now can still be written with a client key.
+Duration time_until_snapshots_freeze(const ChunkGrants& grants, Id128 file_system, Time now) {
+  constexpr Duration kStep = milliseconds(50);
+  Time end = now;
+  while (grants.may_change_snapshot(file_system, end)) end = end + kStep;
+  return end - now;
+}
+
 }  // namespace
 
 Service::Service(const Context& context)
@@ -94,9 +102,11 @@ Task<Result<void>> Service::execute(engine::GroupId group, const Request& reques
   Result<void> done = co_await space->execute(request, reply, cancel);
   forget_if_missing(space, request.file_system);
   if (may_have_created_snapshot(request, reply)) grants_.note_snapshot(request.file_system, shared_.loop.now());
-  if (std::holds_alternative<op::AwaitSnapshot>(request.operation) && reply.ok() &&
-      grants_.may_change_snapshot(request.file_system, shared_.loop.now()))
-    reply.status = Status::try_again;
+  if (std::holds_alternative<op::AwaitSnapshot>(request.operation) && done && reply.ok()) {
+    // The wait is here because a caller that asked again would also wait for each snapshot taken meanwhile.
+    const Duration wait = time_until_snapshots_freeze(grants_, request.file_system, shared_.loop.now());
+    if (wait.ns > 0 && !co_await shared_.loop.sleep(wait, cancel)) reply.status = Status::try_again;
+  }
   co_return done;
 }
 
