@@ -33,11 +33,13 @@ std::vector<Alarm> key_alarms(const std::vector<KeyRecord>& keys, int64_t unix_n
   std::vector<std::string> expiring;
   std::vector<std::string> expired;
   std::vector<std::string> suspended;
+  std::vector<std::string> unreadable;
   for (const KeyRecord& key : keys) {
     const KeyState state = key.state(unix_ns, last_loss);
     if (state == KeyState::active && expires_soon(key, unix_ns)) expiring.push_back(key.name);
     if (state == KeyState::expired) expired.push_back(key.name);
-    if (state == KeyState::suspended) suspended.push_back(key.name);
+    const bool is_unreadable = key.file_systems.empty() && key.volumes.empty();
+    if (state == KeyState::suspended) (is_unreadable ? unreadable : suspended).push_back(key.name);
   }
   constexpr const char* kStalled = "mounts and guests that use them can't read or write";
   constexpr const char* kReplace =
@@ -56,6 +58,11 @@ std::vector<Alarm> key_alarms(const std::vector<KeyRecord>& keys, int64_t unix_n
                    .what = "a recovery has suspended these client keys",
                    .danger = kStalled,
                    .cure = "cairn client-key resume NAME for those that are still wanted; remove the others"});
+  add_key_warning(alarms, unreadable,
+                  {.code = "client_key_unreadable",
+                   .what = "the records of these client keys are unreadable",
+                   .danger = kStalled,
+                   .cure = kReplace});
   return alarms;
 }
 

@@ -25,7 +25,7 @@ TEST(KeyAlarms, WarnTwoWeeksOrAQuarterOfTheLifetimeAhead) {
 }
 
 TEST(KeyAlarms, ManySuspendedKeysMakeOneWarning) {
-  const auto alarms = key_alarms(std::vector<KeyRecord>(7, KeyRecord{.name = "k"}), 0, 1);
+  const auto alarms = key_alarms(std::vector<KeyRecord>(7, KeyRecord{.name = "k", .volumes = {Resource()}}), 0, 1);
   ASSERT_EQ(alarms.size(), 1U);
   EXPECT_EQ(alarms.front().code, "client_key_suspended");
   EXPECT_THAT(alarms.front().what, ::testing::EndsWith(": k, k, k, k, k and 2 more"));

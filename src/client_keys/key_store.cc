@@ -33,6 +33,12 @@ bool is_valid_name(std::string_view name) {
          });
 }
 
+// An undecodable record must not block the other keys, and must be listed so that it gets removed. It has no
+// resources, and is suspended because no group has this loss.
+KeyRecord unreadable_key(std::string_view record_key) {
+  return {.name = std::string(record_key.substr(std::string_view(kKeyPrefix).size())), .loss = UINT64_MAX};
+}
+
 }  // namespace
 
 srpc::ClientKey KeyRecord::generate(Rng& secrets) {
@@ -78,8 +84,7 @@ Task<Result<std::vector<KeyRecord>>> KeyStore::list() {
     CO_TRY(const auto page, co_await client_.kv_scan(client_.system_group(), range, context_));
     for (const kv::KeyValue& item : page.items) {
       Result<KeyRecord> key = KeyRecord::decode(item.value);
-      if (!key) co_return std::move(key).error().with_context(item.key);
-      keys.push_back(*std::move(key));
+      keys.push_back(key ? *std::move(key) : unreadable_key(item.key));
     }
     if (!page.more || page.items.empty()) co_return keys;
     range.begin = page.items.back().key + '\0';
@@ -127,9 +132,14 @@ Task<Result<KeyRecord>> KeyStore::add(KeyRecord key) {
 
 Task<Result<KeyRecord>> KeyStore::resume(std::string name) {
   CO_TRY(const std::string stored, co_await read(name));
-  CO_TRY(KeyRecord key, KeyRecord::decode(stored));
-  key.loss = last_loss();
-  CO_TRY(co_await replace(name, stored, key.encode()));
+  Result<KeyRecord> key = KeyRecord::decode(stored);
+  if (!key) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("the record of client key '{}' is unreadable ({}); remove the key and create a new one",
+                                name, key.error().message()));
+  }
+  key->loss = last_loss();
+  CO_TRY(co_await replace(name, stored, key->encode()));
   co_return key;
 }
 

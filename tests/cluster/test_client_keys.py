@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Client keys: what each SRPC method allows them, and mounts and hypervisors that use them."""
 
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -93,7 +94,7 @@ class KeyTest(vhost.VhostMixin, unittest.TestCase):
     def mount(self, name, key, *options, log=None):
         folder = pathlib.Path(self.folder())
         process = subprocess.Popen([*self.mount_command(name, folder, key), *options], stderr=log)
-        self.addCleanup(suite.run, ["fusermount3", "-uz", folder], check=False)
+        self.addCleanup(suite.run, ["umount", "-l", folder], check=False)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         eventually(lambda: process.poll() is not None or folder.is_mount(), "the mount")
@@ -209,6 +210,31 @@ class Methods(KeyTest):
         self.cairn("fs", "remove", "f")
         self.cairn("fs", "create", "f")
         self.assert_no_mount("f", lasting, "does not allow")
+
+    def test_an_unreadable_record_affects_only_its_key(self):
+        self.cairn("fs", "create", "f")
+        good, bad = self.key("good", "--fs", "f"), self.key("bad", "--fs", "f")
+        self.assertEqual(self.connect().call(*puts("ck/key/bad")[0])[0], 0)
+        for key in (good, self.key("later", "--fs", "f")):
+            self.assertEqual(self.connect(key).call(*get("F/f"))[0], 0)
+        self.assertRaises(raw_srpc.Goodbye, self.connect, bad)
+        self.assertEqual(self.states(), {"bad": "suspended", "good": "active", "later": "active"})
+        self.assertIn("remove the key", self.members[0].cli("client-key", "resume", "bad").stderr)
+        eventually(lambda: "unreadable: bad" in self.members[0].cli("--json", "health").stdout, "health warns")
+        self.cairn("client-key", "remove", "bad")
+        self.assertNotIn("bad", self.states())
+
+    def test_a_snapshot_does_not_wait_for_later_ones(self):
+        self.cairn("fs", "create", "f")
+        file = self.mount("f", self.key("k", "--fs", "f")) / "a"
+        snapshots = []
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            while not snapshots or not snapshots[0].done():
+                file.write_bytes(os.urandom(65536))
+                snapshots.append(pool.submit(self.cairn, "fs", "snapshot", "create", f"f@s{len(snapshots)}"))
+                concurrent.futures.wait(snapshots[:1], timeout=4)
+        for snapshot in snapshots:
+            snapshot.result()
 
 
 class OnACluster(KeyTest):
