@@ -70,6 +70,23 @@ TEST_F(BackupManagerTest, AWrongDateDisplacesNoSnapshotOrBackup) {
   EXPECT_EQ(count_backups(backups[0]), 4u);
 }
 
+TEST_F(BackupManagerTest, ASlotThatRanEarlyGetsANewSnapshot) {
+  Schedule local = schedule("");
+  local.keep.last = 20;
+  for (const bool recreated : {false, true}) {
+    db().snapshots.clear();
+    wall_.offset = seconds(500);
+    ASSERT_TRUE(call(&BackupManager::create_schedule, local));
+    loop_.run_for(seconds(5));
+    if (recreated) ASSERT_TRUE(call(&BackupManager::remove_schedule, "s"));
+    wall_.offset = {};
+    if (recreated) ASSERT_TRUE(call(&BackupManager::create_schedule, local));
+    loop_.run_for(seconds(505));
+    EXPECT_EQ(db().snapshots.size(), 1u + 6);
+    ASSERT_TRUE(call(&BackupManager::remove_schedule, "s"));
+  }
+}
+
 TEST_F(BackupManagerTest, ASlowUploadDelaysNoSnapshotAndQueuesOneJob) {
   volumes_.delay = seconds(10'000);
   ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));

@@ -40,10 +40,9 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   CO_TRY(co_await run.load_checkpoint());
   Checkpoint& checkpoint = run.checkpoint;
   const bool is_first = checkpoint.cluster.is_zero();
-  const BackupLimits limits{
-      .cluster = is_first || checkpoint.had_unreadable ? run.job.request.cluster : checkpoint.cluster,
-      .snapshot_unix_ns = run.job.request.before_unix_ns,
-      .completed_unix_ns = checkpoint.completed_unix_ns};
+  const BackupLimits limits{.cluster = is_first ? run.job.request.cluster : checkpoint.cluster,
+                            .snapshot_unix_ns = run.job.request.before_unix_ns,
+                            .completed_unix_ns = checkpoint.completed_unix_ns};
   CO_TRY(BackupChoice choice, co_await choose_backups(*run.job.repository, limits, run.services.client.map().cluster));
   if (checkpoint.had_unreadable && choice.ignores_later) {
     co_return Error(Errc::condition_failed,
@@ -70,8 +69,9 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
   if (!choice.configuration.warning.empty())
     run.report.add({"backup", "configuration"}, Outcome::skip(choice.configuration.warning));
   if (choice.ignores_later)
-    run.report.add({"backup", "newer"},
-                   Outcome::skip("backups that completed after this job began are ignored; a new job uses them"));
+    run.report.add(
+        {"backup", "newer"},
+        Outcome::skip("newer backups, which appeared after this job began, are ignored; a new job uses them"));
   for (const std::string& cause : choice.unreadable)
     run.report.add({"backup", "unreadable"},
                    Error(Errc::corrupt, cause + "; its source may be missing or out of date"));

@@ -91,7 +91,7 @@ class ManagerRecordFields {
   }
   void one(ScheduleRecord& r) {
     all(r.schedule, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns, r.retries,
-        r.snapshot_error, r.backup_error, r.slot_epoch);
+        r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag);
   }
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,

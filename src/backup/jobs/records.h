@@ -24,6 +24,7 @@ struct ScheduleRecord {
   std::string snapshot_error{};
   std::string backup_error{};
   uint64_t slot_epoch = 0;  // of the cluster map, at the first attempt of the last slot
+  uint32_t name_tag = 0;    // changes when slots may repeat, so that no run reuses an old snapshot
 };
 
 struct JobRecord : Job {

@@ -79,12 +79,12 @@ int64_t next_schedule_slot(const ScheduleRecord& record, int64_t now_unix_ns) {
                   schedule_slot(record.schedule, record.last_slot_unix_ns) + schedule_interval_ns(record.schedule));
 }
 
-std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns) {
+std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns, uint32_t tag) {
   const std::time_t unix_s = unix_ns / seconds(1).ns;
   std::tm utc{};
   gmtime_r(&unix_s, &utc);
-  return fmt::format("{}-{:04}{:02}{:02}t{:02}{:02}{:02}z", schedule, utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
-                     utc.tm_hour, utc.tm_min, utc.tm_sec);
+  return fmt::format("{}-{:04}{:02}{:02}t{:02}{:02}{:02}z{}", schedule, utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
+                     utc.tm_hour, utc.tm_min, utc.tm_sec, tag == 0 ? "" : fmt::format("-{:06x}", tag & 0xffffffU));
 }
 
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns) {
@@ -113,6 +113,10 @@ std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t
 
 bool is_date_uncertain(const WallClock& wall) {
   return earliest_unix_ns(wall) < latest_unix_ns(wall) - kDateTolerance.ns;
+}
+
+bool has_clock_jumped_back(const WallClock& wall) {
+  return wall.unix_ns() < latest_unix_ns(wall) - disagreement_of(wall).ns - kDateTolerance.ns;
 }
 
 std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns) {

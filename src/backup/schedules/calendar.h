@@ -21,8 +21,8 @@ bool selects_source(const Selection& selection, const Source& source);
 int64_t schedule_slot(const Schedule& schedule, int64_t unix_ns);
 // The first slot that has not run. Of the missed ones, only the latest counts.
 int64_t next_schedule_slot(const ScheduleRecord& record, int64_t now_unix_ns);
-// "NAME-20270101t150000z"
-std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns);
+// "NAME-20270101t150000z", and a tag other than 0 as six hex digits
+std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns, uint32_t tag = 0);
 // Whether a success at that time is too long ago.
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns);
 
@@ -31,6 +31,8 @@ std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t
 
 // Nothing expires while this holds.
 bool is_date_uncertain(const WallClock& wall);
+// Schedules wait while this holds: a back-dated snapshot would replace the real one of its period.
+bool has_clock_jumped_back(const WallClock& wall);
 // Indexes into `unix_ns` by descending date, without future ones. Retention keeps what its rules want in this order or
 // in that of creation, so a date from a wrong clock displaces nothing.
 std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns);

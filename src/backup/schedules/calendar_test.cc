@@ -30,13 +30,16 @@ TEST(ScheduleCalendar, KeepsTheNewestOfEachPeriodThatHasOne) {
 TEST(ScheduleCalendar, TheDateIsUncertainAfterAJump) {
   struct Bounds final : BoundedClock {
     int64_t unix_ns() const override { return ahead.ns; }
-    int64_t earliest_unix_ns() const override { return 0; }
-    int64_t latest_unix_ns() const override { return ahead.ns; }
+    int64_t earliest_unix_ns() const override { return ahead.ns < 0 ? ahead.ns : 0; }
+    int64_t latest_unix_ns() const override { return ahead.ns < 0 ? 0 : ahead.ns; }
     Duration ahead = seconds(5);
   } wall;
   EXPECT_FALSE(is_date_uncertain(wall));
   wall.ahead = seconds(61);
   EXPECT_TRUE(is_date_uncertain(wall));
+  EXPECT_FALSE(has_clock_jumped_back(wall));
+  wall.ahead = seconds(-61);
+  EXPECT_TRUE(has_clock_jumped_back(wall));
 }
 
 TEST(ScheduleCalendar, SlotsSurviveOutagesAndClockJumps) {

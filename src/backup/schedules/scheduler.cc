@@ -35,6 +35,26 @@ Task<int64_t> find_substitute_slot(ManagerState& state, Schedule schedule) {
   }
 }
 
+uint32_t random_name_tag(ManagerState& state) {
+  return static_cast<uint32_t>(1 + state.context.environment.secrets.below(0xffffff));
+}
+
+// Whether a removed schedule of the same name has left snapshots of slots that are still to come.
+Task<bool> has_future_snapshots(ManagerState& state, Schedule schedule) {
+  SnapshotSet existing(state, state.store.token());
+  co_await existing.select(schedule.selection);
+  const auto is_future = [&](const Snapshot& one) {
+    return one.name.starts_with(schedule.name + "-") && one.created_unix_ns > state.now_unix_ns();
+  };
+  for (const SnapshotSet::Member& member : existing.members()) {
+    if (!member.status) continue;
+    co_await state.loop.yield();
+    const auto all = co_await state.drivers.at(member.source.kind)->snapshots(member.source, state.store.token());
+    if (all && std::ranges::any_of(*all, is_future)) co_return true;
+  }
+  co_return false;
+}
+
 }  // namespace
 
 Result<ScheduleRecord*> Scheduler::find(const std::string& name) {
@@ -66,10 +86,12 @@ Task<Result<void>> Scheduler::create(Schedule schedule) {
   }
   CO_TRY(co_await check(schedule, schedule.selection));
   const int64_t first_slot = co_await find_substitute_slot(state_, schedule);
+  const bool needs_tag = co_await has_future_snapshots(state_, schedule);
   const ScheduleRecord record{.schedule = schedule,
                               .active_since_unix_ns = state_.now_unix_ns(),
                               .last_slot_unix_ns = first_slot,
-                              .slot_epoch = state_.context.client.epoch()};
+                              .slot_epoch = state_.context.client.epoch(),
+                              .name_tag = needs_tag ? random_name_tag(state_) : 0};
   CO_TRY(co_await state_.store.save(record));
   state_.schedules.emplace(schedule.name, record);
   tick();
@@ -106,8 +128,7 @@ Task<Result<Job>> Scheduler::run_now(std::string name) {
   CO_TRY(const ScheduleRecord* const record, find(name));
   JobRecord job = job_of_schedule(record->schedule);
   // The suffix keeps it from reusing an earlier snapshot of the same second.
-  job.snapshot = fmt::format("{}-{:06x}", scheduled_snapshot_name(name, state_.now_unix_ns()),
-                             state_.context.environment.secrets.below(uint64_t{1} << 24));
+  job.snapshot = scheduled_snapshot_name(name, state_.now_unix_ns(), random_name_tag(state_));
   co_return co_await queue_.add(std::move(job));
 }
 
@@ -136,6 +157,7 @@ bool Scheduler::is_retry_due(const ScheduleRecord& record) const {
 }
 
 void Scheduler::tick() {
+  if (has_clock_jumped_back(state_.context.environment.wall)) return;
   const int64_t now = state_.now_unix_ns();
   for (const auto& [name, record] : state_.schedules) {
     if (record.schedule.paused || running_.contains(name)) continue;
@@ -157,8 +179,9 @@ Task<void> Scheduler::run(Schedule schedule, int64_t slot_unix_ns) {
 
 Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_unix_ns) {
   CO_TRY(co_await state_.store.confirm());
-  const std::string name = scheduled_snapshot_name(schedule.name, slot_unix_ns);
   CO_TRY(ScheduleRecord * record, find(schedule.name));
+  const uint32_t tag = record->name_tag + (slot_unix_ns < record->last_slot_unix_ns ? 1 : 0);
+  const std::string name = scheduled_snapshot_name(schedule.name, slot_unix_ns, tag);
   const uint64_t epoch = record->last_slot_unix_ns == slot_unix_ns ? record->slot_epoch : state_.context.client.epoch();
   SnapshotSet snapshots(state_, state_.store.token());
   co_await snapshots.select(schedule.selection);
@@ -183,6 +206,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
   record->retries = record->last_slot_unix_ns == slot_unix_ns ? record->retries + 1 : 0;
   record->last_slot_unix_ns = slot_unix_ns;
   record->slot_epoch = epoch;
+  record->name_tag = tag;
   record->last_run_unix_ns = state_.now_unix_ns();
   record->snapshot_error = status ? "" : job_error_text(status.error());
   if (status && record->schedule.remote.empty()) record->last_success_unix_ns = record->last_run_unix_ns;

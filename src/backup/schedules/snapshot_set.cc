@@ -117,8 +117,11 @@ Task<void> SnapshotSet::take_together(std::vector<Member*> members, std::string 
   sources.reserve(members.size());
   for (const Member* member : members) sources.push_back(member->source);
   Result<std::vector<Snapshot>> taken = Error(Errc::cancelled);
-  if (!cancel_.cancelled())
+  if (has_clock_jumped_back(state_.context.environment.wall)) {
+    taken = Error(Errc::condition_failed, "the clock has jumped back; correct it, or run 'cairn clock accept'");
+  } else if (!cancel_.cancelled()) {
     taken = co_await state_.drivers.at(sources[0].kind)->snapshot(sources, name, labels, cancel_);
+  }
   if (taken.code() == Errc::too_large && labels.contains(kScheduleLabel)) {
     // At the limit of snapshots, a shorter retention cannot wait for a success.
     for (const Member* member : members) {
