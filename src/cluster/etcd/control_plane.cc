@@ -19,6 +19,12 @@ constexpr int kChangeAttempts = 20;
 constexpr size_t kPlacesPerSkippedRound = 16;
 constexpr size_t kMostSkippedRounds = 30;
 
+// Callers retry, since another member may have the map.
+Result<void> corrupt_as_unavailable(Result<void> read) {
+  if (read.code() == Errc::corrupt) return Error(Errc::unavailable, read.error().message());
+  return read;
+}
+
 }  // namespace
 
 std::vector<std::string> etcd_endpoints(const control::ClusterMap& map, const Id128& self) {
@@ -102,12 +108,13 @@ Result<void> ControlPlane::found(const control::ClusterMap& map) {
   return Error(Errc::unavailable, fmt::format("etcd did not start; see {}", supervisor_.log_path()));
 }
 
+// Fails with unavailable only if no member responded.
 Result<void> ControlPlane::read_map() {
   TRY(stored_.read());
   const control::ClusterMap& map = stored_.map();
-  if (map.cluster != cluster_) return Error(Errc::unavailable, "etcd holds the map of another cluster");
+  if (map.cluster != cluster_) return Error(Errc::corrupt, "etcd holds the map of another cluster");
   if (map.epoch < known_epoch_) {
-    return Error(Errc::unavailable,
+    return Error(Errc::corrupt,
                  fmt::format("etcd holds epoch {} of the map, and this node has {}", map.epoch, known_epoch_));
   }
   return {};
@@ -119,7 +126,8 @@ Result<void> ControlPlane::read_map_from_sound_member() {
   TRY(client_.get("/", false));
   const std::string suspect = client_.endpoint();
   Result<void> again = read_map();
-  if (again || client_.endpoint() != suspect) return again;
+  // A call that all members fail also ends at the suspect, but says nothing about its database.
+  if (again || again.code() == Errc::unavailable || client_.endpoint() != suspect) return again;
   client_.use_next_endpoint();
   TRY(read_map());
   const control::NodeEntry* self = stored_.map().find_node(node_);
@@ -163,7 +171,7 @@ Result<ControlPlane::Round> ControlPlane::poll() {
   } else {
     TRY(read_live_nodes());
   }
-  TRY(read_map_from_sound_member());
+  TRY(corrupt_as_unavailable(read_map_from_sound_member()));
   Round round{.map = {}, .live_nodes = live_nodes_};
   if (stored_.map().epoch > known_epoch_) round.map = stored_.map();
   return round;
@@ -179,7 +187,7 @@ Result<control::ClusterMap> ControlPlane::change(const MapChange& change) {
   for (int attempt = 0; attempt < kChangeAttempts; ++attempt) {
     Result<void> read = read_map();
     if (!read && attempted) break;
-    TRY(std::move(read));
+    TRY(corrupt_as_unavailable(std::move(read)));
     const control::ClusterMap& stored = stored_.map();
     if (stored == attempted) return stored;
     control::ClusterMap next = stored;

@@ -66,10 +66,11 @@ void StoredMap::offer(const control::ClusterMap& map) {
 Result<void> StoredMap::read() {
   for (int attempt = 0; attempt < kReadAttempts; ++attempt) {
     TRY(const auto items, client_.get(kMapKey, false, revision_));
-    if (items.empty()) return revision_ == 0 ? Error(Errc::unavailable, "etcd holds no cluster map") : Result<void>();
+    if (items.empty()) return revision_ == 0 ? Error(Errc::corrupt, "etcd holds no cluster map") : Result<void>();
     if (Result<void> loaded = load(items.front()); loaded.code() != Errc::busy) return loaded;
   }
-  return Error(Errc::unavailable, replaced_meanwhile().message());
+  // A piece or a delta that is missing each time is probably lost.
+  return Error(Errc::corrupt, replaced_meanwhile().message());
 }
 
 Result<void> StoredMap::load(const EtcdClient::Item& item) {
