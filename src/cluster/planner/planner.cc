@@ -115,9 +115,12 @@ void plan_removals(const Survey& survey, ClusterMap& map) {
   if (std::ranges::none_of(map.nodes, &NodeEntry::removing)) return;
   const control::Topology topology(survey.map);
   std::vector<bool> in_use(map.nodes.size());
-  for (const control::GroupEntry& group : map.groups) {
+  const auto mark_nodes_of = [&](const control::GroupEntry& group) {
     for (const control::ReplicaEntry& place : group.replicas) in_use[topology.node_of(topology.slot_of(place))] = true;
-  }
+  };
+  std::ranges::for_each(map.groups, mark_nodes_of);
+  // A node erases its devices only if it has seen a map in which they are empty.
+  std::ranges::for_each(survey.map.groups, mark_nodes_of);
   for (size_t number = 0; number < in_use.size(); ++number) {
     const NodeEntry& node = survey.map.nodes[number];
     if (!node.removing || node.runs_etcd || in_use[number]) continue;

@@ -76,6 +76,14 @@ TEST(Planner, OneMissedReportDoesNotCompleteARemoval) {
   EXPECT_EQ(plan(seen, assess(seen)).map.value_or(seen.map).nodes.size(), 4U);
 }
 
+TEST(Planner, ANodeIsEmptyInTheMapBeforeItsRemoval) {
+  ModelCluster model = cluster_of(4, 8);
+  ASSERT_TRUE(set_departure(model.map, nth(3), Departure::remove));
+  for (int round = 0; round < 200 && model.replicas_on(nth(3)) > 0; ++round) model.step();
+  EXPECT_EQ(model.replicas_on(nth(3)), 0U);
+  EXPECT_NE(model.map.find_node(nth(3)), nullptr);
+}
+
 TEST(Planner, ALargerNodeTakesMore) {
   ModelCluster model = cluster_of(6, 64);
   model.add_node(2, 2 * kGiB);
