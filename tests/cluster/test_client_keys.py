@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
+import re
 import struct
 import subprocess
 import sys
@@ -110,6 +111,15 @@ class KeyTest(vhost.VhostMixin, unittest.TestCase):
         daemon = self.launch(volume, key_file=key).wait_ready()
         return daemon, self.attach(daemon)
 
+    def assert_other_methods_denied(self, key, open_methods):
+        """Calls every method of the node, with ids that are not the key's own."""
+        client = self.connect(key)
+        statuses = {method: client.call(method, b"\xff" * 100)[0] for method in range(0x1000)}
+        served = {method for method, status in statuses.items() if status != UNSUPPORTED}
+        self.assertEqual({method for method in served if statuses[method] != DENIED}, open_methods & served)
+        names = re.findall(r'^srpc_server_reply_bytes_total.*method="(.*?)"', self.members[0].metrics_text(), re.M)
+        self.assertEqual(len(served), len(set(names)), "the calls have missed a method")
+
 
 class Methods(KeyTest):
     def setUp(self):
@@ -131,9 +141,7 @@ class Methods(KeyTest):
         client = self.connect(key)
         for call in denied:
             self.assertEqual(client.call(*call)[0], DENIED, call)
-        # No id in such a request is the key's own, so this also covers the methods that no row names.
-        for method in set(range(0x1000)) - open_methods:
-            self.assertIn(client.call(method, b"\xff" * 100)[0], (DENIED, UNSUPPORTED), hex(method))
+        self.assert_other_methods_denied(key, open_methods)
         for call in allowed:
             self.assertNotEqual(client.call(*call)[0], DENIED, call)
         for call in (get("ck/key/rw"), scan(b"", b"\xff"), *puts("ck/revision"), (0x0104, bytes(24)),
@@ -244,6 +252,10 @@ class OnACluster(KeyTest):
         self.cairn("fs", "create", "f")
         self.cairn("volume", "create", "v", "1GiB")
         self.files, self.volume = self.key("files", "--fs", "f"), self.key("volume", "--volume", "v")
+
+    def test_the_methods_between_nodes_are_denied(self):
+        self.assert_other_methods_denied(self.files, FOR_ALL)
+        self.assert_other_methods_denied(self.volume, FOR_ALL | FOR_HYPERVISORS)
 
     def test_clients_outlast_snapshots_a_rotation_and_restarts(self):
         writer = self.mount("f", self.files, "--tls")
