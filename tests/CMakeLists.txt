@@ -135,6 +135,8 @@ if(NOT CAIRN_SANITIZE)
   set_tests_properties(vm_coherence PROPERTIES TIMEOUT 3600)
   # Two guests, each with its own limit of 1500 s.
   set_tests_properties(vm_fuse PROPERTIES TIMEOUT 3100)
+  # Two guests, each with its own limit of 1700 s.
+  set_tests_properties(vm_luks PROPERTIES TIMEOUT 3500)
 endif()
 
 file(GLOB fuzzers "${PROJECT_SOURCE_DIR}/fuzz/*_fuzz.cc")
