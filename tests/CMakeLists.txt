@@ -179,7 +179,7 @@ if(TARGET cairnd)
     e2e_admin e2e_bit_rot e2e_cluster_devices e2e_cluster_healing e2e_devices e2e_enlarged_device e2e_full_device e2e_inspect
     e2e_metadata_corruption e2e_node e2e_node_start e2e_pools e2e_self_contained e2e_volume_devices e2e_volume_scrub e2e_volume_space
     cluster_corruption_sweep cluster_downgrade cluster_health_cures cluster_metadata_loss cluster_partial_failures cluster_pools
-    cluster_reverted_single_node cluster_rollback cluster_stale_survivor cluster_vault
+    cluster_reverted_single_node cluster_rollback cluster_rotation cluster_stale_survivor cluster_vault
     APPEND PROPERTY LABELS device_file)
 endif()
 

@@ -8,6 +8,7 @@ import pathlib
 import shutil
 import ssl
 import sys
+import types
 import unittest
 import urllib.request
 
@@ -144,7 +145,9 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         for options in ((), ("--key-file", copied), ("--key-file", self.client_key("files", "--fs", "f"))):
             load.workers.append(FileWriter(cluster, self.enterContext(files.mounted(first, "f", *options))[0]))
         with load:
-            failed = {worker.name: worker.failed for worker in load.workers}
+            for worker in load.workers:
+                worker.last_failure = None  # Unlike the count, it includes commands that a host has retried.
+                worker.cluster = types.SimpleNamespace(nodes=self.members)  # No client calls a node that is starting.
             self.assert_fails(first, [*ROTATE, "--without", down.id], "still use the old cluster key")
             self.assertIn("rotation_unfinished", health.problems(second))
             self.assert_fails(second, ["cluster", "token"], "during a rotation")
@@ -153,8 +156,10 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
             answer = second.answer(*ROTATE, "--without", down.id, timeout=600)
             reread_ready_files(first, second)
             load.wait_for_progress()
-            self.assertEqual({worker.name: worker.failed for worker in load.workers}, failed, load.failures())
+            self.assertEqual(load.failures(), {})
             self.assertEqual(answer["admin_token"], first.ready["admin_token"])
+            # etcd lost its quorum at each restart of a member.
+            self.assertNotIn("has a corrupt database", first.log() + second.log())
             self.assertEqual(answer["left_out"], [down.id[:8]])
             self.assertIn(first.access_key, answer["not_replaced"][0]["cure"])
 
@@ -166,9 +171,11 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
             down.token = first.answer("cluster", "token")["join_token"]
             down.start()
             cluster.wait_healthy()
+            self.members.append(down)
             load.wait_for_progress()
         for node in cluster.nodes:
             self.assert_only_new_secrets_work(node, old)
+        self.assertEqual(load.failures(), {}, "while the node returned")
 
     def test_a_crash_after_each_phase(self):
         cluster = self.enterContext(Cluster(3))
@@ -232,9 +239,9 @@ def secrets_on(path, secrets):
 
 
 def secrets_of(node):
-    """Two from the node record, and a new one that only the system group has."""
+    """Three from the node record, and a new one that only the system group has."""
     stored = node.answer("key", "create")["secret_key"]
-    return {(node.data / "cluster_key").read_text().strip(), node.ready["admin_token"], stored}
+    return {(node.data / "cluster_key").read_text().strip(), node.ready["admin_token"], node.secret_key, stored}
 
 
 class Erasure(unittest.TestCase):
@@ -275,6 +282,7 @@ class Erasure(unittest.TestCase):
         cluster = self.enterContext(Cluster(3, "512MiB"))
         leaving = cluster.nodes[0]
         path, secrets = leaving.data / "device0", secrets_of(leaving)
+        secrets.add(json.loads((leaving.data / "cluster.json").read_text())["authority_key"].splitlines()[2])
         eventually(lambda: secrets_on(path, secrets) == secrets, "the device has the secrets")
         staying = cluster.add()
         self.assertIn("data directory keeps", staying.cli("node", "remove", leaving.id, timeout=900).stdout)
