@@ -71,16 +71,20 @@ class Domain(unittest.TestCase, smb.Assertions):
         self.assertIn("LOGON_FAILURE", smb.smbclient(node, "projects", "ls", user="CORP\\bob", check=False))
         self.assertIn("Domain_Users@corp", node.answer("user", "show", "bob@corp")["groups"])
         self.assertEqual(directories.log_in(node, "bob@corp", "").status, 401)
+        self.assertEqual(directories.assume_role(node, "bob", "").status, 403)
+        self.assertIn("LOGON_FAILURE", smb.smbclient(node, "projects", "ls", user="CORP\\bob%", check=False))
 
         other = self.cluster.nodes[1]
         directories.let_group_read(node, "staff@corp")
         leaver, tickets = Person(other, "leaver@corp"), self.dc.kinit("leaver")
         session = self.enterContext(smb.Client(other, "projects", "leaver@corp.test", PASSWORD))
         self.assertIn("his", self.with_tickets(other, tickets))
-        self.assertEqual(leaver.access(), [True] * 3)
+        self.assertEqual(leaver.access(), [True] * 4)
         self.dc.tool("user", "disable", "leaver")
         eventually(lambda: not any(leaver.access()) and session.is_disconnected(), "the user is locked out", 300, 1)
         self.assertIn("session setup failed", self.with_tickets(other, tickets))
+        self.assertEqual(directories.log_in(other, "leaver@corp").status, 401)
+        self.assertEqual(directories.assume_role(other, "leaver").status, 403)
 
     def test_nfs_gives_a_user_the_groups_of_the_domain(self):
         node = self.join("groups")

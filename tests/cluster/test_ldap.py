@@ -60,8 +60,8 @@ class Ldap(unittest.TestCase):
         node = self.connected()
         node.answer("group", "update", "ops@corp", "--role", "operator")
         alice = Person(node, "alice@corp")
-        self.assertEqual(alice.access(), [True] * 3)
-        self.assertEqual(Person(node, "admin@corp").access(), [True, False, False])
+        self.assertEqual(alice.access(), [True] * 4)
+        self.assertEqual(Person(node, "admin@corp").access(), [True, True, False, False])
         self.assertEqual([log_in(node, f"{name}@corp").body["role"] for name in ("bob", "admin")], ["operator", "user"])
         self.slapd.add_users("new")
         self.assertEqual(assume_role(node, "new").status, 200)
@@ -71,9 +71,9 @@ class Ldap(unittest.TestCase):
             self.assertEqual(assume_role(node, user, password).status, 403, user)
         eventually(lambda: assume_role(node, "alice", "wrong").status == 503, "wrong passwords are limited", interval=0)
         self.slapd.replace(TEAM, "member", "uid=bob,ou=people,dc=corp")
-        eventually(lambda: alice.access() == [True, False, False], "alice has left the group")
+        eventually(lambda: alice.access() == [True, True, False, False], "alice has left the group")
         node.answer("ldap", "disable", "corp")
-        self.assertEqual((alice.access(), log_in(node, "alice@corp").status), ([False] * 3, 401))
+        self.assertEqual((alice.access(), log_in(node, "alice@corp").status), ([False] * 4, 401))
 
     def test_a_user_is_known_by_its_id_and_not_by_its_name(self):
         node = self.connected()
@@ -101,12 +101,12 @@ class Ldap(unittest.TestCase):
             self.slapd.replace(f"cn={part},dc=corp", "member", "cn=root,dc=corp")
             health.wait_for(node, "ldap_removals_held", vanished)
             self.assertEqual(node.cli("ldap", "sync", "corp").returncode, 1)
-            self.assertEqual(alice.access(), [True] * 3)
+            self.assertEqual(alice.access(), [True] * 4)
             self.slapd.replace(f"cn={part},dc=corp", "member", "cn=cairn,dc=corp")
             eventually(lambda: "ldap_removals_held" not in health.problems(node), "the warning ends")
         self.slapd.replace("cn=people,dc=corp", "member", "cn=root,dc=corp")
         health.run_cure(node, health.wait_for(node, "ldap_removals_held"))
-        self.assertEqual(alice.access(), [False] * 3)
+        self.assertEqual(alice.access(), [False] * 4)
 
     def test_all_pages_are_read_and_a_truncated_list_changes_nothing(self):
         self.slapd.add_users(*(f"early{number}" for number in range(520)))
@@ -114,7 +114,7 @@ class Ldap(unittest.TestCase):
         self.assertEqual(len(node.answer("user", "list")["users"]), 524)
         self.slapd.add_users(*(f"late{number}" for number in range(100)))
         health.wait_for(node, "ldap_sync_failed", "Size limit exceeded")
-        self.assertEqual(Person(node, "alice@corp").access(), [True] * 3)
+        self.assertEqual(Person(node, "alice@corp").access(), [True] * 4)
 
     def test_an_outage_blocks_no_start_no_local_login_and_no_request(self):
         node = self.connected()
@@ -127,7 +127,7 @@ class Ldap(unittest.TestCase):
             node.restart()
             self.assertEqual([log_in(node, name).status for name in ("local@corp", "alice@corp")], [200, 503])
             self.assertEqual(assume_role(node, "alice").xml.findtext(".//Code"), "IDPCommunicationError")
-            self.assertEqual(alice.access(), [True] * 3)
+            self.assertEqual(alice.access(), [False, True, True, True])  # A restart ends the console's sessions.
         self.slapd.start()
         self.assertEqual(log_in(node, "alice@corp").status, 200)
 

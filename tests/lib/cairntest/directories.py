@@ -1,7 +1,11 @@
 """Directories of a test's own: OpenLDAP's slapd, and Samba as a domain controller."""
 
+import contextlib
+import http.client
 import json
 import os
+import pathlib
+import signal
 import socket
 import subprocess
 import sys
@@ -56,6 +60,14 @@ def log_in(node, user, password=PASSWORD):
     return AdminApi(node).send("POST", "/console/token", {"user": user, "password": password})
 
 
+def console_request(node, method, path, body=None, headers=None):
+    with contextlib.closing(http.client.HTTPConnection(node.endpoint("admin"), timeout=90)) as connection:
+        connection.request(method, path, body and json.dumps(body), headers or {})
+        response = connection.getresponse()
+        response.body = json.load(response)
+        return response
+
+
 def assume_role(node, user, password=PASSWORD):
     form = {"Action": "AssumeRoleWithLDAPIdentity", "Version": "2011-06-15", "LDAPUsername": user,
             "LDAPPassword": password}
@@ -73,7 +85,7 @@ def let_group_read(node, group):
 
 
 class Person:
-    """A user's login, temporary credentials and own access key."""
+    """A user's console session, CLI login, own access key and temporary credentials."""
 
     def __init__(self, node, user):
         self.node = node
@@ -85,11 +97,16 @@ class Person:
         issued = assume_role(node, user).xml
         self.keys = [(key["access_key"], key["secret_key"]),
                      [issued.findtext(f".//{name}") for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]]
+        session = console_request(node, "POST", "/console/session", {"user": user, "password": PASSWORD})
+        assert session.status == 200, session.body
+        self.console = {"Cookie": session.headers["Set-Cookie"].split(";")[0],
+                        "X-Cairn-Csrf": session.body["csrf_token"]}
 
     def access(self):
-        """Whether each of the three works, after let_group_read()."""
+        """Whether each of the four works, after let_group_read()."""
         clients = (tenants.User(self.node.endpoint(), "", *key) for key in self.keys)
-        return [self.api.send("GET", "/v1/self").status == 200,
+        return [console_request(self.node, "GET", "/v1/self", headers=self.console).status == 200,
+                self.api.send("GET", "/v1/self").status == 200,
                 *(client.request("GET", "docs", "k").status == 200 for client in clients)]
 
 
@@ -191,6 +208,14 @@ class DomainController(_Server):
                                   "--no-process-group", "--debug-stdout", f"--configfile={self.config}"],
                          address, [53, 88, 135, 445, 636])
 
+    def stop(self):
+        # unshare waits for its child, which is the last process of the namespace to end.
+        if self.process.poll() is None:
+            pid = self.process.pid
+            for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+                os.kill(int(child), signal.SIGKILL)
+        self.process.wait()
+
     def tool(self, *arguments):
         return suite.run(["samba-tool", *arguments, f"--configfile={self.config}"]).stdout
 
@@ -201,6 +226,7 @@ class DomainController(_Server):
         return cache
 
     def add_to(self, node):
+        """With the default time between syncs."""
         return json.loads(cairn(node, "ldap", "create", "corp", "--active-directory", "--url=ldaps://dc.corp.test",
-                                "--ca-file", self.certificate, "--bind-dn=reader@corp.test", "--base=dc=corp,dc=test",
-                                "--refresh=5s").stdout)
+                                "--ca-file", self.certificate, "--bind-dn=reader@corp.test",
+                                "--base=dc=corp,dc=test").stdout)
