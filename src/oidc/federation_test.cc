@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 
+#include "control/pools.h"
 #include "object/testing/store_test_fixture.h"
 #include "oidc/issuer.h"
 
