@@ -1,4 +1,5 @@
 // Users, usage and quotas.
+#include "control/pools.h"
 #include "object/testing/configured_test_fixture.h"
 
 namespace cairn::object {

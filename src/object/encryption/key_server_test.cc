@@ -51,7 +51,7 @@ class KeyServerTest : public ConfiguredTest {
   }
   KeyServerStatus status() { return run(&KeyServerControl::status, &server).value(); }
   Result<std::string> read_uncached(const char* key) {
-    loop.advance(kUnwrappedKeyLease);
+    loop.run_for(kUnwrappedKeyLease);
     return body_of(key);
   }
   // Lets the key server fail at each call in turn, until the change succeeds. Returns how often that left it
