@@ -173,6 +173,18 @@ class KeyServer(unittest.TestCase):
             self.assertIn(f"step '{step}' failed", json.dumps(reply.body))
         self.assert_readable(node.restart())
 
+    def test_a_used_up_secret_id_does_not_replace_the_old_one(self):
+        node = self.protected_node()
+        self.vault.call("sys/auth/approle/tune", user_lockout_config={"lockout_disable": True})
+        for uses, message, state in ((1, "unlimited uses", "active"), (2, "step 'login'", "unfinished")):
+            secret = self.vault.call("auth/approle/role/cairn/secret-id", num_uses=uses)["data"]["secret_id"]
+            reply = AdminApi(node).call("POST", "/v1/kms/server", self.vault.settings(secret=secret))
+            self.assertIn(message, json.dumps(reply.body))
+            self.assert_readable(node.restart())
+            self.assert_state(node, state, 0)
+        AdminApi(node).ok("POST", "/v1/kms/server", self.vault.settings())
+        self.assert_state(node, "active", 0)
+
     def test_a_locked_role_is_explained(self):
         api = AdminApi(self.start())
         for _ in range(6):

@@ -49,7 +49,10 @@ Task<Result<void>> KeyServerControl::set(TransitSettings settings, bool allow_un
   CO_TRY(identity::check_format(core_.client, "a key server"));
   CO_TRY(const KeyTable::Server before, co_await table_.read_server());
   KeyServer next{.transits = before.record.value_or(KeyServer()).transits};
-  std::erase_if(next.transits, [&](const TransitSettings& old) { return old.has_same_key(settings); });
+  // An old credential for the same key stays until the new one has rewritten all keys.
+  std::erase_if(next.transits, [&](const TransitSettings& old) {
+    return old.has_same_key(settings) && old.secret == settings.secret;
+  });
   next.transits.insert(next.transits.begin(), std::move(settings));
   co_return co_await change(before, std::move(next), allow_unreadable);
 }
@@ -89,6 +92,14 @@ Task<Result<void>> KeyServerControl::verify(const KeyServer& server, bool allow_
   // The shared client's token would hide a revoked secret id.
   TransitClient transit(core_.loop, keys_.caller_, server);
   if (!server.removing) CO_TRY(co_await transit.wrap(random_key(core_.loop.rng())));
+  if (!server.removing && !server.transits.front().role_id.empty()) {
+    TransitClient second(core_.loop, keys_.caller_, server);
+    Result<KeyVersion> again = co_await second.wrap(random_key(core_.loop.rng()));
+    if (!again) {
+      co_return std::move(again).error().with_context(
+          "a second login has failed (the secret id needs unlimited uses: secret_id_num_uses=0)");
+    }
+  }
   if (allow_unreadable) co_return Result<void>();
   CO_TRY(const auto all, co_await table_.list_keys());
   for (const MasterKey& key : all) {
