@@ -16,14 +16,20 @@ namespace {
 std::string audiences_text(const Token& token) { return excerpt(fmt::format("{}", fmt::join(token.audiences, ", "))); }
 
 bool is_id_token_of(const Token& token, const Settings& settings) {
-  const std::string party = text_claim(token.claims, "azp");
-  return token.is_for(settings.client_id) && (party.empty() || party == settings.client_id);
+  if (token.is_access_token || !token.is_for(settings.client_id)) return false;
+  // Providers name the client that has asked for a token in one of these.
+  for (const char* name : {"azp", "client_id", "cid", "appid"}) {
+    if (token.claims.contains(name) && text_claim(token.claims, name) != settings.client_id) return false;
+  }
+  return token.audiences.size() == 1 || token.claims.contains("azp");
 }
 
 Error for_another_client(const Token& token) {
+  if (token.is_access_token) return {Errc::unauthenticated, "the token is an access token; send the ID token"};
   return {Errc::unauthenticated,
-          fmt::format("the token, with the audience '{}', was not issued to the provider's client id",
-                      audiences_text(token))};
+          fmt::format("the token, with the audience '{}', was not issued to the provider's client id{}",
+                      audiences_text(token),
+                      token.audiences.size() > 1 ? "; with several audiences, 'azp' must name it" : "")};
 }
 
 bool is_trusted(const Token& token, const identity::Trust& trust) {

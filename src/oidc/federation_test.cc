@@ -19,10 +19,11 @@ class Signer {
     const std::unique_ptr<char, decltype(&std::free)> text(cjose_jwk_to_json(key_.get(), false, nullptr), &std::free);
     return std::string(R"({"keys": [{"kty": "oct", "k": "AAAA"}, )") + text.get() + "]}";
   }
-  std::string sign(const json& claims) const {
+  std::string sign(const json& claims, const char* type = "JWT") const {
     const std::string payload = claims.dump();
     cjose_header_t* const header = cjose_header_new(nullptr);
     cjose_header_set(header, CJOSE_HDR_ALG, CJOSE_HDR_ALG_ES256, nullptr);
+    cjose_header_set(header, "typ", type, nullptr);
     cjose_jws_t* const jws =
         cjose_jws_sign(key_.get(), header, reinterpret_cast<const uint8_t*>(payload.data()), payload.size(), nullptr);
     const char* compact = "";
@@ -93,6 +94,16 @@ TEST_F(FederationTest, RefusesEachWrongClaim) {
   const std::string token = token_with();
   const std::string symmetric = R"({"alg": "HS256"})";
   EXPECT_FALSE(Token::parse(to_base64url(std::as_bytes(std::span(symmetric))) + token.substr(token.find('.'))));
+}
+
+TEST_F(FederationTest, OnlyAnIdTokenOfThisClientProvesAPerson) {
+  EXPECT_TRUE(admit(token_with(json::parse(R"({"aud": ["other", "cairn"], "azp": "cairn", "client_id": "cairn"})"))));
+  for (const char* change : {R"({"aud": ["other", "cairn"]})", R"({"client_id": "other"})", R"({"cid": "other"})",
+                             R"({"appid": "other"})", R"({"azp": 1})"})
+    EXPECT_EQ(admit(token_with(json::parse(change))).code(), Errc::unauthenticated) << change;
+  const Token token = Token::parse(token_with()).value();
+  for (const char* type : {"at+jwt", "application/at+JWT"})
+    EXPECT_EQ(admit(signer.sign(token.claims, type)).code(), Errc::unauthenticated) << type;
 }
 
 TEST_F(FederationTest, FetchesNewKeysAtALimitedRate) {

@@ -11,6 +11,7 @@
 #include "base/base64.h"
 #include "base/printable.h"
 #include "base/time.h"
+#include "base/typed_text.h"
 
 namespace cairn::oidc {
 namespace {
@@ -106,6 +107,8 @@ Result<Token> Token::parse(std::string_view compact) {
   if (header.contains("crit") || token.claims.contains("events"))
     return bad_token("the token has critical extensions, or reports an event");
 
+  const std::string type = lower_case(text_claim(header, "typ"));
+  token.is_access_token = type == "at+jwt" || type == "application/at+jwt";
   token.issuer = text_claim(token.claims, "iss");
   token.subject = text_claim(token.claims, "sub");
   token.audiences = list_claim(token.claims, "aud");

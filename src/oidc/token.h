@@ -28,6 +28,7 @@ struct Token {
   int64_t starts_unix_s = 0;
   int64_t expires_unix_s = 0;
   nlohmann::json claims{};
+  bool is_access_token = false;  // by the type in its header (RFC 9068)
 
   // Errors of both: unauthenticated.
   static Result<Token> parse(std::string_view compact);
