@@ -22,7 +22,7 @@ import botocore.credentials  # noqa: E402
 import botocore.exceptions  # noqa: E402
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import browser, health, kubernetes, oidc, suite  # noqa: E402
+from cairntest import browser, health, kubernetes, oidc, suite, tenants  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
@@ -191,6 +191,15 @@ class People(Federated):
             self.assertEqual(tab.send("/console/oidc/code", {**tab.fetch_code(ANN), **wrong})[0], 401, wrong)
         code = tab.fetch_code(ANN)
         self.assertEqual([tab.send("/console/oidc/code", code)[0] for _ in range(2)], [200, 401])
+
+    def test_sts_takes_get_requests(self):
+        target = "/?Action=AssumeRoleWithWebIdentity&Version=2011-06-15&WebIdentityToken="
+        anonymous = tenants.User(self.first.endpoint())
+        issued = anonymous.unsigned("GET", target + self.provider.id_token(ANN))
+        self.assertEqual((issued.status, issued.headers["cache-control"]), (200, "no-store"))
+        key = [issued.xml.findtext(f".//{name}") for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
+        self.assertEqual(reads(client("s3", self.second, *key)), "ok")
+        self.assertEqual(anonymous.unsigned("GET", target + "bad").xml.findtext("Error/Code"), "InvalidIdentityToken")
 
     def test_an_outage_and_new_signing_keys(self):
         old, tab = self.provider.id_token(ANN), Tab(self.second)

@@ -13,6 +13,7 @@
 #include "gateway/s3/cors.h"
 #include "gateway/s3/delete_operations.h"
 #include "gateway/s3/get_operations.h"
+#include "gateway/s3/list_parameters.h"
 #include "gateway/s3/multipart_operations.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/post_operations.h"
@@ -155,6 +156,12 @@ Code code_of_status(int status) {
   }
 }
 
+bool is_sts_call(const Call& call) {
+  if (!call.bucket.empty()) return false;
+  const http::Method method = call.request.method();
+  return method == http::Method::post || (method == http::Method::get && has_parameter(call.query, "Action"));
+}
+
 Task<void> answer_error(Call& call, const S3Error& error) {
   LOG(debug, "s3: {} {} {}: {}: {}", call.request_id, call.request.head().method_text, call.resource(), error.name(),
       error.message());
@@ -165,7 +172,7 @@ Task<void> answer_error(Call& call, const S3Error& error) {
   if (error.status() == 503) call.response.set_header("Retry-After", "1");
   // HEAD's answer has no body that could tell the code; the text of the status isn't shown by most clients.
   if (call.request.method() == http::Method::head) call.response.set_header("x-amz-error-code", error.name());
-  const bool sts = call.bucket.empty() && call.request.method() == http::Method::post;
+  const bool sts = is_sts_call(call);
   (void)co_await send_xml(call,
                           sts ? render_sts_error(error, call.request_id)
                               : render_error(error, call.resource(), call.request_id, call.host_id),
@@ -192,7 +199,8 @@ std::string Handler::new_request_id() { return fmt::format("{:016X}", request_id
 
 Task<S3Result<Operation>> Handler::admit(Call& call) {
   CO_TRY(address_of(call));
-  if (call.bucket.empty() && call.request.method() == http::Method::post) {
+  if (is_sts_call(call)) {
+    call.response.set_header("Cache-Control", "no-store");
     auto body = co_await call.request.read_all(kMaxStsBody);
     if (!body) co_return Code::MaxMessageLengthExceeded;
     CO_TRY(co_await authenticator_.authenticate(call, &*body));

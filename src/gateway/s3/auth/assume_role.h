@@ -1,4 +1,5 @@
-// AssumeRole of AWS's Security Token Service, at "POST /". A role is a user: arn:aws:iam:::role/NAME.
+// AssumeRole of AWS's Security Token Service, at "POST /" or "GET /?Action=". A role is a user:
+// arn:aws:iam:::role/NAME.
 #pragma once
 
 #include <initializer_list>
