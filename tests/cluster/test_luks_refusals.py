@@ -25,8 +25,10 @@ class Refusals(unittest.TestCase):
                 (("--tang", "no-url", "--thumbprint", "a" * 43), "needs a URL"),
                 (("--key-file", "relative"), "absolute path"), (("--key-file", folder / "a b"), "absolute path"),
                 (("--key-file", folder / "short"), "32 random bytes"), (("--key-file", folder / "public"), "chmod 400"),
-                ((*key, "--name", "a b"), "--name"), ((*key, "--owner", "no such user"), "no user"),
-                (key, "not a block device")):
+                (("--tpm2", "--name", "a b"), "--name"), (("--tpm2", "--owner", "no such user"), "no user"),
+                *((("--key-file", f"{place}/{folder.name}/missing/key"), "next boot")
+                  for place in ("/dev/shm", "/tmp", "/etc/../var/tmp")),
+                (("--tpm2",), "not a block device")):
             with self.subTest(options=options):
                 done = suite.run([nodes.bin_folder() / "cairn", "device", "encrypt", folder / "disk", *options],
                                  check=False, cwd=folder)

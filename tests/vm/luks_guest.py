@@ -18,7 +18,7 @@ from cairntest.cluster import eventually  # noqa: E402
 from cairntest.tenants import answer  # noqa: E402
 
 MARKER = b"a marker that no raw disk may show "
-KEY_FILE, MOUNT = "/run/keys/directory", "/run/directory"
+KEY_FILE, MOUNT = "/etc/cryptsetup-keys.d/directory", "/run/directory"
 
 
 def disk(number):
@@ -71,7 +71,7 @@ class Luks(unittest.TestCase):
             self.assertIn("partly erased", self.encrypt(self.data, "--key-file", KEY_FILE, code=5))
             os.pwrite(raw.fileno(), bytes(4096), stamp_offset)
         self.assertNotIn("path", self.encrypt(self.data, "--key-file", KEY_FILE, "--dry-run"))
-        suite.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "ro", "none", "/run/read-only"])
+        suite.run(["mount", "--mkdir", "-o", "bind,ro", "/etc", "/run/read-only"])
         self.assertIn("is blank again", self.encrypt(self.data, "--key-file", "/run/read-only/key", code=1))
 
         made = self.encrypt(self.data, *first.options, *second.options, "--name", "data", "--owner", "nobody")

@@ -2,13 +2,17 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
 #include <cerrno>
+#include <filesystem>
 #include <nlohmann/json.hpp>
+#include <system_error>
 
 #include "cli/encryption/luks_tools.h"
 
@@ -44,6 +48,24 @@ Result<void> check_luks_key_file(const std::string& path) {
   return Error(Errc::invalid_argument, fmt::format("other users have access to {0}: chmod 400 {0}", path));
 }
 
+// What doesn't exist yet is judged by the nearest folder that does.
+bool is_temporary_place(const std::filesystem::path& path) {
+  std::error_code error;
+  const std::string real = std::filesystem::canonical(path, error).string() + "/";
+  if (error) return path.has_relative_path() && is_temporary_place(path.parent_path());
+  if (real.starts_with("/tmp/") || real.starts_with("/var/tmp/")) return true;
+  struct statfs status{};
+  return ::statfs(path.c_str(), &status) == 0 && (status.f_type == TMPFS_MAGIC || status.f_type == RAMFS_MAGIC);
+}
+
+Result<void> check_luks_key_persists(const std::filesystem::path& path) {
+  // A symbolic link must last as well as its target.
+  if (!is_temporary_place(path) && !is_temporary_place(path.parent_path())) return {};
+  return Error(Errc::invalid_argument, path.string() +
+                                           " is in memory or in a temporary folder, and may be gone at the next boot; "
+                                           "use a folder such as /etc/cryptsetup-keys.d");
+}
+
 // Never with -y, with which clevis ignores the thumbprint.
 Result<void> test_clevis_pin(const std::string& what, const char* pin, const std::string& policy) {
   const std::string text = random_passphrase();
@@ -69,7 +91,9 @@ Result<void> UnlockMethod::check() const {
     if ((!url.starts_with("http://") && !url.starts_with("https://")) || !is_luks_word(url, ":/-_.[]"))
       return Error(Errc::invalid_argument, "--tang needs a URL such as http://HOST[:PORT]");
   }
-  return key_file.empty() ? Result<void>() : check_luks_key_file(key_file);
+  if (key_file.empty()) return {};
+  TRY(check_luks_key_file(key_file));
+  return check_luks_key_persists(key_file);
 }
 
 Result<void> UnlockMethod::test() const {
