@@ -15,6 +15,7 @@ class KeyRotator {
   struct Options {
     std::vector<std::string> without{};  // nodes that are down, by name, id or address
     bool force = false;                  // also if that locks clients out
+    bool revoke_s3 = false;
   };
   struct Progress {
     cluster::RotationPhase phase = cluster::RotationPhase::prepared;  // which all nodes have completed
@@ -22,10 +23,13 @@ class KeyRotator {
     std::string admin_token{};  // the new one
     std::string first_access_key{};
     std::vector<std::string> left_out{};  // the names of the nodes in `without`
+    bool revoke_s3 = false;               // this call has asked for it, or an earlier one whose work is not concluded
   };
 
   // Takes all nodes through the next phase, and begins a rotation if there is none. It can be repeated after any error.
   virtual Task<Result<Progress>> advance(Options options) = 0;
+  // After the phase `finished`, once the caller has replaced the secrets in the system group. Ends the health warning.
+  virtual Task<Result<void>> conclude(Options options) = 0;
 
  protected:
   ~KeyRotator() = default;

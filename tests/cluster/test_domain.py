@@ -140,11 +140,14 @@ class Domain(unittest.TestCase, smb.Assertions):
         self.dc.stop()
         try:
             self.assertFalse(rotates())
+            health.wait_for(node, "rotation_unfinished")
         finally:
             self.dc.start()
         eventually(lambda: changed() > before, "the change is finished", 300, 1)
         self.assert_member(self.dc.kinit("alice"))
         self.assertFalse(session.is_disconnected())
+        self.assertTrue(rotates())
+        eventually(lambda: "rotation_unfinished" not in health.problems(node), "the warning ends")
 
     def test_joining_again_and_leaving(self):
         node = self.join("again")

@@ -65,6 +65,12 @@ def reread_ready_files(*members):
         member.ready = json.loads(member.ready_path.read_text())
 
 
+def advance_to(node, phase, **options):
+    while AdminApi(node).ok("POST", "/v1/cluster/rotate-keys", options)["phase"] != phase:
+        pass
+    reread_ready_files(node)
+
+
 def etcd_accepts(node, secrets):
     context = ssl.create_default_context(cafile=node.data / "etcd/authority.crt")
     context.load_cert_chain(secrets / "etcd/node.crt", secrets / "etcd/node.key")
@@ -199,6 +205,68 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         self.assertNotIn("rotation_unfinished", health.problems(first))
         for node in cluster.nodes:
             self.assert_only_new_secrets_work(node, old)
+
+    def test_a_node_that_fails_midway_is_locked_out(self):
+        cluster = self.enterContext(Cluster(3))
+        first, second, lost = cluster.nodes
+        advance_to(first, "switched")
+        lost.kill()
+        known = self.copy_secrets(lost)
+        self.assertIn("srpc", opened_by(first, known))
+        first.answer(*ROTATE, "--without", lost.id, timeout=600)
+        reread_ready_files(first, second)
+        self.assertNotIn(first.ready["admin_token"].encode(), (lost.data / "rotation").read_bytes())
+        for node in (first, second):
+            self.assert_only_new_secrets_work(node, known)
+        lost.token = first.answer("cluster", "token")["join_token"]
+        lost.start()
+        cluster.wait_healthy()
+        self.assert_only_new_secrets_work(lost, known)
+        eventually(lambda: "rotation_unfinished" not in health.problems(lost), "the warning ends")
+
+    def test_an_older_data_directory_undoes_nothing(self):
+        node = Member(settings={"srpc.keys": "required"})
+        node.settings["device.path"] = node.folder / "disk"
+        self.enterContext(node)
+        old, first_key = self.copy_secrets(node), node.access_key
+        node.stop()
+        shutil.copytree(node.data, node.folder / "backup")
+
+        def restore():
+            node.kill()
+            shutil.rmtree(node.data)
+            shutil.copytree(node.folder / "backup", node.data)
+            node.start()
+        advance_to(node.start(), "switched", revoke_s3=True)
+        restore()
+        self.assertIn("--revoke-s3", health.wait_for(node, "rotation_unfinished")["cure"])
+        revoked = node.answer(*ROTATE, timeout=600)["access_key"]
+        reread_ready_files(node)
+        last = node.answer(*ROTATE, "--revoke-s3", timeout=600)["access_key"]
+        reread_ready_files(node)
+        node.answer("key", "remove", last)
+        new = self.copy_secrets(node)
+        restore()
+        self.assertEqual((opened_by(node, new), opened_by(node, old)), ({"admin", "srpc"}, set()))
+        self.assertNotRegex(json.dumps(node.answer("key", "list")), f"{first_key}|{revoked}")
+        self.assertNotIn("rotation_unfinished", health.problems(node))
+
+    def test_pending_work_outlasts_the_phases(self):
+        cluster = self.enterContext(Cluster(3))
+        first, *others = cluster.nodes
+        advance_to(first, "retired", revoke_s3=True)
+        for node in others:
+            node.kill()
+        self.assert_fails(first, [*ROTATE, "--without", others[0].id, "--without", others[1].id], "more than half")
+        first.restart()
+        self.assertIn("--revoke-s3", health.wait_for(first, "rotation_unfinished")["cure"])
+        known = self.copy_secrets(first)
+        for node in others:
+            node.start()
+        cluster.wait_healthy()
+        self.assertIn("the first access key", first.answer(*ROTATE, timeout=600)["replaced"])
+        reread_ready_files(*cluster.nodes)
+        self.assert_only_new_secrets_work(first, known)
 
     def test_logins_and_the_first_access_key_end(self):
         node = self.enterContext(Member())

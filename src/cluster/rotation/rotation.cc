@@ -68,6 +68,19 @@ Result<std::optional<Rotation>> next_rotation_step(std::span<const std::optional
   return step;
 }
 
+bool needs_fresh_rotation(std::span<const std::optional<Rotation>> completed, std::string_view participants) {
+  const bool all_have_it = std::ranges::all_of(completed, [](const auto& one) { return one.has_value(); });
+  return std::ranges::any_of(completed, [&](const std::optional<Rotation>& one) {
+    return one && (one->participants != participants || (!all_have_it && one->phase > RotationPhase::prepared));
+  });
+}
+
+void PendingWork::add(const PendingWork& other) {
+  unfinished = unfinished || other.unfinished;
+  revoke_s3 = revoke_s3 || other.revoke_s3;
+  repeat = repeat || other.repeat;
+}
+
 std::string RotationMessage::encode() const {
   proto::RotationMessage message;
   if (rotation) {
@@ -77,8 +90,14 @@ std::string RotationMessage::encode() const {
     message.set_admin_token(rotation->admin_token);
     message.set_authority_certificate(rotation->authority.certificate);
     message.set_authority_key(rotation->authority.key);
+    message.set_participants(rotation->participants);
   }
   message.set_reconnect(reconnect);
+  message.set_unfinished(pending.unfinished);
+  message.set_revoke_s3(pending.revoke_s3);
+  message.set_repeat(pending.repeat);
+  message.set_conclude(conclude);
+  message.set_sequence(sequence);
   for (const std::string& client : old_clients) message.add_old_clients(client);
   return control::seal_message(kRotationSeal, kRotationVersion, message);
 }
@@ -86,7 +105,11 @@ std::string RotationMessage::encode() const {
 Result<RotationMessage> RotationMessage::decode(std::string_view bytes) {
   TRY(const auto message,
       control::unseal_message<proto::RotationMessage>(kRotationSeal, kRotationVersion, "key rotation", bytes));
-  RotationMessage decoded{.reconnect = message.reconnect()};
+  RotationMessage decoded{
+      .reconnect = message.reconnect(),
+      .pending = {.unfinished = message.unfinished(), .revoke_s3 = message.revoke_s3(), .repeat = message.repeat()},
+      .conclude = message.conclude(),
+      .sequence = message.sequence()};
   decoded.old_clients.assign(message.old_clients().begin(), message.old_clients().end());
   if (message.phase() == 0) return decoded;
   const auto key = srpc::SharedKey::parse(message.cluster_key());
@@ -98,7 +121,8 @@ Result<RotationMessage> RotationMessage::decode(std::string_view bytes) {
                               .generation = message.generation(),
                               .cluster_key = *key,
                               .admin_token = message.admin_token(),
-                              .authority = {message.authority_certificate(), message.authority_key()}};
+                              .authority = {message.authority_certificate(), message.authority_key()},
+                              .participants = message.participants()};
   return decoded;
 }
 

@@ -5,7 +5,7 @@
 //   added      old, new    old
 //   switched   old, new    new
 //   retired    new         new
-//   finished   new         new                  the record of the rotation is deleted
+//   finished   new         new                  only PendingWork remains, and nodes can join
 //
 // Invariant: a node enters a phase only after all have completed the one before, so any two accept each other.
 // Invariant: repeating a phase, even an earlier one, changes no key and no authority.
@@ -34,6 +34,7 @@ struct Rotation {
   srpc::SharedKey cluster_key;
   std::string admin_token{};
   Certificate authority{};
+  std::string participants{};  // the sorted ids of the nodes with which it began
 
   bool has_secrets_of(const Rotation& other) const;
   // What a node has after this phase. It authenticates with the first key, and with the first certificate.
@@ -45,11 +46,29 @@ struct Rotation {
 // Errors: condition_failed (they are in different rotations).
 Result<std::optional<Rotation>> next_rotation_step(std::span<const std::optional<Rotation>> completed);
 
+// Whether a fresh rotation must follow the one in `completed`, which the nodes in `participants` have reported: a node
+// that is left out may have its secrets, or they were in use before because some node has finished it.
+bool needs_fresh_rotation(std::span<const std::optional<Rotation>> completed, std::string_view participants);
+
+// What the operator's command has yet to do. It outlasts the phases, because the secrets in the system group are
+// replaced after them, and a node may have to rejoin before that can succeed.
+struct PendingWork {
+  bool unfinished = false;
+  bool revoke_s3 = false;
+  bool repeat = false;  // see needs_fresh_rotation(); the phase `finished` resets it
+
+  void add(const PendingWork& other);
+  bool operator==(const PendingWork&) const = default;
+};
+
 // A request, its reply, or the record in the data directory. An empty request only asks.
 struct RotationMessage {
   std::optional<Rotation> rotation{};      // the step to take, or the last one completed
   bool reconnect = false;                  // request: end the connections that were opened with an old key
   std::vector<std::string> old_clients{};  // reply: who has such a connection
+  PendingWork pending{};                   // a request adds to the node's
+  bool conclude = false;                   // request: the pending work is done
+  uint64_t sequence = 0;                   // record: how often the node has written it
 
   std::string encode() const;
   // Errors: corrupt, unsupported.

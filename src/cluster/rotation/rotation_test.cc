@@ -55,5 +55,16 @@ TEST(KeyRotationTest, APhaseIsRepeatedUntilAllNodesHaveIt) {
   EXPECT_EQ(next(rotation_to('b', prepared), rotation_to('c', added)), "conflict");
 }
 
+TEST(KeyRotationTest, AFreshRotationFollowsAChangeOfNodesOrAReplay) {
+  using Records = std::vector<std::optional<Rotation>>;
+  Rotation step = rotation_to('b', RotationPhase::prepared);
+  step.participants = "xy";
+  EXPECT_FALSE(needs_fresh_rotation(Records{step, std::nullopt}, "xy"));
+  EXPECT_TRUE(needs_fresh_rotation(Records{step}, "x"));
+  step.phase = RotationPhase::switched;
+  EXPECT_FALSE(needs_fresh_rotation(Records{step, step}, "xy"));
+  EXPECT_TRUE(needs_fresh_rotation(Records{step, std::nullopt}, "xy"));
+}
+
 }  // namespace
 }  // namespace cairn::cluster

@@ -13,6 +13,7 @@
 #include "node/directory/data_directory.h"
 #include "node/directory/files.h"
 #include "node/network/listen_error.h"
+#include "node/rotation/rotation_file.h"
 #include "reactor/held_port.h"
 #include "reactor/host_name.h"
 #include "srpc/key_file.h"
@@ -179,7 +180,7 @@ Result<void> Enrolment::renew_secrets(DataDirectory& directory) {
   }
   const cluster::Secrets& secrets = invitation.secrets;
   TRY(auto keys, srpc::parse_keys(secrets.cluster_keys, "the cluster's reply"));
-  remove_file(directory.rotation_path());
+  TRY(reset_rotation_file(directory.path()));
   TRY(directory.replace_secrets(std::move(keys), secrets.admin_token));
   // Last, so that the start after a crash repeats this.
   file_->authority = secrets.authority;

@@ -7,7 +7,7 @@
 //   ├── admin_token       0600  the bearer token of the admin API
 //   ├── cluster_key       0600  keys that prove to other nodes that this one belongs to the cluster (srpc/key_file.h)
 //   ├── cluster.json      0600  in a cluster: see cluster/cluster_file.h
-//   ├── rotation          0600  during a rotation of the secrets: see rotation/node_secrets.h
+//   ├── rotation          0600  from the first rotation of the secrets on: see rotation/rotation_file.h
 //   ├── etcd/             in a cluster: data, certificates and log of this node's etcd member
 //   ├── device0           the default device file
 //   └── store/            RocksDB: the cluster map, and the metadata of devices that aren't self-contained

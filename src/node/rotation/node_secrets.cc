@@ -28,6 +28,8 @@ NodeSecrets::NodeSecrets(const NodeContext& node, Enrolment& enrolment, ClusterA
   const auto record = cluster::RotationMessage::decode(read_small_file(path).value_or(""));
   if (record) {
     completed_ = record->rotation;
+    pending_ = record->pending;
+    sequence_ = record->sequence;
   } else {
     LOG(warn, "{} is unusable ({}); run: cairn cluster rotate-keys", path, record.error().message());
   }
@@ -52,12 +54,14 @@ void NodeSecrets::publish() {
   token_sink_(std::move(own), std::move(other));
   agent_.set_rotating_keys(completed_.has_value());
   Alarms& alarms = node_.parts.first().storage().alarms();
-  if (!completed_) return alarms.clear(kRotationAlarm);
-  alarms.raise(kRotationAlarm, {.code = kRotationAlarm,
-                                .what = "a rotation of the keys has not finished",
-                                .danger = "the old secrets may still work, and no node can join",
-                                .cure = "cairn cluster rotate-keys",
-                                .unhealthy = false});
+  if (!completed_ && !pending_.unfinished) return alarms.clear(kRotationAlarm);
+  alarms.raise(kRotationAlarm,
+               {.code = kRotationAlarm,
+                .what = "a rotation of the keys has not finished",
+                .danger = completed_ ? "the old secrets may still work, and no node can join"
+                                     : "some old secrets may still work",
+                .cure = pending_.revoke_s3 ? "cairn cluster rotate-keys --revoke-s3" : "cairn cluster rotate-keys",
+                .unhealthy = false});
 }
 
 Task<Result<cluster::Rotation>> NodeSecrets::generate() {
@@ -76,16 +80,24 @@ Task<Result<cluster::RotationMessage>> NodeSecrets::serve(cluster::RotationMessa
   if (!node_.serving.load()) co_return Error(Errc::unavailable, "it is starting or stopping");
   CO_TRY(co_await serving_.take(1, stopping_));
   const Turn turn(serving_);
-  if (request.rotation) {
-    agent_.set_rotating_keys(true);
-    const Result<void> taken = co_await take_step(*request.rotation);
-    publish();
-    CO_TRY(taken);
-  }
+  if (request.rotation) agent_.set_rotating_keys(true);
+  const Result<void> applied = co_await apply(request);
+  publish();
+  CO_TRY(applied);
   if (request.reconnect) co_await end_old_connections();
-  cluster::RotationMessage reply{.rotation = completed_};
+  cluster::RotationMessage reply{.rotation = completed_, .pending = pending_};
   reply.old_clients = co_await old_clients();
   co_return reply;
+}
+
+Task<Result<void>> NodeSecrets::apply(cluster::RotationMessage request) {
+  cluster::PendingWork pending = pending_;
+  pending.add(request.pending);
+  // A rotation that has begun meanwhile inherits the work.
+  if (request.conclude && !completed_) pending = cluster::PendingWork();
+  if (pending != pending_) CO_TRY(co_await save(completed_, pending));
+  if (request.rotation) CO_TRY(co_await take_step(*request.rotation));
+  co_return Result<void>();
 }
 
 Task<Result<void>> NodeSecrets::take_step(cluster::Rotation step) {
@@ -93,16 +105,24 @@ Task<Result<void>> NodeSecrets::take_step(cluster::Rotation step) {
   if (completed_ && completed_->phase >= step.phase) co_return Result<void>();
   const bool ends = step.phase == cluster::RotationPhase::finished;
   if (!ends && step.phase != cluster::RotationPhase::prepared) CO_TRY(co_await use_secrets(step));
-  const auto record = [&] {
-    const std::string path = node_.directory.rotation_path();
-    if (!ends) return write_file_durably(path, cluster::RotationMessage{.rotation = step}.encode(), 0600);
-    remove_file(path);
-    return sync_directory(node_.directory.path());
-  };
-  CO_TRY(co_await offload(node_.helpers, node_.home(), record));
+  std::optional<cluster::Rotation> completed = step;
+  cluster::PendingWork pending = pending_;
+  if (ends) {
+    completed.reset();
+    pending.repeat = false;
+  }
+  CO_TRY(co_await save(std::move(completed), pending));
   LOG(info, "rotation of the keys: {}", cluster::phase_name(step.phase));
-  completed_ = std::move(step);
-  if (ends) completed_.reset();
+  co_return Result<void>();
+}
+
+Task<Result<void>> NodeSecrets::save(std::optional<cluster::Rotation> completed, cluster::PendingWork pending) {
+  const cluster::RotationMessage record{.rotation = completed, .pending = pending, .sequence = ++sequence_};
+  const auto store = [&] { return write_file_durably(node_.directory.rotation_path(), record.encode(), 0600); };
+  CO_TRY(co_await offload(node_.helpers, node_.home(), store));
+  CO_TRY(co_await records_.rewrite());
+  completed_ = std::move(completed);
+  pending_ = pending;
   co_return Result<void>();
 }
 
@@ -120,7 +140,6 @@ Task<Result<void>> NodeSecrets::use_secrets(cluster::Rotation step) {
          co_await offload(enrolment_.thread(), node_.home(), [&] { return store_secrets(step); }));
   co_await node_.parts.visit([this](Part& part) { part.replace_keys(node_.directory.cluster_keys()); });
   if (step.phase == cluster::RotationPhase::retired) co_await end_old_connections();
-  CO_TRY(co_await records_.rewrite());
   if (restarts_etcd) co_await wait_for_etcd();
   co_return Result<void>();
 }

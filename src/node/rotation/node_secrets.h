@@ -1,10 +1,11 @@
 // NodeSecrets: takes this node through the phases of a rotation (cluster/rotation/rotation.h). On reactor 0.
 //
-//   a phase   data directory ─► etcd ─► reactors, admin API ─► device records ─► DATA/rotation
+//   a phase   data directory ─► etcd ─► reactors, admin API ─► DATA/rotation ─► device records
 //
 // Invariant: DATA/rotation names a phase only when that is complete, so a phase that a crash cuts off is repeated.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -38,14 +39,17 @@ class NodeSecrets final : public NodeService {
   Task<Result<cluster::Rotation>> generate();
 
  private:
+  Task<Result<void>> apply(cluster::RotationMessage request);
   Task<Result<void>> take_step(cluster::Rotation step);
+  // In the data directory and on the devices.
+  Task<Result<void>> save(std::optional<cluster::Rotation> completed, cluster::PendingWork pending);
   Task<Result<void>> use_secrets(cluster::Rotation step);
   // Blocks. Returns as Enrolment::rotate_authority().
   Result<bool> store_secrets(const cluster::Rotation& step);
   Task<void> wait_for_etcd();
   Task<void> end_old_connections();
   Task<std::vector<std::string>> old_clients();
-  // Tells the admin API, the health report and the agent of `completed_`.
+  // Tells the admin API, the health report and the agent of `completed_` and `pending_`.
   void publish();
 
   const NodeContext& node_;
@@ -55,6 +59,8 @@ class NodeSecrets final : public NodeService {
   const std::string ready_file_;
   TokenSink token_sink_;
   std::optional<cluster::Rotation> completed_;
+  cluster::PendingWork pending_;
+  uint64_t sequence_ = 0;
   Semaphore serving_{node_.home(), 1};
   CancelSource stopping_;
 };

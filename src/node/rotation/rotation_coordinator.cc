@@ -56,19 +56,52 @@ Task<Result<admin::KeyRotator::Progress>> RotationCoordinator::advance(Options o
     }
     progress.left_out.push_back(absent.name);
   }
-  CO_TRY(const cluster::Rotation step, co_await choose_step(nodes));
-  if (step.phase == cluster::RotationPhase::retired) CO_TRY(co_await check_clients(nodes, options.force));
-  const cluster::RotationMessage request{.rotation = step};
+  CO_TRY(cluster::RotationMessage taken, co_await take_next_step(nodes, options));
+  if (taken.rotation->phase == cluster::RotationPhase::finished && taken.pending.repeat) {
+    LOG(info, "rotating the keys once more, because a node has missed a part of the rotation");
+    CO_TRY(taken, co_await take_next_step(nodes, options));
+  }
+  progress.phase = taken.rotation->phase;
+  progress.admin_token = taken.rotation->admin_token;
+  progress.revoke_s3 = taken.pending.revoke_s3;
+  co_return progress;
+}
+
+Task<Result<void>> RotationCoordinator::conclude(Options options) {
+  if (!node_.serving.load()) co_return Error(Errc::unavailable, "the node is stopping");
+  CO_TRY(co_await advancing_.take(1, stopping_));
+  const Turn turn(advancing_);
+  Nodes nodes = map().nodes;
+  for (const std::string& name : options.without) {
+    CO_TRY(const control::NodeEntry absent, cluster::find_node(map(), name));
+    std::erase_if(nodes, [&](const control::NodeEntry& one) { return one.id == absent.id; });
+  }
+  const cluster::RotationMessage request{.conclude = true};
+  co_return co_await ask_all(std::move(nodes), request);
+}
+
+Task<RotationCoordinator::Reply> RotationCoordinator::take_next_step(Nodes nodes, Options options) {
+  CO_TRY(cluster::RotationMessage next, co_await choose_step(nodes));
+  next.pending.add({.unfinished = true, .revoke_s3 = options.revoke_s3});
+  // All nodes record this before any takes the step, since any of them may be left out later.
+  const cluster::RotationMessage intent{.pending = next.pending};
+  CO_TRY(co_await ask_all(nodes, intent));
+  if (next.rotation->phase == cluster::RotationPhase::retired) CO_TRY(co_await check_clients(nodes, options.force));
+  CO_TRY(co_await ask_all(nodes, next));
+  co_return next;
+}
+
+Task<Result<void>> RotationCoordinator::ask_all(Nodes nodes, cluster::RotationMessage request) {
   for (const control::NodeEntry& node : nodes) {
     const Reply reply = co_await ask(node, request);
     if (!reply) co_return Error(reply.code(), reply.error().message() + "; run this again to continue the rotation");
   }
-  progress.phase = step.phase;
-  progress.admin_token = step.admin_token;
-  co_return progress;
+  co_return Result<void>();
 }
 
-Task<Result<cluster::Rotation>> RotationCoordinator::choose_step(Nodes nodes) {
+Task<RotationCoordinator::Reply> RotationCoordinator::choose_step(Nodes nodes) {
+  cluster::RotationMessage next;
+  std::set<std::string> ids;
   std::vector<std::optional<cluster::Rotation>> completed;
   completed.reserve(nodes.size());
   for (const control::NodeEntry& node : nodes) {
@@ -80,15 +113,21 @@ Task<Result<cluster::Rotation>> RotationCoordinator::choose_step(Nodes nodes) {
                                   reply.error().message(), node.name));
     }
     completed.push_back(reply->rotation);
+    next.pending.add(reply->pending);
+    ids.insert(node.id.to_string());
   }
-  CO_TRY(const std::optional<cluster::Rotation> step, cluster::next_rotation_step(completed));
-  if (step) co_return *step;
+  const std::string participants = fmt::format("{}", fmt::join(ids, ""));
+  if (cluster::needs_fresh_rotation(completed, participants)) next.pending.repeat = true;
+  CO_TRY(next.rotation, cluster::next_rotation_step(completed));
+  if (next.rotation) co_return next;
   // The others could be running, and begin a rotation of their own.
   if (2 * nodes.size() <= map().nodes.size()) {
     co_return Error(Errc::condition_failed,
                     "a rotation needs more than half of the nodes; start the others, or remove those that are lost");
   }
-  co_return co_await secrets_.generate();
+  CO_TRY(next.rotation, co_await secrets_.generate());
+  next.rotation->participants = participants;
+  co_return next;
 }
 
 // Whoever reconnects with the old key does not have the new one.

@@ -22,12 +22,16 @@ class RotationCoordinator final : public NodeService, public admin::KeyRotator {
   Task<void> drain() override;
 
   Task<Result<Progress>> advance(Options options) override;
+  Task<Result<void>> conclude(Options options) override;
 
  private:
   using Nodes = std::vector<control::NodeEntry>;
   using Reply = Result<cluster::RotationMessage>;
 
-  Task<Result<cluster::Rotation>> choose_step(Nodes nodes);
+  // Both return the step and the pending work.
+  Task<Reply> take_next_step(Nodes nodes, Options options);
+  Task<Reply> choose_step(Nodes nodes);
+  Task<Result<void>> ask_all(Nodes nodes, cluster::RotationMessage request);
   Task<Result<void>> check_clients(Nodes nodes, bool force);
   Task<Reply> ask(control::NodeEntry node, cluster::RotationMessage request);
   Task<Reply> call(srpc::Channel* channel, Id128 node, cluster::RotationMessage request);

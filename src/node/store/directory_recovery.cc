@@ -6,6 +6,7 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 #include <thread>
+#include <utility>
 
 #include "base/log.h"
 #include "control/cluster_map.h"
@@ -15,6 +16,7 @@
 #include "node/devices/concurrently.h"
 #include "node/directory/files.h"
 #include "node/process/patience.h"
+#include "node/rotation/rotation_file.h"
 #include "node/store/device_store.h"
 #include "node/store/directory_repair.h"
 
@@ -118,7 +120,11 @@ Result<std::vector<KnownDevice>> not_found_yet(const FoundNode& found) {
 void add_found(std::optional<FoundNode>& found, RecordOnDevice one, const std::string& path) {
   if (!found) found.emplace();
   found->devices.push_back({one.device, path});
-  if (one.record.age_rank() > found->record.age_rank()) found->record = std::move(one.record);
+  // A rotation changes neither the epoch nor the incarnation.
+  const auto rank = [](const NodeRecord& record) {
+    return std::make_pair(record.age_rank(), rotation_sequence(record));
+  };
+  if (rank(one.record) > rank(found->record)) found->record = std::move(one.record);
 }
 
 // Returns the devices that are not at their last paths either. One that is found may have a newer map with more.
@@ -173,8 +179,10 @@ Result<void> repair_data_directory(DiskMonitors monitors, const std::string& dir
   }
   if (!found || !*found) return {};
   TRY(repair_directory_files(directory, (*found)->record));
+  if (!identity().contains((*found)->record.node.to_string())) return {};
+  TRY(restore_rotated_secrets(directory, (*found)->record));
   const auto missing = not_found_yet(**found);
-  if (!missing || !missing->empty() || !identity().contains((*found)->record.node.to_string())) return {};
+  if (!missing || !missing->empty()) return {};
   return set_aside_corrupt_store(directory);
 }
 
@@ -231,6 +239,8 @@ Result<void> recover_data_directory(const CommandLine& line, DiskMonitors monito
   if (!found) return {};
   LOG(info, "recovering node {} from its devices", found->record.node.to_string());
   std::vector<std::pair<std::string, std::string>> files;
+  const auto rotation = found->record.files.find(kRotationFileName);
+  if (rotation != found->record.files.end()) files.emplace_back(*rotation);
   for (const std::string_view name : NodeRecord::kFileNames) {
     if (const auto file = found->record.files.find(name); file != found->record.files.end()) files.emplace_back(*file);
   }

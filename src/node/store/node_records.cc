@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "control/cluster_map.h"
+#include "node/rotation/rotation_file.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 #include "replica/fitness.h"
@@ -16,6 +17,8 @@ Result<void> write_node_record(DeviceStore& store, NodeRecord record, const std:
   if (auto last = store.current_record(); last && *last && (*last)->node == record.node) {
     record.files = std::move((*last)->files);
   }
+  // First, so that the secrets are at least as new as its sequence number.
+  copy_rotation_file(directory, record);
   TRY(record.read_files(directory));
   if (!store.files().keeps_spare_root()) {
     const auto map = control::ClusterMap::decode(record.map);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "client/outages.h"
+#include "node/directory/files.h"
 
 namespace cairn::node {
 namespace {
@@ -57,6 +58,8 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   if ((clustered && !began_protected) || !keys->empty()) {
     co_return std::ranges::any_of(*keys, [&](const auto& key) { return key.access_key == credentials.access_key; });
   }
+  // The key in credentials.json is older than the rotation, and may have been revoked.
+  if (exists(node_.directory.rotation_path())) co_return false;
   auto put = co_await storage.objects().put_access_key({.access_key = credentials.access_key,
                                                         .secret_key = credentials.secret_key,
                                                         .created_unix_ns = node_.wall_clock.unix_ns(),

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "access/acl.h"
 #include "admin/requests/input.h"
 #include "admin/secrets.h"
 #include "object/directory.h"
@@ -14,6 +16,7 @@ namespace {
 using nlohmann::json;
 
 constexpr size_t kLoginsPerRotationBatch = 200;
+constexpr const char* kReplacementKeyNote = "replaces the first key";
 
 void note_not_replaced(json& answer, const std::string& secret, const std::string& cure) {
   answer["not_replaced"].push_back(json{{"secret", secret}, {"cure", cure}});
@@ -39,20 +42,27 @@ void note_secrets_of_others(json& answer) {
   add("named tokens and client keys", "remove any that you did not create");
 }
 
-// The new key is stored first, because a single node without any key restores the first one at its start.
+// Also replaces the keys that earlier rotations have put in its place. The new key is stored first, so that a
+// repetition after a crash finds one to replace.
 Task<Result<bool>> replace_first_access_key(object::ObjectStore& objects, const Call& call, std::string name,
                                             int64_t now_unix_ns, json* answer) {
-  auto key = co_await objects.get_access_key(name, call.within());
-  if (key.code() == Errc::not_found) co_return false;
+  CO_TRY(const auto keys, co_await objects.list_access_keys(call.within()));
+  std::vector<std::string> revoked;
+  for (const auto& one : keys) {
+    const bool is_replacement = one.note == kReplacementKeyNote && one.user == access::kAdministrator;
+    if (one.access_key == name || is_replacement) revoked.push_back(one.access_key);
+  }
+  if (revoked.empty()) co_return false;
+  auto key = co_await objects.get_access_key(revoked.front(), call.within());
   if (!key) co_return key.error();
   key->access_key = random_access_key(call.secrets);
   key->secret_key = random_secret_key(call.secrets);
   key->created_unix_ns = now_unix_ns;
-  key->note = "replaces the first key";
+  key->note = kReplacementKeyNote;
   CO_TRY(co_await objects.put_access_key(*key, call.within()));
   (*answer)["access_key"] = key->access_key;
   (*answer)["secret_key"] = key->secret_key;
-  CO_TRY(co_await objects.remove_access_key(name, call.within()));
+  for (const std::string& old : revoked) CO_TRY(co_await objects.remove_access_key(old, call.within()));
   co_return true;
 }
 
@@ -105,8 +115,8 @@ std::vector<Route> RotationRoutes::routes() {
 
 JsonTask RotationRoutes::rotate_keys(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"without", "force", "revoke_s3"}));
-  CO_TRY(const bool revokes, flag_member(body, "revoke_s3"));
   KeyRotator::Options options;
+  CO_TRY(options.revoke_s3, flag_member(body, "revoke_s3"));
   CO_TRY(options.force, flag_member(body, "force"));
   if (has_member(body, "without")) {
     const json& list = body.at("without");
@@ -116,7 +126,7 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
     options.without = list.get<std::vector<std::string>>();
   }
   if (rotator_ == nullptr) co_return Error(Errc::unsupported, "this process can't rotate keys");
-  CO_TRY(const KeyRotator::Progress progress, co_await rotator_->advance(std::move(options)));
+  CO_TRY(const KeyRotator::Progress progress, co_await rotator_->advance(options));
 
   json answer{{"phase", std::string(cluster::phase_name(progress.phase))}, {"left_out", progress.left_out}};
   // A named token expires and can be removed, so it does not get the admin token.
@@ -130,6 +140,7 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
   answer["failed"] = json::array();
   const int64_t now_unix_ns = wall_clock_.unix_ns();
   const std::string& first_key = progress.first_access_key;
+  const bool revokes = progress.revoke_s3;
   if (revokes) {
     const Result<bool> key = co_await replace_first_access_key(objects_, call, first_key, now_unix_ns, &answer);
     note_replacement(answer, "the first access key", key);
@@ -145,6 +156,11 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
   note_replacement(answer, "the computer account's password", computer);
   if (computer.value_or(false))
     note_not_replaced(answer, "Kerberos tickets for the computer's old password, for 12 hours", "cairn domain join");
+  if (answer["failed"].empty()) {
+    // An error response would lose the new access key.
+    const Result<void> concluded = co_await rotator_->conclude(std::move(options));
+    if (!concluded) answer["failed"].push_back("the record of the rotation: " + concluded.error().message());
+  }
   note_secrets_of_others(answer);
   if (!providers.value_or(true)) co_return answer;
   note_not_replaced(answer, "passwords and client secrets of identity providers", "change them at their servers");
