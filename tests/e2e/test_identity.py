@@ -121,6 +121,14 @@ class Identity(tenants.TenantTest, smb.Assertions):
         self.cairn("user", "remove", name)
         self.assertIn(f"{name}~removed", self.cairn("policy", "show", "become")["policy"])
 
+    def test_a_role_keeps_the_denials_of_the_key_that_assumed_it(self):
+        role = f"arn:aws:iam:::role/{self.owner.name}"
+        allow = {"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": role}
+        for denials, rights in (([], [200, 200]), ([statement("Deny", "s3:PutObject", "*")], [200, 403])):
+            (self.tmp / "policy").write_text(policy(allow, *denials))
+            key = self.client_of(self.cairn("key", "create", "--user", "admin", "--policy", self.tmp / "policy"))
+            self.assertEqual(self.rights(key.session(RoleArn=role)), rights)
+
     def test_users_manage_their_own_keys(self):
         user, api = self.person()
         made = json.loads(cli_as(self.node, api.token, "--json", "self", "key", "create", "--valid", "1h").stdout)

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "access/policy_denials.h"
 #include "base/base64.h"
 #include "base/decimal.h"
 #include "base/hex.h"
@@ -62,6 +63,15 @@ Task<Result<access::Principal>> principal_of_signer(Call& call, const Credential
     return objects::principal_of_key(call.store(), credentials.key, call.context());
   return objects::principal_of_user(call.store(), credentials.session->user, credentials.session->user_id,
                                     call.context());
+}
+
+// A key that may do nothing but assume a role must still get the role's rights, so its Allow statements don't count.
+S3Result<void> keep_key_denials(access::Principal& role, const object::ObjectStore::AccessKey& key) {
+  if (!key.parsed_policy || std::ranges::all_of(key.parsed_policy->statements(), &access::Statement::allows)) return {};
+  auto denials = access::only_denials_of(key.policy);
+  if (!denials) return to_s3_error(denials.error());
+  role.key_policy = std::make_shared<access::Policy>(*std::move(denials));
+  return {};
 }
 
 }  // namespace
@@ -125,6 +135,7 @@ Answer sign_in(Call& call, Credentials credentials) {
       if (may != access::Decision::allowed) co_return Code::AccessDenied;
       CO_TRY(principal, as_s3_result(co_await objects::principal_of_user(call.store(), session->user, session->user_id,
                                                                          call.context())));
+      CO_TRY(keep_key_denials(principal, credentials.key));
     }
     if (!session->policy.empty()) {
       auto policy = access::Policy::parse(session->policy, access::Policy::Kind::identity);
