@@ -21,6 +21,7 @@ void check_token(std::string_view token) {
   ASSERT(again->access_key == grant->access_key && again->parent_key == grant->parent_key);
   ASSERT(again->user == grant->user && again->user_id == grant->user_id);
   ASSERT(again->expires_unix_s == grant->expires_unix_s && again->policy == grant->policy);
+  ASSERT(again->epoch == grant->epoch);
   ASSERT(issue_credentials(*grant, "another secret").token != issued.token);
 }
 

@@ -75,6 +75,14 @@ class Ldap(unittest.TestCase):
         node.answer("ldap", "disable", "corp")
         self.assertEqual((alice.access(), log_in(node, "alice@corp").status), ([False] * 4, 401))
 
+    def test_enabling_a_user_brings_back_only_its_keys(self):
+        node = self.connected()
+        alice = Person(node, "alice@corp")
+        node.answer("user", "disable", "alice@corp")
+        node.answer("user", "enable", "alice@corp")
+        self.assertEqual(alice.access(), [False, False, True, False])
+        self.assertEqual(Person(node, "alice@corp").access(), [True] * 4)
+
     def test_a_user_is_known_by_its_id_and_not_by_its_name(self):
         node = self.connected()
         self.slapd.change(f"dn: {ALICE}\nchangetype: modrdn\nnewrdn: uid=alicia\ndeleteoldrdn: 1")

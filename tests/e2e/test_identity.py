@@ -129,6 +129,18 @@ class Identity(tenants.TenantTest, smb.Assertions):
             key = self.client_of(self.cairn("key", "create", "--user", "admin", "--policy", self.tmp / "policy"))
             self.assertEqual(self.rights(key.session(RoleArn=role)), rights)
 
+    def test_enabling_a_user_revives_no_temporary_credentials(self):
+        caller, other = self.new_user(), self.new_user()
+        role = f"arn:aws:iam:::role/{other.name}"
+        self.set_user_policy(caller, {"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": role})
+        for user, statuses in ((caller, [403, 403]), (other, [200, 403]), (caller, [403, 403])):
+            sessions = [caller.session(), caller.session(RoleArn=role)]
+            self.cairn("user", "enable", user.name)
+            self.assertEqual([session.request("GET").status for session in sessions], [200, 200])
+            self.cairn("user", "disable", user.name)
+            self.cairn("user", "enable", user.name)
+            self.assertEqual([session.request("GET").status for session in sessions], statuses)
+
     def test_users_manage_their_own_keys(self):
         user, api = self.person()
         made = json.loads(cli_as(self.node, api.token, "--json", "self", "key", "create", "--valid", "1h").stdout)

@@ -9,6 +9,7 @@
 #include "control/cluster_map.h"
 #include "kv/prefix_store.h"
 #include "object/commits/commit.h"
+#include "object/credential_epoch.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
 #include "object/user_mentions.h"
@@ -339,7 +340,9 @@ Task<Result<User>> Directory::store_edit(std::string name, std::function<Result<
     if (found == nullptr) co_return no_user();
     std::optional<std::string> before = found->bytes.empty() ? std::nullopt : std::optional(found->bytes);
     CO_TRY(User user, decode_user(found->bytes));
+    const bool was_disabled = user.disabled;
     CO_TRY(edit(user));
+    if (was_disabled && !user.disabled && can_group("")) record_enabling(user, core_.wall.unix_ns());
     if (user.limited) CO_TRY(can_limit("a limited user"));
     CO_TRY(std::string after, encode_user(core_, user));
     CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));

@@ -105,6 +105,7 @@ Answer assume_role(Call& call) {
   const auto user = co_await call.store().directory().find_user(grant.user, call.context());
   if (!user) co_return user.code() == Errc::not_found ? denied : to_s3_error(user.error());
   grant.user_id = (*user)->id;
+  CO_TRY(grant.epoch, co_await session_epoch(call, call.user(), grant.user));
   const auto parent = co_await call.store().get_access_key(grant.parent_key, call.context());
   if (!parent)
     co_return parent.code() == Errc::not_found ? S3Error(Code::InvalidAccessKeyId) : to_s3_error(parent.error());
@@ -117,6 +118,7 @@ Answer send_provider_credentials(Call& call, SessionGrant grant, const object::U
   grant.parent_key = fmt::format("{}{}", kProviderMark, trust);
   grant.user = user.name;
   grant.user_id = user.id;
+  CO_TRY(grant.epoch, co_await session_epoch(call, user.name, user.name));
   co_return co_await send_xml(call, render_credentials(call, grant, provider.signing_key, more));
 }
 

@@ -10,6 +10,8 @@
 #include "base/base64.h"
 #include "base/decimal.h"
 #include "base/hex.h"
+#include "base/sha256.h"
+#include "object/credential_epoch.h"
 
 namespace cairn::s3 {
 namespace {
@@ -81,8 +83,9 @@ std::string new_temporary_access_key(Rng& rng) { return fmt::format("{}{:016X}",
 bool is_temporary_access_key(std::string_view access_key) { return access_key.starts_with(kTemporaryPrefix); }
 
 TemporaryCredentials issue_credentials(const SessionGrant& grant, std::string_view parent_secret) {
-  const std::string claims = fmt::format("{}\n{}\n{}\n{}\n{}\n{}", grant.access_key, grant.parent_key, grant.user,
-                                         grant.user_id.to_string(), grant.expires_unix_s, grant.policy);
+  const std::string claims = fmt::format("{}\n{}\n{}\n{}\n{}{}{}\n{}", grant.access_key, grant.parent_key, grant.user,
+                                         grant.user_id.to_string(), grant.expires_unix_s,
+                                         grant.epoch.empty() ? "" : " ", grant.epoch, grant.policy);
   const auto sign = [&](std::string_view purpose) {
     return to_hex(hmac_sha256(std::as_bytes(std::span(parent_secret)), fmt::format("{}\n{}", purpose, claims)));
   };
@@ -102,9 +105,26 @@ std::optional<SessionGrant> parse_session_token(std::string_view token) {
     rest.remove_prefix(end + 1);
   }
   const auto user_id = Id128::parse(lines[4]);
-  const auto expires = parse_decimal<int64_t>(lines[5]);
+  const size_t blank = lines[5].find(' ');
+  const auto expires = parse_decimal<int64_t>(std::string_view(lines[5]).substr(0, blank));
   if (!user_id || !expires) return std::nullopt;
-  return SessionGrant{lines[1], lines[2], lines[3], *user_id, *expires, std::string(rest)};
+  std::string epoch = blank == std::string::npos ? std::string() : lines[5].substr(blank + 1);
+  return SessionGrant{lines[1], lines[2], lines[3], *user_id, *expires, std::string(rest), std::move(epoch)};
+}
+
+Task<S3Result<std::string>> session_epoch(Call& call, std::string caller, std::string role) {
+  if (role == caller) role.clear();
+  const std::array<std::string, 2> names{std::move(caller), std::move(role)};
+  std::string epochs;
+  for (const std::string& name : names) {
+    if (name.empty() || name == access::kAdministrator) continue;
+    const auto user = co_await call.store().directory().find_user(name, call.context());
+    if (user.code() == Errc::not_found) co_return Code::AccessDenied;
+    if (!user) co_return to_s3_error(user.error());
+    const std::string epoch = object::credential_epoch(**user);
+    if (!epoch.empty()) epochs += fmt::format("{} {}\n", name, epoch);
+  }
+  co_return epochs.empty() ? std::string() : to_hex(sha256(epochs)).substr(0, 16);
 }
 
 Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access_key, std::string_view token) {
@@ -128,6 +148,7 @@ Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access
 Answer sign_in(Call& call, Credentials credentials) {
   CO_TRY(access::Principal principal, as_s3_result(co_await principal_of_signer(call, credentials)));
   if (const std::optional<SessionGrant>& session = credentials.session) {
+    std::string caller = principal.user;
     // Whoever has the key's secret can sign any token, so the right to act as another user is checked at each use.
     if (session->user != principal.user) {
       const access::Decision may =
@@ -137,6 +158,10 @@ Answer sign_in(Call& call, Credentials credentials) {
                                                                          call.context())));
       CO_TRY(keep_key_denials(principal, credentials.key));
     }
+    CO_TRY(const std::string epoch, co_await session_epoch(call, std::move(caller), session->user));
+    if (epoch != session->epoch)
+      co_return S3Error(Code::AccessDenied,
+                        "These temporary credentials ended when a user was disabled. Get new ones.");
     if (!session->policy.empty()) {
       auto policy = access::Policy::parse(session->policy, access::Policy::Kind::identity);
       if (!policy) co_return Code::InvalidToken;

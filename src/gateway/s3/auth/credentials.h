@@ -25,6 +25,7 @@ struct SessionGrant {
   Id128 user_id{};
   int64_t expires_unix_s = 0;
   std::string policy{};
+  std::string epoch{};  // see session_epoch()
 };
 
 struct TemporaryCredentials {
@@ -36,6 +37,10 @@ bool is_temporary_access_key(std::string_view access_key);
 TemporaryCredentials issue_credentials(const SessionGrant& grant, std::string_view parent_secret);
 // What a token claims; nothing of it is proven. None: it is malformed.
 std::optional<SessionGrant> parse_session_token(std::string_view token);
+
+// A digest of the credential epochs of the user who asks and of the one it acts as. It is empty while neither has one,
+// as in the tokens of earlier releases.
+Task<S3Result<std::string>> session_epoch(Call& call, std::string caller, std::string role);
 
 struct Credentials {
   std::string secret;
