@@ -79,6 +79,7 @@ class Ldap(unittest.TestCase):
         node = self.connected()
         alice = Person(node, "alice@corp")
         node.answer("user", "disable", "alice@corp")
+        self.assertIn(f"temporary key {alice.keys[1][0]} as user alice@corp", node.log())
         node.answer("user", "enable", "alice@corp")
         self.assertEqual(alice.access(), [False, False, True, False])
         self.assertEqual(Person(node, "alice@corp").access(), [True] * 4)

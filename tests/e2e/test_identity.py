@@ -141,6 +141,16 @@ class Identity(tenants.TenantTest, smb.Assertions):
             self.cairn("user", "enable", user.name)
             self.assertEqual([session.request("GET").status for session in sessions], statuses)
 
+    def test_the_audit_log_names_who_is_behind_a_temporary_key(self):
+        user = self.new_user()
+        session = user.session()
+        session.ok("PUT", "audited")
+        session.ok("DELETE", "audited")
+        origin = f"as user {user.name}, issued to access key {user.access_key}"
+        lines = (f"got the temporary key {session.access_key} as user {user.name}",
+                 f"created bucket audited {origin}", f"deleted bucket audited {origin}")
+        eventually(lambda: all(any(line in node.log() for node in self.nodes) for line in lines), "all is logged")
+
     def test_users_manage_their_own_keys(self):
         user, api = self.person()
         made = json.loads(cli_as(self.node, api.token, "--json", "self", "key", "create", "--valid", "1h").stdout)

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/audit_log.h"
+#include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/list_parameters.h"
@@ -112,8 +112,7 @@ Answer create_bucket(Call& call) {
                      (call.requester.principal().limited && is_listed(call, (*existing)->info));
     co_return own ? Code::BucketAlreadyOwnedByYou : Code::BucketAlreadyExists;
   }
-  log::audit(fmt::format("s3: access key {} at {} created bucket {}", call.authorization.access_key,
-                         call.request.peer(), call.bucket));
+  audit_bucket_change(call, "created");
   call.response.set_header("Location", "/" + call.bucket);
   co_return co_await send_nothing(call, 200);
 }
@@ -132,8 +131,7 @@ Answer delete_bucket(Call& call) {
     if (removed.code() == Errc::condition_failed) co_return Code::BucketNotEmpty;
     co_return to_s3_error(removed.error());
   }
-  log::audit(fmt::format("s3: access key {} at {} deleted bucket {}", call.authorization.access_key,
-                         call.request.peer(), call.bucket));
+  audit_bucket_change(call, "deleted");
   co_return co_await send_nothing(call);
 }
 

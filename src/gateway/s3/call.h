@@ -81,6 +81,7 @@ struct Call {
   QueryParameters query{};
   // Set by the authenticator; empty for an anonymous request.
   Authorization authorization{};
+  std::string parent_key{};  // of temporary credentials that an access key asked for
   Sha256 signing_key{};
   QueryHeaders query_headers{};  // once the signature is verified
   Time deadline = Time::never();

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "base/audit_log.h"
 #include "base/log.h"
+#include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/config/replication_rules.h"
@@ -303,8 +303,7 @@ Answer bucket_subresource(Call& call) {
   }
   CO_TRY(co_await (row->change != nullptr ? row->change(call) : change_config(call, std::move(edit))));
   if (!deletes && row->describe != nullptr) row->describe(call, call.config());
-  log::audit(fmt::format("s3: access key {} at {} {} ?{} of bucket {}", call.authorization.access_key,
-                         call.request.peer(), deletes ? "deleted" : "set", row->name, call.bucket));
+  audit_bucket_change(call, fmt::format("{} ?{} of", deletes ? "deleted" : "set", row->name));
   co_return co_await send_nothing(call, deletes ? 204 : row->put_status);
 }
 

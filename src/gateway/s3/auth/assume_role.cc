@@ -109,7 +109,8 @@ Answer assume_role(Call& call) {
   const auto parent = co_await call.store().get_access_key(grant.parent_key, call.context());
   if (!parent)
     co_return parent.code() == Errc::not_found ? S3Error(Code::InvalidAccessKeyId) : to_s3_error(parent.error());
-  LOG(debug, "s3: access key {} got the temporary key {} as user {}", grant.parent_key, grant.access_key, grant.user);
+  LOG(info, "s3: access key {} of user {} at {} got the temporary key {} as user {}", grant.parent_key, call.user(),
+      call.request.peer(), grant.access_key, grant.user);
   co_return co_await send_xml(call, render_credentials(call, grant, parent->secret_key, ""));
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "access/policy_denials.h"
+#include "base/audit_log.h"
 #include "base/base64.h"
 #include "base/decimal.h"
 #include "base/hex.h"
@@ -148,6 +149,7 @@ Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access
 Answer sign_in(Call& call, Credentials credentials) {
   CO_TRY(access::Principal principal, as_s3_result(co_await principal_of_signer(call, credentials)));
   if (const std::optional<SessionGrant>& session = credentials.session) {
+    call.parent_key = credentials.key.access_key;
     std::string caller = principal.user;
     // Whoever has the key's secret can sign any token, so the right to act as another user is checked at each use.
     if (session->user != principal.user) {
@@ -170,6 +172,14 @@ Answer sign_in(Call& call, Credentials credentials) {
   }
   call.requester.set_principal(std::move(principal));
   co_return S3Result<void>();
+}
+
+void audit_bucket_change(const Call& call, std::string_view verb) {
+  std::string origin;
+  if (is_temporary_access_key(call.authorization.access_key)) origin = " as user " + call.user();
+  if (!call.parent_key.empty()) origin += ", issued to access key " + call.parent_key;
+  log::audit(fmt::format("s3: access key {} at {} {} bucket {}{}", call.authorization.access_key, call.request.peer(),
+                         verb, call.bucket, origin));
 }
 
 }  // namespace cairn::s3

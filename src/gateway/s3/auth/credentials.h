@@ -51,5 +51,7 @@ struct Credentials {
 Task<S3Result<Credentials>> find_credentials(Call& call, std::string_view access_key, std::string_view token);
 // Once the signature has been verified: sets the call's principal. Errors: InvalidAccessKeyId, AccessDenied.
 Answer sign_in(Call& call, Credentials credentials);
+// Writes "... VERB bucket NAME" to the audit log, with who is behind temporary credentials.
+void audit_bucket_change(const Call& call, std::string_view verb);
 
 }  // namespace cairn::s3

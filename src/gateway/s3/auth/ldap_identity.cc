@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/log.h"
 #include "gateway/s3/auth/assume_role.h"
 #include "gateway/s3/list_parameters.h"
 #include "object/directory.h"
@@ -24,6 +25,8 @@ Answer assume_role_with_ldap(Call& call) {
   const auto user = co_await directory.find_outside_user(*outside_id, call.context());
   if (!user && user.code() != Errc::not_found) co_return to_s3_error(user.error());
   if (!user || !directory.is_active(**user)) co_return S3Error(Code::AccessDenied);
+  LOG(info, "s3: an LDAP login at {} got the temporary key {} as user {}", call.request.peer(), grant.access_key,
+      (*user)->name);
   co_return co_await send_provider_credentials(call, std::move(grant), **user, *(*user)->provider, 0, "");
 }
 
