@@ -84,6 +84,15 @@ class Ldap(unittest.TestCase):
         self.assertEqual(alice.access(), [False, False, True, False])
         self.assertEqual(Person(node, "alice@corp").access(), [True] * 4)
 
+    def test_removing_a_user_does_not_undo_its_lock_out(self):
+        node = self.connected()
+        node.answer("user", "disable", "alice@corp")
+        self.assertIn("could create it again", node.cli("user", "remove", "alice@corp").stderr)
+        self.assertNotEqual(log_in(node, "alice@corp").status, 200)
+        self.slapd.replace(ALICE, "pwdAccountLockedTime", "000001010000Z")
+        eventually(lambda: node.cli("user", "remove", "alice@corp").returncode == 0, "the directory refuses her too")
+        self.assertIn("is created again", node.cli("user", "remove", "bob@corp").stdout)
+
     def test_a_user_is_known_by_its_id_and_not_by_its_name(self):
         node = self.connected()
         self.slapd.change(f"dn: {ALICE}\nchangetype: modrdn\nnewrdn: uid=alicia\ndeleteoldrdn: 1")

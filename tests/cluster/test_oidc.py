@@ -167,6 +167,7 @@ class People(Federated):
         self.assertTrue(self.api.ok("GET", "/v1/users/ann%40corp")["suspended"])
         self.cairn("oidc", "update", "corp", "--suspend-after", "never")
         self.cairn("user", "disable", "ann@corp")
+        self.assert_refused("could create it again", "user", "remove", "ann@corp")
         self.assertIn("disabled", tab.log_in(ANN)["error"]["message"])
 
     def test_bad_tokens_and_codes_are_refused(self):

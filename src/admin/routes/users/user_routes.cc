@@ -55,6 +55,20 @@ std::vector<std::string> buckets_of(std::string_view user, const std::vector<Buc
   return names;
 }
 
+// The user's record is all that keeps a disabled person out. A sync shows that a directory refuses the person too,
+// whereas an ID token from before a refusal may still be valid.
+Result<void> check_removal_keeps_lock_out(const User& user) {
+  if (!user.disabled || !user.provider) return {};
+  const bool is_synced = user.provider->kind == identity::ProviderKind::ldap;
+  if (is_synced && user.disabled_outside) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("user '{}' is disabled, and provider '{}' could create it again, enabled; leave it "
+                           "disabled, or first lock the person out at the provider, {}",
+                           user.name, user.provider->name,
+                           is_synced ? "and run 'cairn ldap sync'"
+                                     : "let its ID tokens expire, remove its keys, and run 'cairn user enable'"));
+}
+
 // Usage is null when a bucket can't be counted now: users must stay manageable while a group is unavailable.
 Task<json> user_with_usage(object::ObjectStore& store, const User& user, const std::vector<BucketInfo>& all,
                            object::CallContext context) {
@@ -281,7 +295,8 @@ JsonTask UserRoutes::delete_user(const Call& call) {
   if (call.name == access::kAdministrator) {
     co_return Error(Errc::invalid_argument, "the built-in administrator can't be removed");
   }
-  CO_TRY(co_await find_named_user(objects_, call, call.name));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(objects_, call, call.name));
+  CO_TRY(check_removal_keeps_lock_out(*user));
   CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
   if (const auto owned = buckets_of(call.name, buckets); !owned.empty()) {
     co_return Error(
@@ -308,6 +323,10 @@ JsonTask UserRoutes::delete_user(const Call& call) {
                                                 call.name, revoked.error().message()));
   }
   CO_TRY(json warnings, co_await warnings_about_tokens(client_, call));
+  if (user->provider) {
+    warnings.push_back(
+        fmt::format("the user is created again if provider '{}' admits the person", user->provider->name));
+  }
   if (!objects_.directory().can_limit("")) {
     warnings.push_back(
         "a user of this name that is created before 'cairn cluster upgrade' inherits the objects that this one "
