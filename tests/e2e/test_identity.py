@@ -195,6 +195,10 @@ class Identity(tenants.TenantTest, smb.Assertions):
         smb.set_password(self.node, user.name, smb.PASSWORD, "--no-smb")
         self.cairn("user", "password", user.name, "--remove")
         self.assertEqual(log_in(self.node, user.name).returncode, 6)
+        self.assertFalse(smb.set_password(self.node, user.name)["has_password"])
+        smb.set_password(self.node, user.name, smb.PASSWORD, "--smb")
+        self.cairn("user", "password", user.name, "--remove")
+        self.assertTrue(smb.set_password(self.node, user.name)["has_password"])
         self.assertEqual(self.api.call("POST", "/v1/users/admin/password", {"password": "x", "smb": False}).status, 400)
 
     def test_the_role_follows_the_groups_and_disabling_ends_everything(self):

@@ -72,7 +72,7 @@ Task<Result<std::string>> UserLogins::log_in_locally(std::string name, std::stri
   if (hasher_ == nullptr || !object::check_directory_name("a user", name)) co_return wrong;
   const auto user = co_await objects_.directory().find_user(name, {.deadline = clock_.now() + kLoginReadTimeout});
   if (!user && user.code() != Errc::not_found) co_return unverified_login();
-  std::string stored = user ? (*user)->password_hash : std::string();
+  std::string stored = user && may_log_in(**user) ? (*user)->password_hash : std::string();
   CO_TRY(const bool matches, co_await hasher_->matches(std::move(password), std::move(stored)));
   if (!matches || !may_log_in(**user)) co_return wrong;
   co_return issue_login_token(**user, wall_clock_.unix_ns());

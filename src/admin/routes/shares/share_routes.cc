@@ -69,14 +69,17 @@ Error password_was_reset() {
   return {Errc::condition_failed, "the password has been changed meanwhile; an administrator can set it again"};
 }
 
-// `hash`: empty removes the login.
+// Replaces a removed password that was only for logins, so that the next one is too. As in /etc/shadow, it is no hash.
+constexpr const char* kRemovedLoginHash = "!";
+
+// `hash`: empty or kRemovedLoginHash removes the login.
 Task<Result<void>> set_login_password(object::ObjectStore& objects, const Call& call, object::UserPtr user,
                                       std::string hash, bool if_unchanged) {
   const auto edit = [&](object::User& stored) -> Result<void> {
     if (stored.id != user->id) return naming("user", user->name, Error(Errc::not_found));
     if (if_unchanged && stored.password_hash != user->password_hash) return password_was_reset();
     stored.password_hash = hash;
-    stored.login_secret = hash.empty() ? std::string() : random_secret_key(call.secrets);
+    stored.login_secret = hash.empty() || hash == kRemovedLoginHash ? std::string() : random_secret_key(call.secrets);
     return {};
   };
   CO_TRY(co_await objects.directory().update_user(user->name, edit, call.within()));
@@ -300,7 +303,11 @@ JsonTask ShareRoutes::delete_user_password(const Call& call) {
   CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
   CO_TRY(check_has_local_password(*user));
   const bool has_login = !user->login_secret.empty();
-  if (has_login) CO_TRY(co_await set_login_password(objects_, call, user, "", false));
+  if (has_login) {
+    CO_TRY(const json before, co_await shares_.describe_account(call.name));
+    const bool was_for_smb = before.is_object() && before.value("has_password", false);
+    CO_TRY(co_await set_login_password(objects_, call, user, was_for_smb ? "" : kRemovedLoginHash, false));
+  }
   CO_TRY(const smb::Shares changed, co_await shares_.change([&](smb::Shares& all) -> Result<void> {
     const auto account = std::ranges::find(all.accounts, call.name, &smb::Account::user);
     if (account == all.accounts.end() || (account->nt_hash.empty() && !has_login))

@@ -59,7 +59,7 @@ struct PasswordChange {
   object::UserPtr user{};
   std::string password{};
   std::optional<uint64_t> uid{};
-  std::optional<bool> for_smb{};  // none: yes, unless the user's present password is only for logins
+  std::optional<bool> for_smb{};  // none: yes, unless the user's last password was only for logins
   // Of a user who changes its own. That must not undo an administrator's reset at the same time.
   std::optional<std::string> replaces{};
 };
