@@ -32,8 +32,7 @@ class KeyServerControl {
   KeyServerControl(MasterKeys& master_keys, CancelToken cancel)
       : keys_(master_keys), core_(master_keys.core_), cancel_(cancel), table_(core_, {.cancel = cancel}) {}
 
-  // These don't call the key server.
-  Task<Result<bool>> has_server();
+  // Does not call the key server.
   Task<Result<KeyServerStatus>> status();
   // With `allow_unreadable`, a version that can't be unwrapped keeps its ciphertext instead of failing the change.
   Task<Result<void>> set(TransitSettings settings, bool allow_unreadable);

@@ -135,10 +135,21 @@ class KeyServer(unittest.TestCase):
         for command in (("kms", "create", "more"), ("kms", "server", "test"), REMOVE):
             self.assert_refused(node, command, "sealed")
         self.assert_state(node, "active", 0)
-        eventually(lambda: "key_server_failing" in node.cli("--json", "health").stdout, "health reports it")
+        self.assertIn("key_server_failing", node.cli("--json", "health").stdout)
         self.assertNotEqual(node.cli("health").returncode, 0)
         self.vault.unseal()
         eventually(lambda: "key_server_failing" not in node.cli("--json", "health").stdout, "health recovers")
+        self.assert_readable(node)
+
+    def test_health_warns_of_unreadable_versions(self):
+        node = self.protected_node()
+        self.vault.call("sys/seal")
+        answer(node.restart(), *REMOVE, "--allow-unreadable")
+        node.restart()
+        eventually(lambda: "master_keys_unreadable" in node.cli("--json", "health").stdout, "health warns")
+        self.vault.unseal()
+        AdminApi(node).ok("POST", "/v1/kms/server", self.vault.settings())
+        eventually(lambda: "master_keys_unreadable" not in node.cli("--json", "health").stdout, "the warning ends")
         self.assert_readable(node)
 
     def test_keys_reach_the_disk_only_with_a_confirmed_removal(self):

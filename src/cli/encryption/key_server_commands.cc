@@ -53,7 +53,11 @@ std::expected<std::string, Failure> set_key_server(const Session& session, json 
 std::expected<std::string, Failure> test_key_server(const Session& session) {
   return show(session, session.client.post("/v1/kms/server/test", json::object()),
               [](const json& answer, const Style& style) {
-                return render_key_server(answer, style) + style(Tone::good, "all steps succeeded") + "\n";
+                const std::string verdict =
+                    number_of(answer, "unreadable_keys") > 0
+                        ? style(Tone::warning, "the server works, but the unreadable versions were not tested")
+                        : style(Tone::good, "all steps succeeded");
+                return render_key_server(answer, style) + verdict + "\n";
               });
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <cstddef>
 #include <memory>
 #include <utility>
 
@@ -14,6 +15,8 @@ namespace cairn::node {
 namespace {
 
 constexpr Duration kKeyServerInterval = seconds(30);
+constexpr Duration kKeyServerStartInterval = milliseconds(250);
+constexpr const char* kMasterKeysUnreadable = "master_keys_unreadable";
 constexpr const char* kKeyServerFailing = "key_server_failing";
 constexpr const char* kKeyServerUnfinished = "key_server_unfinished";
 
@@ -32,6 +35,14 @@ Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
           .danger = "a stolen disk may expose those keys, and the others may still need the old key server",
           .cure = status.server->removing ? "run cairn kms server remove again, or undo it: cairn kms server rewrap"
                                           : "cairn kms server rewrap",
+          .unhealthy = false};
+}
+
+Alarm unreadable_master_keys_alarm(size_t count) {
+  return {.code = kMasterKeysUnreadable,
+          .what = fmt::format("{} master keys have versions that the key server could not decrypt", count),
+          .danger = "objects that were written with those versions fail with 503",
+          .cure = "restore the old transit key, and run cairn kms server set for the server that has it",
           .unhealthy = false};
 }
 
@@ -57,21 +68,29 @@ Task<Result<void>> KeyServerService::start() {
 
 Task<void> KeyServerService::watch() {
   // While the system group is unavailable, the alarms stay as they are.
-  while (co_await node_.home().sleep(kKeyServerInterval, scope_.token())) (void)co_await update_alarms();
+  do {
+    (void)co_await update_alarms();
+  } while (co_await node_.home().sleep(has_probed_ ? kKeyServerInterval : kKeyServerStartInterval, scope_.token()));
 }
 
 Task<Result<void>> KeyServerService::update_alarms() {
   StorageNode& storage = node_.parts.first().storage();
   object::KeyServerControl server(storage.objects().directory().master_keys(), scope_.token());
-  CO_TRY(const bool has_server, co_await server.has_server());
-  object::KeyServerStatus status;
-  if (has_server) {
-    CO_TRY(status, co_await server.status());
+  CO_TRY(const object::KeyServerStatus status, co_await server.status());
+  if (const size_t count = status.unreadable_keys(); count > 0) {
+    storage.alarms().raise(kMasterKeysUnreadable, unreadable_master_keys_alarm(count));
+  } else {
+    storage.alarms().clear(kMasterKeysUnreadable);
   }
   if (status.is_unfinished()) {
     storage.alarms().raise(kKeyServerUnfinished, unfinished_key_server_alarm(status));
   } else {
     storage.alarms().clear(kKeyServerUnfinished);
+  }
+  // No key is cached after a start, so requests already fail while the probe of a silent server waits.
+  if (!std::exchange(has_probed_, true) && status.server) {
+    const Error silent(Errc::unavailable, "the key server has not responded since this node started");
+    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(silent, !status.keys.empty()));
   }
   const Result<void> probed = co_await server.probe(status, round_);
   if (probed) {

@@ -36,6 +36,7 @@ class KeyServerService final : public NodeService {
   const NodeContext& node_;
   PerReactor<Caller> callers_;
   uint64_t round_ = 0;  // advances only after a success, so that an alarm about one key stays
+  bool has_probed_ = false;
   Scope scope_{node_.home()};
 };
 

@@ -27,11 +27,6 @@ bool KeyServerStatus::is_unfinished() const {
   return server && (server->removing || server->transits.size() > 1 || plain_keys() > 0);
 }
 
-Task<Result<bool>> KeyServerControl::has_server() {
-  CO_TRY(const KeyTable::Server server, co_await table_.read_server());
-  co_return server.record.has_value();
-}
-
 Task<Result<KeyServerStatus>> KeyServerControl::status() {
   CO_TRY(KeyTable::Server server, co_await table_.read_server());
   CO_TRY(auto all, co_await table_.list_keys());
