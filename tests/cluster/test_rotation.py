@@ -8,6 +8,8 @@ import pathlib
 import shutil
 import ssl
 import sys
+import threading
+import time
 import types
 import unittest
 import urllib.request
@@ -20,6 +22,7 @@ from cairntest.checked_load import CheckedLoad, Snapshots, Worker, require  # no
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 
 ROTATE = ("cluster", "rotate-keys")
+HALF_ERASED = bytes(1 << 20) + b"s" * (1 << 20) + f"cairn erasing {'1' * 32} 0".encode().ljust(1 << 20, b"\0")
 
 
 class Guest(Worker):
@@ -331,20 +334,43 @@ class Erasure(unittest.TestCase):
         os.rename(path, node.folder / "unplugged")
         self.assertRegex(node.start().cli("device", "remove", path).stdout, "(?s)not zeroed.*cluster rotate-keys")
 
+    def test_a_crash_in_a_removal_leaves_no_secret_unreported(self):
+        node = self.enterContext(Member("512MiB"))
+        path, secrets = str(node.folder / "second"), secrets_of(node)
+        node.answer("device", "add", path)
+        node.answer("device", "drain", path)
+        device = next(one["id"] for one in node.answer("device", "list")["devices"] if one["path"] == path)
+        # As after a crash before the change of the map.
+        marker = node.data / f"erasing-{device}"
+        marker.write_text(path)
+        self.assertFalse({"device_erasing", "device_not_erased"} & set(health.problems(node.restart())))
+        self.assertTrue(secrets_on(path, secrets))
+        marker.unlink()
+        with open(path, "rb") as disk:
+            header = os.pread(disk.fileno(), 64, 0)
+            removal = threading.Thread(target=node.cli, args=("device", "remove", path))
+            removal.start()
+            while removal.is_alive() and os.pread(disk.fileno(), 64, 0) == header:
+                time.sleep(0.0002)
+        node.kill()
+        removal.join()
+        node.start()
+        eventually(lambda: "device_not_erased" in health.problems(node) or not secrets_on(path, secrets),
+                   "the device is reported or erased")
+
     def test_a_restart_resumes_only_on_the_same_disk(self):
         node = self.enterContext(Member("512MiB"))
         node.stop()
         same, other = node.folder / "same", node.folder / "other"
-        content = bytes(1 << 20) + b"s" * (1 << 20) + f"cairn erasing {'1' * 32} 0".encode().ljust(1 << 20, b"\0")
         for digit, path in (("1", same), ("2", other)):
-            path.write_bytes(content)
+            path.write_bytes(HALF_ERASED)
             (node.data / f"erasing-{digit * 32}").write_text(str(path))
         node.start()
         health.wait_for(node, "device_not_erased", str(other))
         (node.data / f"erasing-{'2' * 32}").unlink()
         eventually(lambda: not {"device_erasing", "device_not_erased"} & set(health.problems(node)), "the reports end")
         self.assertFalse(any(same.read_bytes()))
-        self.assertTrue(other.read_bytes() == content)
+        self.assertTrue(other.read_bytes() == HALF_ERASED)
 
     def test_a_removed_node(self):
         cluster = self.enterContext(Cluster(3, "512MiB"))
@@ -353,10 +379,14 @@ class Erasure(unittest.TestCase):
         secrets.add(json.loads((leaving.data / "cluster.json").read_text())["authority_key"].splitlines()[2])
         eventually(lambda: secrets_on(path, secrets) == secrets, "the device has the secrets")
         staying = cluster.add()
+        unfinished = leaving.folder / "unfinished"
+        unfinished.write_bytes(HALF_ERASED)
+        (leaving.data / f"erasing-{'1' * 32}").write_text(str(unfinished))
         self.assertIn("data directory keeps", staying.cli("node", "remove", leaving.id, timeout=900).stdout)
         self.assertEqual(leaving.process.wait(nodes.STOP_SECONDS), 0)
         leaving.process = None
         self.assertEqual(secrets_on(path, secrets), set())
+        self.assertFalse(any(unfinished.read_bytes()))
         self.assertRaisesRegex(nodes.NodeError, "removed from its cluster", leaving.start)
 
 

@@ -38,6 +38,7 @@ class ClusterAgent final : public NodeService,
 
   cluster::Operations& operations() { return member_; }
   ClockMonitor& clock() { return clock_; }
+  bool is_removed() const { return removed_; }
   // The node has been removed, and nothing needs what is on its devices.
   bool may_erase_devices() const { return may_erase_devices_; }
   void set_rotating_keys(bool on) { is_rotating_keys_ = on; }

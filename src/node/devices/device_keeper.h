@@ -58,7 +58,7 @@ class DeviceKeeper final : public NodeService {
   DeviceGrowth growth_{node_, map_, devices_};
   DeviceMoves moves_{node_, map_, devices_, search_};
   SharedDiskWatch shared_disks_{node_, devices_};
-  DeviceEraser eraser_{node_};
+  DeviceEraser eraser_{node_, map_};
   DeviceAdder adder_{node_, map_, devices_, search_, growth_, moves_, wipes_, salvager_, shared_disks_, eraser_};
   LossyDrain lossy_drain_{node_, map_, devices_};
   DeviceRemover remover_{node_, map_, devices_, usage_, lossy_drain_, corruption_, eraser_};

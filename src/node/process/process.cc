@@ -9,6 +9,7 @@
 #include "control/map_store.h"
 #include "node/cluster/agent.h"
 #include "node/cluster/cluster_setup.h"
+#include "node/devices/changes/device_eraser.h"
 #include "node/devices/changes/zero_device.h"
 #include "node/devices/concurrently.h"
 #include "node/devices/device_setup.h"
@@ -274,13 +275,16 @@ void Process::stop() {
   // Waits without looking for signals: from here on they end the process by themselves.
   parts_->first().worker().call(&ServiceList::stop, &*services_).get();
   parts_->stop_threads();
+  const bool is_removed = agent_->is_removed();
   const bool erases = agent_->may_erase_devices();
   services_.reset();
   parts_.reset();
   run_on_threads(devices_.size(), [this](size_t i) { devices_[i]->store.reset(); });
-  if (!erases) return;
-  progress_.notify("removed from the cluster; zeroing the devices");
-  zero_devices(devices_);
+  if (erases) {
+    progress_.notify("removed from the cluster; zeroing the devices");
+    zero_devices(devices_);
+  }
+  if (is_removed) finish_erasures(directory_->absolute_path(), devices_);
 }
 
 }  // namespace cairn::node

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <cstddef>
 #include <filesystem>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -10,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/units.h"
+#include "node/devices/concurrently.h"
 #include "node/directory/files.h"
 #include "reactor/deadline.h"
 #include "reactor/offload_start.h"
@@ -37,10 +40,30 @@ std::map<Id128, std::string> read_erase_markers(const std::string& directory) {
 
 }  // namespace
 
+void finish_erasures(const std::string& directory, const OwnDevices& current) {
+  auto markers = read_erase_markers(directory);
+  for (const auto& device : current) markers.erase(device->info.device);
+  if (markers.empty()) return;
+  run_on_threads(markers.size(), [&markers](size_t index) {
+    const auto marker = std::next(markers.cbegin(), static_cast<std::ptrdiff_t>(index));
+    const std::string& path = marker->second;
+    LOG(info, "zeroing the rest of the removed device {}", path);
+    ZeroProgress progress;
+    log_zeroing(path, resume_zeroing(path, marker->first, progress));
+  });
+}
+
 Task<void> DeviceEraser::start() {
   const auto markers = co_await offload(node_.helpers, node_.home(),
                                         [this] { return read_erase_markers(node_.directory.absolute_path()); });
-  for (const auto& [id, path] : markers) scope_.spawn(&DeviceEraser::report_progress, this, begin(id, path, nullptr));
+  for (const auto& [id, path] : markers) {
+    // The stored map may be older than the cluster's.
+    if (map_.current().find_device(id) != nullptr) {
+      watch(id, path);
+    } else {
+      scope_.spawn(&DeviceEraser::report_progress, this, begin(id, path, nullptr));
+    }
+  }
 }
 
 Task<void> DeviceEraser::close() {
@@ -62,30 +85,56 @@ std::shared_ptr<DeviceEraser::Job> DeviceEraser::begin(Id128 id, std::string pat
   return job;
 }
 
+Task<Result<void>> DeviceEraser::mark(Id128 device, std::string path) {
+  const auto write_marker = [&] {
+    std::error_code ignored;
+    return write_file_durably(marker_of(device), std::filesystem::absolute(path, ignored).string(), 0600);
+  };
+  CO_TRY(co_await offload(node_.helpers, node_.home(), write_marker));
+  watched_.erase(device);
+  co_return Result<void>();
+}
+
+void DeviceEraser::watch(Id128 device, std::string path) {
+  if (scope_.token().cancelled() || !watched_.insert(device).second) return;
+  scope_.spawn(&DeviceEraser::report_once_removed, this, device, std::move(path));
+}
+
+Task<void> DeviceEraser::report_once_removed(Id128 device, std::string path) {
+  while (watched_.contains(device)) {
+    const control::DeviceEntry* entry = map_.current().find_device(device);
+    if (entry == nullptr) {
+      watched_.erase(device);
+      co_await report_unerased(path, marker_of(device));
+    } else if (entry->node != node_.id()) {
+      co_await forget(device);
+    } else if (!co_await node_.home().sleep(kEraseReportInterval, scope_.token())) {
+      break;
+    }
+  }
+}
+
 Task<admin::DeviceErasure> DeviceEraser::erase(std::unique_ptr<OwnDevice> device) {
   const Id128 id = device->info.device;
   const std::string path = device->disk.path();
-  const auto mark = [&] {
-    std::error_code ignored;
-    return write_file_durably(marker_of(id), std::filesystem::absolute(path, ignored).string(), 0600);
-  };
-  const Result<void> marked = co_await offload(node_.helpers, node_.home(), mark);
+  const Result<void> marked = co_await mark(id, path);  // With --lost, the first attempt may have failed.
   if (scope_.token().cancelled()) co_return admin::DeviceErasure::failed;
   const std::shared_ptr<Job> job = begin(id, path, std::move(device));
   Deadline foreground(node_.home(), node_.home().now() + kForegroundEraseTime);
   (void)co_await job->ended.wait(foreground.token());
   if (scope_.token().cancelled() && !job->is_erased) co_return admin::DeviceErasure::failed;
-  if (job->has_ended) {
-    co_await forget(id);  // The response reports a failure.
-    co_return job->is_erased ? admin::DeviceErasure::done : admin::DeviceErasure::failed;
+  if (job->is_erased) {
+    co_await forget(id);
+    co_return admin::DeviceErasure::done;
   }
   // Without the marker, an interruption would look like success.
   if (!marked) co_return admin::DeviceErasure::failed;
   scope_.spawn(&DeviceEraser::report_progress, this, job);
-  co_return admin::DeviceErasure::running;
+  co_return job->has_ended ? admin::DeviceErasure::failed : admin::DeviceErasure::running;
 }
 
 Task<void> DeviceEraser::forget(Id128 device) {
+  watched_.erase(device);
   const std::string marker = marker_of(device);
   co_await offload(node_.helpers, node_.home(), [&marker] { remove_file(marker); });
   alarms().clear(marker);
@@ -147,8 +196,9 @@ Task<void> DeviceEraser::report_unerased(std::string path, std::string marker) {
   alarms().raise(marker, {.code = "device_not_erased",
                           .what = fmt::format("the removed device that was at {} is not completely zeroed", path),
                           .danger = kUnerasedDanger,
-                          .cure = fmt::format("delete {} on that node to end this report. First find the disk, and {}",
-                                              marker, kUnerasedDeviceCure),
+                          .cure = fmt::format(
+                              "delete {} on that node to end this report. First, unless the disk is in use again, {}",
+                              marker, kUnerasedDeviceCure),
                           .unhealthy = false});
   while (co_await node_.home().sleep(kEraseReportInterval, scope_.token())) {
     if (!co_await offload(node_.helpers, node_.home(), [&marker] { return exists(marker); })) break;

@@ -83,24 +83,36 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
     entry.draining = true;
   }
   const uint32_t groups = map_.groups_on(device);
-  if (!map_.current().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining))) {
-    CO_TRY(co_await check_loss(device, path, lost));
-    erases = erases && co_await devices_.check_erasable(device);
-    CO_TRY(co_await give_up_groups(device));
-    LOG(error, "device {} is removed as lost; all data of its {} groups is discarded", path, groups);
-  } else {
-    if (erases && !lost) CO_TRY(co_await wait_until_erasable(device, path));
-    erases = erases && co_await devices_.check_erasable(device);
-    CO_TRY(co_await map_.change([&](control::ClusterMap& map) {
-      std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
-    }));
+  const bool discards = !map_.current().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining));
+  if (discards) CO_TRY(co_await check_loss(device, path, lost));
+  if (!discards && erases && !lost) CO_TRY(co_await wait_until_erasable(device, path));
+  erases = erases && co_await devices_.check_erasable(device);
+  if (erases) {
+    const Result<void> marked = co_await eraser_.mark(device, path);
+    if (!marked && !lost) {
+      co_return Error(marked.code(), fmt::format("can't record the erasure of {}: {}. Repair that, or add --lost", path,
+                                                 marked.error().message()));
+    }
   }
+  const Result<void> left = co_await leave_map(device, discards);
+  if (!left) {
+    if (erases) eraser_.watch(device, path);
+    co_return left.error();
+  }
+  if (discards) LOG(error, "device {} is removed as lost; all data of its {} groups is discarded", path, groups);
   admin::DeviceRemoved removed = co_await release(entry, path, erases);
   removed.lost_groups = groups;
   LOG(info, "device {} was removed", path);
   corruption_.raise_alarms();
   map_.rebalancer().wake();
   co_return removed;
+}
+
+Task<Result<void>> DeviceRemover::leave_map(Id128 device, bool discards_groups) {
+  if (discards_groups) co_return co_await give_up_groups(device);
+  co_return co_await map_.change([&](control::ClusterMap& map) {
+    std::erase_if(map.devices, [&](const control::DeviceEntry& other) { return other.id == device; });
+  });
 }
 
 Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string path) {
@@ -127,13 +139,18 @@ Task<admin::DeviceRemoved> DeviceRemover::release(control::DeviceEntry entry, st
   (void)co_await NoKeyCopy(map_.control_store()).withdraw({device});
   bool zeroes = false;
   if (erases) zeroes = co_await offload(node_.helpers, node_.home(), [&own] { return has_own_header(*own); });
+  if (zeroes) co_await offload(node_.helpers, node_.home(), [&own] { stamp_for_zeroing(*own); });
   const Result<void> blank = erases ? co_await devices_.erase(own.get()) : Result<void>();
   if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
   const Result<void> forgotten =
       co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.forget_device(device); });
   if (!forgotten) LOG(warn, "device {}: {}", path, forgotten.error().message());
   admin::DeviceRemoved removed{.blank = blank.has_value() && erases};
-  if (removed.blank && zeroes) removed.erasure = co_await eraser_.erase(std::move(own));
+  if (removed.blank && zeroes) {
+    removed.erasure = co_await eraser_.erase(std::move(own));
+  } else {
+    co_await eraser_.forget(device);  // The response says that it is not zeroed.
+  }
   co_return removed;
 }
 

@@ -4,7 +4,8 @@
 //   remove   empty ─► out of the cluster map ─► shards closed ─► erased ─► forgotten
 //            dead, and its data given up ─► its groups begin anew elsewhere (lost_groups.h) ─► the same
 //
-// Invariant: a device is erased only after it has left the map. After a crash in between, the next start forgets it.
+// Invariant: a device is erased only after it has left the map. After a crash in between, the next start forgets it,
+// and DeviceEraser reports it.
 #pragma once
 
 #include <string>
@@ -37,6 +38,7 @@ class DeviceRemover {
  private:
   Task<Result<void>> wait_until_erasable(Id128 device, std::string path);
   Task<Result<void>> check_loss(Id128 device, std::string path, bool lost);
+  Task<Result<void>> leave_map(Id128 device, bool discards_groups);
   Task<Result<void>> give_up_groups(Id128 device);
   // With the keys that `own` has, or without it those in the data directory.
   Task<Result<void>> recreate_groups(Id128 device, const OwnDevice* own, std::vector<control::Move> homes);

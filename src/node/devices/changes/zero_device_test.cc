@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <fstream>
+#include <span>
 #include <sstream>
 #include <string>
 
@@ -57,6 +58,29 @@ TEST_F(InterruptedZeroingTest, SparesAnotherDiskAndOneThatWasFormatted) {
     put(signature, '\0');
   }
   EXPECT_TRUE(content() == before);
+}
+
+// Rejects each write that touches its second page.
+struct DiskWithUnwritablePage final : kv::RawDevice {
+  Result<void> read(uint64_t /*offset*/, std::span<char> /*out*/) override { return Errc::io_error; }
+  Result<void> write(uint64_t offset, std::span<const char> bytes) override {
+    if (offset <= kv::kDevicePageBytes && offset + bytes.size() > kv::kDevicePageBytes) return Errc::io_error;
+    content.replace(offset, bytes.size(), bytes.data(), bytes.size());
+    return {};
+  }
+  Result<void> flush() override { return {}; }
+
+  std::string content = std::string(4 * kv::kDevicePageBytes, 's');
+};
+
+TEST(ZeroingTest, ABadPageIsReportedAndPreservesNoOther) {
+  DiskWithUnwritablePage disk;
+  const std::string zeroes(disk.content.size(), '\0');
+  uint32_t bad_pages = 0;
+  EXPECT_EQ(zero_around_bad_pages(disk, 0, zeroes, bad_pages, ZeroProgress()).code(), Errc::io_error);
+  EXPECT_EQ(bad_pages, 1U);
+  EXPECT_EQ(disk.content.find('s'), kv::kDevicePageBytes);
+  EXPECT_EQ(disk.content.rfind('s'), 2 * kv::kDevicePageBytes - 1);
 }
 
 }  // namespace
