@@ -44,7 +44,8 @@ struct User {
   bool disabled_outside = false;  // by its provider, which must not undo an administrator's `disabled`
   int64_t confirmed_unix_ns = 0;  // by its provider; not every login is recorded
   std::vector<identity::Trust> trusts{};
-  std::string password_hash{};  // of a local user with a login; see admin::PasswordHasher
+  std::string password_hash{};  // see admin::PasswordHasher; "!": a password without SMB has been removed
+  int64_t enabled_unix_ns = 0;  // rises whenever it is enabled again; see credential_epoch()
 
   // Derived from the above when the user is read.
   std::shared_ptr<const access::Policy> parsed_policy{};

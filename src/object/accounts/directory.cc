@@ -9,7 +9,6 @@
 #include "control/cluster_map.h"
 #include "kv/prefix_store.h"
 #include "object/commits/commit.h"
-#include "object/credential_epoch.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
 #include "object/user_mentions.h"
@@ -83,6 +82,7 @@ Result<std::string> encode_user(const Core& core, User& user) {
   message.set_service_account(user.service_account);
   message.set_login_secret(user.login_secret);
   message.set_password_hash(user.password_hash);
+  message.set_enabled_unix_ns(user.enabled_unix_ns);
   message.set_outside_id(user.outside_id);
   message.set_disabled_outside(user.disabled_outside);
   message.set_confirmed_unix_ns(user.confirmed_unix_ns);
@@ -137,6 +137,7 @@ Result<User> decode_user(std::string_view bytes) {
             in.disabled_outside(),
             in.confirmed_unix_ns()};
   user.password_hash = in.password_hash();
+  user.enabled_unix_ns = in.enabled_unix_ns();
   for (const proto::Trust& trust : in.trusts())
     user.trusts.push_back({trust.id(), trust.provider(), trust.audience(), trust.subject()});
   TRY(derive(user));
@@ -342,7 +343,8 @@ Task<Result<User>> Directory::store_edit(std::string name, std::function<Result<
     CO_TRY(User user, decode_user(found->bytes));
     const bool was_disabled = user.disabled;
     CO_TRY(edit(user));
-    if (was_disabled && !user.disabled && can_group("")) record_enabling(user, core_.wall.unix_ns());
+    if (was_disabled && !user.disabled && can_group(""))
+      user.enabled_unix_ns = std::max(user.enabled_unix_ns + 1, core_.wall.unix_ns());
     if (user.limited) CO_TRY(can_limit("a limited user"));
     CO_TRY(std::string after, encode_user(core_, user));
     CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));
