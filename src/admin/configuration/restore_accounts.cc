@@ -20,13 +20,15 @@ struct AccountIdentity {
   Id128 id{};                   // of a user
   identity::Id catalog_id = 0;  // of a group, a named policy or a provider
   identity::Ids needs{};        // the groups and named policies that it has
-  std::string outside_id{};     // of a user
+  std::string outside_id{};     // of a user or group
+  bool disabled = false;        // of a user
 };
 
 Result<AccountIdentity> identify_account(Section section, std::string_view record) {
   if (section == Section::user) {
     TRY(const object::User user, object::decode_user(record));
     AccountIdentity account{.name = user.name, .id = user.id, .needs = user.groups, .outside_id = user.outside_id};
+    account.disabled = user.disabled;
     for (const identity::Id policy : user.policies) identity::set_member(account.needs, policy, true);
     return account;
   }
@@ -36,7 +38,8 @@ Result<AccountIdentity> identify_account(Section section, std::string_view recor
   }
   if (section == Section::user_group) {
     TRY(const auto group, identity::Group::decode(record));
-    return AccountIdentity{.name = group.name, .catalog_id = group.id, .needs = group.policies};
+    return AccountIdentity{
+        .name = group.name, .catalog_id = group.id, .needs = group.policies, .outside_id = group.outside_id};
   }
   if (section == Section::named_policy) {
     TRY(const auto policy, identity::NamedPolicy::decode(record));
@@ -143,17 +146,23 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     co_return Outcome::skip("another user has this name; restored policies that mention the name apply to that user");
   }
   if (run.checkpoint.accounts_restored) co_return Outcome::skip("it was removed after this job had restored it");
+  if (const auto lacking = run.incomplete_providers.find(saved.catalog_id); lacking != run.incomplete_providers.end()) {
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format("its {} is not restored, and would come back without its restrictions", lacking->second));
+  }
   // Without one of them, it could lose a Deny.
   for (const identity::Id id : saved.needs) {
     if (const auto missing = run.missing_rights.find(id); missing != run.missing_rights.end())
       co_return Outcome::skip(fmt::format("its {} is not restored", missing->second));
   }
   kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, record}}};
-  if (!saved.outside_id.empty()) {
+  if (accounts.section == Section::user && !saved.outside_id.empty()) {
     const std::string index = std::string(identity::kOutsidePrefix) + saved.outside_id;
     CO_TRY(const auto other, co_await client.kv_get(client.system_group(), index, run.services.call()));
     if (other)
-      co_return Outcome::skip(fmt::format("the same person is now user '{}'; remove that, and restore again", *other));
+      co_return Outcome::skip(fmt::format(
+          "the same person is now user '{}'; disable its provider, remove that user, and restore again", *other));
     batch.conditions.push_back({index, kv::Condition::Kind::absent});
     batch.mutations.push_back({index, name});
   }
@@ -169,26 +178,68 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   co_return Outcome();
 }
 
+// For a skipped user. Errors: condition_failed, if it was disabled, and a provider of this cluster lets the person in.
+Task<Result<void>> check_still_locked_out(RestoreRun& run, const std::string& record) {
+  CO_TRY(const AccountIdentity saved, identify_account(Section::user, record));
+  if (!saved.disabled || saved.outside_id.empty() || run.checkpoint.accounts_restored) co_return Result<void>();
+  object::Directory& directory = run.services.objects.directory();
+  const client::CallContext call = run.services.call();
+  const object::CallContext context{.deadline = call.deadline, .cancel = call.cancel};
+  CO_TRY(const identity::CatalogPtr catalog, co_await directory.catalog().read(call));
+  // By name, since the provider may have been created again by hand.
+  const auto provider = catalog->providers().find(saved.name.substr(saved.name.rfind('@') + 1));
+  if (provider == catalog->providers().end()) co_return Result<void>();
+  const std::string subject = saved.outside_id.substr(saved.outside_id.find(':') + 1);
+  const auto user = co_await directory.find_outside_user(provider->second->outside_id(subject), context);
+  if (!user && user.code() != Errc::not_found) co_return user.error();
+  if (user && (*user)->disabled) co_return Result<void>();
+  co_return Error(
+      Errc::condition_failed,
+      user ? fmt::format("it was disabled, but the same person is now an enabled user; run 'cairn user disable {}'",
+                         (*user)->name)
+           : std::string("it was disabled, and its provider would create it anew; remove what has taken its name, or "
+                         "that of its group or policy"));
+}
+
+// Notes an account that is not restored, for those that depend on it.
+Result<void> note_missing_account(RestoreRun& run, AccountSection accounts, const std::string& name,
+                                  const std::string& record) {
+  if (accounts.section == Section::user) run.missing_users.insert(name);
+  const Result<AccountIdentity> saved = identify_account(accounts.section, record);
+  const std::string label = fmt::format("{} '{}'", accounts.kind, name);
+  if (const identity::Id provider = saved ? identity::provider_id_of(saved->outside_id) : 0)
+    run.incomplete_providers.emplace(provider, label);
+  if (accounts.section == Section::user_group || accounts.section == Section::named_policy ||
+      accounts.section == Section::identity_provider) {
+    if (!saved) return saved.error();
+    run.missing_rights[saved->catalog_id] = label;
+  }
+  return {};
+}
+
 }  // namespace
 
 Task<Result<void>> restore_accounts(RestoreRun& run) {
+  // Providers come last, because a sync or a login creates the users and groups that it doesn't find. Until then,
+  // their users are locked out.
+  static_assert(kAccountSections.front().section == Section::identity_provider);
+  auto sections = kAccountSections;
+  std::ranges::rotate(sections, sections.begin() + 1);
   bool complete = true;
-  for (const AccountSection& accounts : kAccountSections) {
+  for (const AccountSection& accounts : sections) {
     for (const auto& [name, record] : run.archive[accounts.section]) {
-      const Result<Outcome> outcome = co_await restore_account(run, accounts, name, record);
+      Result<Outcome> outcome = co_await restore_account(run, accounts, name, record);
+      if (accounts.section == Section::user && outcome && outcome->skipped) {
+        const Result<void> locked_out = co_await check_still_locked_out(run, record);
+        if (!locked_out) outcome = locked_out.error();
+      }
       // All further items would wait for the system group too.
       if (is_transient(outcome.code())) co_return outcome.error();
-      if (accounts.section == Section::user && (!outcome || outcome->skipped)) run.missing_users.insert(name);
-      const bool is_right = accounts.section == Section::user_group || accounts.section == Section::named_policy ||
-                            accounts.section == Section::identity_provider;
-      if (is_right && (!outcome || outcome->skipped)) {
-        CO_TRY(const AccountIdentity saved, identify_account(accounts.section, record));
-        run.missing_rights[saved.catalog_id] = fmt::format("{} '{}'", accounts.kind, name);
-      }
+      if (!outcome || outcome->skipped) CO_TRY(note_missing_account(run, accounts, name, record));
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
-    // Every gateway must know the providers and groups before it can meet their members.
+    // Every gateway must know the groups before it can meet their members, and the providers before the job ends.
     if ((accounts.section == Section::user_group || accounts.section == Section::identity_provider) &&
         !run.archive[accounts.section].empty())
       (void)co_await run.services.clock.sleep(object::kSettleTime);

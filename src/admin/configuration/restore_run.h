@@ -65,7 +65,8 @@ class RestoreRun {
   std::set<std::string> missing_users;  // saved users that are absent here, or whose name another user has
   // The same for groups and named policies, each as "group 'NAME'".
   std::map<identity::Id, std::string> missing_rights;
-  std::map<SourceKey, Id128> local_ids;  // of the saved sources that are here; zero if only planned
+  std::map<identity::Id, std::string> incomplete_providers;  // each with its first missing user or group
+  std::map<SourceKey, Id128> local_ids;                      // of the saved sources that are here; zero if only planned
   std::vector<BucketPull> pulls;
   std::map<SourceKey, backup::JobItem> copies;  // the sources that are reported as restored
   const uint64_t first_epoch = services.client.epoch();
