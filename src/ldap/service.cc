@@ -116,8 +116,10 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, bool a
   const identity::ProviderPtr current = catalog->provider_with(provider->id);
   if (!current || current->settings != provider->settings)
     co_return Error(Errc::condition_failed, "the settings have changed during the sync");
-  const SyncPlan plan = co_await offload(
-      *threads_, context_.reactor, [&] { return plan_sync(listing, *provider, *catalog, users, accepts_removals); });
+  const int64_t now_unix_ns = context_.wall_clock.unix_ns();
+  const SyncPlan plan = co_await offload(*threads_, context_.reactor, [&] {
+    return plan_sync(listing, *provider, *catalog, users, accepts_removals, now_unix_ns);
+  });
   CO_TRY(co_await apply_sync(directory, provider, plan, context_.secrets, cancel));
   if (!plan.added.empty() || !plan.changed.empty()) {
     log::audit(fmt::format("admin: directory {}: added {} users and changed {}", provider->name, plan.added.size(),

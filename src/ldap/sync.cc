@@ -66,7 +66,7 @@ SyncPlan hold_removals(const Listing& listing, const std::map<std::string, Known
 }  // namespace
 
 SyncPlan plan_sync(const Listing& listing, const identity::Provider& provider, const identity::Catalog& catalog,
-                   const std::vector<object::User>& users, bool accepts_removals) {
+                   const std::vector<object::User>& users, bool accepts_removals, int64_t now_unix_ns) {
   std::map<std::string, KnownUser> all;  // by subject
   for (const object::User& user : users) {
     const std::string subject(provider.subject_of(user.outside_id).value_or(""));
@@ -79,6 +79,8 @@ SyncPlan plan_sync(const Listing& listing, const identity::Provider& provider, c
     object::OutsidePerson person = listed_person(listing, subject);
     if (plan.held_memberships > 0)
       person.groups.insert(person.groups.end(), known.vanished_groups.begin(), known.vanished_groups.end());
+    // Only for these, since a newer sync may change the others before the plan is applied.
+    if (known.user->confirmed_unix_ns > now_unix_ns) person.latest_plausible_unix_ns = now_unix_ns;
     object::User trial = *known.user;
     if (object::apply_person(trial, provider, catalog, person, trial_secrets))
       plan.changed[trial.name] = std::move(person);

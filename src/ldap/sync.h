@@ -23,9 +23,9 @@ struct SyncPlan {
   size_t held_memberships = 0;
 };
 
-// Pure, and slow for a large directory.
+// Pure, and slow for a large directory. `now_unix_ns` is taken after `users` were read.
 SyncPlan plan_sync(const Listing& listing, const identity::Provider& provider, const identity::Catalog& catalog,
-                   const std::vector<object::User>& users, bool accepts_removals);
+                   const std::vector<object::User>& users, bool accepts_removals, int64_t now_unix_ns);
 
 Task<Result<void>> add_listed_groups(object::Directory& directory, const identity::Provider& provider,
                                      const Listing& listing, CancelToken cancel);

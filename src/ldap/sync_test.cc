@@ -40,9 +40,12 @@ class LdapSync : public testing::Test {
     for (const char member : members) entry.attributes[attribute].push_back(std::string("CN = ") + member);
     EXPECT_TRUE(listing_.add_group(entry));
   }
-  SyncPlan plan(bool accepts = false) const { return plan_sync(listing_, provider_, catalog_, users_, accepts); }
+  SyncPlan plan(bool accepts = false) const {
+    return plan_sync(listing_, provider_, catalog_, users_, accepts, kNowUnixNs);
+  }
 
-  const identity::Provider provider_{.id = 7, .name = "corp"};
+  static constexpr int64_t kNowUnixNs = 10;
+  const identity::Provider provider_{.id = 7, .name = "corp", .kind = identity::ProviderKind::ldap};
   identity::Catalog catalog_;
   std::vector<object::User> users_;
   Listing listing_{Settings{.name_attribute = "cn"}, 1};
@@ -66,6 +69,23 @@ TEST_F(LdapSync, AppliesOrdinaryRemovals) {
   EXPECT_TRUE(made.changed.at("a").groups.empty());
   EXPECT_FALSE(made.changed.at("a").disabled);
   EXPECT_TRUE(made.changed.at("c").disabled);
+}
+
+TEST_F(LdapSync, YieldsToANewerSyncButNotToAClockThatWasAhead) {
+  list_users("ab");
+  list_group('f', "a");
+  for (object::User& user : users_) user.confirmed_unix_ns = kNowUnixNs;
+  EXPECT_TRUE(plan().changed.empty());
+  for (object::User& user : users_) ++user.confirmed_unix_ns;
+  const SyncPlan made = plan();
+  ASSERT_EQ(made.changed.size(), 3U);
+  SeededRng rng(1);
+  for (object::User& user : users_) {
+    EXPECT_TRUE(object::apply_person(user, provider_, catalog_, made.changed.at(user.name), rng));
+    EXPECT_EQ(user.confirmed_unix_ns, listing_.as_of_unix_ns());
+  }
+  EXPECT_TRUE(users_[1].groups.empty());
+  EXPECT_TRUE(users_[2].disabled_outside);
 }
 
 TEST_F(LdapSync, HoldsVanishedUsersButStillDisables) {

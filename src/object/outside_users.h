@@ -21,6 +21,8 @@ struct OutsidePerson {
   std::vector<std::string> groups{};  // their subjects
   bool disabled = false;
   int64_t as_of_unix_ns = 0;  // An older statement never replaces a newer one.
+  // A stored time after this one comes from a clock that was ahead, and is replaced.
+  int64_t latest_plausible_unix_ns = INT64_MAX;
 };
 
 // A valid name for a user or group. `is_taken`: the first choice belongs to another.

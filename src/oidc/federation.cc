@@ -13,6 +13,9 @@
 namespace cairn::oidc {
 namespace {
 
+// A token may be a minute ahead of the node that accepted it, and that node ahead of this one.
+constexpr Duration kMaxLoginLead = seconds(120);
+
 std::string audiences_text(const Token& token) { return excerpt(fmt::format("{}", fmt::join(token.audiences, ", "))); }
 
 bool is_id_token_of(const Token& token, const Settings& settings) {
@@ -109,7 +112,8 @@ Task<Result<Admission>> Federation::admit_verified(Source source, const Token& t
                                .name = text_claim(token.claims, settings.name_claim),
                                .display_name = text_claim(token.claims, "name"),
                                .groups = list_claim(token.claims, settings.groups_claim),
-                               .as_of_unix_ns = std::min(seconds(token.issued_unix_s).ns, wall_clock_.unix_ns())};
+                               .as_of_unix_ns = seconds(token.issued_unix_s).ns,
+                               .latest_plausible_unix_ns = wall_clock_.unix_ns() + kMaxLoginLead.ns};
   if (person.name.empty()) person.name = text_claim(token.claims, "email");
   if (person.name.empty()) person.name = token.subject;
   CO_TRY(const identity::CatalogPtr catalog, co_await read_catalog(context));

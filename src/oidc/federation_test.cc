@@ -133,6 +133,37 @@ TEST_F(FederationTest, AnOlderTokenDoesNotBringGroupsBack) {
   EXPECT_EQ(admit(older).code(), Errc::permission_denied);
 }
 
+TEST_F(FederationTest, ALoginThatChangesNothingOutdatesOlderTokensAndKeepsTheCaches) {
+  const identity::CatalogStore::Edit edit = [](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    return identity::Changes{
+        .groups = {{.id = 5, .name = "ops", .outside_id = catalog.provider_with(1)->outside_id("ops")}}};
+  };
+  ASSERT_TRUE(run(&identity::CatalogStore::change, &store->directory().catalog(), edit, client::CallContext{}));
+  ASSERT_TRUE(admit(token_with({{"iat", now_s() - 20}})));
+  const std::string unused = token_with({{"iat", now_s() - 10}, {"groups", json::array({"staff", "ops"})}});
+  const std::string newer = token_with();
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(admit(newer));
+  EXPECT_FALSE(world.client.contents(world.client.system_group()).contains(identity::kMembersRevisionKey));
+  EXPECT_EQ(admit(unused).value().user->groups, identity::Ids{3});
+}
+
+TEST_F(FederationTest, LoginsCountWhileNobodyIsSuspended) {
+  object::Directory* const directory = &store->directory();
+  int64_t period_s = 0;
+  const identity::CatalogStore::Edit set_period = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    identity::Provider provider = *catalog.provider_with(1);
+    provider.suspend_after_seconds = period_s;
+    return identity::Changes{.providers = {provider}};
+  };
+  ASSERT_TRUE(run(&identity::CatalogStore::change, &directory->catalog(), set_period, client::CallContext{}));
+  ASSERT_TRUE(admit(token_with({{"iat", now_s() - 90'000}})));
+  const std::string name = admit(token_with()).value().user->name;
+  period_s = 86'400;
+  ASSERT_TRUE(run(&identity::CatalogStore::change, &directory->catalog(), set_period, client::CallContext{}));
+  EXPECT_TRUE(
+      directory->is_active(*run(&object::Directory::find_user, directory, name, object::CallContext{}).value()));
+}
+
 TEST_F(FederationTest, ALoginEndsASuspension) {
   EXPECT_EQ(admit(token_with({{"iat", now_s() - 90'000}})).code(), Errc::permission_denied);
   EXPECT_TRUE(admit(token_with()));

@@ -112,6 +112,21 @@ void update_mentions(const Core& core, Commit& commit, const std::optional<std::
   }
 }
 
+// Whether only the time of the last login has advanced, and cached copies expire before their time suspends the user.
+// Such a change leaves the caches alone, which each login would otherwise empty on all reactors.
+Task<bool> is_mere_login(Core& core, identity::CatalogStore& catalogs, User before, User after, CallContext context) {
+  const int64_t earlier_unix_ns = std::exchange(before.confirmed_unix_ns, after.confirmed_unix_ns);
+  if (after.confirmed_unix_ns <= earlier_unix_ns) co_return false;
+  if (encode_user(core, before).value_or(std::string()) != encode_user(core, after).value_or(std::string()))
+    co_return false;
+  const auto catalog = co_await catalogs.read(core.call(context));
+  if (!catalog) co_return false;
+  const identity::ProviderPtr provider = (*catalog)->provider_with(identity::provider_id_of(after.outside_id));
+  if (!provider) co_return false;
+  const Duration longest = seconds(provider->suspend_after_seconds);
+  co_return longest.ns == 0 || core.wall.unix_ns() - earlier_unix_ns + 2 * kMemberLease.ns < longest.ns;
+}
+
 }  // namespace
 
 Result<User> decode_user(std::string_view bytes) {
@@ -210,8 +225,10 @@ Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> b
                                    CallContext context) {
   Commit commit;
   const User user = key.starts_with(keys::kUsers) ? decode_user(before ? *before : *after).value_or(User()) : User();
-  if (before && user.uses_catalog())
-    commit.put(identity::kMembersRevisionKey, identity::new_revision(core_.loop.rng()));
+  bool outdates_caches = before && user.uses_catalog();
+  if (outdates_caches && after)
+    outdates_caches = !co_await is_mere_login(core_, catalog_, user, decode_user(*after).value_or(User()), context);
+  if (outdates_caches) commit.put(identity::kMembersRevisionKey, identity::new_revision(core_.loop.rng()));
   if (!user.outside_id.empty() && !before) {
     commit.require_absent(Guard::record, outside_key(user.outside_id));
     commit.put(outside_key(user.outside_id), user.name);
@@ -318,8 +335,13 @@ Task<Result<User>> Directory::add_user(User user, CallContext context) {
 
 Task<Result<User>> Directory::update_user(std::string name, std::function<Result<void>(User&)> edit,
                                           CallContext context) {
-  CO_TRY(User user, co_await store_edit(std::move(name), std::move(edit), context));
-  co_await core_.settle();
+  User before;
+  const auto copy_and_edit = [&](User& stored) {
+    before = stored;
+    return edit(stored);
+  };
+  CO_TRY(User user, co_await store_edit(std::move(name), copy_and_edit, context));
+  if (!co_await is_mere_login(core_, catalog_, before, user, context)) co_await core_.settle();
   co_return user;
 }
 

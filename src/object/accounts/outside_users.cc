@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/hex.h"
@@ -15,9 +16,6 @@ namespace {
 
 constexpr size_t kMaxOutsideName = 64;
 constexpr size_t kMaxOutsideDisplayName = 128;
-// Each change of a member empties the caches of all reactors, so a mere login is recorded only so often in the time
-// after which the user would be suspended.
-constexpr int64_t kConfirmationsPerPeriod = 20;
 
 Error outside_user_refused() {
   return {Errc::permission_denied, "the user is disabled or suspended, or is in none of the groups that may log in"};
@@ -36,6 +34,21 @@ Task<Result<void>> add_outside_user(Directory& directory, const identity::Provid
     if (found.code() != Errc::not_found) co_return found.error();
   }
   co_return Error(Errc::permission_denied, fmt::format("another user has the name '{}'", user.name));
+}
+
+// `is_current`: the cached user already has the rights that `apply` gives. Otherwise this waits for the caches, even
+// if a concurrent login has made the change.
+Task<Result<void>> update_outside_user(Directory& directory, const User& cached, bool is_current,
+                                       std::function<bool(User&)> apply, CallContext context) {
+  const auto edit = [&](User& user) -> Result<void> {
+    if (user.outside_id != cached.outside_id) return outside_user_refused();
+    if (!apply(user) && is_current) return Error(Errc::already_exists);  // spares the write
+    return {};
+  };
+  if (!is_current) co_return co_await directory.update_users(std::vector<std::string>(1, cached.name), edit, context);
+  const Result<User> updated = co_await directory.update_user(cached.name, edit, context);
+  if (!updated && updated.code() != Errc::already_exists) co_return updated.error();
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -57,7 +70,8 @@ std::string outside_name(const identity::Provider& provider, std::string_view su
 
 bool apply_person(User& user, const identity::Provider& provider, const identity::Catalog& catalog,
                   const OutsidePerson& person, Rng& rng) {
-  if (person.as_of_unix_ns < user.confirmed_unix_ns) return false;
+  const bool is_misdated = user.confirmed_unix_ns > person.latest_plausible_unix_ns;
+  if (person.as_of_unix_ns < user.confirmed_unix_ns && !is_misdated) return false;
   identity::Ids groups = catalog.linked_groups(provider, person.groups);
   for (const identity::Id id : user.groups) {
     // One that the catalog lacks may be newer than it.
@@ -66,8 +80,9 @@ bool apply_person(User& user, const identity::Provider& provider, const identity
   }
   std::string display_name = printable(person.display_name);
   if (display_name.empty() || display_name.size() > kMaxOutsideDisplayName) display_name = user.display_name;
-  const int64_t interval_ns = seconds(provider.suspend_after_seconds).ns / kConfirmationsPerPeriod;
-  const bool is_due = interval_ns > 0 && person.as_of_unix_ns - user.confirmed_unix_ns > interval_ns;
+  // Each login outdates the earlier tokens. A sync records only changes, or it would rewrite all users each time.
+  const bool is_due =
+      is_misdated || (provider.kind == identity::ProviderKind::oidc && person.as_of_unix_ns > user.confirmed_unix_ns);
   const bool needs_secret = user.login_secret.empty() || person.disabled != user.disabled_outside;
   if (!is_due && !needs_secret && groups == user.groups && display_name == user.display_name) return false;
 
@@ -90,13 +105,12 @@ Task<Result<UserPtr>> admit_outside_user(Directory& directory, identity::Provide
 
   User wanted = found ? **found : User{.limited = true, .outside_id = outside_id};
   if (apply_person(wanted, *provider, *catalog, person, rng)) {
-    const auto edit = [&](User& user) -> Result<void> {
-      if (user.outside_id != outside_id) return outside_user_refused();
-      apply_person(user, *provider, *catalog, person, rng);
-      return {};
-    };
     if (found) {
-      CO_TRY(co_await directory.update_user(wanted.name, edit, context));
+      const User& cached = **found;
+      const bool is_current =
+          directory.is_active(cached) && cached.groups == wanted.groups && cached.login_secret == wanted.login_secret;
+      const auto apply = [&](User& user) { return apply_person(user, *provider, *catalog, person, rng); };
+      CO_TRY(co_await update_outside_user(directory, cached, is_current, apply, context));
     } else {
       CO_TRY(co_await add_outside_user(directory, *provider, person, std::move(wanted), context));
     }
