@@ -1,12 +1,17 @@
 #include "ldap/entry.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <ldap.h>
 
+#include <algorithm>
 #include <cctype>
+#include <clocale>
+#include <cwctype>
 
 #include "base/decimal.h"
 #include "base/typed_text.h"
+#include "base/utf8_length.h"
 
 namespace cairn::ldap {
 namespace {
@@ -25,6 +30,32 @@ std::string sid_text(std::string_view bytes) {
   for (size_t i = 8; i < bytes.size(); i += 4)
     text += fmt::format("-{}", at(i) | at(i + 1) << 8 | at(i + 2) << 16 | at(i + 3) << 24);
   return text;
+}
+
+// Of a UTF-8 character of several bytes. It never becomes ASCII, so that a look-alike gets nobody's groups.
+wint_t lower_code_point(std::string_view character) {
+  static auto* const kUnicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  wint_t point = static_cast<uint8_t>(character.front()) & (0x7fU >> character.size());
+  for (const char c : character.substr(1)) point = point << 6 | (static_cast<uint8_t>(c) & 0x3fU);
+  const wint_t lower = kUnicode == nullptr ? point : ::towlower_l(point, kUnicode);
+  return lower < 0x80 ? point : lower;
+}
+
+// Escaped, without insignificant spaces, and with the letters outside ASCII in lower case.
+std::string folded_dn_value(std::string_view value) {
+  std::string folded;
+  while (!value.empty()) {
+    const size_t length = std::max<size_t>(utf8_length(value), 1);
+    if (length > 1) {
+      folded += fmt::format("<{:x}>", lower_code_point(value.substr(0, length)));
+    } else if (value.front() != ' ') {
+      folded += escape_filter(value.substr(0, 1));
+    } else if (!folded.empty() && value.size() > 1 && value[1] != ' ') {
+      folded += ' ';
+    }
+    value.remove_prefix(length);
+  }
+  return folded;
 }
 
 }  // namespace
@@ -64,12 +95,31 @@ std::string escape_filter(std::string_view value) {
   return escaped;
 }
 
-std::string canonical_dn(const std::string& dn) {
-  char* normal = nullptr;
-  const int code = ::ldap_dn_normalize(dn.c_str(), LDAP_DN_FORMAT_LDAP, &normal, LDAP_DN_FORMAT_LDAPV3);
-  std::string canonical = lower_case(code == LDAP_SUCCESS && normal != nullptr ? normal : dn.c_str());
-  ::ldap_memfree(normal);
+std::string canonical_dn(const std::string& dn, bool active_directory) {
+  LDAPDN parsed = nullptr;
+  if (::ldap_str2dn(dn.c_str(), &parsed, LDAP_DN_FORMAT_LDAP) != LDAP_SUCCESS || parsed == nullptr)
+    return lower_case(dn);
+  std::string canonical;
+  for (size_t rdn = 0; parsed[rdn] != nullptr; ++rdn) {
+    std::vector<std::string> parts;
+    for (size_t i = 0; parsed[rdn][i] != nullptr; ++i) {
+      const LDAPAVA& part = *parsed[rdn][i];
+      const std::string_view value(part.la_value.bv_val, part.la_value.bv_len);
+      parts.push_back(lower_case(fmt::format("{}={}", std::string_view(part.la_attr.bv_val, part.la_attr.bv_len),
+                                             active_directory ? escape_filter(value) : folded_dn_value(value))));
+    }
+    std::ranges::sort(parts);
+    canonical += fmt::format("{}{}", rdn == 0 ? "" : ",", fmt::join(parts, "+"));
+  }
+  ::ldap_dnfree(parsed);
   return canonical;
+}
+
+std::string unique_member_dn(const std::string& value) {
+  const size_t mark = value.rfind("#'");
+  const bool has_suffix =
+      mark != std::string::npos && value.ends_with("'B") && value.find_first_not_of("01", mark + 2) == value.size() - 2;
+  return has_suffix ? value.substr(0, mark) : value;
 }
 
 }  // namespace cairn::ldap

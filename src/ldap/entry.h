@@ -29,7 +29,10 @@ struct Entry {
 
 // A value in a filter (RFC 4515).
 std::string escape_filter(std::string_view value);
-// Equal for DNs that differ only in spaces, escapes or the case of ASCII letters.
-std::string canonical_dn(const std::string& dn);
+// Equal for DNs that differ only in spaces, escapes, case or the order within an RDN. Active Directory spells members
+// as it does their entries, and has other rules, so there only the case of ASCII letters in a value is ignored.
+std::string canonical_dn(const std::string& dn, bool active_directory);
+// A value of uniqueMember without its optional suffix, such as #'01'B (RFC 4517, 3.3.21).
+std::string unique_member_dn(const std::string& value);
 
 }  // namespace cairn::ldap

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <string_view>
+#include <unordered_set>
 #include <utility>
 
 #include "identity/records.h"
@@ -28,13 +30,15 @@ Result<void> Listing::add_user(const Entry& entry) {
   }
   if (users_.size() >= kMaxListedUsers) return too_many_entries(kMaxListedUsers, "user");
   if (user.display_name.empty()) user.display_name = entry.value("cn");
-  user.member_keys.push_back(canonical_dn(entry.dn));
+  user.member_keys.push_back(canonical_dn(entry.dn, active_directory_));
   // A primary group doesn't list its members.
   const std::string primary = active_directory_
                                   ? subject.substr(0, subject.rfind('-') + 1) + entry.value("primaryGroupID")
                                   : entry.value("gidNumber");
   if (!primary.empty()) user.member_keys.push_back(kPrimaryGroupKey + primary);
-  if (!active_directory_ && !entry.value("uid").empty()) user.member_keys.push_back(kUidKey + entry.value("uid"));
+  if (!active_directory_ && entry.attributes.contains("uid")) {
+    for (const std::string& uid : entry.attributes.at("uid")) user.member_keys.push_back(kUidKey + uid);
+  }
   users_[subject] = std::move(user);
   return {};
 }
@@ -49,14 +53,15 @@ Result<void> Listing::add_group(const Entry& entry) {
     if (groups_.size() >= identity::kMaxGroups) return too_many_entries(identity::kMaxGroups, "group");
     group_indexes_[subject] = groups_.size();
     containing_[kPrimaryGroupKey + (active_directory_ ? subject : entry.value("gidNumber"))].push_back(groups_.size());
-    groups_.push_back({subject, entry.value("cn"), canonical_dn(entry.dn)});
+    groups_.push_back({subject, entry.value("cn"), canonical_dn(entry.dn, active_directory_)});
   }
   const size_t index = group_indexes_.at(subject);
   for (const auto& [name, values] : entry.attributes) {
     const bool has_dns = name == "member" || name == "uniquemember" || name.starts_with("member;range=");
     if (!has_dns && name != "memberuid") continue;
     for (const std::string& value : values) {
-      containing_[has_dns ? canonical_dn(value) : kUidKey + value].push_back(index);
+      const std::string member = name == "uniquemember" ? unique_member_dn(value) : value;
+      containing_[has_dns ? canonical_dn(member, active_directory_) : kUidKey + member].push_back(index);
       groups_[index].shows_members = true;
     }
   }
@@ -78,6 +83,18 @@ std::vector<std::string> Listing::groups_of(const ListedUser& user) const {
     }
   }
   return subjects;
+}
+
+size_t Listing::unresolved_members() const {
+  std::unordered_set<std::string_view> listed;
+  for (const auto& [subject, user] : users_) listed.insert(user.member_keys.begin(), user.member_keys.end());
+  for (const ListedGroup& group : groups_) listed.insert(group.dn);
+  size_t count = 0;
+  for (const auto& [key, indexes] : containing_) {
+    // The empty DN is the usual placeholder in a group without members.
+    if (!key.empty() && !key.starts_with(kPrimaryGroupKey) && !listed.contains(key)) ++count;
+  }
+  return count;
 }
 
 bool Listing::shows_members(const std::string& group_subject) const {

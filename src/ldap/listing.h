@@ -47,6 +47,8 @@ class Listing {
   bool shows_members(const std::string& group_subject) const;
   // Entries whose id, name or state is unreadable.
   size_t skipped() const { return skipped_; }
+  // The distinct members of groups that are neither a listed user nor a listed group.
+  size_t unresolved_members() const;
   int64_t as_of_unix_ns() const { return as_of_unix_ns_; }
 
  private:

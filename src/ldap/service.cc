@@ -126,8 +126,9 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, bool a
                            plan.changed.size()));
   }
   if (!grouped) co_return grouped.error();
-  co_return Summary{listing.users().size(), listing.groups().size(), listing.skipped(), plan.held_users,
-                    plan.held_memberships};
+  const size_t unresolved = co_await offload(*threads_, context_.reactor, [&] { return listing.unresolved_members(); });
+  co_return Summary{listing.users().size(), listing.groups().size(), listing.skipped(),
+                    plan.held_users,        plan.held_memberships,   unresolved};
 }
 
 Task<Result<std::string>> Service::find_subject(identity::ProviderPtr provider, Credentials login) {
@@ -182,6 +183,8 @@ Task<Result<Summary>> Service::test(Settings settings, std::optional<Credentials
     Result<Listing> listing = co_await read_listing(connection, settings, now_unix_ns);
     if (!listing) co_return std::move(listing).error().with_context(url);
     summary = {listing->users().size(), listing->groups().size(), listing->skipped()};
+    summary.unresolved_members =
+        co_await offload(*threads_, context_.reactor, [&] { return listing->unresolved_members(); });
     if (summary.users == 0) {
       co_return Error(Errc::not_found,
                       fmt::format("{}: step 'users': the bind account sees no user with an id and the attribute {}; "

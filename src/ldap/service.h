@@ -31,6 +31,7 @@ struct Summary {
   size_t skipped = 0;     // see Listing
   size_t held_users = 0;  // see sync.h
   size_t held_memberships = 0;
+  size_t unresolved_members = 0;  // see Listing
 };
 
 class Service {

@@ -61,6 +61,27 @@ TEST_F(LdapSync, FollowsNestedGroupsThroughCyclesAndRanges) {
   EXPECT_EQ(plan().added.size(), 1U);
 }
 
+TEST_F(LdapSync, ResolvesEachSpellingOfAMemberAndCountsTheRest) {
+  Entry user = entry_named('a');
+  user.dn = "cn=Émile Roy+sn=Roy,dc=corp";
+  user.attributes["uid"] = {"emile", "roy"};
+  ASSERT_TRUE(listing_.add_user(user));
+  char digit = '0';
+  const auto groups_after = [&](const char* attribute, const char* member) {
+    Entry group = entry_named(++digit);
+    group.attributes[attribute] = {member};
+    EXPECT_TRUE(listing_.add_group(group));
+    return listing_.groups_of(listing_.users().begin()->second).size();
+  };
+  EXPECT_EQ(groups_after("uniquemember", "cn=Émile Roy+sn=Roy,dc=corp#'01'B"), 1U);
+  EXPECT_EQ(groups_after("member", "SN=roy+cn=\\C3\\A9mile  roy, dc=corp"), 2U);
+  EXPECT_EQ(groups_after("memberuid", "roy"), 3U);
+  EXPECT_EQ(groups_after("member", "cn=1"), 4U);
+  EXPECT_EQ(groups_after("member", "cn=Emile Roy+sn=Roy,dc=corp"), 4U);
+  EXPECT_EQ(groups_after("member", "cn=Émile Roy\\+sn=Roy,dc=corp"), 4U);
+  EXPECT_EQ(listing_.unresolved_members(), 2U);
+}
+
 TEST_F(LdapSync, AppliesOrdinaryRemovals) {
   list_users("ab");
   list_group('f', "d");

@@ -59,6 +59,11 @@ std::string render_ldap_summary(const json& summary, const Style& /*style*/) {
                                 number_of(summary, "groups"));
   if (const uint64_t skipped = number_of(summary, "skipped"))
     out += fmt::format("skipped {} entries whose id, name or state the bind account can't read\n", skipped);
+  if (const uint64_t unresolved = number_of(summary, "unresolved_members"))
+    out += fmt::format(
+        "ignored {} members of groups that match none of these; if they should, check the bases, the filters and their "
+        "spelling\n",
+        unresolved);
   if (number_of(summary, "held_users") + number_of(summary, "held_memberships") == 0) return out;
   return out + fmt::format(
                    "{} users and {} memberships have vanished, and are kept: restore the rights of the bind "

@@ -28,11 +28,9 @@ Result<json> ldap_directory_json(const identity::Provider& provider) {
 
 Result<json> ldap_summary_json(const Result<ldap::Summary>& summary) {
   if (!summary) return failed_ldap_step(summary.error());
-  return json{{"users", summary->users},
-              {"groups", summary->groups},
-              {"skipped", summary->skipped},
-              {"held_users", summary->held_users},
-              {"held_memberships", summary->held_memberships}};
+  return json{{"users", summary->users},           {"groups", summary->groups},
+              {"skipped", summary->skipped},       {"unresolved_members", summary->unresolved_members},
+              {"held_users", summary->held_users}, {"held_memberships", summary->held_memberships}};
 }
 
 Result<void> check_ldap_name(const std::string& name) {
