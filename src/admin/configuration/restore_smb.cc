@@ -134,6 +134,7 @@ Task<Result<void>> restore_smb_accounts(RestoreRun& run) {
     sid_cluster = all.sid_cluster.is_zero() ? run.services.client.map().cluster : all.sid_cluster;
     // A new user must not inherit the files of one that was removed.
     all.next_uid = std::max(all.next_uid, saved.next_uid);
+    all.domain_ranges.add_older(saved.domain_ranges);
     while (outcomes.size() > first) outcomes.pop_back();
     for (size_t i = first; i < std::min(first + kSmbAccountsPerBatch, saved.accounts.size()); ++i)
       outcomes.push_back(add_smb_account(run, all, saved.accounts[i]));

@@ -42,8 +42,11 @@ void add_domain_join_command(CLI::App& domain, Action& chosen) {
       ->type_name("DN");
   join->add_option_function<uint32_t>(
           "--first-id", [body](const uint32_t& id) { (*body)["first_id"] = id; },
-          "a uid is this plus the user's RID (default: 1000000)")
+          "a uid is this plus the user's RID (default: as before, or an unused range from 1000000)")
       ->type_name("ID");
+  join->add_flag_callback(
+      "--reuse-ids", [body] { (*body)["reuse_ids"] = true; },
+      "let --first-id overlap an earlier domain, whose files its users inherit");
   join->add_flag_callback("--replace", [body] { (*body)["replace"] = true; }, "take over an existing computer account");
   join->callback([&chosen, body] {
     chosen = [body](Session& s) -> std::expected<std::string, Failure> {

@@ -147,6 +147,8 @@ Result<void> Shares::join(Domain joined) {
                  fmt::format("user '{}' has the uid {}, and the domain needs {} to {}; choose another --first-id",
                              account.user, account.uid, joined.first_id, joined.last_id()));
   }
+  TRY(domain_ranges.check(joined));
+  domain_ranges.assign(joined);
   domain = std::move(joined);
   return {};
 }

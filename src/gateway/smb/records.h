@@ -101,7 +101,8 @@ struct Shares {
   // stored after the other fields.
   Id128 sid_cluster{};
   bool is_split = false;           // the accounts are stored in records of their own
-  std::optional<Domain> domain{};  // needs cluster format 4, and is stored last
+  std::optional<Domain> domain{};  // needs cluster format 4
+  DomainRanges domain_ranges{};    // the same, and is stored last
 
   auto fields(this auto& self) {
     return std::tie(self.revision, self.next_uid, self.ctdb_port, self.accounts, self.shares);

@@ -66,12 +66,13 @@ std::vector<kv::Mutation> mutations_between(const Shares& before, Shares after) 
 }  // namespace
 
 std::string encode_shares(const Shares& shares) {
-  if (shares.is_split || shares.has_group_grants() || shares.domain) {
+  if (shares.is_split || shares.has_group_grants() || shares.domain || !shares.domain_ranges.ranges.empty()) {
     std::vector<std::vector<GroupGrant>> groups;
     groups.reserve(shares.shares.size());
     for (const Share& share : shares.shares) groups.push_back(share.groups);
-    return control::seal(kSharesType, kSharesWithGroupsVersion,
-                         file::encode(shares, shares.sid_cluster, shares.is_split, groups, shares.domain));
+    return control::seal(
+        kSharesType, kSharesWithGroupsVersion,
+        file::encode(shares, shares.sid_cluster, shares.is_split, groups, shares.domain, shares.domain_ranges.ranges));
   }
   if (shares.sid_cluster.is_zero()) return control::seal(kSharesType, kSharesVersion, file::encode(shares));
   return control::seal(kSharesType, kSharesWithSidVersion, file::encode(shares, shares.sid_cluster));
@@ -83,7 +84,8 @@ Result<Shares> decode_shares(const std::optional<std::string>& stored) {
   TRY(const std::string_view bytes, control::unseal(kSharesType, kSharesWithGroupsVersion, "SMB shares", *stored));
   if (!file::decode(bytes, shares) && !file::decode(bytes, shares, shares.sid_cluster)) {
     std::vector<std::vector<GroupGrant>> groups;
-    if (!file::decode(bytes, shares, shares.sid_cluster, shares.is_split, groups, shares.domain) ||
+    if (!file::decode(bytes, shares, shares.sid_cluster, shares.is_split, groups, shares.domain,
+                      shares.domain_ranges.ranges) ||
         groups.size() != shares.shares.size())
       return Error(Errc::corrupt, "SMB shares: can't be parsed");
     for (size_t i = 0; i < groups.size(); ++i) shares.shares[i].groups = std::move(groups[i]);

@@ -24,11 +24,11 @@ constexpr size_t kMaxContainerDnBytes = 1024;
 Error no_domain_joined() { return {Errc::not_found, "SMB is in no domain; see 'cairn domain join'"}; }
 
 // What the body leaves out is as in `current`.
-Result<smb::Domain> requested_domain(const json& body, const smb::Domain& current, const ldap::DomainFacts& facts) {
+Result<smb::Domain> requested_domain(const json& body, const smb::Shares& current, const ldap::DomainFacts& facts) {
   smb::Domain domain{.dns_name = facts.dns_name, .workgroup = facts.netbios_name, .sid = facts.sid};
   TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
-  domain.computer = has_member(body, "name") ? lower_case(name) : current.computer;
-  TRY(const uint64_t first_id, number_member(body, "first_id", current.first_id));
+  domain.computer = has_member(body, "name") ? lower_case(name) : current.domain.value_or(smb::Domain()).computer;
+  TRY(const uint64_t first_id, number_member(body, "first_id", current.domain_ranges.first_id_for(facts.sid)));
   domain.first_id = static_cast<uint32_t>(std::min<uint64_t>(first_id, UINT32_MAX));
   return domain;
 }
@@ -64,10 +64,11 @@ JsonTask DomainRoutes::show_domain(const Call& call) {
 
 JsonTask DomainRoutes::join_domain(const Call& call) {
   CO_TRY(const json body,
-         parse_body(call.request, {"directory", "user", "password", "name", "ou", "first_id", "replace"}));
+         parse_body(call.request, {"directory", "user", "password", "name", "ou", "first_id", "reuse_ids", "replace"}));
   CO_TRY(const std::string directory, text_member(body, "directory", kMaxNameBytes));
   CO_TRY(const ldap::Credentials administrator, ldap_credentials_of(body));
   CO_TRY(const std::string container, text_member(body, "ou", kMaxContainerDnBytes));
+  CO_TRY(const bool reuses_ids, flag_member(body, "reuse_ids"));
   CO_TRY(const bool replaces, flag_member(body, "replace"));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
   CO_TRY(const identity::ProviderPtr provider, catalog->find_provider(directory, identity::ProviderKind::ldap));
@@ -80,17 +81,21 @@ JsonTask DomainRoutes::join_domain(const Call& call) {
 
   CO_TRY(smb::Shares trial, co_await shares_.catalog().read());
   const bool is_member = trial.domain.has_value();
-  CO_TRY(smb::Domain domain, requested_domain(body, trial.domain.value_or(smb::Domain()), *facts));
+  CO_TRY(smb::Domain domain, requested_domain(body, trial, *facts));
   domain.provider = provider->id;
   domain.user_prefix = provider->outside_id(domain.sid + "-");
   domain.password = ComputerPassword::generate(call.secrets);
   domain.joined_unix_ns = domain.changed_unix_ns = wall_clock_.unix_ns();
+  const auto join = [&](smb::Shares& all) {
+    if (reuses_ids) all.domain_ranges.assign(domain);
+    return all.join(domain);
+  };
   // A request that is refused must leave the domain as it is.
-  CO_TRY(trial.join(domain));
+  CO_TRY(join(trial));
   const ldap::ComputerAccount account{domain.computer, domain.password, container, replaces || is_member};
   const Result<void> written = co_await service_->join_domain(settings, *facts, administrator, account);
   if (!written) co_return failed_ldap_step(written.error());
-  auto stored = co_await shares_.change([&](smb::Shares& all) { return all.join(domain); });
+  auto stored = co_await shares_.change(join);
   if (!stored) {
     co_return std::move(stored).error().with_context(
         "the computer account has a new password, which may not have been stored; join again with --replace");

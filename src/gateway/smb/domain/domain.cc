@@ -40,6 +40,15 @@ std::string secrets_record(const Domain& domain, std::string_view name, std::str
   return text + "\n";
 }
 
+// Null: no range overlaps the one that begins there.
+const DomainRanges::Range* newest_overlap(const DomainRanges& all, uint32_t first_id) {
+  const DomainRanges::Range* newest = nullptr;
+  for (const DomainRanges::Range& range : all.ranges) {
+    if (std::max(range.first_id, first_id) - std::min(range.first_id, first_id) < kDomainIdCount) newest = &range;
+  }
+  return newest;
+}
+
 }  // namespace
 
 std::optional<uint32_t> Domain::uid_of(std::string_view outside_id) const {
@@ -88,6 +97,36 @@ void Domain::finish_change(const std::string& accepted, int64_t now_unix_ns) {
   previous_password = std::exchange(password, accepted);
   next_password.clear();
   changed_unix_ns = now_unix_ns;
+}
+
+uint32_t DomainRanges::first_id_for(std::string_view sid) const {
+  for (size_t i = ranges.size(); i > 0; --i) {
+    if (ranges[i - 1].sid == sid) return ranges[i - 1].first_id;
+  }
+  for (uint32_t id = Domain().first_id; id <= kMaxUid - kDomainIdCount; id += kDomainIdCount) {
+    if (newest_overlap(*this, id) == nullptr) return id;
+  }
+  return Domain().first_id;
+}
+
+Result<void> DomainRanges::check(const Domain& domain) const {
+  const Range* const last = newest_overlap(*this, domain.first_id);
+  if (last == nullptr || *last == Range{domain.sid, domain.first_id}) return {};
+  return Error(Errc::condition_failed, fmt::format("the domain {} had the ids from {} to {}, so other users would "
+                                                   "inherit its files; choose another --first-id, or pass --reuse-ids",
+                                                   last->sid, last->first_id, last->first_id + kDomainIdCount - 1));
+}
+
+void DomainRanges::assign(const Domain& domain) {
+  const Range range{domain.sid, domain.first_id};
+  std::erase(ranges, range);
+  ranges.push_back(range);
+}
+
+void DomainRanges::add_older(const DomainRanges& older) {
+  std::vector<Range> missing = older.ranges;
+  for (const Range& range : ranges) std::erase(missing, range);
+  ranges.insert(ranges.begin(), missing.begin(), missing.end());
 }
 
 std::string domain_globals(const Domain& domain) {

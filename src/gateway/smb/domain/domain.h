@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "base/status.h"
 
@@ -50,6 +51,25 @@ struct Domain {
   bool has_expired_password(int64_t now_unix_ns) const;
   // Does nothing unless `accepted` is still the next password.
   void finish_change(const std::string& accepted, int64_t now_unix_ns);
+};
+
+// The ranges of ids that domains have had. Files and ACLs keep those ids after the cluster has left a domain.
+struct DomainRanges {
+  struct Range {
+    std::string sid{};
+    uint32_t first_id = 0;
+
+    auto fields(this auto& self) { return std::tie(self.sid, self.first_id); }
+    bool operator==(const Range&) const = default;
+  };
+  std::vector<Range> ranges{};  // oldest first
+
+  // The domain's last one. For a new domain, that of an unused range, if there is one.
+  uint32_t first_id_for(std::string_view sid) const;
+  // Errors: condition_failed, if some of its ids last stood for other users.
+  Result<void> check(const Domain& domain) const;
+  void assign(const Domain& domain);
+  void add_older(const DomainRanges& older);
 };
 
 // What winbind's last login to a controller has shown.

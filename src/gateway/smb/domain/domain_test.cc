@@ -36,6 +36,27 @@ TEST(SmbDomain, ASecondJoinChangesOnlyThePassword) {
   EXPECT_EQ(shares.join(domain).code(), Errc::invalid_argument);
 }
 
+TEST(SmbDomain, ARangeStaysWithItsDomainAfterLeavingAndRestoring) {
+  Shares left;
+  Domain corp = corp_domain();
+  corp.first_id = 500'000;
+  ASSERT_TRUE(left.join(corp));
+  left.domain.reset();
+  Shares shares;
+  shares.domain_ranges.add_older(decode_shares(encode_shares(left)).value().domain_ranges);
+  EXPECT_EQ(shares.domain_ranges.first_id_for(corp.sid), 500'000U);
+  EXPECT_TRUE(shares.domain_ranges.check(corp));
+  EXPECT_EQ(shares.join(corp_domain()).code(), Errc::condition_failed) << "its ids would be shifted";
+
+  Domain other = corp;
+  other.sid = "S-1-5-21-4-5-6";
+  EXPECT_EQ(shares.domain_ranges.first_id_for(other.sid), 101'000'000U);
+  EXPECT_EQ(shares.join(other).code(), Errc::condition_failed);
+  shares.domain_ranges.assign(other);
+  EXPECT_TRUE(shares.join(other));
+  EXPECT_FALSE(shares.domain_ranges.check(corp));
+}
+
 TEST(SmbDomain, SambaKnowsBothPasswordsThroughoutAChange) {
   constexpr int64_t kDayNs = 86'400'000'000'000;
   Domain domain = corp_domain();
