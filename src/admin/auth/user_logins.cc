@@ -61,6 +61,12 @@ Task<Result<std::string>> UserLogins::log_in(std::string name, std::string passw
   const ldap::Credentials login{std::move(name), std::move(password)};
   const Result<object::UserPtr> user = co_await directories_->log_in(login, false);
   if (user.code() == Errc::not_found) co_return token;
+  // Attempts in an outage are not limited, so a wrong local password must not look like one.
+  if (user.code() == Errc::unavailable && object::check_directory_name("a user", login.name)) {
+    const auto local =
+        co_await objects_.directory().find_user(login.name, {.deadline = clock_.now() + kLoginReadTimeout});
+    if (local ? !(*local)->password_hash.empty() : local.code() != Errc::not_found) co_return token;
+  }
   if (!user) co_return user.error();
   co_return issue_login_token(**user, wall_clock_.unix_ns());
 }

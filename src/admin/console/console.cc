@@ -159,11 +159,12 @@ Task<Result<Response>> Console::log_in(const Request* call, http::Request* reque
     co_return refusal;
   }
   Result<Login> login = co_await verify_credentials(call);
+  // A provider's outage must not use up the attempts of local users.
+  if (login || login.code() == Errc::unavailable) limiter_.refund(call->peer);
   if (!login) {
     LOG(warn, "admin: a login to the console from {} has failed: {}", call->peer, errc_name(login.code()));
     co_return login.error();
   }
-  limiter_.refund(call->peer);
   log::audit(fmt::format("admin: {} at {}: logged in to the console", login->describe(), call->peer));
   if (call->path == "/console/token")
     co_return json_response({{"user", login->person()}, {"role", role_name(login->role)}, {"token", login->token}});

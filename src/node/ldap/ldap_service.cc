@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/deadline.h"
+#include "reactor/turn.h"
 
 namespace cairn::node {
 
@@ -13,6 +15,7 @@ LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeK
       service_(ldap::Service::Context{home_, node.wall_clock, secrets_,
                                       node.parts.first().storage().objects().directory(),
                                       [&volumes] { return volumes.is_managing(); }}),
+      attempts_(home_, admin::LoginLimiter::kBurst / 2),
       password_(&node.parts.first().storage().files(), &service_, node.wall_clock),
       alarms_(home_),
       background_(home_) {
@@ -59,14 +62,18 @@ Task<void> LdapService::maintain_password() {
 }
 
 Task<Result<std::string>> LdapService::log_in(LdapService* self, ldap::Credentials login, std::string peer) {
+  Deadline queue(self->home_, self->home_.now() + seconds(10), self->background_.token());
+  if (!co_await self->attempts_.take(1, queue.token()))
+    co_return Error(Errc::busy, "too many logins are waiting for the directory; try again later");
+  const Turn turn(self->attempts_);
   if (self->limiter_.charge(peer, self->home_.now()))
     co_return Error(Errc::busy, "too many failed logins; try again in a minute");
   const Result<object::UserPtr> user = co_await self->service_.log_in(std::move(login), true);
+  if (user || user.code() == Errc::unavailable) self->limiter_.refund(peer);
   if (!user) {
     LOG(warn, "s3: an LDAP login from {} has failed: {}", peer, errc_name(user.code()));
     co_return user.error();
   }
-  self->limiter_.refund(peer);
   co_return std::string((*user)->outside_id);
 }
 

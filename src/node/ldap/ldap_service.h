@@ -12,6 +12,7 @@
 #include "node/services/node_service.h"
 #include "node/volumes/volume_keeper.h"
 #include "node/web/web_service.h"
+#include "reactor/sync.h"
 
 namespace cairn::node {
 
@@ -35,6 +36,7 @@ class LdapService final : public NodeService {
   VolumeKeeper& volumes_;
   ldap::Service service_;
   admin::LoginLimiter limiter_;
+  Semaphore attempts_;  // The limiter counts attempts in flight as failures, so further ones wait.
   admin::ComputerPassword password_;
   Alarms alarms_;
   Scope background_;
