@@ -194,7 +194,11 @@ Task<Result<void>> Connection::bind(const char* step, std::string dn, std::strin
     if (dn.empty() || password.empty() || dn.contains('\0') || password.contains('\0'))
       return Error(Errc::unauthenticated, "the name or the password is empty, or has a zero byte");
     berval secret{password.size(), password.data()};
-    return check(::ldap_sasl_bind_s(handle_, dn.c_str(), LDAP_SASL_SIMPLE, &secret, nullptr, nullptr, nullptr));
+    const int code = ::ldap_sasl_bind_s(handle_, dn.c_str(), LDAP_SASL_SIMPLE, &secret, nullptr, nullptr, nullptr);
+    // These refuse the account, for example after a lockout. As an outage, they would be tried at the next server.
+    if (code == LDAP_CONSTRAINT_VIOLATION || code == LDAP_INAPPROPRIATE_AUTH)
+      return Error(Errc::unauthenticated, check(code).error().message());
+    return check(code);
   });
 }
 

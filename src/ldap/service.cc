@@ -32,6 +32,23 @@ identity::ProviderPtr take_directory(const identity::Catalog& catalog, std::stri
   return may_omit && others.size() == 1 ? others.front() : nullptr;
 }
 
+// Repeats all of `attempt` with each server in turn, since one that accepts the bind may still fail a search.
+template <typename T, typename Attempt>
+Task<Result<T>> try_each_server(identity::ProviderPtr provider, CancelToken cancel, Attempt attempt) {
+  CO_TRY(Settings settings, Settings::decode(provider->settings));
+  const std::vector<std::string> urls = settings.urls;
+  std::string causes;
+  for (const std::string& url : urls) {
+    settings.urls = {url};
+    Result<T> outcome = co_await attempt(settings);
+    if (outcome.code() != Errc::unavailable || cancel.cancelled()) co_return outcome;
+    const std::string& cause = outcome.error().message();
+    if (!causes.empty()) causes += "; ";
+    causes += cause.starts_with(url) ? cause : fmt::format("{}: {}", url, cause);
+  }
+  co_return Error(Errc::unavailable, std::move(causes));
+}
+
 }  // namespace
 
 Service::Service(Context context)
@@ -92,7 +109,8 @@ void Service::report(const std::string& directory, const Result<Summary>& outcom
 Task<Result<Summary>> Service::sync(identity::ProviderPtr provider, bool accepts_removals) {
   CO_TRY(co_await syncs_.take(1, background_.token()));
   const Time began = context_.reactor.now();
-  Result<Summary> outcome = co_await sync_alone(provider, accepts_removals);
+  const auto attempt = [&](const Settings& server) { return sync_alone(provider, server, accepts_removals); };
+  Result<Summary> outcome = co_await try_each_server<Summary>(provider, background_.token(), attempt);
   syncs_.give();
   if (context_.leads() && !background_.token().cancelled()) {
     last_syncs_[provider->name] = began;
@@ -101,10 +119,9 @@ Task<Result<Summary>> Service::sync(identity::ProviderPtr provider, bool accepts
   co_return outcome;
 }
 
-Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, bool accepts_removals) {
+Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, Settings settings, bool accepts_removals) {
   const CancelToken cancel = background_.token();
   object::Directory& directory = context_.users;
-  CO_TRY(const Settings settings, Settings::decode(provider->settings));
   CO_TRY(start_threads());
   Connection connection(context_.reactor, *threads_, cancel);
   CO_TRY(co_await connection.open(settings));
@@ -131,8 +148,7 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, bool a
                     plan.held_users,        plan.held_memberships,   unresolved};
 }
 
-Task<Result<std::string>> Service::find_subject(identity::ProviderPtr provider, Credentials login) {
-  CO_TRY(const Settings settings, Settings::decode(provider->settings));
+Task<Result<std::string>> Service::find_subject(Settings settings, Credentials login) {
   CO_TRY(start_threads());
   Connection connection(context_.reactor, *threads_, background_.token());
   CO_TRY(co_await connection.open(settings));
@@ -143,7 +159,8 @@ Task<Result<object::UserPtr>> Service::admit(identity::ProviderPtr provider, Cre
   if (provider->disabled || login.name.empty() || login.password.empty()) co_return Error(Errc::unauthenticated);
   Deadline queue(context_.reactor, context_.reactor.now() + kLoginQueueTimeout, background_.token());
   CO_TRY(co_await logins_.take(1, queue.token()));
-  const Result<std::string> subject = co_await find_subject(provider, std::move(login));
+  const auto attempt = [&](const Settings& server) { return find_subject(server, login); };
+  const Result<std::string> subject = co_await try_each_server<std::string>(provider, background_.token(), attempt);
   logins_.give();
   if (!subject) co_return subject.error();
   const object::CallContext call{.cancel = background_.token()};

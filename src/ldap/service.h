@@ -70,9 +70,9 @@ class Service {
  private:
   Task<void> run();
   Result<void> start_threads();
-  Task<Result<std::string>> find_subject(identity::ProviderPtr provider, Credentials login);
+  Task<Result<std::string>> find_subject(Settings settings, Credentials login);
   Task<Result<object::UserPtr>> admit(identity::ProviderPtr provider, Credentials login);
-  Task<Result<Summary>> sync_alone(identity::ProviderPtr provider, bool accepts_removals);
+  Task<Result<Summary>> sync_alone(identity::ProviderPtr provider, Settings settings, bool accepts_removals);
   void report(const std::string& directory, const Result<Summary>& outcome);
 
   const Context context_;

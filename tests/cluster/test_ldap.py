@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Logins and groups from OpenLDAP's slapd, also while it fails or hides its entries."""
 
+import concurrent.futures
 import json
 import pathlib
+import shutil
 import signal
 import sys
 import tempfile
@@ -133,6 +135,31 @@ class Ldap(unittest.TestCase):
         self.slapd.add_users(*(f"late{number}" for number in range(100)))
         health.wait_for(node, "ldap_sync_failed", "Size limit exceeded")
         self.assertEqual(Person(node, "alice@corp").access(), [True] * 4)
+
+    def test_only_wrong_passwords_are_limited(self):
+        node = self.connected()
+        smb.add_user(node, "local@corp", PASSWORD)
+        with concurrent.futures.ThreadPoolExecutor(24) as pool:
+            self.assertEqual(set(pool.map(lambda _: assume_role(node, "alice").status, range(24))), {200})
+        self.slapd.stop()
+        for _ in range(15):
+            self.assertEqual(assume_role(node, "alice").xml.findtext(".//Code"), "IDPCommunicationError")
+            self.assertEqual(log_in(node, "alice@corp").status, 503)
+        self.assertEqual(log_in(node, "local@corp").status, 200)
+        eventually(lambda: log_in(node, "local@corp", "wrong").status == 429, "local guesses are limited", interval=0)
+
+    def test_the_next_server_replaces_one_that_cannot_search(self):
+        node, spare = self.connected(), directories.Slapd(self.new_folder())
+        for name in ("data.mdb", "cert.pem", "key.pem"):
+            shutil.copy(self.slapd.folder / name, spare.folder / name)
+        spare.start()
+        self.addCleanup(spare.stop)
+        cairn(node, "ldap", "update", "corp", "--url", self.slapd.url, "--url", spare.url)
+        self.slapd.restart_with("restrict search")
+        alice = Person(node, "alice@corp")
+        spare.replace(ALICE, "pwdAccountLockedTime", "000001010000Z")
+        node.answer("ldap", "sync", "corp")
+        self.assertEqual(alice.access(), [False] * 4)
 
     def test_an_outage_blocks_no_start_no_local_login_and_no_request(self):
         node = self.connected()

@@ -166,6 +166,13 @@ class Slapd(_Server):
     def replace(self, dn, attribute, value):
         self.change(f"dn: {dn}\nchangetype: modify\nreplace: {attribute}\n{attribute}: {value}")
 
+    def restart_with(self, directive):
+        """It precedes the database's access rules, and replaces that of an earlier call."""
+        self.stop()
+        text = SLAPD_CONF.format(folder=self.folder, password=PASSWORD)
+        (self.folder / "slapd.conf").write_text(text.replace("access to", f"{directive}\naccess to", 1))
+        self.start()
+
     def add_users(self, *names):
         self.change(*(f"dn: uid={name},ou=people,dc=corp\nobjectClass: inetOrgPerson\ncn: {name}\nsn: {name}\n"
                       f"userPassword: {PASSWORD}" for name in names))
