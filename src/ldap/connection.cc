@@ -248,6 +248,17 @@ Task<Result<Entry>> Connection::find(Search query) {
                                                printable(query.base), printable(query.filter)));
 }
 
+Task<Result<int>> Connection::compare(const char* step, std::string dn, const char* attribute, std::string value) {
+  int code = LDAP_SUCCESS;
+  const auto ask = [&] {
+    berval asserted{value.size(), value.data()};
+    code = ::ldap_compare_ext_s(handle_, dn.c_str(), attribute, &asserted, nullptr, nullptr);
+    return code < 0 || code == LDAP_BUSY || code == LDAP_UNAVAILABLE ? check(code) : Result<void>();
+  };
+  CO_TRY(co_await run(step, kOperationTimeout, ask));
+  co_return code;
+}
+
 Task<Result<void>> Connection::write(const char* step, Entry entry, bool is_new) {
   std::vector<Modification> changes(entry.attributes.size());
   std::vector<LDAPMod*> list;

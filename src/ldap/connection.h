@@ -44,6 +44,8 @@ class Connection {
   Task<Result<void>> search(Search query, Visitor visit);
   // Errors: also not_found, unless exactly one entry matches.
   Task<Result<Entry>> find(Search query);
+  // Returns the server's result code, also if that is a refusal.
+  Task<Result<int>> compare(const char* step, std::string dn, const char* attribute, std::string value);
   // Adds the entry, or replaces these attributes of it.
   Task<Result<void>> write(const char* step, Entry entry, bool is_new);
   // Deletes one value and adds another, atomically.

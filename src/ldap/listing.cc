@@ -29,6 +29,7 @@ Result<void> Listing::add_user(const Entry& entry) {
     return {};
   }
   if (users_.size() >= kMaxListedUsers) return too_many_entries(kMaxListedUsers, "user");
+  user.dn = entry.dn;
   if (user.display_name.empty()) user.display_name = entry.value("cn");
   user.member_keys.push_back(canonical_dn(entry.dn, active_directory_));
   // A primary group doesn't list its members.

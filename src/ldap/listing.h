@@ -20,6 +20,7 @@ struct ListedUser {
   std::string display_name{};
   bool disabled = false;
   std::vector<std::string> member_keys{};  // the ways in which a group can name it
+  std::string dn{};                        // as the server spells it
 };
 
 struct ListedGroup {

@@ -3,10 +3,15 @@
 #include <fmt/format.h>
 
 #include <map>
+#include <set>
 #include <utility>
+
+#include "base/printable.h"
 
 namespace cairn::ldap {
 namespace {
+
+constexpr size_t kMaxProbedContainers = 100;
 
 Search user_search(const Settings& settings, std::string filter) {
   Search query{"users", settings.base_dn, std::move(filter), {}};
@@ -27,6 +32,20 @@ Search group_search(const Settings& settings) {
   if (!settings.active_directory)
     query.attributes = {"cn", "entryUUID", "member", "uniqueMember", "memberUid", "gidNumber"};
   return query;
+}
+
+Task<Result<void>> check_lock_readable(Connection& connection, std::string dn, const char* attribute,
+                                       const char* locked) {
+  CO_TRY(const int code, co_await connection.compare("users", dn, attribute, locked));
+  if (code != LDAP_INSUFFICIENT_ACCESS && code != LDAP_COMPARE_TRUE) co_return Result<void>();
+  // The refusal says nothing if the server also refuses an attribute that it doesn't know.
+  CO_TRY(const int unknown, co_await connection.compare("users", dn, "cairnUndefinedAttribute", locked));
+  if (unknown == code) co_return Result<void>();
+  co_return Error(
+      Errc::unavailable,
+      fmt::format(
+          "step 'users': the bind account can't read {} of '{}', so locked users look enabled; grant it that right",
+          attribute, printable(dn)));
 }
 
 }  // namespace
@@ -53,6 +72,22 @@ Task<Result<Listing>> read_listing(Connection& connection, const Settings& setti
     CO_TRY(co_await connection.search(rest, add_group));
   }
   co_return listing;
+}
+
+Task<Result<void>> check_locks_readable(Connection& connection, const Settings& settings, const Listing& listing,
+                                        std::vector<std::string> dns) {
+  // There, each user has userAccountControl, and the listing skips one that doesn't show it.
+  if (settings.active_directory) co_return Result<void>();
+  std::set<std::string> containers;
+  for (const auto& [subject, user] : listing.users()) {
+    if (containers.size() == kMaxProbedContainers) break;
+    if (!user.disabled && containers.insert(user.dn.substr(user.dn.find(',') + 1)).second) dns.push_back(user.dn);
+  }
+  for (const std::string& dn : dns) {
+    CO_TRY(co_await check_lock_readable(connection, dn, "pwdAccountLockedTime", "000001010000Z"));
+    CO_TRY(co_await check_lock_readable(connection, dn, "nsAccountLock", "TRUE"));
+  }
+  co_return Result<void>();
 }
 
 Task<Result<std::string>> verify_password(Connection& connection, const Settings& settings, std::string name,

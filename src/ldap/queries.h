@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "ldap/connection.h"
 #include "ldap/listing.h"
@@ -11,6 +12,11 @@ namespace cairn::ldap {
 
 // It is complete, or an error.
 Task<Result<Listing>> read_listing(Connection& connection, const Settings& settings, int64_t now_unix_ns);
+
+// A search omits a lock that the bind account may not read, but a comparison is refused. This tests the users `dns`,
+// which the listing shows as enabled, and one user of each container.
+Task<Result<void>> check_locks_readable(Connection& connection, const Settings& settings, const Listing& listing,
+                                        std::vector<std::string> dns);
 
 // Binds as the user, and returns its subject. Errors: not_found, unauthenticated, unavailable.
 Task<Result<std::string>> verify_password(Connection& connection, const Settings& settings, std::string name,

@@ -49,6 +49,24 @@ Task<Result<T>> try_each_server(identity::ProviderPtr provider, CancelToken canc
   co_return Error(Errc::unavailable, std::move(causes));
 }
 
+// After an error, the plan enables no user who is locked out. The rest of it still applies.
+Task<Result<void>> confirm_unlocks(Connection& connection, const Settings& settings, const Listing& listing,
+                                   const std::vector<object::User>& users, SyncPlan& plan) {
+  std::vector<std::string> names;
+  std::vector<std::string> dns;
+  for (const object::User& user : users) {
+    const auto change = plan.changed.find(user.name);
+    if (!user.disabled_outside || change == plan.changed.end() || change->second.disabled) continue;
+    names.push_back(user.name);
+    dns.push_back(listing.users().at(change->second.subject).dn);
+  }
+  Result<void> readable = co_await check_locks_readable(connection, settings, listing, std::move(dns));
+  if (!readable) {
+    for (const std::string& name : names) plan.changed.erase(name);
+  }
+  co_return readable;
+}
+
 }  // namespace
 
 Service::Service(Context context)
@@ -134,14 +152,16 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, Settin
   if (!current || current->settings != provider->settings)
     co_return Error(Errc::condition_failed, "the settings have changed during the sync");
   const int64_t now_unix_ns = context_.wall_clock.unix_ns();
-  const SyncPlan plan = co_await offload(*threads_, context_.reactor, [&] {
+  SyncPlan plan = co_await offload(*threads_, context_.reactor, [&] {
     return plan_sync(listing, *provider, *catalog, users, accepts_removals, now_unix_ns);
   });
+  const Result<void> confirmed = co_await confirm_unlocks(connection, settings, listing, users, plan);
   CO_TRY(co_await apply_sync(directory, provider, plan, context_.secrets, cancel));
   if (!plan.added.empty() || !plan.changed.empty()) {
     log::audit(fmt::format("admin: directory {}: added {} users and changed {}", provider->name, plan.added.size(),
                            plan.changed.size()));
   }
+  if (!confirmed) co_return confirmed.error();
   if (!grouped) co_return grouped.error();
   const size_t unresolved = co_await offload(*threads_, context_.reactor, [&] { return listing.unresolved_members(); });
   co_return Summary{listing.users().size(), listing.groups().size(), listing.skipped(),
@@ -208,6 +228,8 @@ Task<Result<Summary>> Service::test(Settings settings, std::optional<Credentials
                                   "check its rights, --base, --user-filter and --active-directory",
                                   url, settings.name_attribute));
     }
+    Result<void> readable = co_await check_locks_readable(connection, settings, *listing, {});
+    if (!readable) co_return std::move(readable).error().with_context(url);
     if (login) CO_TRY(co_await verify_password(connection, settings, login->name, login->password, now_unix_ns));
   }
   co_return summary;

@@ -128,6 +128,24 @@ class Ldap(unittest.TestCase):
         health.run_cure(node, health.wait_for(node, "ldap_removals_held"))
         self.assertEqual(alice.access(), [False] * 4)
 
+    def test_a_hidden_lock_enables_nobody(self):
+        node = self.connected()
+        alice, bob = Person(node, "alice@corp"), Person(node, "bob@corp")
+        self.slapd.replace(ALICE, "pwdAccountLockedTime", "000001010000Z")
+        node.answer("ldap", "sync", "corp")
+        for rule in (f'dn.base="{ALICE}" attrs=pwdAccountLockedTime by * compare',
+                     "attrs=pwdAccountLockedTime by * none"):
+            self.slapd.restart_with(f"access to {rule}")
+            self.assertIn("pwdAccountLockedTime", cairn(node, "ldap", "sync", "corp", check=False).stdout)
+            self.assertEqual(alice.access(), [False] * 4)
+        self.assertIn("pwdAccountLockedTime", cairn(node, "ldap", "test", "corp", check=False).stdout)
+        health.wait_for(node, "ldap_sync_failed", "pwdAccountLockedTime")
+        self.slapd.change("dn: uid=bob,ou=people,dc=corp\nchangetype: delete")
+        eventually(lambda: not any(bob.access()), "a deletion still applies")
+        self.slapd.restart_with("")
+        self.slapd.change(f"dn: {ALICE}\nchangetype: modify\ndelete: pwdAccountLockedTime")
+        self.assertEqual(log_in(node, "alice@corp").status, 200)
+
     def test_all_pages_are_read_and_a_truncated_list_changes_nothing(self):
         self.slapd.add_users(*(f"early{number}" for number in range(520)))
         node = self.connected()
