@@ -42,7 +42,7 @@ struct User {
   std::string login_secret{};     // signs its login tokens, so a new one ends them; empty: it can't log in
   std::string outside_id{};       // see identity::Provider; empty: a local user. Invariant: it never changes
   bool disabled_outside = false;  // by its provider, which must not undo an administrator's `disabled`
-  int64_t confirmed_unix_ns = 0;  // by its provider; not every login is recorded
+  int64_t confirmed_unix_ns = 0;  // by its provider
   std::vector<identity::Trust> trusts{};
   std::string password_hash{};  // see admin::PasswordHasher; "!": a password without SMB has been removed
   int64_t enabled_unix_ns = 0;  // rises whenever it is enabled again; see credential_epoch()
