@@ -70,12 +70,19 @@ class ReplicaAudit {
     if (!found || found->versions.empty() || found->versions.front().entry.is_delete_marker) co_return false;
     for (RemoteVersion& version : found->versions) {
       const remote::ListEntry& entry = version.entry;
-      if (entry.is_delete_marker || entry.size != info->size) continue;
-      if (unquoted_etag(entry.etag) == info->etag) co_return true;
+      const bool is_top = &version == &found->versions.front();
+      if (entry.is_delete_marker || (entry.size != info->size && !is_top)) continue;
+      const bool same_etag = unquoted_etag(entry.etag) == info->etag;
+      if (is_top && same_etag) co_return true;
       const Result<void> known = co_await identify(&link_, info->key, &version);
       if (known.code() == Errc::not_found) continue;
       if (!known) co_return known.error();
-      if (version.origin && version.origin->etag == info->etag) co_return true;
+      if (version.origin && outranks_from_future(*version.origin, *info, context_.core.wall.unix_ns())) co_return false;
+      if (entry.size != info->size) continue;
+      const bool same_origin_etag = version.origin && version.origin->etag == info->etag;
+      // A pull would not make an earlier version with the same data current.
+      if (!is_top && same_origin_etag && version.origin->sequence < imported_sequence(*info)) continue;
+      if (same_etag || same_origin_etag) co_return true;
       // A client wrote it at the remote, and a pull brought it here.
       if (!version.origin && entry.modified_unix_s == info->modified_unix_ns / seconds(1).ns) co_return true;
     }

@@ -316,6 +316,9 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
     if (may_hide_nested_keys(current->version_id)) CO_TRY(co_await require_listed(&link_, key_));
     // What a client wrote there stays current, and so does a newer version that has been deleted here.
     const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key_, *current);
+    if (origin && newest->latest && outranks_from_future(origin->version, *newest, context_.core.wall.unix_ns()))
+      co_return Error(Errc::unsupported, "the future-dated version " + current->version_id +
+                                             " hides it at the remote; delete that version there");
     if (!origin || origin->version.sequence >= imported_sequence(*newest)) co_return Result<void>();
   }
   CO_TRY(const auto record, co_await context_.objects.find_at(link_.name(), key_, newest->sequence, link_.call));

@@ -105,6 +105,10 @@ Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext*
   co_return known;
 }
 
+bool outranks_from_future(const ImportedVersion& remote, const ObjectInfo& newest, int64_t now_unix_ns) {
+  return remote.sequence > imported_sequence(newest) && std::cmp_greater(remote.sequence, now_unix_ns + seconds(60).ns);
+}
+
 void drop_versions_after(int64_t unix_ns, std::vector<RemoteVersion>& versions) {
   std::deque<RemoteVersion> kept;
   std::set<uint64_t> sequences;

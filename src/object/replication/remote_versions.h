@@ -39,6 +39,9 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
 // first copy's loses its origin. Returns whether all copies could be compared.
 Task<Result<bool>> detect_rewrites(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key);
 
+// Whether a version from a clock that was ahead ranks above the key's newest one here, as it will above later writes.
+bool outranks_from_future(const ImportedVersion& remote, const ObjectInfo& newest, int64_t now_unix_ns);
+
 // The bucket's record of a version that the remote has.
 Task<Result<std::optional<ObjectRecord>>> find_local_version(ReplicationContext* context, std::string bucket,
                                                              std::string key, ImportedVersion version,

@@ -60,6 +60,31 @@ TEST_F(ReplicationTest, AnAuditReachesEveryKeyAndReportsAnUnreachableRemote) {
   EXPECT_TRUE(status().last_error.contains("resync"));
 }
 
+TEST_F(ReplicationTest, AnAuditTakesNoEarlierVersionWithTheSameDataForALostOne) {
+  replicate();
+  for (const char* body : {"a", "b", "a"}) write("k", body);
+  drain();
+  loop.run_for(seconds(40));
+  far.objects.at("k").pop_back();
+  loop.run_for(seconds(450));
+  EXPECT_TRUE(status().last_error.contains("resync"));
+}
+
+TEST_F(ReplicationTest, AnAuditFindsADeletedVersionWithAFutureDateOnTop) {
+  replicate();
+  world.wall.offset = seconds(800);
+  const VersionId early = write("k", "old");
+  world.wall.offset = {};
+  drain();
+  ASSERT_TRUE(erase({"k", early}));
+  write("k", "new");
+  drain();
+  loop.run_for(seconds(40));
+  std::swap(far.objects.at("k").front(), far.objects.at("k").back());  // as another Cairn orders them
+  loop.run_for(seconds(450));
+  EXPECT_TRUE(status().last_error.contains("resync"));
+}
+
 TEST_F(ReplicationTest, AnUploadIsAbandonedOnceItsMarkIsGone) {
   replicate();
   server.options().bytes_per_s = 10'000;
