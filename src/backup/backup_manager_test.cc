@@ -87,6 +87,20 @@ TEST_F(BackupManagerTest, ASlotThatRanEarlyGetsANewSnapshot) {
   }
 }
 
+TEST_F(BackupManagerTest, APausedScheduleAlsoRepeatsASlotThatRanEarly) {
+  Schedule local = schedule("");
+  wall_.offset = seconds(500);
+  ASSERT_TRUE(call(&BackupManager::create_schedule, local));
+  loop_.run_for(seconds(5));
+  for (const bool paused : {true, false}) {
+    local.paused = paused;
+    ASSERT_TRUE(call(&BackupManager::update_schedule, local));
+    wall_.offset = {};
+    loop_.run_for(seconds(paused ? 500 : 5));
+  }
+  EXPECT_EQ(db().snapshots.size(), 2u);
+}
+
 TEST_F(BackupManagerTest, ASlowUploadDelaysNoSnapshotAndQueuesOneJob) {
   volumes_.delay = seconds(10'000);
   ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));

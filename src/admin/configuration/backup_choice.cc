@@ -139,6 +139,11 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
 Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, BackupLimits limits, Id128 own_cluster) {
   CO_TRY(Listings listings, co_await list_newest(repository));
   CO_TRY(limits.cluster, choose_cluster(listings, limits.cluster, own_cluster));
+  BackupChoice choice{.limits = limits};
+  choice.has_other_cluster = std::ranges::any_of(listings, [&](const auto& entry) {
+    const std::vector<BackupInfo>& backups = entry.second.backups;
+    return !backups.empty() && backups.back().cluster != limits.cluster && backups.back().cluster != own_cluster;
+  });
   std::erase_if(listings, [&](const auto& entry) {
     return !entry.second.backups.empty() && entry.second.backups.back().cluster != limits.cluster;
   });
@@ -148,7 +153,6 @@ Task<Result<BackupChoice>> choose_backups(backup::Repository& repository, Backup
     CO_TRY(listing, co_await repository.list_readable(chain, 0));
   }
 
-  BackupChoice choice{.limits = limits};
   std::vector<BackupInfo> eligible;
   for (auto& [chain, listing] : listings) {
     choice.unreadable.insert(choice.unreadable.end(), listing.unreadable.begin(), listing.unreadable.end());

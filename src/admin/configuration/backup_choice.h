@@ -41,6 +41,7 @@ struct BackupChoice {
   ChosenBackups sources{};
   std::vector<std::string> unreadable{};  // manifests that might have been chosen
   bool ignores_later = false;             // only BackupLimits::completed_unix_ns excludes some backups
+  bool has_other_cluster = false;         // than the chosen one and this one
 };
 
 // Errors: not_found; invalid_argument, if the cluster is ambiguous; condition_failed, if the backup that completed at

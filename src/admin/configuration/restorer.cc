@@ -44,9 +44,10 @@ Task<Result<ChosenBackups>> prepare(RestoreRun& run) {
                             .snapshot_unix_ns = run.job.request.before_unix_ns,
                             .completed_unix_ns = checkpoint.completed_unix_ns};
   CO_TRY(BackupChoice choice, co_await choose_backups(*run.job.repository, limits, run.services.client.map().cluster));
-  if (checkpoint.had_unreadable && choice.ignores_later) {
+  if (checkpoint.had_unreadable &&
+      (choice.ignores_later || (choice.has_other_cluster && run.job.request.cluster.is_zero()))) {
     co_return Error(Errc::condition_failed,
-                    "the remote has newer backups than this job could read when it began; cancel the job, which keeps "
+                    "the remote has more backups than this job could read when it began; cancel the job, which keeps "
                     "what is restored, and restore again");
   }
   const std::string date = date_text(choice.configuration.snapshot_unix_ns);

@@ -12,6 +12,7 @@
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
+#include "backup/schedules/calendar.h"
 #include "backup/schedules/snapshot_set.h"
 
 namespace cairn::backup {
@@ -231,6 +232,7 @@ class BackupJob {
       report(member, job_.configuration_backup);
       co_return Result<void>();
     }
+    CO_TRY(require_clock_not_behind(state_.context.environment.wall));
     CO_TRY(const auto taken, co_await (*driver)->snapshot({member.source}, job_.snapshot, {}, run_.token()));
     member.snapshot = taken.at(0);
     BackupInfo info;

@@ -115,8 +115,9 @@ bool is_date_uncertain(const WallClock& wall) {
   return earliest_unix_ns(wall) < latest_unix_ns(wall) - kDateTolerance.ns;
 }
 
-bool has_clock_jumped_back(const WallClock& wall) {
-  return wall.unix_ns() < latest_unix_ns(wall) - disagreement_of(wall).ns - kDateTolerance.ns;
+Result<void> require_clock_not_behind(const WallClock& wall) {
+  if (wall.unix_ns() >= latest_unix_ns(wall) - disagreement_of(wall).ns - kDateTolerance.ns) return {};
+  return Error(Errc::condition_failed, "the clock has jumped back; correct it, or run 'cairn clock accept'");
 }
 
 std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns) {

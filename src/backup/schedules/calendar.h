@@ -31,8 +31,8 @@ std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t
 
 // Nothing expires while this holds.
 bool is_date_uncertain(const WallClock& wall);
-// Schedules wait while this holds: a back-dated snapshot would replace the real one of its period.
-bool has_clock_jumped_back(const WallClock& wall);
+// Schedules wait while this fails: a back-dated snapshot would replace the real one of its period.
+Result<void> require_clock_not_behind(const WallClock& wall);
 // Indexes into `unix_ns` by descending date, without future ones. Retention keeps what its rules want in this order or
 // in that of creation, so a date from a wrong clock displaces nothing.
 std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns);

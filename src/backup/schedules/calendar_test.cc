@@ -37,9 +37,9 @@ TEST(ScheduleCalendar, TheDateIsUncertainAfterAJump) {
   EXPECT_FALSE(is_date_uncertain(wall));
   wall.ahead = seconds(61);
   EXPECT_TRUE(is_date_uncertain(wall));
-  EXPECT_FALSE(has_clock_jumped_back(wall));
+  EXPECT_TRUE(require_clock_not_behind(wall));
   wall.ahead = seconds(-61);
-  EXPECT_TRUE(has_clock_jumped_back(wall));
+  EXPECT_FALSE(require_clock_not_behind(wall));
 }
 
 TEST(ScheduleCalendar, SlotsSurviveOutagesAndClockJumps) {

@@ -157,17 +157,29 @@ bool Scheduler::is_retry_due(const ScheduleRecord& record) const {
 }
 
 void Scheduler::tick() {
-  if (has_clock_jumped_back(state_.context.environment.wall)) return;
+  if (!require_clock_not_behind(state_.context.environment.wall)) return;
   const int64_t now = state_.now_unix_ns();
   for (const auto& [name, record] : state_.schedules) {
-    if (record.schedule.paused || running_.contains(name)) continue;
-    if (const int64_t slot = next_schedule_slot(record, now); slot <= now) {
+    if (running_.contains(name)) continue;
+    const int64_t slot = next_schedule_slot(record, now);
+    if (record.schedule.paused) {
+      if (record.last_run_unix_ns != 0 && slot < record.last_slot_unix_ns) scope_.spawn(&Scheduler::rewind, this, name);
+    } else if (slot <= now) {
       const bool is_first = record.last_run_unix_ns == 0;
       scope_.spawn(&Scheduler::run, this, record.schedule, is_first ? std::max(slot, record.last_slot_unix_ns) : slot);
     } else if (is_retry_due(record)) {
       scope_.spawn(&Scheduler::run, this, record.schedule, record.last_slot_unix_ns);
     }
   }
+}
+
+// A slot that ran while the clock was ahead is due again at its real time.
+Task<void> Scheduler::rewind(std::string name) {
+  ScheduleRecord* const record = state_.find_schedule(name);
+  if (record == nullptr) co_return;
+  record->last_slot_unix_ns = 0;
+  ++record->name_tag;
+  (void)co_await state_.store.save(*record);
 }
 
 Task<void> Scheduler::run(Schedule schedule, int64_t slot_unix_ns) {

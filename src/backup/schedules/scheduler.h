@@ -33,6 +33,7 @@ class Scheduler {
   Result<ScheduleRecord*> find(const std::string& name);
   Task<Result<void>> check(const Schedule& schedule, Selection new_names);
   bool is_retry_due(const ScheduleRecord& record) const;
+  Task<void> rewind(std::string name);
   Task<void> run(Schedule schedule, int64_t slot_unix_ns);
   Task<Result<void>> run_slot(const Schedule& schedule, int64_t slot_unix_ns);
 

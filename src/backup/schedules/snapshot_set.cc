@@ -117,8 +117,8 @@ Task<void> SnapshotSet::take_together(std::vector<Member*> members, std::string 
   sources.reserve(members.size());
   for (const Member* member : members) sources.push_back(member->source);
   Result<std::vector<Snapshot>> taken = Error(Errc::cancelled);
-  if (has_clock_jumped_back(state_.context.environment.wall)) {
-    taken = Error(Errc::condition_failed, "the clock has jumped back; correct it, or run 'cairn clock accept'");
+  if (const auto clock = require_clock_not_behind(state_.context.environment.wall); !clock) {
+    taken = clock.error();
   } else if (!cancel_.cancelled()) {
     taken = co_await state_.drivers.at(sources[0].kind)->snapshot(sources, name, labels, cancel_);
   }

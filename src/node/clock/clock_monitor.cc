@@ -25,7 +25,8 @@ Alarm alarm_of_jump(Duration jump) {
           .what = fmt::format("the clock has jumped {} by {}{}", jump.ns > 0 ? "forward" : "back",
                               format_duration(seconds(std::abs(jump.ns) / seconds(1).ns)),
                               jump > cluster::QuorumClock::kMaxDowntime ? ", or the machine was off that long" : ""),
-          .danger = "expiry is suspended: no more objects or uploads expire, and no retention ends",
+          .danger = fmt::format("expiry is suspended: no more objects or uploads expire, and no retention ends{}",
+                                jump.ns > 0 ? "" : "; schedules and backups have stopped"),
           .cure = "correct the clock; if it is right: cairn clock accept"};
 }
 
