@@ -34,7 +34,7 @@ std::string sid_text(std::string_view bytes) {
 
 // Of a UTF-8 character of several bytes. It never becomes ASCII, so that a look-alike gets nobody's groups.
 wint_t lower_code_point(std::string_view character) {
-  static auto* const kUnicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  static const locale_t kUnicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   wint_t point = static_cast<uint8_t>(character.front()) & (0x7fU >> character.size());
   for (const char c : character.substr(1)) point = point << 6 | (static_cast<uint8_t>(c) & 0x3fU);
   const wint_t lower = kUnicode == nullptr ? point : ::towlower_l(point, kUnicode);
