@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bounded_clock.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
@@ -13,7 +14,8 @@ namespace {
 
 // Behind a timestamp from the future it is random, because the next number may be that of a version that was lost.
 uint64_t next_sequence(const Core& core, uint64_t newest) {
-  const auto now = static_cast<uint64_t>(core.wall.unix_ns());
+  // As for the version's date, since a pull orders and selects by sequence.
+  const auto now = static_cast<uint64_t>(latest_unix_ns(core.wall));
   return now > newest ? now : newest + 1 + core.loop.rng().below(uint64_t{1} << 24);
 }
 
