@@ -116,8 +116,8 @@ bool is_date_uncertain(const WallClock& wall) {
 }
 
 Result<void> require_clock_not_behind(const WallClock& wall) {
-  if (wall.unix_ns() >= latest_unix_ns(wall) - disagreement_of(wall).ns - kDateTolerance.ns) return {};
-  return Error(Errc::condition_failed, "the clock has jumped back; correct it, or run 'cairn clock accept'");
+  if (wall.unix_ns() >= latest_unix_ns(wall) - kDateTolerance.ns) return {};
+  return Error(Errc::condition_failed, "the clock has jumped back, or is behind another node's; see 'cairn health'");
 }
 
 std::vector<size_t> order_by_date(std::span<const int64_t> unix_ns, int64_t now_unix_ns) {

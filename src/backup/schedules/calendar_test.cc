@@ -32,6 +32,7 @@ TEST(ScheduleCalendar, TheDateIsUncertainAfterAJump) {
     int64_t unix_ns() const override { return ahead.ns; }
     int64_t earliest_unix_ns() const override { return ahead.ns < 0 ? ahead.ns : 0; }
     int64_t latest_unix_ns() const override { return ahead.ns < 0 ? 0 : ahead.ns; }
+    Duration disagreement() const override { return nanoseconds(latest_unix_ns() - earliest_unix_ns()); }
     Duration ahead = seconds(5);
   } wall;
   EXPECT_FALSE(is_date_uncertain(wall));
