@@ -53,6 +53,9 @@ class ClockJump(unittest.TestCase):
         node.start()
         wait_for_problem(node, "clock_jumped")
         self.bucket.fill(node, s3.now_stamp(-YEARS))
+        listed = node.s3().request("GET", "kept", query=[("versions", "")], stamp=s3.now_stamp(-YEARS)).xml
+        oldest = min(float(version.text) for version in listed.iter("VersionId"))
+        self.assertGreater(oldest, time.time() - YEARS / 2, "a pull orders versions by their ids")
         node.set_clock(0)
         wait_for_problem(node, "clock_jumped", present=False)
         self.assert_whole()
