@@ -286,6 +286,9 @@ Task<Result<VersionId>> Objects::reserve_version(std::string bucket, std::string
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   const ObjectName name(std::move(key));
   CO_TRY(const KeyState state, co_await read(ref, name, context));
+  // An id in the future would outrank what clients write at the remote. A concurrent write here costs a retry instead.
+  if (!ref.config().replication.rules.empty())
+    co_return std::max(static_cast<uint64_t>(latest_unix_ns(core_.wall)), state.newest_sequence() + 1);
   co_return std::max(static_cast<uint64_t>(core_.wall.unix_ns() + kReservedVersionLead.ns),
                      state.newest_sequence() + static_cast<uint64_t>(kReservedVersionGap.ns));
 }

@@ -85,6 +85,15 @@ TEST_F(ReplicationTest, AnAuditFindsADeletedVersionWithAFutureDateOnTop) {
   EXPECT_TRUE(status().last_error.contains("resync"));
 }
 
+TEST_F(ReplicationTest, ASlowRequestGetsNoVersionIdInTheFuture) {
+  replicate();
+  const VersionId earlier = write("k", "1");
+  loop.run_for(seconds(1));
+  const VersionId reserved = wait(&Store::reserve_version, std::string("k")).value();
+  EXPECT_GT(reserved, earlier);
+  EXPECT_LE(reserved, static_cast<VersionId>(world.wall.unix_ns()));
+}
+
 TEST_F(ReplicationTest, AnUploadIsAbandonedOnceItsMarkIsGone) {
   replicate();
   server.options().bytes_per_s = 10'000;
