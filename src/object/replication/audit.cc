@@ -17,6 +17,14 @@ constexpr size_t kAuditLookups = 256;
 // For each page of the bucket. The remote also has the versions that were deleted here.
 constexpr size_t kAuditedRemotePages = 8;
 
+// An earlier version can have the same ETag, such as a Swift link with another target.
+bool looks_like_replica(const remote::ListEntry& entry, const ObjectInfo& info) {
+  if (unquoted_etag(entry.etag) != info.etag) return false;
+  const VersionId id = parse_version(entry.version_id).value_or(kNullVersion);
+  if (id != kNullVersion) return id >= imported_sequence(info);
+  return entry.modified_unix_s >= info.modified_unix_ns / seconds(1).ns;
+}
+
 class ReplicaAudit {
  public:
   ReplicaAudit(ReplicationContext& context, std::string& last_key) : context_(context), last_key_(last_key) {}
@@ -30,10 +38,11 @@ class ReplicaAudit {
       std::erase_if(page.objects, [](const ObjectInfo& info) {
         return !info.latest || info.delete_marker || info.replication.state != ReplicationState::completed;
       });
-      if (!page.objects.empty()) CO_TRY(co_await list_etags(page.objects.back().key));
+      if (!page.objects.empty()) CO_TRY(co_await list_current(page.objects.back().key));
       for (const ObjectInfo& info : page.objects) {
         // A listing proves no loss: ETags may differ, and MinIO may end one early that starts after a key.
-        if (const auto listed = etags_.find(info.key); listed == etags_.end() || listed->second != info.etag) {
+        if (const auto listed = listed_.find(info.key);
+            listed == listed_.end() || !looks_like_replica(listed->second, info)) {
           if (lookups_++ == kAuditLookups) co_return false;
           CO_TRY(const bool missing, co_await is_missing(&info));
           if (missing) co_return true;
@@ -47,8 +56,8 @@ class ReplicaAudit {
   }
 
  private:
-  Task<Result<void>> list_etags(std::string up_to) {
-    etags_.clear();
+  Task<Result<void>> list_current(std::string up_to) {
+    listed_.clear();
     remote::ListOptions options{.start_after = last_key_};
     for (size_t i = 0; i < kAuditedRemotePages; ++i) {
       Result<remote::ListPage> page = co_await link_.client->list_versions(options, link_.call.cancel);
@@ -56,7 +65,7 @@ class ReplicaAudit {
       if (!page && is_lasting_failure(page.error())) break;
       if (!page) co_return page.error();
       for (const remote::ListEntry& entry : page->entries) {
-        if (entry.is_latest && !entry.is_delete_marker) etags_.emplace(entry.key, unquoted_etag(entry.etag));
+        if (entry.is_latest && !entry.is_delete_marker) listed_.emplace(entry.key, entry);
       }
       if (page->cursor.empty() || (!page->entries.empty() && page->entries.back().key >= up_to)) break;
       options.cursor = std::move(page->cursor);
@@ -73,7 +82,7 @@ class ReplicaAudit {
       const bool is_top = &version == &found->versions.front();
       if (entry.is_delete_marker || (entry.size != info->size && !is_top)) continue;
       const bool same_etag = unquoted_etag(entry.etag) == info->etag;
-      if (is_top && same_etag) co_return true;
+      if (is_top && looks_like_replica(entry, *info)) co_return true;
       const Result<void> known = co_await identify(&link_, info->key, &version);
       if (known.code() == Errc::not_found) continue;
       if (!known) co_return known.error();
@@ -81,8 +90,8 @@ class ReplicaAudit {
       if (entry.size != info->size) continue;
       const bool same_origin_etag = version.origin && version.origin->etag == info->etag;
       // A pull would not make an earlier version with the same data current.
-      if (!is_top && same_origin_etag && version.origin->sequence < imported_sequence(*info)) continue;
-      if (same_etag || same_origin_etag) co_return true;
+      if (same_origin_etag && version.origin->sequence < imported_sequence(*info)) continue;
+      if (same_origin_etag || (same_etag && (is_top || version.origin))) co_return true;
       // A client wrote it at the remote, and a pull brought it here.
       if (!version.origin && entry.modified_unix_s == info->modified_unix_ns / seconds(1).ns) co_return true;
     }
@@ -104,7 +113,7 @@ class ReplicaAudit {
   ReplicationContext& context_;
   std::string& last_key_;
   ReplicationLink link_;
-  std::map<std::string, std::string> etags_;  // of the remote's current versions, by key
+  std::map<std::string, remote::ListEntry> listed_;  // the remote's current versions, by key
   size_t lookups_ = 0;
 };
 

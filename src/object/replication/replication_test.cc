@@ -94,6 +94,17 @@ TEST_F(ReplicationTest, ASlowRequestGetsNoVersionIdInTheFuture) {
   EXPECT_LE(reserved, static_cast<VersionId>(world.wall.unix_ns()));
 }
 
+TEST_F(ReplicationTest, AnAuditFindsALostVersionThatHasItsPredecessorsEtag) {
+  replicate();
+  for (int i = 0; i < 2; ++i) {
+    write("k", "");
+    loop.run_for(seconds(40));
+  }
+  far.objects.at("k").pop_back();
+  loop.run_for(seconds(450));
+  EXPECT_TRUE(status().last_error.contains("resync"));
+}
+
 TEST_F(ReplicationTest, AnUploadIsAbandonedOnceItsMarkIsGone) {
   replicate();
   server.options().bytes_per_s = 10'000;
