@@ -436,20 +436,6 @@ TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
   EXPECT_EQ(pull("b").versions, 300U);
 }
 
-TEST_F(ReplicationTest, APullWaitsWhileOnlyFullPagesCanBeListed) {
-  replicate();
-  write("k", "x");
-  drain();
-  server.set_fault_hook([](Operation /*operation*/, const std::string& key) {
-    return key.ends_with("/probe") ? Fault::refuse : Fault::none;
-  });
-  ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
-  loop.run_for(seconds(4));
-  EXPECT_FALSE(status().pull.value_or(PullProgress{.finished = true}).finished);
-  server.set_fault_hook({});
-  EXPECT_EQ(pull("b").versions, 1U);
-}
-
 TEST_F(ReplicationTest, NoQuotaLimitsAPull) {
   replicate();
   write("k", "12");

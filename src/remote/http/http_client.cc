@@ -272,9 +272,29 @@ class HttpS3Client final : public S3Client {
   }
 
   Task<Result<ListPage>> list_page(ListOptions options, bool versions, CancelToken cancel) {
+    // Or the pool could return between the page and its check.
+    if (requester_.traits().lists_partially) CO_TRY(co_await check_minio_pools(options.prefix, versions, cancel));
     const S3Request request{.method = "GET", .query = listing_query(versions, requester_.prefix(), options)};
     CO_TRY(const auto response, co_await send(request, cancel));
-    co_return named(request, parse_listing(response.body, versions, requester_.prefix(), options));
+    CO_TRY(ListPage page, named(request, parse_listing(response.body, versions, requester_.prefix(), options)));
+    const bool is_minio = is_minio_cursor(page.cursor) || response.header("server").starts_with("MinIO");
+    if (is_minio && !page.cursor.empty()) CO_TRY(co_await check_minio_pools(options.prefix, versions, cancel));
+    co_return page;
+  }
+
+  // While a pool or an erasure set is down, MinIO leaves its keys out of a page that the others fill. A listing of an
+  // unused prefix can't fill, so it returns the error. It stays in the folder, because a policy may allow no other.
+  Task<Result<void>> check_minio_pools(std::string prefix, bool versions, CancelToken cancel) {
+    const ListOptions unused{.prefix = prefix.substr(0, prefix.rfind('/') + 1) + "cairn-probe/unused"};
+    const S3Request request{
+        .method = "GET", .query = listing_query(versions, requester_.prefix(), unused), .retries = false};
+    const auto response = co_await send(request, cancel);
+    // A refusal says nothing about the pools.
+    const bool passed =
+        response || response.code() == Errc::permission_denied || response.code() == Errc::invalid_argument;
+    requester_.traits().lists_partially = !passed;
+    if (!passed) co_return response.error();
+    co_return Result<void>{};
   }
 
   Task<Result<void>> put_document(S3Request request, std::string document, CancelToken cancel) {

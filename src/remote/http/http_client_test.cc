@@ -164,6 +164,25 @@ TEST_F(HttpClient, MiniosListingContinuesInTheMarkersFolderAndThenAboveIt) {
   EXPECT_THAT(url(), HasSubstr("key-marker=p%2Fa0%5Bminio_cache%3Av2%5D&"));
 }
 
+TEST_F(HttpClient, AFullPageOfMinioCountsOnlyIfAllItsPoolsCanBeListed) {
+  const HttpResponse full{200,
+                          {{"server", "MinIO"}},
+                          "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>t"
+                          "</NextContinuationToken><Contents><Key>p/a/k</Key><Size>1</Size><LastModified>"
+                          "2013-05-24T00:00:00Z</LastModified></Contents></ListBucketResult>"};
+  const HttpResponse empty = xml("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+  const auto list = [&] { return call(&S3Client::list, ListOptions{.prefix = "a/k"}).code(); };
+  respond({full, s3_error(500, "InternalError"), empty});
+  EXPECT_EQ(list(), Errc::unavailable);
+  EXPECT_THAT(url(), HasSubstr("prefix=p%2Fa%2Fcairn-probe"));
+  respond({empty, full, empty});
+  EXPECT_EQ(list(), Errc::ok);
+  EXPECT_EQ(script_.requests.size(), 3U);
+  respond({full, s3_error(403, "AccessDenied")});
+  EXPECT_EQ(list(), Errc::ok);
+  EXPECT_EQ(script_.requests.size(), 2U);
+}
+
 TEST_F(HttpClient, VersioningWithExcludedPrefixesIsNotEnabled) {
   respond(
       {xml("<VersioningConfiguration><Status>Enabled</Status><ExcludedPrefixes><Prefix>tmp/</Prefix>"

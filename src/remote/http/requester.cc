@@ -126,7 +126,7 @@ Task<Requester::Outcome> Requester::retry(const S3Request& request, Checksums ch
       context_.traits.region = failure.region;
       continue;
     }
-    if (!failure.is_transient) co_return outcome;
+    if (!failure.is_transient || !request.retries) co_return outcome;
     const Duration half = kFirstBackoff * (int64_t{1} << (attempt - 1)) / 2;
     (void)co_await context_.loop.sleep(half + nanoseconds(context_.loop.rng().below(half.ns)), cancel);
   }

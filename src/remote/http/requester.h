@@ -19,6 +19,7 @@ struct ServerTraits {
 
   std::string region = "us-east-1";  // unless the settings name one
   Crc crc = Crc::unknown;
+  bool lists_partially = false;  // MinIO, at the last check of its pools
 };
 
 struct S3Request {
@@ -29,6 +30,7 @@ struct S3Request {
   Body body{};
   bool allows_crc = false;
   bool returns_object = false;  // so a body that looks like an error is data
+  bool retries = true;
   uint64_t max_response_bytes = 8 * kMiB;
   Duration stall_timeout = seconds(60);
 };
@@ -51,6 +53,7 @@ class Requester {
   // "remote 'NAME': PUT bucket/key"
   std::string describe(const S3Request& request) const;
   const std::string& prefix() const { return location_.prefix; }
+  ServerTraits& traits() const { return context_.traits; }
 
  private:
   struct Checksums {
