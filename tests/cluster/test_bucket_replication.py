@@ -292,6 +292,24 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.minio = self.enterContext(minio.Minio(self.node.folder / "minio"))
         return self.minio.root
 
+    def use_erasure_sets(self, count):
+        self.minio = self.enterContext(minio.Minio(self.node.folder / "sets", erasure_sets=count))
+        self.far = self.minio.root
+        self.far.ok("PUT", "copy", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        AdminApi(self.node).ok("POST", "/v1/remotes/far/update", {"url": f"http://{self.far.netloc}/copy"})
+
+    def test_a_copy_that_only_listings_show_blocks_no_later_write(self):
+        self.use_erasure_sets(1)
+        self.enable()
+        self.near.put(BUCKET, "key", os.urandom(MIB))
+        self.command("status", "--wait")
+        for drive in (1, 2):
+            (self.minio.folder / f"data{drive}/copy/key/xl.meta").unlink()
+        self.assertEqual(self.node.cli("replication", "pull", "check", "--remote", "far").returncode, 1)
+        self.near.put(BUCKET, "key", b"new")
+        self.command("status", "--wait")
+        self.assertEqual(self.far.get("copy", "key").body, b"new")
+
     def test_a_pull_makes_the_source_replace_a_corrupt_replica(self):
         self.enable()
         data = os.urandom(2 * MIB)
@@ -327,9 +345,7 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.assertEqual(list(self.far.list_keys("copy")), ["a", "c/d", "e/", "e/f", "g", "g/"])
 
     def test_keys_fail_below_an_object_that_hides_only_its_own_erasure_set(self):
-        self.far = self.enterContext(minio.Minio(self.node.folder / "sets", erasure_sets=2)).root
-        self.far.ok("PUT", "copy", headers={"x-amz-bucket-object-lock-enabled": "true"})
-        AdminApi(self.node).ok("POST", "/v1/remotes/far/update", {"url": f"http://{self.far.netloc}/copy"})
+        self.use_erasure_sets(2)
         self.enable()
         self.near.put(BUCKET, "logs")
         self.command("status", "--wait")

@@ -35,6 +35,14 @@ bool has_open_mark(const ObjectRecord* record) {
                                record->replication.state == ReplicationState::failed);
 }
 
+// Returns false if the remote lacks the version. MinIO keeps listing one that most of its drives have lost.
+Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version) {
+  const Result<void> known = co_await identify(link, std::move(key), version);
+  if (known.code() == Errc::not_found) co_return false;
+  CO_TRY(known);
+  co_return true;
+}
+
 // A copy without one would not survive a suspension of the remote's versioning. MinIO gives none to folders.
 bool needs_version_id(const ObjectInfo& info) {
   return !info.delete_marker && info.version != kNullVersion && !info.key.ends_with('/');
@@ -188,20 +196,25 @@ Task<Result<std::vector<const RemoteVersion*>>> KeySender::find_copies(const Obj
   std::vector<const RemoteVersion*> copies;
   for (RemoteVersion& version : listed_->versions) {
     if (version.entry.is_delete_marker || version.entry.size != info->size || (keeps_ids && !has_id(version))) continue;
-    CO_TRY(co_await identify(&link_, key_, &version));
+    CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
+    if (!is_present) continue;
     if (version.origin ? version.origin->sequence == imported_sequence(*info) : is_original(version.entry))
       copies.push_back(&version);
   }
   // Equal writes within a second differ only in the order that a pull gives them.
   if (std::ranges::count_if(copies, [](const RemoteVersion* copy) { return !copy->origin; }) > 1) {
+    std::vector<RemoteVersion> present;
     for (RemoteVersion& version : listed_->versions) {
-      CO_TRY(co_await identify(&link_, key_, &version));
+      CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
+      if (is_present) present.push_back(version);
     }
     const remote::ListEntry* own = nullptr;
-    for (const PlannedImport& planned : plan_imports(listed_->versions)) {
+    for (const PlannedImport& planned : plan_imports(present)) {
       if (planned.version.sequence == info->sequence) own = planned.first != nullptr ? planned.first : planned.entry;
     }
-    std::erase_if(copies, [own](const RemoteVersion* copy) { return !copy->origin && &copy->entry != own; });
+    std::erase_if(copies, [own](const RemoteVersion* copy) {
+      return !copy->origin && (own == nullptr || copy->entry.version_id != own->version_id);
+    });
   }
   std::ranges::sort(copies, {}, [](const RemoteVersion* copy) {
     return std::pair(copy->origin ? int64_t{copy->origin->edits} : -1, copy);
@@ -224,14 +237,22 @@ Task<Result<void>> KeySender::raise_edits(const ObjectInfo* info, uint32_t edits
   co_return Result<void>();
 }
 
+Task<Result<const RemoteVersion*>> KeySender::last_arrival() {
+  for (RemoteVersion& version : listed_->versions) {
+    CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
+    if (is_present) co_return &version;
+  }
+  co_return nullptr;
+}
+
 Task<Result<bool>> KeySender::read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies) {
   CO_TRY(const bool is_intact, co_await is_last_copy_intact(&context_, &link_, info, copies));
   if (is_intact) co_return true;
-  RemoteVersion& top = listed_->versions.front();
-  CO_TRY(co_await identify(&link_, key_, &top));
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
+  if (top == nullptr) co_return false;
   CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
-  const bool is_own =
-      top.entry.is_delete_marker ? newest && newest->delete_marker : top.origin || std::ranges::count(copies, &top) > 0;
+  const bool is_own = top->entry.is_delete_marker ? newest && newest->delete_marker
+                                                  : top->origin || std::ranges::count(copies, top) > 0;
   if (is_own) co_return false;
   co_return Error(Errc::corrupt,
                   "its copy at the remote is corrupt or unreadable, and a new one would undo a later change there; "
@@ -307,17 +328,17 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
 
 Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {
   if (listed_->versions.empty()) co_return false;
-  RemoteVersion& top = listed_->versions.front();
   const std::string id = format_version(marker->version);
   if (std::ranges::any_of(listed_->versions, [&](const RemoteVersion& version) {
         return version.entry.is_delete_marker && version.entry.version_id == id;
       }))
     co_return true;
-  if (parse_version(top.entry.version_id).value_or(kNullVersion) != kNullVersion) co_return false;
+  if (parse_version(listed_->versions.front().entry.version_id).value_or(kNullVersion) != kNullVersion) co_return false;
   // Other servers' markers have no identity, and a new one would hide whatever is newer.
-  CO_TRY(co_await identify(&link_, key_, &top));
-  if (top.origin) co_return top.origin->sequence > marker->sequence;
-  co_return top.entry.is_delete_marker || seconds(top.entry.modified_unix_s).ns > marker->modified_unix_ns;
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
+  if (top == nullptr) co_return false;
+  if (top->origin) co_return top->origin->sequence > marker->sequence;
+  co_return top->entry.is_delete_marker || seconds(top->entry.modified_unix_s).ns > marker->modified_unix_ns;
 }
 
 // Another Cairn puts a version in its old place, so no new copy gets it above a marker that only the remote has.
@@ -350,9 +371,9 @@ Task<Result<bool>> KeySender::would_hide_later_write(const ObjectInfo* marker) {
   std::vector<RemoteVersion>& versions = before_markers_->versions;
   if (std::ranges::none_of(versions, is_later)) co_return false;
   for (RemoteVersion& version : versions) {
-    CO_TRY(co_await identify(&link_, key_, &version));
+    CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
     // The version that was current is needed to recognize a rewrite of it.
-    if (!version.entry.is_delete_marker && !is_later(version)) break;
+    if (is_present && !version.entry.is_delete_marker && !is_later(version)) break;
   }
   CO_TRY(co_await detect_rewrites(&context_, &link_, &*before_markers_));
   co_return std::ranges::any_of(versions, [&](const RemoteVersion& version) {

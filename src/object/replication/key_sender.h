@@ -39,6 +39,8 @@ class KeySender {
   Task<Result<std::vector<const RemoteVersion*>>> find_copies(const ObjectInfo* info);
   // Stores the count before a copy carries it, so that the copy is recognized as this bucket's.
   Task<Result<void>> raise_edits(const ObjectInfo* info, uint32_t edits);
+  // Null if the remote has none of the listed versions.
+  Task<Result<const RemoteVersion*>> last_arrival();
   // These three return whether the remote needs no new copy.
   Task<Result<bool>> read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies);
   Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);

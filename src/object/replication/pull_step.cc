@@ -61,7 +61,8 @@ class PullStep {
     uint64_t bytes = 0;
     const int64_t as_of_unix_ns = job_.progress.limits.as_of_unix_ns;
     for (;;) {
-      CO_TRY(remote::ListPage page, co_await list_page());
+      const remote::ListOptions options{.cursor = job_.cursor};
+      CO_TRY(remote::ListPage page, co_await link_.client->list_versions(options, link_.call.cancel));
       for (remote::ListEntry& entry : page.entries) {
         if (entry.key.empty() || (keys_.empty() && entry.key <= job_.key)) continue;
         if (keys_.empty() || keys_.back().key != entry.key) {
@@ -79,17 +80,6 @@ class PullStep {
       if (job_.progress.finished) co_return Result<void>();
       job_.cursor = std::move(page.cursor);
     }
-  }
-
-  // While a pool or an erasure set is down, MinIO leaves its keys out of a page that the others fill. Only a listing
-  // that ends returns the error.
-  Task<Result<remote::ListPage>> list_page() {
-    const remote::ListOptions unused_prefix{.prefix = "cairn-replication/probe"};
-    CO_TRY(co_await link_.client->list_versions(unused_prefix, link_.call.cancel));
-    const remote::ListOptions options{.cursor = job_.cursor};
-    CO_TRY(remote::ListPage page, co_await link_.client->list_versions(options, link_.call.cancel));
-    if (!page.cursor.empty()) CO_TRY(co_await link_.client->list_versions(unused_prefix, link_.call.cancel));
-    co_return page;
   }
 
   Task<Result<void>> check_listing() {
@@ -274,8 +264,8 @@ class PullStep {
   }
 
   Task<Result<void>> download(std::string key, const PlannedImport* planned) {
-    CO_TRY(const remote::ListEntry* const used, co_await download_replica(&context_, &link_, key, planned));
-    if (!planned->copies.empty() && used != planned->copies.back()) unverified_keys_.insert(std::move(key));
+    CO_TRY(const DownloadedCopy used, co_await download_replica(&context_, &link_, key, planned));
+    if (used == DownloadedCopy::earlier) unverified_keys_.insert(std::move(key));
     co_return Result<void>();
   }
 

@@ -151,6 +151,41 @@ TEST_F(ReadBackTest, AttributesThatTheRemoteCannotDeliverStallNoPullAndAreSentAg
   server.set_fault_hook({});
 }
 
+TEST_F(ReadBackTest, AttributesThatAPullFindsOnlyInAnEarlierVersionAreSentAgain) {
+  replicate();
+  write("k", "x", {.user_metadata = {{"long", std::string(3000, 'm')}}});
+  drain();
+  const std::string details = far.keys().front();
+  const std::string intact = far.find(details)->body;
+  ASSERT_TRUE(far.put(details, intact, {}, server.now_unix_s()));
+  far.corrupt(details, 0);
+  EXPECT_EQ(pull("c").failed, 0U);
+  drain();
+  EXPECT_EQ(far.find(details)->body, intact);
+}
+
+TEST_F(ReadBackTest, ACopyThatOnlyListingsShowIsSentAgainAndBlocksNoLaterChange) {
+  replicate();
+  write_abc("k");
+  drain();
+  const remote::FakeVersion lost = *far.find("k");
+  server.set_fault_hook([&](Operation operation, const std::string& /*key*/) {
+    auto& versions = far.objects["k"];
+    std::erase_if(versions, [&](const remote::FakeVersion& version) { return version.id == lost.id; });
+    if (operation == Operation::list) versions.insert(versions.begin(), lost);
+    if (versions.empty()) far.lose("k");
+    return Fault::none;
+  });
+  EXPECT_EQ(pull("c").failed, 1U);
+  drain();
+  EXPECT_EQ(state_of("k"), State::completed);
+  write("k", "new");
+  drain();
+  EXPECT_EQ(far.find("k")->body, "new");
+  EXPECT_EQ(pull("d").versions, 2U);
+  server.set_fault_hook({});
+}
+
 TEST_F(ReadBackTest, ARepeatedCopyReplacesAFirstOneThatTheRemoteCannotDeliver) {
   replicate();
   write_abc("k");

@@ -67,6 +67,8 @@ class ReplicaDownload {
     co_return stored;
   }
 
+  bool used_earlier_details() const { return used_earlier_details_; }
+
  private:
   uint64_t window_bytes() const {
     return std::min(entry_.size - position_, std::max<uint64_t>(context_.options.buffer_bytes / 4, kPulledPieceBytes));
@@ -137,6 +139,7 @@ class ReplicaDownload {
     Result<void> read = co_await fetch_details(origin, "");
     if (read || !is_lasting_failure(read.error())) co_return read;
     // They may have been deleted or overwritten. The digest identifies the right version.
+    used_earlier_details_ = true;
     CO_TRY(const RemoteKey listed, co_await list_remote_key(&link_, origin->details_key()));
     for (const RemoteVersion& version : listed.versions) {
       if (version.entry.is_delete_marker) continue;
@@ -307,31 +310,32 @@ class ReplicaDownload {
   remote::GetResult window_;
   uint64_t window_offset_ = 0;
   uint64_t position_ = 0;  // of the next byte to store
+  bool used_earlier_details_ = false;
 };
 
-Task<Result<void>> download_copy(ReplicationContext* context, const ReplicationLink* link, std::string key,
-                                 const PlannedImport* planned, const remote::ListEntry* copy) {
+Task<Result<DownloadedCopy>> download_copy(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                           const PlannedImport* planned, const remote::ListEntry* copy) {
   ReplicaDownload download(*context, *link, std::move(key), *planned, *copy);
-  co_return co_await download.run();
+  CO_TRY(co_await download.run());
+  const bool is_last = planned->copies.empty() || copy == planned->copies.back();
+  co_return is_last && !download.used_earlier_details() ? DownloadedCopy::last : DownloadedCopy::earlier;
 }
 
 }  // namespace
 
-Task<Result<const remote::ListEntry*>> download_replica(ReplicationContext* context, const ReplicationLink* link,
-                                                        std::string key, const PlannedImport* planned) {
-  const remote::ListEntry* used = &planned->data();
-  Result<void> stored = co_await download_copy(context, link, key, planned, used);
+Task<Result<DownloadedCopy>> download_replica(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                              const PlannedImport* planned) {
+  Result<DownloadedCopy> stored = co_await download_copy(context, link, key, planned, &planned->data());
   // That copy may be corrupt, or archived as a noncurrent version.
   for (const remote::ListEntry* const copy : std::views::reverse(planned->copies)) {
     if (stored || !is_lasting_failure(stored.error())) break;
     if (copy == &planned->data()) continue;
-    used = copy;
-    stored = co_await download_copy(context, link, key, planned, used);
+    stored = co_await download_copy(context, link, key, planned, copy);
   }
-  CO_TRY(stored);
+  if (!stored) co_return stored;
   context->metrics.pulled.add();
   context->metrics.pulled_bytes.add(planned->entry->size);
-  co_return used;
+  co_return stored;
 }
 
 }  // namespace cairn::object
