@@ -325,7 +325,8 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
   groups.raise(alarms, {.code = "backup_group_incomplete",
                         .what = "the newest backups of a group are not of one instant",
                         .danger = "a restore would give older data, or mix instants",
-                        .cure = "see cairn backup status, and back up all volumes of the group in one job"});
+                        .cure = "see cairn backup status; back up all volumes of the group in one job, and separately "
+                                "any that has left it"});
   standbys.raise(alarms, {.code = "standby_failed",
                           .what = "standbys cannot apply new backups",
                           .danger = "a promotion would give old data, or fail",
