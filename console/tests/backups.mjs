@@ -190,7 +190,10 @@ story("backups", (it) => {
   });
 
   it("stops replication, and pulls the replicas into a new bucket", async () => {
-    await perform(page, "Stop replication");
+    const refused = await submit(page, "Stop replication");
+    await sees(refused, "the bucket has unsent versions");
+    await button(refused, "Cancel").click();
+    await perform(page, "Stop replication", { "Stop even if lifecycle rules could expire unsent versions": true });
     assert.equal((await api("GET", "buckets/photos/replication")).configured, false);
     await perform(page, "Pull from remote", { Bucket: "pulled", Remote: "mirror" });
     await sees(replication(), "has finished. Versions copied: 1 (4 B).");

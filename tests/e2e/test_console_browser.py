@@ -12,7 +12,7 @@ import unittest
 import boto3
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import browser, cluster, nfs, suite  # noqa: E402
+from cairntest import browser, cluster, nfs, suite, tenants  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.shape import ONE_DEVICE  # noqa: E402
@@ -111,6 +111,9 @@ class Backups(unittest.TestCase):
         AdminApi(remote).ok("POST", "/v1/buckets/mirror/versioning", {"versioning": "enabled"})
         api = AdminApi(source)
         api.ok("POST", "/v1/buckets", {"name": "photos"})
+        tenants.User(source.endpoint(), "admin", source.access_key, source.secret_key).configure(
+            "photos", "lifecycle", "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status>"
+            "<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>")
         api.ok("POST", "/v1/volumes", {"name": "db", "bytes": "1GiB"})
         api.ok("POST", "/v1/file-systems", {"name": "home"})
         with nfs.Client(source.endpoint("nfs")) as client:

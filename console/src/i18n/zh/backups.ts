@@ -154,6 +154,7 @@ export const backups = {
   "The retry has started": "已开始重试",
   "The rules are deleted, and pending and new versions get no off-site copy. The remote keeps what it has.":
     "规则将被删除，待复制的版本和新版本不会有异地副本。远端已有的数据会保留。",
+  "Stop even if lifecycle rules could expire unsent versions": "即使生命周期规则可能使未发送的版本过期，也要停止",
   "The state of {time} can no longer be restored from this remote. Other backups stay complete.":
     "将无法再从此远端恢复 {time} 的状态。其他备份保持完整。",
   "The unfinished or standby copy is deleted.": "未完成的副本或备用副本将被删除。",

@@ -34,9 +34,12 @@ export function disable(bucket: string): void {
     consequences: [
       t("The rules are deleted, and pending and new versions get no off-site copy. The remote keeps what it has."),
     ],
+    fields: [
+      { name: "force", label: t("Stop even if lifecycle rules could expire unsent versions"), kind: "checkbox" },
+    ],
     submit: t("Stop replication"),
-    run: async () => {
-      await remove(replicationPath(bucket));
+    run: async (values) => {
+      await remove(replicationPath(bucket) + (values.flag("force") ? "?force=true" : ""));
       return { done: t("Saved") };
     },
   });
