@@ -277,8 +277,8 @@ class HttpS3Client final : public S3Client {
     const S3Request request{.method = "GET", .query = listing_query(versions, requester_.prefix(), options)};
     CO_TRY(const auto response, co_await send(request, cancel));
     CO_TRY(ListPage page, named(request, parse_listing(response.body, versions, requester_.prefix(), options)));
-    const bool is_minio = is_minio_cursor(page.cursor) || response.header("server").starts_with("MinIO");
-    if (is_minio && !page.cursor.empty()) CO_TRY(co_await check_minio_pools(options.prefix, versions, cancel));
+    if (versions ? is_minio_cursor(page.cursor) : is_minio_token(page.cursor))
+      CO_TRY(co_await check_minio_pools(options.prefix, versions, cancel));
     co_return page;
   }
 

@@ -165,11 +165,10 @@ TEST_F(HttpClient, MiniosListingContinuesInTheMarkersFolderAndThenAboveIt) {
 }
 
 TEST_F(HttpClient, AFullPageOfMinioCountsOnlyIfAllItsPoolsCanBeListed) {
-  const HttpResponse full{200,
-                          {{"server", "MinIO"}},
-                          "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>t"
-                          "</NextContinuationToken><Contents><Key>p/a/k</Key><Size>1</Size><LastModified>"
-                          "2013-05-24T00:00:00Z</LastModified></Contents></ListBucketResult>"};
+  const HttpResponse full = xml(
+      "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>cC9hL2tbbWluaW9fY2FjaGU6djIscmV0dXJuOl0="
+      "</NextContinuationToken><Contents><Key>p/a/k</Key><Size>1</Size>"
+      "<LastModified>2013-05-24T00:00:00Z</LastModified></Contents></ListBucketResult>");
   const HttpResponse empty = xml("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
   const auto list = [&] { return call(&S3Client::list, ListOptions{.prefix = "a/k"}).code(); };
   respond({full, s3_error(500, "InternalError"), empty});

@@ -3,6 +3,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/base64.h"
+
 namespace cairn::remote {
 namespace {
 
@@ -20,6 +22,8 @@ bool is_minio_cursor(const std::string& cursor) {
   const std::string version = cursor.substr(0, cursor.find('\0'));
   return cursor.contains(kMinioTag) && (version.empty() || version == "null" || version.size() == 36);
 }
+
+bool is_minio_token(const std::string& token) { return from_base64(token).value_or("").contains(kMinioTag); }
 
 Task<Result<ListPage>> continue_minio_listing(VersionPageReader read, std::string root, ListOptions options) {
   const size_t separator = options.cursor.find('\0');

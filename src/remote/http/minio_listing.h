@@ -15,6 +15,8 @@ namespace cairn::remote {
 using VersionPageReader = std::function<Task<Result<ListPage>>(ListOptions)>;
 
 bool is_minio_cursor(const std::string& cursor);
+// Of ListObjectsV2.
+bool is_minio_token(const std::string& token);
 // `options` has such a cursor, and no delimiter. `root` is the remote's prefix.
 Task<Result<ListPage>> continue_minio_listing(VersionPageReader read, std::string root, ListOptions options);
 
