@@ -41,6 +41,19 @@ Task<Result<Manifest>> read_live_manifest(Bucket& bucket, BackupId id) {
   co_return std::move(manifest);
 }
 
+// For a manifest that was listed and then not found. MinIO keeps listing one that most of its drives have lost.
+Task<Result<void>> report_if_still_listed(Bucket& bucket, BackupId id, BackupListing& listing) {
+  CO_TRY(const StoredObject manifest, co_await bucket.find(id.manifest_name()));
+  CO_TRY(const StoredObject tombstone, co_await bucket.find(id.tombstone_name()));
+  if (manifest.original() == nullptr || tombstone.original() != nullptr) co_return Result<void>();
+  const Error cause(Errc::corrupt,
+                    fmt::format("backup {} cannot be read: the remote lists its manifest {}, but lacks it",
+                                id.to_string(), id.manifest_name()));
+  bucket.report_damage(id.to_string(), cause);
+  listing.unreadable.push_back(cause.message());
+  co_return Result<void>();
+}
+
 Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, OnRefusal on_refusal,
                                   BackupListing& listing) {
   const bool may_be_removed = history.at(id.sequence).tombstone.original() != nullptr;
@@ -61,6 +74,8 @@ Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& hi
     listing.unreadable.push_back(fmt::format("backup {}: {}", id.to_string(), manifest.error().message()));
   } else if (manifest.code() != Errc::not_found) {
     co_return std::move(manifest).error();
+  } else if (!may_be_removed) {
+    CO_TRY(co_await report_if_still_listed(bucket, id, listing));
   }
   co_return Result<void>();
 }

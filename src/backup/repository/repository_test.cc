@@ -251,6 +251,22 @@ TEST_F(BackupRepository, AnArchivedManifestHidesNoOtherBackupFromARestore) {
   EXPECT_TRUE(listing.unreadable[0].contains(first.id));
 }
 
+TEST_F(BackupRepository, AManifestThatOnlyListingsShowIsUnreadable) {
+  using Server = remote::FakeServer;
+  const BackupInfo first = back_up(random_content(1));
+  const std::string name = BackupId::parse(back_up(random_content(2)).id)->manifest_name();
+  const auto versions = bucket_.objects.at(name);
+  server_.set_fault_hook([&](Server::Operation operation, const std::string& /*key*/) {
+    bucket_.lose(name);
+    if (operation == Server::Operation::list) bucket_.objects[name] = versions;
+    return Server::Fault::none;
+  });
+  const BackupListing listing = must([&] { return repository_->list(first.chain, 1); });
+  server_.set_fault_hook({});
+  EXPECT_EQ(listing.backups.at(0).id, first.id);
+  EXPECT_TRUE(listing.unreadable.at(0).contains(name));
+}
+
 TEST_F(BackupRepository, APastViewIgnoresLaterRemovalsAndBackups) {
   bucket_.versioning = remote::Versioning::enabled;
   restart();
