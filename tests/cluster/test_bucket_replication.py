@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import sys
+import tarfile
 import time
 import unittest
 
@@ -309,6 +310,18 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.near.put(BUCKET, "key", b"new")
         self.command("status", "--wait")
         self.assertEqual(self.far.get("copy", "key").body, b"new")
+
+    def test_names_that_mean_more_to_minio_return_intact_or_fail(self):
+        self.enable()
+        archive = tarfile.TarInfo("member").tobuf() + bytes(1024)
+        self.near.put(BUCKET, "archive", archive, {"x-amz-meta-snowball-auto-extract": "true"})
+        self.command("status", "--wait")
+        self.near.put(BUCKET, ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/system.xml", b"mine")
+        self.assertIn("Veeam", self.node.cli("replication", "status", BUCKET, "--wait").stdout)
+        self.assertEqual(list(self.far.list_keys("copy")), ["archive"])
+        tenants.answer(self.node, "replication", "pull", "again", "--remote", "far")
+        got = self.near.get("again", "archive")
+        self.assertEqual((got.body, got.headers["x-amz-meta-snowball-auto-extract"]), (archive, "true"))
 
     def test_a_pull_makes_the_source_replace_a_corrupt_replica(self):
         self.enable()

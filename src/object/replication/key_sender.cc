@@ -15,7 +15,7 @@
 namespace cairn::object {
 namespace {
 
-Result<void> check_replicable(const std::string& key, const ObjectRecord& record) {
+Result<void> check_replicable(const ReplicationLink& link, const std::string& key, const ObjectRecord& record) {
   if (record.encryption.mode == EncryptionMode::customer)
     return Error(Errc::unsupported, "it is encrypted with a customer's key (SSE-C), which the cluster does not have");
   if (is_reserved_remote_key(key))
@@ -27,6 +27,10 @@ Result<void> check_replicable(const std::string& key, const ObjectRecord& record
   if ((key + "/").contains("__XLDIR__/"))
     return Error(Errc::invalid_argument,
                  "MinIO takes the '__XLDIR__' in its key for a '/'; store it under another key");
+  const std::string veeam_folder = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/";
+  if (link.prefix.empty() && (key == veeam_folder + "system.xml" || key == veeam_folder + "capacity.xml"))
+    return Error(Errc::invalid_argument,
+                 "MinIO returns its own status for Veeam under this key; replicate to a remote with a prefix");
   return {};
 }
 
@@ -106,6 +110,7 @@ Task<Result<void>> KeySender::process(const StoredMark* mark) {
   CO_TRY(const auto found, co_await context_.objects.find_at(link_.name(), key_, sequence, link_.call));
   const ObjectRecord* const record = found ? &*found : nullptr;
   const ReplicationRule* const rule = found ? replication_rule_for(link_.bucket->config, key_, *found) : nullptr;
+  was_settled_ = mark->mark.was_settled || (found && found->replication.state != ReplicationState::pending);
   if (mark->stored.key.starts_with(keys::kRecheckMarks)) co_return co_await recheck(mark, record, rule);
   // An earlier attempt may yet land, with a version that is gone or with outdated attributes.
   needs_recheck_ = link_.client && (record == nullptr || record->replication.edits > 0 || mark->mark.may_exist);
@@ -153,7 +158,7 @@ Task<Result<ObjectInfo>> KeySender::describe(const ObjectRecord* record) {
 }
 
 Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist) {
-  CO_TRY(check_replicable(key_, *record));
+  CO_TRY(check_replicable(link_, key_, *record));
   CO_TRY(const ObjectInfo info, co_await describe(record));
   VersionOrigin origin = VersionOrigin::of(info, link_.bucket->config.object_lock);
   if (!may_exist) co_return co_await upload(&info, rule, std::move(origin));
@@ -267,7 +272,10 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
     if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
     std::erase_if(copies, [](const RemoteVersion* copy) { return copy->rewritten; });
   }
-  if (copies.empty()) co_return false;
+  if (copies.empty()) {
+    if (was_settled_) CO_TRY(co_await require_no_later_write());
+    co_return false;
+  }
   const RemoteVersion* const latest = copies.back();
   if (latest->is_unsent && latest->entry.version_id == format_version(info->version))
     co_return Error(Errc::invalid_argument,
@@ -357,6 +365,22 @@ Task<Result<void>> KeySender::require_visible(const ObjectInfo* info) {
                       " hides it at the remote; delete that marker there, or write the object again");
 }
 
+// Other servers make any new copy current, and may then expire what a client has written there.
+Task<Result<void>> KeySender::require_no_later_write() {
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
+  if (top == nullptr || top->entry.is_delete_marker || top->origin ||
+      parse_version(top->entry.version_id).value_or(kNullVersion) != kNullVersion)
+    co_return Result<void>();
+  const ListQuery query{.prefix = key_, .max_keys = 1, .end_before = key_ + '\0'};
+  CO_TRY(const ListResult newest, co_await context_.store.list_versions(link_.name(), query, link_.call));
+  if (newest.objects.empty() || newest.objects.front().etag == unquoted_etag(top->entry.etag) ||
+      newest.objects.front().modified_unix_ns >= seconds(top->entry.modified_unix_s).ns)
+    co_return Result<void>();
+  co_return Error(Errc::unsupported,
+                  "a new copy would hide a later write at the remote; pull the bucket or write the key again, "
+                  "and retry");
+}
+
 // Clients may have used the remote while the marker waited. It has no origin there, so a pull could not reorder it.
 Task<Result<bool>> KeySender::would_hide_later_write(const ObjectInfo* marker) {
   if (context_.core.wall.unix_ns() - marker->modified_unix_ns < seconds(1).ns) co_return false;
@@ -444,7 +468,7 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
   if (!record) co_return Error(Errc::busy, "the key has changed while it was sent");
   const ReplicationRule* const rule = replication_rule_for(link_.bucket->config, key_, *record);
   if (rule == nullptr) co_return Result<void>();
-  CO_TRY(check_replicable(key_, *record));
+  CO_TRY(check_replicable(link_, key_, *record));
   CO_TRY(const ObjectInfo info, co_await describe(&*record));
   if (!info.delete_marker && info.replication.edits > 0) {
     // With its count, the new copy could outrank one that was edited elsewhere.

@@ -46,6 +46,7 @@ class KeySender {
   Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);
   Task<Result<bool>> has_marker(const ObjectInfo* marker);
   Task<Result<void>> require_visible(const ObjectInfo* info);
+  Task<Result<void>> require_no_later_write();
   Task<Result<bool>> would_hide_later_write(const ObjectInfo* marker);
   Task<Result<void>> upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin);
   // For a key that the remote has.
@@ -64,6 +65,7 @@ class KeySender {
   std::optional<RemoteKey> before_markers_;  // listed once for all delayed markers
   std::string mark_key_;                     // of the mark at hand
   bool needs_recheck_ = false;               // for the mark at hand
+  bool was_settled_ = false;                 // of the version at hand
 };
 
 // Replaces the mark, or erases it, unless it has changed.

@@ -127,7 +127,10 @@ class ReplicaUpload final : private RangeChooser {
     };
     // First, so that a user's entry of this name can't take its place.
     add(kOriginMetadata, origin.to_header());
-    for (const auto& [name, value] : info_.attributes.user_metadata) add(name, value);
+    for (const auto& [name, value] : info_.attributes.user_metadata) {
+      // MinIO would unpack the object at the root of its bucket.
+      if (name != "snowball-auto-extract") add(name, value);
+    }
     co_return Result<void>();
   }
 
