@@ -33,25 +33,25 @@ Task<Result<void>> write_sealed(Bucket& bucket, std::string name, std::string pl
   co_return co_await bucket.put(name, remote::Body(sealed), {.authenticated = true}, bucket.cancel());
 }
 
+// For a manifest that was not found. MinIO keeps listing one that most of its drives have lost.
+Task<Result<Manifest>> read_again_if_listed(Bucket& bucket, BackupId id, Error missing) {
+  CO_TRY(const StoredObject listed, co_await bucket.find(id.manifest_name()));
+  if (listed.original() == nullptr) co_return std::move(missing);
+  auto manifest = co_await read_manifest(bucket, id);
+  if (manifest.code() != Errc::not_found) co_return std::move(manifest);
+  CO_TRY(const StoredObject tombstone, co_await bucket.find(id.tombstone_name()));
+  if (tombstone.original() != nullptr) co_return std::move(missing);
+  co_return Error(Errc::corrupt, fmt::format("backup {}: its manifest {} is unreadable, although the remote lists it",
+                                             id.to_string(), id.manifest_name()));
+}
+
 // For a backup that was not removed.
 Task<Result<Manifest>> read_live_manifest(Bucket& bucket, BackupId id) {
   auto manifest = co_await read_manifest(bucket, id);
+  if (manifest.code() == Errc::not_found) manifest = co_await read_again_if_listed(bucket, id, manifest.error());
   const Errc code = manifest.code();
   if (is_damaged_object(code) || is_refused_object(code)) bucket.report_damage(id.to_string(), manifest.error());
   co_return std::move(manifest);
-}
-
-// For a manifest that was listed and then not found. MinIO keeps listing one that most of its drives have lost.
-Task<Result<void>> report_if_still_listed(Bucket& bucket, BackupId id, BackupListing& listing) {
-  CO_TRY(const StoredObject manifest, co_await bucket.find(id.manifest_name()));
-  CO_TRY(const StoredObject tombstone, co_await bucket.find(id.tombstone_name()));
-  if (manifest.original() == nullptr || tombstone.original() != nullptr) co_return Result<void>();
-  const Error cause(Errc::corrupt,
-                    fmt::format("backup {} cannot be read: the remote lists its manifest {}, but lacks it",
-                                id.to_string(), id.manifest_name()));
-  bucket.report_damage(id.to_string(), cause);
-  listing.unreadable.push_back(cause.message());
-  co_return Result<void>();
 }
 
 Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& history, OnRefusal on_refusal,
@@ -74,8 +74,6 @@ Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& hi
     listing.unreadable.push_back(fmt::format("backup {}: {}", id.to_string(), manifest.error().message()));
   } else if (manifest.code() != Errc::not_found) {
     co_return std::move(manifest).error();
-  } else if (!may_be_removed) {
-    CO_TRY(co_await report_if_still_listed(bucket, id, listing));
   }
   co_return Result<void>();
 }
