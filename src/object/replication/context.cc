@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <algorithm>
+#include "base/crc32c.h"
 #include "client/losses.h"
 #include "remote/registry.h"
 
@@ -19,6 +20,11 @@ ReplicationMetrics::ReplicationMetrics(Registry& registry)
       pending(registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets")),
       failed(registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets")),
       lag_seconds(registry.gauge("object_replication_lag_seconds", "How long the oldest pending version has waited")) {}
+
+uint32_t ReplicationContext::cluster_crc() const {
+  const Id128 id = core.client.map().cluster;
+  return crc32c(id.bytes.data(), id.bytes.size());
+}
 
 uint64_t ReplicationContext::last_loss() const {
   uint64_t last = 0;

@@ -7,6 +7,7 @@
 #include "object/keys.h"
 #include "object/replication/edit_conflicts.h"
 #include "object/replication/edit_history.h"
+#include "object/replication/later_writes.h"
 #include "object/replication/nested_keys.h"
 #include "object/replication/read_back.h"
 #include "object/replication/replica_attributes.h"
@@ -37,14 +38,6 @@ Result<void> check_replicable(const ReplicationLink& link, const std::string& ke
 bool has_open_mark(const ObjectRecord* record) {
   return record != nullptr && (record->replication.state == ReplicationState::pending ||
                                record->replication.state == ReplicationState::failed);
-}
-
-// Returns false if the remote lacks the version. MinIO keeps listing one that most of its drives have lost.
-Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version) {
-  const Result<void> known = co_await identify(link, std::move(key), version);
-  if (known.code() == Errc::not_found) co_return false;
-  CO_TRY(known);
-  co_return true;
 }
 
 // A copy without one would not survive a suspension of the remote's versioning. MinIO gives none to folders.
@@ -110,14 +103,17 @@ Task<Result<void>> KeySender::process(const StoredMark* mark) {
   CO_TRY(const auto found, co_await context_.objects.find_at(link_.name(), key_, sequence, link_.call));
   const ObjectRecord* const record = found ? &*found : nullptr;
   const ReplicationRule* const rule = found ? replication_rule_for(link_.bucket->config, key_, *found) : nullptr;
-  was_settled_ = mark->mark.was_settled || (found && found->replication.state != ReplicationState::pending);
   if (mark->stored.key.starts_with(keys::kRecheckMarks)) co_return co_await recheck(mark, record, rule);
   // An earlier attempt may yet land, with a version that is gone or with outdated attributes.
   needs_recheck_ = link_.client && (record == nullptr || record->replication.edits > 0 || mark->mark.may_exist);
   if (!has_open_mark(record) || rule == nullptr)
     co_return co_await settle(sequence, record, ReplicationState::none, "");
-  const bool may_exist = mark->mark.may_exist || record->replication.edits > 0 || record->replication.needs_read_back;
-  const Result<void> sent = co_await replicate(record, rule, may_exist);
+  const VersionReplication& replication = record->replication;
+  Attempt attempt = mark->mark.may_exist ? Attempt::retry : Attempt::first;
+  if (replication.edits > 0 || replication.needs_read_back || replication.state == ReplicationState::failed ||
+      mark->mark.revision != 0)
+    attempt = Attempt::revisit;
+  const Result<void> sent = co_await replicate(record, rule, attempt);
   if (sent) co_return co_await settle(sequence, record, ReplicationState::completed, "");
   context_.metrics.errors.add();
   if (!is_lasting_failure(sent.error())) co_return sent;
@@ -132,7 +128,7 @@ Task<Result<void>> KeySender::recheck(const StoredMark* mark, const ObjectRecord
   needs_recheck_ = false;
   Result<void> checked;
   if (rule != nullptr && record->replication.state == ReplicationState::completed && record->replication.edits > 0) {
-    checked = co_await replicate(record, rule, true);
+    checked = co_await replicate(record, rule, Attempt::revisit);
   } else if (!is_overtaken) {
     checked = co_await make_current(&*newest);
   }
@@ -157,11 +153,11 @@ Task<Result<ObjectInfo>> KeySender::describe(const ObjectRecord* record) {
   co_return co_await context_.store.head(link_.name(), {key_, record->version()}, link_.call);
 }
 
-Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist) {
+Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, Attempt attempt) {
   CO_TRY(check_replicable(link_, key_, *record));
   CO_TRY(const ObjectInfo info, co_await describe(record));
   VersionOrigin origin = VersionOrigin::of(info, link_.bucket->config.object_lock);
-  if (!may_exist) co_return co_await upload(&info, rule, std::move(origin));
+  if (attempt == Attempt::first) co_return co_await upload(&info, rule, std::move(origin));
   // What a marker needs depends on the last arrival.
   if (!listed_ || info.delete_marker) {
     CO_TRY(listed_, co_await list_remote_key(&link_, key_));
@@ -172,6 +168,8 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
     CO_TRY(co_await require_listed(&link_, key_));
   CO_TRY(const bool is_there, co_await (info.delete_marker ? has_marker(&info) : update_copies(&info, &origin)));
   if (!is_there) {
+    if (attempt == Attempt::revisit && !info.delete_marker)
+      CO_TRY(co_await require_no_later_write(&context_, &link_, &*listed_));
     const Result<void> sent = co_await upload(&info, rule, std::move(origin));
     if (!sent) co_return explain_refused_edit(sent.error(), info, *listed_);
   }
@@ -242,18 +240,10 @@ Task<Result<void>> KeySender::raise_edits(const ObjectInfo* info, uint32_t edits
   co_return Result<void>();
 }
 
-Task<Result<const RemoteVersion*>> KeySender::last_arrival() {
-  for (RemoteVersion& version : listed_->versions) {
-    CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
-    if (is_present) co_return &version;
-  }
-  co_return nullptr;
-}
-
 Task<Result<bool>> KeySender::read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies) {
   CO_TRY(const bool is_intact, co_await is_last_copy_intact(&context_, &link_, info, copies));
   if (is_intact) co_return true;
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival(&link_, &*listed_));
   if (top == nullptr) co_return false;
   CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
   const bool is_own = top->entry.is_delete_marker ? newest && newest->delete_marker
@@ -272,10 +262,7 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
     if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
     std::erase_if(copies, [](const RemoteVersion* copy) { return copy->rewritten; });
   }
-  if (copies.empty()) {
-    if (was_settled_) CO_TRY(co_await require_no_later_write());
-    co_return false;
-  }
+  if (copies.empty()) co_return false;
   const RemoteVersion* const latest = copies.back();
   if (latest->is_unsent && latest->entry.version_id == format_version(info->version))
     co_return Error(Errc::invalid_argument,
@@ -343,7 +330,7 @@ Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {
     co_return true;
   if (parse_version(listed_->versions.front().entry.version_id).value_or(kNullVersion) != kNullVersion) co_return false;
   // Other servers' markers have no identity, and a new one would hide whatever is newer.
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival(&link_, &*listed_));
   if (top == nullptr) co_return false;
   if (top->origin) co_return top->origin->sequence > marker->sequence;
   co_return top->entry.is_delete_marker || seconds(top->entry.modified_unix_s).ns > marker->modified_unix_ns;
@@ -363,22 +350,6 @@ Task<Result<void>> KeySender::require_visible(const ObjectInfo* info) {
   co_return Error(Errc::unsupported,
                   "the delete marker " + top.version_id +
                       " hides it at the remote; delete that marker there, or write the object again");
-}
-
-// Other servers make any new copy current, and may then expire what a client has written there.
-Task<Result<void>> KeySender::require_no_later_write() {
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival());
-  if (top == nullptr || top->entry.is_delete_marker || top->origin ||
-      parse_version(top->entry.version_id).value_or(kNullVersion) != kNullVersion)
-    co_return Result<void>();
-  const ListQuery query{.prefix = key_, .max_keys = 1, .end_before = key_ + '\0'};
-  CO_TRY(const ListResult newest, co_await context_.store.list_versions(link_.name(), query, link_.call));
-  if (newest.objects.empty() || newest.objects.front().etag == unquoted_etag(top->entry.etag) ||
-      newest.objects.front().modified_unix_ns >= seconds(top->entry.modified_unix_s).ns)
-    co_return Result<void>();
-  co_return Error(Errc::unsupported,
-                  "a new copy would hide a later write at the remote; pull the bucket or write the key again, "
-                  "and retry");
 }
 
 // Clients may have used the remote while the marker waited. It has no origin there, so a pull could not reorder it.

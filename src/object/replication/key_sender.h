@@ -31,22 +31,25 @@ class KeySender {
   Task<Result<void>> process(const StoredMark* mark);
 
  private:
+  enum class Attempt : uint8_t {
+    first,
+    retry,    // an earlier one may have landed
+    revisit,  // after a scan, an edit or a failure
+  };
+
   Task<Result<void>> recheck(const StoredMark* mark, const ObjectRecord* record, const ReplicationRule* rule);
-  Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist);
+  Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, Attempt attempt);
   // With its parts, and perhaps with later edits than the record.
   Task<Result<ObjectInfo>> describe(const ObjectRecord* record);
   // The one that a pull would take comes last.
   Task<Result<std::vector<const RemoteVersion*>>> find_copies(const ObjectInfo* info);
   // Stores the count before a copy carries it, so that the copy is recognized as this bucket's.
   Task<Result<void>> raise_edits(const ObjectInfo* info, uint32_t edits);
-  // Null if the remote has none of the listed versions.
-  Task<Result<const RemoteVersion*>> last_arrival();
   // These three return whether the remote needs no new copy.
   Task<Result<bool>> read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies);
   Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);
   Task<Result<bool>> has_marker(const ObjectInfo* marker);
   Task<Result<void>> require_visible(const ObjectInfo* info);
-  Task<Result<void>> require_no_later_write();
   Task<Result<bool>> would_hide_later_write(const ObjectInfo* marker);
   Task<Result<void>> upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin);
   // For a key that the remote has.
@@ -65,7 +68,6 @@ class KeySender {
   std::optional<RemoteKey> before_markers_;  // listed once for all delayed markers
   std::string mark_key_;                     // of the mark at hand
   bool needs_recheck_ = false;               // for the mark at hand
-  bool was_settled_ = false;                 // of the version at hand
 };
 
 // Replaces the mark, or erases it, unless it has changed.

@@ -14,14 +14,12 @@ std::string ReplicationMark::encode() const {
   message.set_may_exist(may_exist);
   message.set_error(error);
   message.set_revision(revision);
-  message.set_was_settled(was_settled);
   return seal(RecordType::replication_mark, message);
 }
 
 Result<ReplicationMark> ReplicationMark::decode(std::string_view bytes) {
   TRY(const auto message, unseal<proto::ReplicationMark>(RecordType::replication_mark, "replication mark", bytes));
-  return ReplicationMark{message.unix_ns(), message.may_exist(), message.error(), message.revision(),
-                         message.was_settled()};
+  return ReplicationMark{message.unix_ns(), message.may_exist(), message.error(), message.revision()};
 }
 
 std::string ReplicationJob::encode() const {
@@ -92,9 +90,6 @@ void mark_pending(Commit& commit, Id128 range, std::string_view key, ObjectRecor
   ASSERT(record.replication.state != ReplicationState::replica);
   if (record.replication.state == ReplicationState::failed)
     commit.erase(keys::replication_mark(keys::kFailedMarks, range, key, record.sequence));
-  // A read-back may replace the mark of a version that is pending again.
-  mark.was_settled = record.replication.state == ReplicationState::completed ||
-                     record.replication.state == ReplicationState::failed || record.replication.needs_read_back;
   record.replication.state = ReplicationState::pending;
   // As a scan's mark, it makes the bucket count as partly covered, whatever its age.
   if (record.replication.needs_read_back) mark.revision = std::max<uint64_t>(mark.revision, 1);

@@ -26,7 +26,6 @@ struct ReplicationMark {
   // Of the configuration under which it failed; any other is a reason to retry. A pending mark has the number of the
   // scan that set it, or 0.
   uint64_t revision = 0;
-  bool was_settled = false;  // the version was completed or failed before it became pending
 
   std::string encode() const;
   static Result<ReplicationMark> decode(std::string_view bytes);

@@ -1,5 +1,3 @@
-#include <gmock/gmock.h>
-
 #include "object/replication/replication_test_fixture.h"
 
 namespace cairn::object {
@@ -186,33 +184,6 @@ TEST_F(ReadBackTest, ACopyThatOnlyListingsShowIsSentAgainAndBlocksNoLaterChange)
   EXPECT_EQ(far.find("k")->body, "new");
   EXPECT_EQ(pull("d").versions, 2U);
   server.set_fault_hook({});
-}
-
-TEST_F(ReadBackTest, AnExpiredCopyIsSentAgainOnlyAfterAPullHasTakenALaterWrite) {
-  replicate();
-  for (const char* key : {"one", "two", "two"}) write_abc(key);
-  drain();
-  loop.run_for(seconds(30));
-  for (const char* key : {"one", "two"}) {
-    ASSERT_TRUE(far.put(key, "later", {.headers = {{"x-amz-server-side-encryption", "AES256"}}}, server.now_unix_s()));
-    far.objects[key].erase(far.objects[key].begin());
-  }
-  for (int resyncs = 0; resyncs < 2; ++resyncs) {
-    ASSERT_TRUE(ask(&Replication::resync, "b"));
-    loop.run_for(seconds(5));
-    EXPECT_EQ(status().failed, 2U);
-    EXPECT_EQ(arrived("one"), Lines{"later"});
-    EXPECT_EQ(arrived("two"), (Lines{"abc", "later"}));
-  }
-  EXPECT_EQ(pull("b").failed, 0U);
-  ASSERT_TRUE(ask(&Replication::retry, "b"));
-  loop.run_for(seconds(60));
-  EXPECT_EQ(status().failed, 0U);
-  EXPECT_EQ(arrived("one").back(), "later");
-  EXPECT_EQ(arrived("two").back(), "later");
-  EXPECT_EQ(pull("c").failed, 0U);
-  // The client's write returns twice, since it was sent again above an older version.
-  EXPECT_THAT(contents("c"), ::testing::IsSupersetOf(contents("b")));
 }
 
 TEST_F(ReadBackTest, ARepeatedCopyReplacesAFirstOneThatTheRemoteCannotDeliver) {

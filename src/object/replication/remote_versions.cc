@@ -77,10 +77,26 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
   if (std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key, info)) {
     version->origin = std::move(origin->version);
     version->digest = std::move(origin->digest);
+    version->cluster_crc = origin->cluster_crc;
     version->has_separate_details = origin->details.empty();
     version->had_object_lock = origin->object_lock;
   }
   co_return Result<void>();
+}
+
+Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version) {
+  const Result<void> known = co_await identify(link, std::move(key), version);
+  if (known.code() == Errc::not_found) co_return false;
+  CO_TRY(known);
+  co_return true;
+}
+
+Task<Result<const RemoteVersion*>> last_arrival(const ReplicationLink* link, RemoteKey* key) {
+  for (RemoteVersion& version : key->versions) {
+    CO_TRY(const bool is_present, co_await identify_if_present(link, key->key, &version));
+    if (is_present) co_return &version;
+  }
+  co_return nullptr;
 }
 
 Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,

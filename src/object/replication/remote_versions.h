@@ -20,6 +20,7 @@ struct RemoteVersion {
   // Set by identify(), if it is a replica.
   std::optional<ImportedVersion> origin{};
   std::string digest{};
+  uint32_t cluster_crc = 0;
   bool has_separate_details = false;
   bool had_object_lock = false;
   bool is_unsent = false;  // the remote's own replication has it pending or failed
@@ -36,6 +37,10 @@ struct RemoteKey {
 
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
+// Returns false if the remote lacks the version. MinIO keeps listing one that most of its drives have lost.
+Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version);
+// Identified. Null if the remote has none of the listed versions.
+Task<Result<const RemoteVersion*>> last_arrival(const ReplicationLink* link, RemoteKey* key);
 // MinIO breaks off the transfer of corrupt data, which looks like an outage. Errors: also corrupt, if that keeps
 // happening while the server responds otherwise.
 Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,

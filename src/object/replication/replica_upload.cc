@@ -43,6 +43,7 @@ class ReplicaUpload final : private RangeChooser {
     }
     remote::PutOptions options = options_for(*rule);
     if (origin.object_lock) CO_TRY(co_await apply_default_retention(&options, &origin));
+    origin.cluster_crc = context_.cluster_crc();
     CO_TRY(co_await add_metadata(&options, std::move(origin)));
     const std::vector<uint64_t> sizes = part_sizes();
     if (sizes.empty()) {

@@ -65,7 +65,8 @@ Result<VersionOrigin> parse_version_origin(std::string_view header) {
                        .encryption = std::move(encryption),
                        .object_lock = in.object_lock(),
                        .digest = in.digest(),
-                       .details = in.details()};
+                       .details = in.details(),
+                       .cluster_crc = in.cluster_crc32c()};
 }
 
 }  // namespace
@@ -123,6 +124,7 @@ std::string VersionOrigin::to_header() const {
   message.set_object_lock(object_lock);
   message.set_digest(digest);
   message.set_details(details);
+  message.set_cluster_crc32c(cluster_crc);
   const std::string bytes = seal(RecordType::version_origin, message);
   return to_base64(std::as_bytes(std::span(bytes)));
 }

@@ -39,8 +39,9 @@ struct VersionOrigin {
   std::string storage_class{};
   Encryption encryption{};
   bool object_lock = false;
-  std::string digest{};   // of the details
-  std::string details{};  // encoded; empty: they are in the object details_key()
+  std::string digest{};      // of the details
+  std::string details{};     // encoded; empty: they are in the object details_key()
+  uint32_t cluster_crc = 0;  // of the sender; see ReplicationContext::cluster_crc()
 
   // `info` has its parts.
   static VersionOrigin of(const ObjectInfo& info, bool object_lock);
