@@ -16,6 +16,9 @@
 namespace cairn::object {
 namespace {
 
+// A version that has waited longer costs a listing, because clients may have moved to the remote meanwhile.
+constexpr Duration kUncheckedDelay = seconds(5);
+
 Result<void> check_replicable(const ReplicationLink& link, const std::string& key, const ObjectRecord& record) {
   if (record.encryption.mode == EncryptionMode::customer)
     return Error(Errc::unsupported, "it is encrypted with a customer's key (SSE-C), which the cluster does not have");
@@ -108,12 +111,8 @@ Task<Result<void>> KeySender::process(const StoredMark* mark) {
   needs_recheck_ = link_.client && (record == nullptr || record->replication.edits > 0 || mark->mark.may_exist);
   if (!has_open_mark(record) || rule == nullptr)
     co_return co_await settle(sequence, record, ReplicationState::none, "");
-  const VersionReplication& replication = record->replication;
-  Attempt attempt = mark->mark.may_exist ? Attempt::retry : Attempt::first;
-  if (replication.edits > 0 || replication.needs_read_back || replication.state == ReplicationState::failed ||
-      mark->mark.revision != 0)
-    attempt = Attempt::revisit;
-  const Result<void> sent = co_await replicate(record, rule, attempt);
+  const bool may_exist = mark->mark.may_exist || record->replication.edits > 0 || record->replication.needs_read_back;
+  const Result<void> sent = co_await replicate(record, rule, may_exist);
   if (sent) co_return co_await settle(sequence, record, ReplicationState::completed, "");
   context_.metrics.errors.add();
   if (!is_lasting_failure(sent.error())) co_return sent;
@@ -128,7 +127,7 @@ Task<Result<void>> KeySender::recheck(const StoredMark* mark, const ObjectRecord
   needs_recheck_ = false;
   Result<void> checked;
   if (rule != nullptr && record->replication.state == ReplicationState::completed && record->replication.edits > 0) {
-    checked = co_await replicate(record, rule, Attempt::revisit);
+    checked = co_await replicate(record, rule, true);
   } else if (!is_overtaken) {
     checked = co_await make_current(&*newest);
   }
@@ -153,11 +152,15 @@ Task<Result<ObjectInfo>> KeySender::describe(const ObjectRecord* record) {
   co_return co_await context_.store.head(link_.name(), {key_, record->version()}, link_.call);
 }
 
-Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, Attempt attempt) {
+Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist) {
   CO_TRY(check_replicable(link_, key_, *record));
   CO_TRY(const ObjectInfo info, co_await describe(record));
   VersionOrigin origin = VersionOrigin::of(info, link_.bucket->config.object_lock);
-  if (attempt == Attempt::first) co_return co_await upload(&info, rule, std::move(origin));
+  if (!may_exist) {
+    if (!info.delete_marker && context_.core.wall.unix_ns() - info.modified_unix_ns > kUncheckedDelay.ns)
+      CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
+    co_return co_await upload(&info, rule, std::move(origin));
+  }
   // What a marker needs depends on the last arrival.
   if (!listed_ || info.delete_marker) {
     CO_TRY(listed_, co_await list_remote_key(&link_, key_));
@@ -168,8 +171,8 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
     CO_TRY(co_await require_listed(&link_, key_));
   CO_TRY(const bool is_there, co_await (info.delete_marker ? has_marker(&info) : update_copies(&info, &origin)));
   if (!is_there) {
-    if (attempt == Attempt::revisit && !info.delete_marker)
-      CO_TRY(co_await require_no_later_write(&context_, &link_, &*listed_));
+    if (!info.delete_marker && !listed_->versions.empty())
+      CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
     const Result<void> sent = co_await upload(&info, rule, std::move(origin));
     if (!sent) co_return explain_refused_edit(sent.error(), info, *listed_);
   }
@@ -372,7 +375,9 @@ Task<Result<bool>> KeySender::would_hide_later_write(const ObjectInfo* marker) {
   }
   CO_TRY(co_await detect_rewrites(&context_, &link_, &*before_markers_));
   co_return std::ranges::any_of(versions, [&](const RemoteVersion& version) {
-    return is_later(version) && version.identified && !version.origin;
+    return is_later(version) && version.identified &&
+           (!version.origin ||
+            (version.cluster_crc != context_.cluster_crc() && version.origin->sequence > marker->sequence));
   });
 }
 

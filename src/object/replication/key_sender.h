@@ -31,14 +31,8 @@ class KeySender {
   Task<Result<void>> process(const StoredMark* mark);
 
  private:
-  enum class Attempt : uint8_t {
-    first,
-    retry,    // an earlier one may have landed
-    revisit,  // after a scan, an edit or a failure
-  };
-
   Task<Result<void>> recheck(const StoredMark* mark, const ObjectRecord* record, const ReplicationRule* rule);
-  Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, Attempt attempt);
+  Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist);
   // With its parts, and perhaps with later edits than the record.
   Task<Result<ObjectInfo>> describe(const ObjectRecord* record);
   // The one that a pull would take comes last.

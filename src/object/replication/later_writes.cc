@@ -16,25 +16,27 @@ Task<Result<void>> detect_rewrite_of(ReplicationContext* context, const Replicat
 }
 
 bool is_later_write(const RemoteVersion& top, const ObjectInfo& newest, uint32_t own_cluster_crc) {
+  const int64_t newest_unix_ns =
+      creation_unix_ns({.sequence = imported_sequence(newest), .modified_unix_ns = newest.modified_unix_ns});
   if (!top.origin)
-    return unquoted_etag(top.entry.etag) != newest.etag &&
-           seconds(top.entry.modified_unix_s).ns > newest.modified_unix_ns;
+    return unquoted_etag(top.entry.etag) != newest.etag && seconds(top.entry.modified_unix_s).ns > newest_unix_ns;
   // A later version of this cluster's has been deleted here by its id.
   return top.cluster_crc != own_cluster_crc && top.origin->sequence > imported_sequence(newest) &&
-         top.origin->modified_unix_ns > newest.modified_unix_ns;
+         creation_unix_ns(*top.origin) > newest_unix_ns;
 }
 
 }  // namespace
 
-Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key) {
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival(link, key));
+Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, std::string key) {
+  CO_TRY(RemoteKey listed, co_await list_remote_key(link, key, Listed::last_arrivals));
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival(link, &listed));
   // Another Cairn puts a version in its old place.
   if (top == nullptr || top->entry.is_delete_marker ||
       parse_version(top->entry.version_id).value_or(kNullVersion) != kNullVersion)
     co_return Result<void>();
   if (top->origin && unquoted_etag(top->entry.etag) != top->origin->etag)
-    CO_TRY(co_await detect_rewrite_of(context, link, key, top));
-  const ListQuery query{.prefix = key->key, .max_keys = 1, .end_before = key->key + '\0'};
+    CO_TRY(co_await detect_rewrite_of(context, link, &listed, top));
+  const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
   CO_TRY(const ListResult newest, co_await context->store.list_versions(link->name(), query, link->call));
   if (newest.objects.empty() || !is_later_write(*top, newest.objects.front(), context->cluster_crc()))
     co_return Result<void>();

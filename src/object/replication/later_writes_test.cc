@@ -12,12 +12,26 @@ class LaterWriteTest : public ReplicationTest {
     replicate();
     for (const char* body : {"one", "two"}) write("k", body);
     drain();
+    two = wait(&Store::head, ObjectName("k")).value();
     loop.run_for(seconds(30));
   }
   void write_at_remote(remote::Headers headers = {}) {
     // The fake's ETags are no MD5, as is normal only for encrypted objects.
     headers.emplace(kEncryptionHeader, "AES256");
     ASSERT_TRUE(far.put("k", "new", {.headers = std::move(headers)}, server.now_unix_s()));
+  }
+  void write_in_another_cluster() {
+    const int64_t now_unix_ns = world.wall.unix_ns();
+    ObjectInfo theirs = two;
+    theirs.modified_unix_ns = now_unix_ns;
+    theirs.version = theirs.sequence = static_cast<uint64_t>(now_unix_ns);
+    write_at_remote({{"x-amz-meta-cairn-origin", VersionOrigin::of(theirs, false).to_header()}});
+  }
+  // So that the next change of "k" waits, without an attempt.
+  void begin_outage() {
+    server.options().reachable = false;
+    write("z", "x");
+    loop.run_for(seconds(3));
   }
   void expire_oldest() { far.objects["k"].erase(far.objects["k"].begin()); }
   void resync() {
@@ -34,8 +48,10 @@ class LaterWriteTest : public ReplicationTest {
     EXPECT_EQ(status().failed, 0U);
     EXPECT_EQ(arrived("k").back(), "new");
     EXPECT_EQ(pull("c").failed, 0U);
-    EXPECT_EQ(contents("c").front(), contents("b").front());
+    EXPECT_EQ(contents("c").at(0), contents("b").at(0));
   }
+
+  ObjectInfo two;
 };
 
 TEST_F(LaterWriteTest, AnExpiredCopyWaitsForAPullOfAClientsWrite) {
@@ -54,10 +70,7 @@ TEST_F(LaterWriteTest, AnExpiredCopyWaitsForAPullOfAnEditInPlace) {
 }
 
 TEST_F(LaterWriteTest, AnExpiredCopyWaitsForAPullOfAnotherClustersVersion) {
-  ObjectInfo theirs = wait(&Store::head, ObjectName("k")).value();
-  theirs.modified_unix_ns = world.wall.unix_ns();
-  theirs.version = theirs.sequence = static_cast<uint64_t>(theirs.modified_unix_ns);
-  write_at_remote({{"x-amz-meta-cairn-origin", VersionOrigin::of(theirs, false).to_header()}});
+  write_in_another_cluster();
   expire_oldest();
   resync();
   expect_failure_until_pulled();
@@ -67,6 +80,37 @@ TEST_F(LaterWriteTest, AnEditWaitsForAPullOfAClientsWrite) {
   write_at_remote();
   edit("k", [](Attributes& attributes) { attributes.owner = "alice"; });
   expect_failure_until_pulled();
+}
+
+TEST_F(LaterWriteTest, ANewDateDoesNotMakeAVersionTheLaterOne) {
+  write_at_remote();
+  loop.run_for(seconds(3));
+  const auto post = [&](ObjectInfo& info) {
+    info.modified_unix_ns = world.wall.unix_ns();
+    return Result<void>();
+  };
+  ASSERT_TRUE(wait(&Store::update_object, ObjectName("k"), ObjectEdit{post}));
+  expect_failure_until_pulled();
+}
+
+TEST_F(LaterWriteTest, ABacklogWaitsForAPullOfAnotherClustersVersion) {
+  begin_outage();
+  write("k", "three");
+  loop.run_for(seconds(10));
+  write_in_another_cluster();
+  server.options().reachable = true;
+  drain();
+  expect_failure_until_pulled();
+}
+
+TEST_F(LaterWriteTest, ADelayedDeleteMarkerSparesAnotherClustersVersion) {
+  begin_outage();
+  ASSERT_TRUE(erase("k"));
+  loop.run_for(seconds(10));
+  write_in_another_cluster();
+  server.options().reachable = true;
+  drain();
+  EXPECT_EQ(arrived("k").back(), "new");
 }
 
 }  // namespace

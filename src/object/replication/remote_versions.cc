@@ -12,12 +12,6 @@
 namespace cairn::object {
 namespace {
 
-// Swift's POST changes a version's time.
-int64_t creation_unix_ns(const ImportedVersion& version) {
-  if (version.sequence < kLowestTimedSequence) return version.modified_unix_ns;
-  return std::min(version.modified_unix_ns, static_cast<int64_t>(version.sequence));
-}
-
 // None: `one` is corrupt.
 Task<Result<std::optional<bool>>> have_same_data(ReplicationContext* context, const ReplicationLink* link,
                                                  std::string key, const remote::ListEntry* one,
@@ -47,13 +41,18 @@ std::optional<ImportedVersion> known_identity(const RemoteVersion& version) {
 
 }  // namespace
 
+int64_t creation_unix_ns(const ImportedVersion& version) {
+  if (version.sequence < kLowestTimedSequence) return version.modified_unix_ns;
+  return std::min(version.modified_unix_ns, static_cast<int64_t>(version.sequence));
+}
+
 void RemoteKey::add(remote::ListEntry entry) {
   std::string().swap(entry.key);
   truncated = versions.size() == kMaxRemoteVersions;
   if (!truncated) versions.push_back({.entry = std::move(entry)});
 }
 
-Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key) {
+Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed) {
   RemoteKey found{.key = key};
   // Most keys have few versions, and may be the prefix of many others.
   for (remote::ListOptions options{.prefix = key, .max_keys = 16};; options.max_keys = 1000) {
@@ -62,7 +61,8 @@ Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string
       if (entry.key != key) co_return found;
       found.add(std::move(entry));
     }
-    if (page.cursor.empty() || found.truncated) co_return found;
+    if (page.cursor.empty() || found.truncated || (listed == Listed::last_arrivals && !found.versions.empty()))
+      co_return found;
     options.cursor = std::move(page.cursor);
   }
 }

@@ -35,7 +35,11 @@ struct RemoteKey {
   void add(remote::ListEntry entry);
 };
 
-Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key);
+// Unlike a version's time, Swift's POST does not change it.
+int64_t creation_unix_ns(const ImportedVersion& version);
+
+enum class Listed : uint8_t { all, last_arrivals };
+Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed = Listed::all);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
 // Returns false if the remote lacks the version. MinIO keeps listing one that most of its drives have lost.
 Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version);
