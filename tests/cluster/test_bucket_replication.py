@@ -266,6 +266,37 @@ class ToCairn(ToAnyServer, unittest.TestCase):
         self.assertEqual((replica["ReplicationStatus"], replica["Metadata"], replica["LastModified"]),
                          ("REPLICA", {"a": "b"}, original["LastModified"]))
 
+    def suspend(self):
+        self.command("disable")
+        self.near.set_versioning(BUCKET, "Suspended")
+
+    def test_a_version_fails_below_a_null_delete_marker(self):
+        self.enable()
+        self.near.put(BUCKET, "key", b"kept")
+        self.command("status", "--wait")
+        self.suspend()
+        self.near.delete(BUCKET, "key")
+        self.command("enable", "--remote", "far", "--wait")
+        self.near.ok("DELETE", BUCKET, "key", [("versionId", "null")])
+        self.command("resync")
+        self.assertIn("hides it at the remote", self.node.cli("replication", "status", BUCKET, "--wait").stdout)
+
+    def test_a_key_with_two_null_versions_replicates_after_a_pull(self):
+        self.near.create_bucket(BUCKET)
+        self.near.put(BUCKET, "key", b"one")
+        self.command("enable", "--remote", "far", "--wait")
+        self.suspend()
+        self.near.put(BUCKET, "key", b"two")
+        self.command("enable", "--remote", "far", "--wait")
+        self.node.stop()
+        self.node = self.new_node()
+        self.register(self.node)
+        self.command("pull", "--remote", "far")
+        self.command("enable", "--remote", "far", "--wait")
+        root_of(self.node).put(BUCKET, "key", b"three")
+        self.command("status", "--wait")
+        self.assertEqual(self.far.get("copy", "key").body, b"three")
+
     def test_a_bucket_is_not_its_own_copy(self):
         self.near.create_bucket(BUCKET)
         self.near.set_versioning(BUCKET)

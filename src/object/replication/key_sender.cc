@@ -272,7 +272,8 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
                     "the remote is this bucket, or has yet to replicate this version itself; check the remote's URL");
   if (latest->origin && latest->entry.version_id == "null") {
     CO_TRY(co_await require_remote_versioning(&link_));
-    if (needs_version_id(*info) && copies.size() == 1) co_return false;
+    // Another Cairn keeps the null id of a version that a pull has given a real one here.
+    if (needs_version_id(*info) && copies.size() == 1 && !listed_->has_cairn_ids()) co_return false;
   }
   CO_TRY(co_await require_no_foreign_edit(&context_, &link_, info, &latest->entry));
   // Clients of the remote edit the current copy, which may be a repetition.
@@ -344,7 +345,12 @@ Task<Result<void>> KeySender::require_visible(const ObjectInfo* info) {
   if (info->delete_marker || !listed_ || listed_->versions.empty()) co_return Result<void>();
   const remote::ListEntry top = listed_->versions.front().entry;
   const VersionId id = parse_version(top.version_id).value_or(kNullVersion);
-  const bool is_below_marker = top.is_delete_marker && id != kNullVersion && id >= imported_sequence(*info);
+  const auto is_copy = [&](const RemoteVersion& version) {
+    return version.entry.version_id == format_version(imported_sequence(*info));
+  };
+  const bool is_below_marker =
+      top.is_delete_marker &&
+      (id == kNullVersion ? std::ranges::any_of(listed_->versions, is_copy) : id >= imported_sequence(*info));
   if (!is_below_marker && imported_sequence(*info) >= kLowestTimedSequence) co_return Result<void>();
   const Result<ObjectInfo> current = co_await context_.store.head(link_.name(), key_, link_.call);
   if (!current && current.code() != Errc::not_found) co_return current.error();
@@ -398,7 +404,8 @@ Task<Result<void>> KeySender::upload(const ObjectInfo* info, const ReplicationRu
   if (id == kNullVersion) {
     // While its versioning is suspended, the key's next version would overwrite this copy.
     CO_TRY(co_await require_remote_versioning(&link_));
-    if (needs_version_id(*info)) co_return Error(Errc::busy, "the remote gave the copy no version id");
+    if (needs_version_id(*info) && !(listed_ && listed_->has_cairn_ids()))
+      co_return Error(Errc::busy, "the remote gave the copy no version id");
   }
   note_server_kind(link_, written.version_id);
   if (info->delete_marker) co_return co_await recheck_nested_keys(&context_, &link_, key_);

@@ -1,5 +1,12 @@
 #include "object/replication/later_writes.h"
 
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <utility>
+
+#include "object/replication/marks.h"
+
 namespace cairn::object {
 namespace {
 
@@ -13,6 +20,22 @@ Task<Result<void>> detect_rewrite_of(ReplicationContext* context, const Replicat
   const Result<bool> compared = co_await detect_rewrites(context, link, key);
   if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
   co_return Result<void>();
+}
+
+// Only a version that the rules cover will be current at the remote, so only that can supersede a write there.
+Task<Result<std::optional<ObjectInfo>>> newest_covered(ReplicationContext* context, const ReplicationLink* link,
+                                                       std::string key) {
+  for (ListQuery query{.prefix = key, .max_keys = 2, .end_before = key + '\0'};; query.max_keys = 100) {
+    CO_TRY(ListResult page, co_await context->store.list_versions(link->name(), query, link->call));
+    for (ObjectInfo& version : page.objects) {
+      CO_TRY(const auto record, co_await context->objects.find_at(link->name(), key, version.sequence, link->call));
+      if (record && replication_rule_for(link->bucket->config, key, *record) != nullptr)
+        co_return std::optional(std::move(version));
+    }
+    if (!page.truncated) co_return std::optional<ObjectInfo>();
+    query.start_after = page.next;
+    query.after_version = page.next_version;
+  }
 }
 
 bool is_later_write(const RemoteVersion& top, const ObjectInfo& newest, uint32_t own_cluster_crc) {
@@ -29,20 +52,32 @@ bool is_later_write(const RemoteVersion& top, const ObjectInfo& newest, uint32_t
 
 Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, std::string key) {
   CO_TRY(RemoteKey listed, co_await list_remote_key(link, key, Listed::last_arrivals));
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival(link, &listed));
   // Another Cairn puts a version in its old place.
-  if (top == nullptr || top->entry.is_delete_marker ||
-      parse_version(top->entry.version_id).value_or(kNullVersion) != kNullVersion)
-    co_return Result<void>();
+  if (listed.has_cairn_ids()) co_return Result<void>();
+  std::erase_if(listed.versions, [](const RemoteVersion& version) { return version.entry.is_delete_marker; });
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival(link, &listed));
+  if (top == nullptr) co_return Result<void>();
   if (top->origin && unquoted_etag(top->entry.etag) != top->origin->etag)
     CO_TRY(co_await detect_rewrite_of(context, link, &listed, top));
-  const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
-  CO_TRY(const ListResult newest, co_await context->store.list_versions(link->name(), query, link->call));
-  if (newest.objects.empty() || !is_later_write(*top, newest.objects.front(), context->cluster_crc()))
-    co_return Result<void>();
+  CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_covered(context, link, key));
+  if (!newest || !is_later_write(*top, *newest, context->cluster_crc())) co_return Result<void>();
   co_return Error(Errc::unsupported,
                   "a new copy would hide a later write at the remote; pull the bucket or write the key again, "
                   "and retry");
+}
+
+Task<Result<void>> lift_above_expiry(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                     uint64_t sequence) {
+  const ListQuery query{.prefix = key, .max_keys = 16, .end_before = key + '\0'};
+  CO_TRY(const ListResult page, co_await context->store.list_versions(link->name(), query, link->call));
+  // Clients can't edit a marker, so an edit denotes one that an expiry has made.
+  const auto first_other = std::ranges::find_if(
+      page.objects, [](const ObjectInfo& version) { return !version.delete_marker || version.replication.edits == 0; });
+  if (first_other == page.objects.end() || first_other->sequence != sequence) co_return Result<void>();
+  for (const ObjectInfo& marker : std::span(page.objects.begin(), first_other)) {
+    CO_TRY(co_await context->store.remove(link->name(), {key, marker.version}, {}, link->call));
+  }
+  co_return Result<void>();
 }
 
 }  // namespace cairn::object

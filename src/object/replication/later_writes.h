@@ -1,14 +1,19 @@
-// Protects what others have written at a remote that makes each new copy current, and may then expire their version.
+// Keeps current what others have written at the remote, since lifecycle rules may expire a noncurrent version.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "object/replication/remote_versions.h"
 
 namespace cairn::object {
 
-// Errors: unsupported, if the key's current version at the remote is later than all that the bucket has, and is from
+// Errors: unsupported, if the key's last object at the remote is later than all that the rules cover, and is from
 // a client of the remote or from another cluster.
 Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, std::string key);
+
+// Removes the delete markers of expiries, if nothing else hides this newly pulled version. They concern an older one.
+Task<Result<void>> lift_above_expiry(ReplicationContext* context, const ReplicationLink* link, std::string key,
+                                     uint64_t sequence);
 
 }  // namespace cairn::object

@@ -113,5 +113,30 @@ TEST_F(LaterWriteTest, ADelayedDeleteMarkerSparesAnotherClustersVersion) {
   EXPECT_EQ(arrived("k").back(), "new");
 }
 
+TEST_F(LaterWriteTest, AnExpiryHereDoesNotSupersedeAWriteAtTheRemote) {
+  begin_outage();
+  write("k", "three", {.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 20});
+  loop.run_for(seconds(10));
+  write_at_remote();
+  for (int i = 0; i < 100 && !contents("b").at(0).contains("marker"); ++i) loop.run_for(seconds(60));
+  ASSERT_THAT(contents("b").at(0), ::testing::HasSubstr("marker"));
+  server.options().reachable = true;
+  drain();
+  expect_failure_until_pulled();
+  EXPECT_EQ(read("k").value_or(""), "new");
+}
+
+TEST_F(LaterWriteTest, ABacklogWaitsForAPullOfAWriteThatWasDeletedThere) {
+  begin_outage();
+  write("k", "three");
+  loop.run_for(seconds(10));
+  write_at_remote();
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  server.options().reachable = true;
+  drain();
+  EXPECT_EQ(status().failed, 1U);
+  EXPECT_EQ(arrived("k").back(), "marker");
+}
+
 }  // namespace
 }  // namespace cairn::object

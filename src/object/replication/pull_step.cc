@@ -12,6 +12,7 @@
 #include "object/keys.h"
 #include "object/replication/edit_conflicts.h"
 #include "object/replication/job_steps.h"
+#include "object/replication/later_writes.h"
 #include "object/replication/nested_keys.h"
 #include "object/replication/read_back.h"
 #include "object/replication/replica_download.h"
@@ -123,7 +124,8 @@ class PullStep {
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
-      const Result<void> pulled = co_await pull_version(key->key, &planned);
+      const bool may_supersede = &planned == plan.data() && is_foreign(*key, planned);
+      const Result<void> pulled = co_await pull_version(key->key, &planned, may_supersede);
       if (pulled) {
         ++job_.progress.versions;
         job_.progress.bytes += planned.entry->size;
@@ -135,6 +137,12 @@ class PullStep {
       }
     }
     co_return Result<void>();
+  }
+
+  bool is_foreign(const RemoteKey& key, const PlannedImport& planned) const {
+    return std::ranges::none_of(key.versions, [&](const RemoteVersion& version) {
+      return &version.entry == planned.entry && version.origin && version.cluster_crc == context_.cluster_crc();
+    });
   }
 
   // Other servers' markers have no origin. Each takes the sequence of a marker that the bucket has sent between the
@@ -232,7 +240,7 @@ class PullStep {
     std::erase_if(key.versions, is_ahead);
   }
 
-  Task<Result<void>> pull_version(std::string key, const PlannedImport* planned) {
+  Task<Result<void>> pull_version(std::string key, const PlannedImport* planned, bool may_supersede) {
     if (key.size() > keys::kMaxObjectKey) co_return Error(Errc::too_large, "its key is too long");
     const ImportedVersion& version = planned->version;
     CO_TRY(const auto known, co_await find_local_version(&context_, link_.name(), key, version, link_.call));
@@ -257,7 +265,11 @@ class PullStep {
                       "it would hide a newer object that was written without versioning; write that object again "
                       "and repeat the pull, or pull into a new bucket");
     }
-    if (!planned->entry->is_delete_marker) co_return co_await download(std::move(key), planned);
+    if (!planned->entry->is_delete_marker) {
+      CO_TRY(co_await download(key, planned));
+      if (may_supersede) CO_TRY(co_await lift_above_expiry(&context_, &link_, key, version.sequence));
+      co_return Result<void>();
+    }
     WriteConditions conditions{.imported = std::make_shared<ImportedVersion>(version)};
     CO_TRY(co_await context_.store.remove(link_.name(), std::move(key), std::move(conditions), link_.call));
     co_return Result<void>();

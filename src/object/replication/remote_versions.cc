@@ -52,6 +52,12 @@ void RemoteKey::add(remote::ListEntry entry) {
   if (!truncated) versions.push_back({.entry = std::move(entry)});
 }
 
+bool RemoteKey::has_cairn_ids() const {
+  return std::ranges::any_of(versions, [](const RemoteVersion& version) {
+    return parse_version(version.entry.version_id).value_or(kNullVersion) != kNullVersion;
+  });
+}
+
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed) {
   RemoteKey found{.key = key};
   // Most keys have few versions, and may be the prefix of many others.

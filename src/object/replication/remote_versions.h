@@ -33,6 +33,7 @@ struct RemoteKey {
   bool truncated = false;                 // at kMaxRemoteVersions
 
   void add(remote::ListEntry entry);
+  bool has_cairn_ids() const;
 };
 
 // Unlike a version's time, Swift's POST does not change it.
