@@ -23,7 +23,7 @@ ReplicationMetrics::ReplicationMetrics(Registry& registry)
 
 uint32_t ReplicationContext::cluster_crc() const {
   const Id128 id = core.client.map().cluster;
-  return crc32c(id.bytes.data(), id.bytes.size());
+  return crc32c(id.bytes.data(), id.bytes.size()) + static_cast<uint32_t>(last_loss());
 }
 
 uint64_t ReplicationContext::last_loss() const {

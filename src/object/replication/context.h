@@ -53,7 +53,8 @@ struct ReplicationContext {
   CallContext call(Id128 bucket = {}) const { return {.cancel = core.background.token(), .bucket = bucket}; }
   // The epoch with which any group last lost data. Storage classes spread a bucket over pools.
   uint64_t last_loss() const;
-  // Tells this cluster's copies from those of one that has taken over its remote.
+  // Tells this cluster's copies from those of one that has taken over its remote. A loss changes it, since the
+  // bucket may then lack versions that nobody has deleted.
   uint32_t cluster_crc() const;
   Task<Result<ReplicationLink>> connect(BucketPtr bucket, std::string remote_name, CallContext context) const;
 };

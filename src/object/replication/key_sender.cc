@@ -466,6 +466,7 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
       co_return Error(Errc::busy, "the key has changed while it was sent");
     }
   }
+  if (!info.delete_marker) CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
   listed_.reset();
   co_return co_await upload(&info, rule, VersionOrigin::of(info, link_.bucket->config.object_lock));
 }

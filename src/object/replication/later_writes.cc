@@ -6,21 +6,10 @@
 #include <utility>
 
 #include "object/replication/marks.h"
+#include "object/replication/read_back.h"
 
 namespace cairn::object {
 namespace {
-
-// A client that edits a replica in place keeps its origin and its size.
-Task<Result<void>> detect_rewrite_of(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key,
-                                     const RemoteVersion* top) {
-  for (RemoteVersion& version : key->versions) {
-    if (version.entry.size != top->entry.size || version.entry.etag == top->entry.etag) continue;
-    CO_TRY(co_await identify_if_present(link, key->key, &version));
-  }
-  const Result<bool> compared = co_await detect_rewrites(context, link, key);
-  if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
-  co_return Result<void>();
-}
 
 // Only a version that the rules cover will be current at the remote, so only that can supersede a write there.
 Task<Result<std::optional<ObjectInfo>>> newest_covered(ReplicationContext* context, const ReplicationLink* link,
@@ -38,14 +27,39 @@ Task<Result<std::optional<ObjectInfo>>> newest_covered(ReplicationContext* conte
   }
 }
 
-bool is_later_write(const RemoteVersion& top, const ObjectInfo& newest, uint32_t own_cluster_crc) {
+// A client that edits a replica in place keeps its origin and its size. Encryption and parts change the ETag too.
+Task<Result<bool>> is_edited_in_place(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key,
+                                      const RemoteVersion* top, ImportedVersion origin) {
+  if (unquoted_etag(top->entry.etag) == origin.etag) co_return false;
+  CO_TRY(const auto local, co_await find_local_version(context, link->name(), key->key, origin, link->call));
+  // A copy that is being read back may differ because it is corrupt.
+  if (local && !local->delete_marker && !local->replication.needs_read_back &&
+      local->encryption.mode != EncryptionMode::customer) {
+    const auto compared = co_await compare_with_copy(context, link, {key->key, local->version()}, &top->entry);
+    if (!compared && !is_lasting_failure(compared.error())) co_return compared.error();
+    if (compared && *compared != CopyComparison::local_data_lost) co_return *compared == CopyComparison::different;
+  }
+  for (RemoteVersion& version : key->versions) {
+    if (version.entry.size != top->entry.size || version.entry.etag == top->entry.etag) continue;
+    CO_TRY(co_await identify_if_present(link, key->key, &version));
+  }
+  const Result<bool> compared = co_await detect_rewrites(context, link, key);
+  if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
+  co_return top->rewritten;
+}
+
+Task<Result<bool>> is_later_write(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key,
+                                  const RemoteVersion* top, const ObjectInfo* newest) {
   const int64_t newest_unix_ns =
-      creation_unix_ns({.sequence = imported_sequence(newest), .modified_unix_ns = newest.modified_unix_ns});
-  if (!top.origin)
-    return unquoted_etag(top.entry.etag) != newest.etag && seconds(top.entry.modified_unix_s).ns > newest_unix_ns;
+      creation_unix_ns({.sequence = imported_sequence(*newest), .modified_unix_ns = newest->modified_unix_ns});
   // A later version of this cluster's has been deleted here by its id.
-  return top.cluster_crc != own_cluster_crc && top.origin->sequence > imported_sequence(newest) &&
-         creation_unix_ns(*top.origin) > newest_unix_ns;
+  if (top->origin && top->cluster_crc != context->cluster_crc() && top->origin->sequence > imported_sequence(*newest) &&
+      creation_unix_ns(*top->origin) > newest_unix_ns)
+    co_return true;
+  if (seconds(top->entry.modified_unix_s).ns <= newest_unix_ns || unquoted_etag(top->entry.etag) == newest->etag)
+    co_return false;
+  if (!top->origin) co_return true;
+  co_return co_await is_edited_in_place(context, link, key, top, *top->origin);
 }
 
 }  // namespace
@@ -57,10 +71,10 @@ Task<Result<void>> require_no_later_write(ReplicationContext* context, const Rep
   std::erase_if(listed.versions, [](const RemoteVersion& version) { return version.entry.is_delete_marker; });
   CO_TRY(const RemoteVersion* const top, co_await last_arrival(link, &listed));
   if (top == nullptr) co_return Result<void>();
-  if (top->origin && unquoted_etag(top->entry.etag) != top->origin->etag)
-    CO_TRY(co_await detect_rewrite_of(context, link, &listed, top));
   CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_covered(context, link, key));
-  if (!newest || !is_later_write(*top, *newest, context->cluster_crc())) co_return Result<void>();
+  if (!newest) co_return Result<void>();
+  CO_TRY(const bool is_later, co_await is_later_write(context, link, &listed, top, &*newest));
+  if (!is_later) co_return Result<void>();
   co_return Error(Errc::unsupported,
                   "a new copy would hide a later write at the remote; pull the bucket or write the key again, "
                   "and retry");

@@ -34,6 +34,10 @@ class LaterWriteTest : public ReplicationTest {
     loop.run_for(seconds(3));
   }
   void expire_oldest() { far.objects["k"].erase(far.objects["k"].begin()); }
+  void wait_for_expiry() {
+    for (int i = 0; i < 100 && !contents("b").at(0).contains("marker"); ++i) loop.run_for(seconds(60));
+    ASSERT_THAT(contents("b").at(0), ::testing::HasSubstr("marker"));
+  }
   void resync() {
     ASSERT_TRUE(ask(&Replication::resync, "b"));
     loop.run_for(seconds(5));
@@ -118,8 +122,7 @@ TEST_F(LaterWriteTest, AnExpiryHereDoesNotSupersedeAWriteAtTheRemote) {
   write("k", "three", {.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 20});
   loop.run_for(seconds(10));
   write_at_remote();
-  for (int i = 0; i < 100 && !contents("b").at(0).contains("marker"); ++i) loop.run_for(seconds(60));
-  ASSERT_THAT(contents("b").at(0), ::testing::HasSubstr("marker"));
+  wait_for_expiry();
   server.options().reachable = true;
   drain();
   expect_failure_until_pulled();
@@ -136,6 +139,32 @@ TEST_F(LaterWriteTest, ABacklogWaitsForAPullOfAWriteThatWasDeletedThere) {
   drain();
   EXPECT_EQ(status().failed, 1U);
   EXPECT_EQ(arrived("k").back(), "marker");
+}
+
+TEST_F(LaterWriteTest, AnEditInPlaceIsRecognizedAfterItsFirstCopyHasExpired) {
+  write_at_remote(far.find("k")->headers);
+  for (int i = 0; i < 2; ++i) expire_oldest();
+  resync();
+  EXPECT_THAT(status().last_error, ::testing::HasSubstr("later write"));
+  EXPECT_EQ(arrived("k"), Lines{"new"});
+}
+
+TEST_F(LaterWriteTest, AResyncLiftsNoVersionAboveAnEditOfAnOlderOne) {
+  write_at_remote(far.objects["k"].front().headers);
+  resync();
+  EXPECT_THAT(status().last_error, ::testing::HasSubstr("later write"));
+  EXPECT_EQ(arrived("k").back(), "new");
+}
+
+TEST_F(LaterWriteTest, AnExpiryWithoutRulesDoesNotSupersedeAWriteAtTheRemote) {
+  write("k", "three", {.delete_at_unix_s = world.wall.unix_ns() / seconds(1).ns + 20});
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  loop.run_for(seconds(3));
+  write_at_remote();
+  wait_for_expiry();
+  EXPECT_EQ(pull("b").failed, 0U);
+  EXPECT_EQ(read("k").value_or(""), "new");
 }
 
 }  // namespace
