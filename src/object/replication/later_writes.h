@@ -12,7 +12,8 @@ namespace cairn::object {
 // a client of the remote or from another cluster.
 Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, std::string key);
 
-// Removes the delete markers of expiries, if nothing else hides this newly pulled version. They concern an older one.
+// Removes the delete markers of expiries, if nothing else hides this pulled version. They may concern an older one;
+// otherwise it expires again.
 Task<Result<void>> lift_above_expiry(ReplicationContext* context, const ReplicationLink* link, std::string key,
                                      uint64_t sequence);
 

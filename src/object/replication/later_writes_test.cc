@@ -167,5 +167,24 @@ TEST_F(LaterWriteTest, AnExpiryWithoutRulesDoesNotSupersedeAWriteAtTheRemote) {
   EXPECT_EQ(read("k").value_or(""), "new");
 }
 
+TEST_F(LaterWriteTest, ARepeatedPullLiftsAWriteThatItHasImportedBelowAnExpiry) {
+  write_at_remote();
+  EXPECT_EQ(pull("b").failed, 0U);
+  ASSERT_TRUE(wait(&Store::remove, ObjectName("k"), WriteConditions{.by_lifecycle = true}));
+  EXPECT_EQ(pull("b").failed, 0U);
+  EXPECT_EQ(read("k").value_or(""), "new");
+}
+
+TEST_F(LaterWriteTest, AnExpiryInAnotherBucketHidesNoLaterVersionOfThisCluster) {
+  const auto both = far.objects["k"];
+  far.objects["k"].pop_back();
+  EXPECT_EQ(pull("c").versions, 1U);
+  const WriteConditions expiry{.by_lifecycle = true};
+  ASSERT_TRUE(run(&Store::remove, store.get(), std::string("c"), ObjectName("k"), expiry, CallContext{}));
+  far.objects["k"] = both;
+  EXPECT_EQ(pull("c").versions, 2U);
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
 }  // namespace
 }  // namespace cairn::object

@@ -124,9 +124,11 @@ class PullStep {
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
-      const bool may_supersede = &planned == plan.data() && is_foreign(*key, planned);
-      const Result<void> pulled = co_await pull_version(key->key, &planned, may_supersede);
+      const Result<void> pulled = co_await pull_version(key->key, &planned);
       if (pulled) {
+        // Also for a known version, since the pull may have stopped just after its import.
+        if (&planned == plan.data() && !planned.entry->is_delete_marker && is_foreign(*key, planned))
+          CO_TRY(co_await lift_above_expiry(&context_, &link_, key->key, planned.version.sequence));
         ++job_.progress.versions;
         job_.progress.bytes += planned.entry->size;
         if (planned.overtaken && planned.ambiguous) CO_TRY(co_await send_again(key->key, planned.version.sequence));
@@ -139,7 +141,9 @@ class PullStep {
     co_return Result<void>();
   }
 
+  // Whether anything but this bucket may have sent it.
   bool is_foreign(const RemoteKey& key, const PlannedImport& planned) const {
+    if (link_.remote != link_.bucket->config.replication.remote) return true;
     return std::ranges::none_of(key.versions, [&](const RemoteVersion& version) {
       return &version.entry == planned.entry && version.origin && version.cluster_crc == context_.cluster_crc();
     });
@@ -240,7 +244,7 @@ class PullStep {
     std::erase_if(key.versions, is_ahead);
   }
 
-  Task<Result<void>> pull_version(std::string key, const PlannedImport* planned, bool may_supersede) {
+  Task<Result<void>> pull_version(std::string key, const PlannedImport* planned) {
     if (key.size() > keys::kMaxObjectKey) co_return Error(Errc::too_large, "its key is too long");
     const ImportedVersion& version = planned->version;
     CO_TRY(const auto known, co_await find_local_version(&context_, link_.name(), key, version, link_.call));
@@ -265,11 +269,7 @@ class PullStep {
                       "it would hide a newer object that was written without versioning; write that object again "
                       "and repeat the pull, or pull into a new bucket");
     }
-    if (!planned->entry->is_delete_marker) {
-      CO_TRY(co_await download(key, planned));
-      if (may_supersede) CO_TRY(co_await lift_above_expiry(&context_, &link_, key, version.sequence));
-      co_return Result<void>();
-    }
+    if (!planned->entry->is_delete_marker) co_return co_await download(std::move(key), planned);
     WriteConditions conditions{.imported = std::make_shared<ImportedVersion>(version)};
     CO_TRY(co_await context_.store.remove(link_.name(), std::move(key), std::move(conditions), link_.call));
     co_return Result<void>();
