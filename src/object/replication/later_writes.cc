@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "object/replication/edit_history.h"
 #include "object/replication/marks.h"
 #include "object/replication/read_back.h"
 
@@ -48,10 +49,17 @@ Task<Result<bool>> is_edited_in_place(ReplicationContext* context, const Replica
   co_return top->rewritten;
 }
 
+// Swift's POST renews the date. An object from before versioning has no timed sequence that would keep the first.
+int64_t written_unix_ns(const ObjectInfo& info) {
+  const int64_t first_unix_s = edit_history(info).front().modified_unix_s;
+  if (info.sequence < kLowestTimedSequence && first_unix_s < info.modified_unix_ns / seconds(1).ns)
+    return seconds(first_unix_s).ns;
+  return creation_unix_ns({.sequence = imported_sequence(info), .modified_unix_ns = info.modified_unix_ns});
+}
+
 Task<Result<bool>> is_later_write(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key,
                                   const RemoteVersion* top, const ObjectInfo* newest) {
-  const int64_t newest_unix_ns =
-      creation_unix_ns({.sequence = imported_sequence(*newest), .modified_unix_ns = newest->modified_unix_ns});
+  const int64_t newest_unix_ns = written_unix_ns(*newest);
   // A later version of this cluster's has been deleted here by its id.
   if (top->origin && top->cluster_crc != context->cluster_crc() && top->origin->sequence > imported_sequence(*newest) &&
       creation_unix_ns(*top->origin) > newest_unix_ns)

@@ -186,5 +186,30 @@ TEST_F(LaterWriteTest, AnExpiryInAnotherBucketHidesNoLaterVersionOfThisCluster) 
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(LaterWriteTest, AWriteCountsBelowManyDeleteMarkers) {
+  write_at_remote();
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  edit("k", [](Attributes& attributes) { attributes.owner = "alice"; });
+  drain();
+  EXPECT_THAT(status().last_error, ::testing::HasSubstr("later write"));
+}
+
+TEST_F(ReplicationTest, ANewDateDoesNotMakeAnObjectFromBeforeVersioningTheLaterOne) {
+  write("k", "old");
+  replicate();
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  loop.run_for(seconds(30));
+  ASSERT_TRUE(far.put("k", "new", {}, server.now_unix_s()));
+  loop.run_for(seconds(3));
+  const auto post = [&](ObjectInfo& info) {
+    info.modified_unix_ns = world.wall.unix_ns();
+    return Result<void>();
+  };
+  ASSERT_TRUE(wait(&Store::update_object, ObjectName("k"), ObjectEdit{post}));
+  drain();
+  EXPECT_EQ(state_of("k"), State::failed);
+  EXPECT_EQ(arrived("k"), (Lines{"old", "new"}));
+}
+
 }  // namespace
 }  // namespace cairn::object

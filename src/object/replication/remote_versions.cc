@@ -60,6 +60,7 @@ bool RemoteKey::has_cairn_ids() const {
 
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed) {
   RemoteKey found{.key = key};
+  const auto is_object = [](const RemoteVersion& version) { return !version.entry.is_delete_marker; };
   // Most keys have few versions, and may be the prefix of many others.
   for (remote::ListOptions options{.prefix = key, .max_keys = 16};; options.max_keys = 1000) {
     CO_TRY(remote::ListPage page, co_await link->client->list_versions(options, link->call.cancel));
@@ -67,7 +68,8 @@ Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string
       if (entry.key != key) co_return found;
       found.add(std::move(entry));
     }
-    if (page.cursor.empty() || found.truncated || (listed == Listed::last_arrivals && !found.versions.empty()))
+    if (page.cursor.empty() || found.truncated ||
+        (listed == Listed::last_arrivals && std::ranges::any_of(found.versions, is_object)))
       co_return found;
     options.cursor = std::move(page.cursor);
   }
