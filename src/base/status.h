@@ -16,6 +16,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 namespace cairn {
@@ -88,6 +89,11 @@ class [[nodiscard]] Result : public std::expected<T, Error> {
   [[gnu::cold]] Result(Error error) noexcept : std::expected<T, Error>(std::unexpected(std::move(error))) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
   Result(Errc code) noexcept : Result(Error(code)) {}
+  // std::expected would turn another Result into a bool, and so an error into the value false.
+  template <typename Other, typename Value = std::remove_cvref_t<Other>::value_type>
+    requires(std::is_same_v<T, bool> && !std::is_same_v<Value, bool> &&
+             std::is_same_v<std::remove_cvref_t<Other>, Result<Value>>)
+  Result(Other&& other) = delete;
 
   // Errc::ok when there is a value.
   Errc code() const noexcept { return this->has_value() ? Errc::ok : this->error().code(); }

@@ -9,6 +9,9 @@
 namespace cairn {
 namespace {
 
+static_assert(!std::is_constructible_v<Result<bool>, Result<int>>);
+static_assert(!std::is_constructible_v<Result<bool>, const Result<void>&>);
+
 Result<std::unique_ptr<int>> make(int value) {
   if (value < 0) return Error(Errc::invalid_argument, "negative");
   return std::make_unique<int>(value);
