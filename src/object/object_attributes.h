@@ -82,6 +82,7 @@ struct VersionReplication {
   std::string earlier_states{};   // of a version that is no replica (replication/edit_history.h)
   bool needs_read_back = false;   // its copy may be corrupt or hidden, so the sender reads it before it completes
   uint64_t expired_sequence = 0;  // if an expiry made this delete marker: imported_sequence() of what expired
+  uint64_t original = 0;          // if a client made it at a remote: fingerprint() of that entry
 };
 
 }  // namespace cairn::object

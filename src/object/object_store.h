@@ -112,6 +112,7 @@ struct ImportedVersion {
   uint32_t edits = 0;
   std::string etag{};
   std::string pulled_from{};  // a remote; empty: it is a replica, which its source has sent
+  uint64_t original = 0;      // see VersionReplication
 };
 
 // Conditions on the object that stands under the key, checked atomically with the change.

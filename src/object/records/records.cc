@@ -199,6 +199,7 @@ std::string ObjectRecord::encode() const {
   message.set_replica_received_unix_ns(replication.received_unix_ns);
   message.set_needs_read_back(replication.needs_read_back);
   message.set_expired_sequence(replication.expired_sequence);
+  message.set_original(replication.original);
   if (encryption.mode != EncryptionMode::none) set_encryption(*message.mutable_encryption(), encryption);
   if (needs_placed_version(data) || !attributes.storage_class.empty())
     return seal(Type::object, message, kPlacedVersion);
@@ -226,6 +227,7 @@ Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   record.replication.received_unix_ns = message.replica_received_unix_ns();
   record.replication.needs_read_back = message.needs_read_back();
   record.replication.expired_sequence = message.expired_sequence();
+  record.replication.original = message.original();
   if (message.has_checksum()) record.checksum = get_checksum(message.checksum());
   record.part_count = message.part_count();
   if (message.has_beside_crc32c()) record.beside_crc = message.beside_crc32c();

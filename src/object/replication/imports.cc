@@ -86,6 +86,7 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
   record.versioned = !imported.is_null;
   record.modified_unix_ns = imported.modified_unix_ns;
   record.replication.edits = imported.edits;
+  record.replication.original = imported.original;
   // It may have been sent in other parts than it was written in. Without parts, the ETag must verify the data.
   if (record.part_count > 0 && !imported.etag.empty()) record.etag = imported.etag;
   if (imported.pulled_from.empty()) {

@@ -89,6 +89,16 @@ Task<Result<void>> require_not_outranked(const ReplicationLink* link, RemoteKey*
                   "write the object again, or replicate to an unused prefix");
 }
 
+Task<Result<bool>> has_delete_marker(ReplicationContext* context, const ReplicationLink* link, std::string key) {
+  for (ListQuery query{.prefix = key, .end_before = key + '\0'};;) {
+    CO_TRY(const ListResult page, co_await context->store.list_versions(link->name(), query, link->call));
+    if (std::ranges::any_of(page.objects, &ObjectInfo::delete_marker)) co_return true;
+    if (!page.truncated) co_return false;
+    query.start_after = page.next;
+    query.after_version = page.next_version;
+  }
+}
+
 }  // namespace
 
 Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::KeyValue stored,
@@ -106,7 +116,9 @@ Task<Result<void>> KeySender::process(const StoredMark* mark) {
   CO_TRY(const auto found, co_await context_.objects.find_at(link_.name(), key_, sequence, link_.call));
   const ObjectRecord* const record = found ? &*found : nullptr;
   const ReplicationRule* const rule = found ? replication_rule_for(link_.bucket->config, key_, *found) : nullptr;
-  if (mark->stored.key.starts_with(keys::kRecheckMarks)) co_return co_await recheck(mark, record, rule);
+  const bool is_recheck = mark->stored.key.starts_with(keys::kRecheckMarks);
+  only_checks_ = record != nullptr && (is_recheck || record->replication.needs_read_back);
+  if (is_recheck) co_return co_await recheck(mark, record, rule);
   // An earlier attempt may yet land, with a version that is gone or with outdated attributes.
   needs_recheck_ = link_.client && (record == nullptr || record->replication.edits > 0 || mark->mark.may_exist);
   if (!has_open_mark(record) || rule == nullptr)
@@ -157,9 +169,11 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
   CO_TRY(const ObjectInfo info, co_await describe(record));
   VersionOrigin origin = VersionOrigin::of(info, link_.bucket->config.object_lock);
   if (!may_exist) {
-    if (!info.delete_marker && context_.core.wall.unix_ns() - info.modified_unix_ns > kUncheckedDelay.ns)
-      CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
-    co_return co_await upload(&info, rule, std::move(origin));
+    if (info.delete_marker || context_.core.wall.unix_ns() - info.modified_unix_ns <= kUncheckedDelay.ns)
+      co_return co_await upload(&info, rule, std::move(origin));
+    CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
+    CO_TRY(co_await upload(&info, rule, std::move(origin)));
+    co_return co_await restore_newer_than(info.sequence);
   }
   // What a marker needs depends on the last arrival.
   if (!listed_ || info.delete_marker) {
@@ -195,11 +209,7 @@ Task<Result<std::vector<const RemoteVersion*>>> KeySender::find_copies(const Obj
   const bool keeps_ids = std::ranges::any_of(listed_->versions, has_id);
   // A client wrote it at the remote, and a pull brought it here.
   const auto is_original = [&](const remote::ListEntry& entry) {
-    const int64_t unix_ns = seconds(entry.modified_unix_s).ns;
-    // Another Cairn's id tells the writes of one second apart.
-    const bool is_other = !keeps_ids && parse_version(entry.version_id).value_or(kNullVersion) != kNullVersion;
-    return !is_other && unquoted_etag(entry.etag) == info->etag &&
-           (keeps_ids || unix_ns == info->modified_unix_ns || std::cmp_equal(unix_ns, info->sequence));
+    return keeps_ids ? unquoted_etag(entry.etag) == info->etag : fingerprint(entry) == info->replication.original;
   };
   std::vector<const RemoteVersion*> copies;
   for (RemoteVersion& version : listed_->versions) {
@@ -208,12 +218,6 @@ Task<Result<std::vector<const RemoteVersion*>>> KeySender::find_copies(const Obj
     if (!is_present) continue;
     if (version.origin ? version.origin->sequence == imported_sequence(*info) : is_original(version.entry))
       copies.push_back(&version);
-  }
-  std::vector<const RemoteVersion*> originals = copies;
-  std::erase_if(originals, [](const RemoteVersion* copy) { return copy->origin.has_value(); });
-  if (!keeps_ids && !originals.empty()) {
-    CO_TRY(const std::string own, co_await choose_original(&context_, &link_, &*listed_, info, std::move(originals)));
-    std::erase_if(copies, [&](const RemoteVersion* copy) { return !copy->origin && copy->entry.version_id != own; });
   }
   std::ranges::sort(copies, {}, [](const RemoteVersion* copy) {
     return std::pair(copy->origin ? int64_t{copy->origin->edits} : -1, copy);
@@ -406,6 +410,11 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
   if (!current && current.code() != Errc::not_found) co_return current.error();
   // The remote's marker may stand for one here that no scan has reached yet.
   if (!current && (newest->delete_marker || !newest->latest)) co_return Result<void>();
+  if (!current && only_checks_) {
+    // Otherwise the marker is a client's, which the audit reports.
+    CO_TRY(const bool may_be_own, co_await has_delete_marker(&context_, &link_, key_));
+    if (!may_be_own) co_return Result<void>();
+  }
   if (current) {
     note_server_kind(link_, current->version_id);
     CO_TRY(co_await require_listed(&link_, key_));
@@ -438,7 +447,15 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
   }
   if (!info.delete_marker) CO_TRY(co_await require_no_later_write(&context_, &link_, key_));
   listed_.reset();
-  co_return co_await upload(&info, rule, VersionOrigin::of(info, link_.bucket->config.object_lock));
+  CO_TRY(co_await upload(&info, rule, VersionOrigin::of(info, link_.bucket->config.object_lock)));
+  co_return co_await restore_newer_than(info.sequence);
+}
+
+Task<Result<void>> KeySender::restore_newer_than(uint64_t sequence) {
+  CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
+  if (!newest || newest->sequence <= sequence || newest->replication.state != ReplicationState::completed)
+    co_return Result<void>();
+  co_return co_await make_current(&*newest);
 }
 
 Task<Result<void>> KeySender::settle(uint64_t sequence, const ObjectRecord* seen, ReplicationState state,

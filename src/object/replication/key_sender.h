@@ -50,6 +50,8 @@ class KeySender {
   // The newest version that is replicated, or is to be.
   Task<Result<std::optional<ObjectInfo>>> newest_replicated();
   Task<Result<void>> make_current(const ObjectInfo* newest);
+  // After an upload, which hides any newer version that a pull has imported meanwhile.
+  Task<Result<void>> restore_newer_than(uint64_t sequence);
   // Stores the outcome, unless the version differs from `seen` by now.
   Task<Result<void>> settle(uint64_t sequence, const ObjectRecord* seen, ReplicationState state, std::string error);
 
@@ -61,6 +63,7 @@ class KeySender {
   std::optional<RemoteKey> before_markers_;  // listed once for all delayed markers
   std::string mark_key_;                     // of the mark at hand
   bool needs_recheck_ = false;               // for the mark at hand
+  bool only_checks_ = false;                 // the mark at hand is a recheck or a read-back, and no change
 };
 
 // Replaces the mark, or erases it, unless it has changed.

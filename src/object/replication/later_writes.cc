@@ -66,15 +66,6 @@ int64_t written_unix_ns(const ObjectInfo& info) {
   return creation_unix_ns({.sequence = imported_sequence(info), .modified_unix_ns = info.modified_unix_ns});
 }
 
-Task<Result<bool>> has_other_data(ReplicationContext* context, const ReplicationLink* link, const ObjectInfo* local,
-                                  const remote::ListEntry* write) {
-  if (local->size != write->size) co_return true;
-  if (local->etag == unquoted_etag(write->etag) || local->encryption.mode == EncryptionMode::customer) co_return false;
-  // The ETag of an encrypted object is not that of its data.
-  CO_TRY(const auto compared, co_await compare_with_copy(context, link, {local->key, local->version}, write));
-  co_return compared == CopyComparison::different;
-}
-
 Task<Result<bool>> is_later_write(ReplicationContext* context, const ReplicationLink* link, const RemoteVersion* top,
                                   const ObjectInfo* newest) {
   const int64_t newest_unix_ns = written_unix_ns(*newest);
@@ -84,7 +75,8 @@ Task<Result<bool>> is_later_write(ReplicationContext* context, const Replication
     co_return true;
   // A pulled write has only the second of its date, which the client's next one may share.
   if (!top->origin && !newest->delete_marker && seconds(top->entry.modified_unix_s).ns == newest_unix_ns)
-    co_return co_await has_other_data(context, link, newest, &top->entry);
+    co_return newest->replication.original == 0 ? unquoted_etag(top->entry.etag) != newest->etag
+                                                : newest->replication.original != fingerprint(top->entry);
   if (seconds(top->entry.modified_unix_s).ns <= newest_unix_ns || unquoted_etag(top->entry.etag) == newest->etag)
     co_return false;
   if (!top->origin) co_return true;
@@ -92,46 +84,6 @@ Task<Result<bool>> is_later_write(ReplicationContext* context, const Replication
 }
 
 }  // namespace
-
-Task<Result<uint64_t>> find_own_sequence(ReplicationContext* context, const ReplicationLink* link, std::string key,
-                                         const PlannedImport* planned) {
-  for (uint64_t sequence = planned->version.sequence;; ++sequence) {
-    CO_TRY(const auto record, co_await context->objects.find_at(link->name(), key, sequence, link->call));
-    if (!record) co_return sequence;
-    if (record->delete_marker != planned->entry->is_delete_marker) continue;
-    if (record->delete_marker) co_return sequence;
-    const ObjectInfo local = record->to_info(key);
-    CO_TRY(const bool is_other, co_await has_other_data(context, link, &local, planned->entry));
-    if (!is_other) co_return sequence;
-  }
-}
-
-Task<Result<std::string>> choose_original(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key,
-                                          const ObjectInfo* info, std::vector<const RemoteVersion*> writes) {
-  const ListQuery query{.prefix = info->key, .end_before = info->key + '\0'};
-  CO_TRY(ListResult pulled, co_await context->store.list_versions(link->name(), query, link->call));
-  const auto second_of = [](const ObjectInfo& version) { return version.sequence / seconds(1).ns; };
-  std::erase_if(pulled.objects, [&](const ObjectInfo& version) {
-    return version.etag != info->etag || second_of(version) != second_of(*info);
-  });
-  // The oldest have expired there.
-  if (writes.size() < pulled.objects.size()) {
-    const size_t newer =
-        std::ranges::count_if(pulled.objects, [&](const ObjectInfo& each) { return each.sequence > info->sequence; });
-    co_return newer < writes.size() ? writes[newer]->entry.version_id : "";
-  }
-  if (writes.size() == 1) co_return writes.front()->entry.version_id;
-  std::vector<RemoteVersion> present;
-  for (RemoteVersion& version : key->versions) {
-    CO_TRY(const bool is_present, co_await identify_if_present(link, info->key, &version));
-    if (is_present) present.push_back(version);
-  }
-  for (const PlannedImport& planned : plan_imports(present)) {
-    if (planned.version.sequence == info->sequence)
-      co_return (planned.first != nullptr ? planned.first : planned.entry)->version_id;
-  }
-  co_return std::string();
-}
 
 Task<Result<void>> require_no_later_write(ReplicationContext* context, const ReplicationLink* link, std::string key) {
   CO_TRY(RemoteKey listed, co_await list_remote_key(link, key, Listed::last_arrivals));

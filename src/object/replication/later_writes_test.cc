@@ -329,6 +329,81 @@ TEST_F(LaterWriteTest, AnExpiredWriteLeavesItsTagsOffAnEqualOneOfTheSameSecond) 
   EXPECT_TRUE(current.value().attributes.tags.empty());
 }
 
+TEST_F(LaterWriteTest, WritesOfOneSecondKeepTheirIdentityWhenTheFirstHasExpired) {
+  const auto write_tagged = [&](const char* body, const char* tag) {
+    const remote::PutOptions options{.headers = {{std::string(kEncryptionHeader), "AES256"}}, .tags = {{tag, "1"}}};
+    ASSERT_TRUE(far.put("k", body, options, server.now_unix_s()));
+  };
+  write_tagged("aaa", "a");
+  write_tagged("bbb", "b");
+  write_tagged("bbb", "c");
+  pull("b");
+  while (far.objects["k"].size() > 2) expire_oldest();
+  edit({"k", wait(&Store::head, ObjectName("k")).value().version - 1}, [](Attributes& old) { old.tags["old"] = "1"; });
+  drain();
+  EXPECT_EQ(far.objects["k"].front().tags, (remote::Tags{{"b", "1"}, {"old", "1"}}));
+  EXPECT_EQ(far.objects["k"].back().tags, (remote::Tags{{"c", "1"}}));
+  const Lines before = contents("b");
+  const PullProgress repeated = pull("b");
+  EXPECT_EQ(repeated.failed + repeated.ambiguous, 0U) << repeated.first_failure;
+  EXPECT_EQ(contents("b"), before);
+}
+
+TEST_F(LaterWriteTest, APullAddsEachLaterWriteOfTheSameSecond) {
+  write_at_remote();
+  const int64_t second = far.find("k")->modified_unix_s;
+  pull("c");
+  for (const char* body : {"two", "end"})
+    ASSERT_TRUE(far.put("k", body, {.headers = {{std::string(kEncryptionHeader), "AES256"}}}, second));
+  while (far.objects["k"].size() > 2) expire_oldest();
+  ASSERT_TRUE(far.remove("k", {}, second));
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(pull("c").ambiguous, 0U);
+    const ListResult all =
+        run(&Store::list_versions, store.get(), std::string("c"), ListQuery{}, CallContext{}).value();
+    ASSERT_EQ(all.objects.size(), 6U);
+    EXPECT_TRUE(all.objects.front().delete_marker);
+  }
+}
+
+TEST_F(LaterWriteTest, APullDuringABacklogLeavesBothSitesWithTheSameDeletions) {
+  constexpr size_t kKeys = 200;
+  fill(kKeys);
+  drain();
+  loop.run_for(seconds(30));
+  begin_outage();
+  for (size_t i = 0; i < kKeys; ++i) {
+    edit(key_of(i), [](Attributes& attributes) { attributes.tags["a"] = "b"; });
+    ASSERT_TRUE(far.remove(key_of(i), {}, server.now_unix_s()));
+  }
+  server.options().latency_max = milliseconds(20);
+  server.options().reachable = true;
+  for (const uint64_t all = status().pending; status().pending == all;) loop.run_for(milliseconds(10));
+  EXPECT_EQ(pull("b").failed, 0U);
+  drain();
+  size_t deleted = 0;
+  for (size_t i = 0; i < kKeys; ++i) {
+    const bool is_deleted = read(key_of(i)).code() == Errc::not_found;
+    EXPECT_EQ(arrived(key_of(i)).back() == "marker", is_deleted) << i;
+    deleted += is_deleted ? 1 : 0;
+  }
+  EXPECT_GT(deleted, 0U);
+}
+
+TEST_F(LaterWriteTest, ADelayedVersionLeavesAPulledWriteCurrent) {
+  server.set_fault_hook([](Operation operation, const std::string& key) {
+    return operation == Operation::put && key == "k" ? Fault::refuse : Fault::none;
+  });
+  write("k", "three");
+  write("k", "four");
+  loop.run_for(seconds(10));
+  write_at_remote();
+  EXPECT_EQ(pull("b").failed, 0U);
+  server.set_fault_hook({});
+  drain();
+  EXPECT_EQ(arrived("k").back(), "new");
+}
+
 TEST_F(LaterWriteTest, APullReportsADeletionWhoseVersionsHaveExpired) {
   pull("c");
   ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));

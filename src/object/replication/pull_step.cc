@@ -14,6 +14,7 @@
 #include "object/replication/job_steps.h"
 #include "object/replication/later_writes.h"
 #include "object/replication/nested_keys.h"
+#include "object/replication/originals.h"
 #include "object/replication/read_back.h"
 #include "object/replication/replica_download.h"
 
@@ -140,6 +141,8 @@ class PullStep {
     std::vector<PlannedImport> plan = plan_imports(key->versions);
     add_later_copies(dropped, plan);
     CO_TRY(co_await match_own_markers(key->key, &plan));
+    CO_TRY(const bool placed_all, co_await place_originals(&context_, &link_, key->key, &plan));
+    if (!placed_all) note_ambiguity(key->key);
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
@@ -148,8 +151,7 @@ class PullStep {
       const bool posted_later =
           is_posted_after(planned, limits.before_unix_ns) || is_posted_after(planned, limits.as_of_unix_ns);
       planned.edited_later = report_late_edits(key->key, planned, dropped) || posted_later;
-      Result<void> pulled = co_await avoid_collision(key->key, &planned, &planned == plan.data());
-      if (pulled) pulled = co_await pull_version(key->key, &planned);
+      const Result<void> pulled = co_await pull_version(key->key, &planned);
       if (pulled) {
         // Also for a known version, since the pull may have stopped just after its import.
         if (&planned == plan.data() && !planned.entry->is_delete_marker)
@@ -168,20 +170,27 @@ class PullStep {
         co_return Error(pulled.code(), fmt::format("'{}': {}", key->key, describe_failure(pulled.error())));
       }
     }
-    if (!plan.empty() && plan.front().entry->is_delete_marker) co_return co_await check_deletion(key->key);
+    if (plan.empty()) co_return Result<void>();
+    CO_TRY(co_await check_crossed_upload(key, plan.front().version.sequence));
+    if (plan.front().entry->is_delete_marker) co_return co_await check_deletion(key->key);
     co_return Result<void>();
   }
 
-  // An older write that moved up could outrank the newest, so it is only reported.
-  Task<Result<void>> avoid_collision(std::string key, PlannedImport* planned, bool is_newest) {
-    const bool has_own_id = planned->entry->version_id == format_version(planned->version.sequence);
-    if (!planned->copies.empty() || has_own_id || planned->version.sequence < kLowestTimedSequence ||
-        key.size() > keys::kMaxObjectKey)
+  // The bucket's sender may have uploaded an older version between the listing and the import. It looks for an import
+  // after each upload, as this looks for an upload after the import, so one of the two sees the other.
+  Task<Result<void>> check_crossed_upload(const RemoteKey* key, uint64_t newest) {
+    const RemoteVersion& last = key->versions.front();
+    if (link_.remote != link_.bucket->config.replication.remote || key->key.size() > keys::kMaxObjectKey ||
+        key->has_cairn_ids() || (last.origin && last.cluster_crc == context_.cluster_crc()))
       co_return Result<void>();
-    CO_TRY(const uint64_t sequence, co_await find_own_sequence(&context_, &link_, key, planned));
-    if (is_newest) planned->version.sequence = sequence;
-    if (sequence != planned->version.sequence) note_ambiguity(key);
-    co_return Result<void>();
+    const Result<remote::ObjectInfo> current = co_await link_.client->head(key->key, {}, link_.call.cancel);
+    if (!current && current.code() != Errc::not_found && !is_lasting_failure(current.error()))
+      co_return current.error();
+    const auto is_current = [&](const RemoteVersion& listed) { return listed.entry.version_id == current->version_id; };
+    if (!current || std::ranges::any_of(key->versions, is_current)) co_return Result<void>();
+    const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key->key, *current);
+    if (!origin || origin->version.sequence >= newest) co_return Result<void>();
+    co_return co_await send_again(key->key, newest);
   }
 
   // Without the versions below it, a marker of another server has no place among the bucket's.

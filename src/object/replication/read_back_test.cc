@@ -69,6 +69,20 @@ TEST_F(ReadBackTest, ANewCopyUndoesNoLaterChangeOfEitherSite) {
   EXPECT_EQ(far.find("written-there")->body, "again");
 }
 
+TEST_F(ReadBackTest, AnIntactCopyLeavesAClientsDeletionInPlace) {
+  replicate();
+  write_abc("k");
+  drain();
+  loop.run_for(seconds(30));
+  const remote::FakeVersion copy = *far.find("k");
+  ASSERT_TRUE(far.put("k", copy.body, {.headers = copy.headers}, server.now_unix_s()));
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  EXPECT_EQ(pull("c").failed, 0U);
+  drain();
+  loop.run_for(seconds(30));
+  EXPECT_EQ(arrived("k"), (Lines{"abc", "abc", "marker"}));
+}
+
 TEST_F(ReadBackTest, AVersionFailsOnceFourOfItsCopiesAreUnreadable) {
   replicate();
   write("k", "");

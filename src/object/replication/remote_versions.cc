@@ -1,6 +1,9 @@
 #include "object/replication/remote_versions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <cstring>
 #include <deque>
 #include <functional>
 #include <map>
@@ -8,6 +11,8 @@
 #include <set>
 #include <string_view>
 #include <utility>
+
+#include "base/sha256.h"
 
 namespace cairn::object {
 namespace {
@@ -66,6 +71,15 @@ int64_t written_unix_s(const remote::ListEntry& entry) {
   const int64_t id_unix_s = unix_ns_of_sequence(id) / seconds(1).ns;
   // A write's date may be in the second after its id's.
   return entry.modified_unix_s > id_unix_s + 1 ? id_unix_s : entry.modified_unix_s;
+}
+
+uint64_t fingerprint(const remote::ListEntry& entry) {
+  // A null version is replaced under the same id.
+  const std::string_view etag = entry.version_id == "null" ? entry.etag : std::string_view();
+  const Sha256 hash = sha256(fmt::format("{} {} {}", entry.modified_unix_s, entry.version_id, etag));
+  uint64_t value = 0;
+  std::memcpy(&value, hash.data(), sizeof value);
+  return std::max<uint64_t>(value, 1);
 }
 
 void RemoteKey::add(remote::ListEntry entry) {
@@ -276,11 +290,14 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
       // No edit changes the data. Other data under the same identity must not displace the first, which may be locked.
       if (planned.entry == nullptr || (planned.entry->size == entry.size && planned.version.etag == known->etag)) {
         // A mere repetition changes nothing. It may be a delayed upload, whose tags are outdated too.
-        if (planned.entry == nullptr || known->edits > planned.version.edits)
+        if (planned.entry == nullptr || known->edits > planned.version.edits) {
+          const uint64_t original = planned.version.original;
           planned = {.entry = &entry,
                      .version = *known,
                      .first = planned.first != nullptr ? planned.first : planned.entry,
                      .copies = std::move(planned.copies)};
+          planned.version.original = original;
+        }
         planned.copies.push_back(&entry);
         continue;
       }
@@ -295,7 +312,10 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
     if (const uint64_t own = std::max(sequence, time); !entry.is_delete_marker && later.contains(own)) {
       if (const Copy& copy = last_copies.at(own); copy.edits > 0 && copy.origin_etag == unquoted_etag(entry.etag)) {
         history[own] = {.entry = &entry,
-                        .version = {.sequence = own, .modified_unix_ns = modified_unix_ns, .etag = copy.origin_etag},
+                        .version = {.sequence = own,
+                                    .modified_unix_ns = modified_unix_ns,
+                                    .etag = copy.origin_etag,
+                                    .original = fingerprint(entry)},
                         .copies = {&entry}};
         newest = own;
         continue;
@@ -322,7 +342,10 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
       sequence = std::max(sequence, time);
     }
     history[sequence] = {.entry = &entry,
-                         .version = {sequence, entry.version_id == "null", modified_unix_ns},
+                         .version = {.sequence = sequence,
+                                     .is_null = entry.version_id == "null",
+                                     .modified_unix_ns = modified_unix_ns,
+                                     .original = fingerprint(entry)},
                          .rewritten = version.rewritten,
                          .overtaken = overtaken};
   }

@@ -40,6 +40,8 @@ struct RemoteKey {
 int64_t creation_unix_ns(const ImportedVersion& version);
 // Its date, unless its id at another Cairn shows that a Swift POST has moved that.
 int64_t written_unix_s(const remote::ListEntry& entry);
+// Identifies an entry among those of its key. Never 0.
+uint64_t fingerprint(const remote::ListEntry& entry);
 
 enum class Listed : uint8_t { all, last_arrivals };
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed = Listed::all);

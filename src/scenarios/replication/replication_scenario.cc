@@ -49,6 +49,7 @@ class ReplicationScenario {
   void land_stale_uploads();
   void pull_into_new_bucket();
   void use_remote_during_outage();
+  void pull_during_backlog();
   void skip_time(Duration time);
   void reach(Goal goal, std::string_view what);
   object::CallContext within() const { return {.deadline = world_.sim.now() + seconds(20)}; }
@@ -87,6 +88,7 @@ class ReplicationScenario {
   Task<Result<void>> source_has_later_writes(ClusterMachine* machine) { return has_later_writes(machine, kSource); }
   Task<Result<void>> pull_has_later_writes(ClusterMachine* machine) { return has_later_writes(machine, kPulled); }
   Task<Result<void>> has_later_writes(ClusterMachine* machine, std::string bucket);
+  Task<Result<void>> deletions_agree(ClusterMachine* machine);
   Task<Result<void>> retry(ClusterMachine* machine) {
     return machine->node().objects().replication()->retry(kSource, within());
   }
@@ -281,6 +283,31 @@ void ReplicationScenario::use_remote_during_outage() {
   reach(&ReplicationScenario::pull_has_later_writes, "the pull is incomplete");
 }
 
+// An upload that crosses the import of a client's deletion must not leave the key current only at the remote.
+void ReplicationScenario::pull_during_backlog() {
+  server_.options().reachable = false;
+  workload_.only_edit();
+  work_for(milliseconds(900), true);
+  skip_time(seconds(7));
+  remote::FakeBucket& bucket = server_.bucket(kRemote);
+  for (const std::string& key : bucket.keys("k")) (void)bucket.remove(key, {}, server_.now_unix_s());
+  server_.options().latency_max = milliseconds(static_cast<int64_t>(20 + world_.rng.below(300)));
+  server_.options().reachable = true;
+  reach(&ReplicationScenario::start_pull_into_source, "the pull can't be started");
+  reach(&ReplicationScenario::deletions_agree, "the pull or the backlog does not end");
+}
+
+Task<Result<void>> ReplicationScenario::deletions_agree(ClusterMachine* machine) {
+  CO_TRY(co_await source_has_later_writes(machine));
+  CO_TRY(co_await backlog_is_done(machine));
+  for (const std::string& key : server_.bucket(kRemote).keys("k")) {
+    const Result<object::ObjectInfo> current = co_await machine->node().objects().head(kSource, key, within());
+    if (!current && current.code() != Errc::not_found) co_return current.error();
+    world_.check.that(current.has_value(), "the deleted key {} is current at the remote", key);
+  }
+  co_return Result<void>();
+}
+
 Task<Result<void>> ReplicationScenario::expire_keys(ClusterMachine* machine) {
   for (const auto& [key, etag] : remote_clients_.written()) {
     if (!world_.rng.chance(1, 3)) continue;
@@ -445,7 +472,11 @@ RunOutcome ReplicationScenario::run() {
   if (world_.input.seed % 8 == 0) work_for(kRecheckDelay, false);
   calm();
   reach(&ReplicationScenario::remote_has_converged, "the remote does not converge");
-  world_.input.seed % 8 == 4 ? use_remote_during_outage() : pull_into_new_bucket();
+  if (world_.input.seed % 16 == 14) {
+    pull_during_backlog();
+  } else {
+    world_.input.seed % 8 == 4 ? use_remote_during_outage() : pull_into_new_bucket();
+  }
   world_.kill_all();  // Their workers refer to the remote.
   return outcome_of(world_.check, troubles_, world_.sim, world_.coverage);
 }
