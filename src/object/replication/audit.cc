@@ -104,7 +104,9 @@ class ReplicaAudit {
       const bool is_recent = entry.modified_unix_s >= info->modified_unix_ns / seconds(1).ns;
       if (same_origin_etag || (same_etag && ((is_top && is_recent) || version.origin))) co_return true;
       // A client wrote it at the remote, and a pull brought it here.
-      if (!version.origin && entry.modified_unix_s == info->modified_unix_ns / seconds(1).ns) co_return true;
+      if (!version.origin &&
+          (fingerprint(entry) == info->replication.original || entry.version_id == format_version(info->sequence)))
+        co_return true;
     }
     co_return false;
   }

@@ -242,16 +242,22 @@ Task<Result<void>> KeySender::raise_edits(const ObjectInfo* info, uint32_t edits
 
 Task<Result<bool>> KeySender::read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies) {
   CO_TRY(const bool is_intact, co_await is_last_copy_intact(&context_, &link_, info, copies));
-  if (is_intact) co_return true;
+  if (!is_intact) CO_TRY(co_await require_no_client_change(std::move(copies)));
+  co_return is_intact;
+}
+
+Task<Result<void>> KeySender::require_no_client_change(std::vector<const RemoteVersion*> copies) {
   CO_TRY(const RemoteVersion* const top, co_await last_arrival(&link_, &*listed_));
-  if (top == nullptr) co_return false;
+  if (top == nullptr) co_return Result<void>();
   CO_TRY(const std::optional<ObjectInfo> newest, co_await newest_replicated());
+  const bool is_pulled = newest && newest->replication.original == fingerprint(top->entry);
   const bool is_own = top->entry.is_delete_marker ? newest && newest->delete_marker
                                                   : top->origin || std::ranges::count(copies, top) > 0;
-  if (is_own) co_return false;
-  co_return Error(Errc::corrupt,
-                  "its copy at the remote is corrupt or unreadable, and a new one would undo a later change there; "
-                  "write the key again and retry, or replicate to an unused prefix");
+  if (is_own || is_pulled) co_return Result<void>();
+  co_return Error(
+      Errc::corrupt,
+      "its copy at the remote is missing, corrupt or unreadable, and a new one would undo a later change there; "
+      "pull the bucket or write the key again, and retry, or replicate to an unused prefix");
 }
 
 Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigin* origin) {
@@ -261,6 +267,9 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
     const Result<bool> compared = co_await detect_rewrites(&context_, &link_, &*listed_);
     if (!compared && compared.code() != Errc::corrupt) co_return compared.error();
     std::erase_if(copies, [](const RemoteVersion* copy) { return copy->rewritten; });
+    if (copies.empty() && !listed_->has_cairn_ids() && !listed_->versions.empty() &&
+        listed_->versions.front().entry.is_delete_marker)
+      CO_TRY(co_await require_no_client_change({}));
   }
   if (copies.empty()) co_return false;
   const RemoteVersion* const latest = copies.back();

@@ -43,6 +43,8 @@ class KeySender {
   Task<Result<bool>> read_back(const ObjectInfo* info, std::vector<const RemoteVersion*> copies);
   Task<Result<bool>> update_copies(const ObjectInfo* info, VersionOrigin* origin);
   Task<Result<bool>> has_marker(const ObjectInfo* marker);
+  // Before a read-back replaces these copies.
+  Task<Result<void>> require_no_client_change(std::vector<const RemoteVersion*> copies);
   Task<Result<void>> require_visible(const ObjectInfo* info);
   Task<Result<void>> upload(const ObjectInfo* info, const ReplicationRule* rule, VersionOrigin origin);
   // For a key that the remote has.

@@ -366,6 +366,52 @@ TEST_F(LaterWriteTest, APullAddsEachLaterWriteOfTheSameSecond) {
   }
 }
 
+TEST_F(LaterWriteTest, ADeletionRanksAboveAWriteInTheSecondOfAReplicaThatHasExpired) {
+  loop.run_for(milliseconds(1300 - world.wall.unix_ns() / 1'000'000 % 1000));
+  write("k", "three");
+  drain();
+  const int64_t second = wait(&Store::head, ObjectName("k")).value().modified_unix_ns / seconds(1).ns;
+  ASSERT_TRUE(far.put("k", "new", {.headers = {{std::string(kEncryptionHeader), "AES256"}}}, second));
+  pull("b");
+  while (far.objects["k"].size() > 1) expire_oldest();
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  EXPECT_EQ(pull("b").ambiguous, 0U);
+  EXPECT_EQ(read("k").code(), Errc::not_found);
+}
+
+TEST_F(LaterWriteTest, APullFailsAReplicaWhoseIdAClientsWriteHasTaken) {
+  write_at_remote();
+  pull("c");
+  ObjectInfo other = run(&Store::head, store.get(), std::string("c"), ObjectName("k"), CallContext{}).value();
+  other.etag = "900150983cd24fb0d6963f7d28e17f72";
+  far.objects.erase("k");
+  write_at_remote({{"x-amz-meta-cairn-origin", VersionOrigin::of(other, false).to_header()}});
+  far.find("k")->etag = other.etag;
+  EXPECT_THAT(pull("c").first_failure, ::testing::HasSubstr("another version under its id"));
+}
+
+TEST_F(LaterWriteTest, AnAuditTakesNoOtherWriteOfThatSecondForALostOne) {
+  write_at_remote();
+  ASSERT_TRUE(far.put("k", "end", {.headers = {{std::string(kEncryptionHeader), "AES256"}}}, server.now_unix_s()));
+  pull("b");
+  loop.run_for(seconds(450));
+  EXPECT_EQ(status().last_error, "");
+  far.objects["k"].pop_back();
+  loop.run_for(seconds(450));
+  EXPECT_THAT(status().last_error, ::testing::HasSubstr("resync"));
+}
+
+TEST_F(LaterWriteTest, ARepeatedPullSendsAPulledDeletionThatAnUploadHasHidden) {
+  const remote::FakeVersion copy = *far.find("k");
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  pull("b");
+  ASSERT_TRUE(far.put("k", copy.body, {.headers = copy.headers}, server.now_unix_s()));
+  far.find("k")->etag = copy.etag;
+  pull("b");
+  drain();
+  EXPECT_EQ(arrived("k").back(), "marker");
+}
+
 TEST_F(LaterWriteTest, APullDuringABacklogLeavesBothSitesWithTheSameDeletions) {
   constexpr size_t kKeys = 200;
   fill(kKeys);

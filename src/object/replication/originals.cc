@@ -71,14 +71,14 @@ Task<Result<bool>> place_originals(ReplicationContext* context, const Replicatio
   for (PlannedImport& planned : std::views::reverse(*plan)) {
     uint64_t& sequence = planned.version.sequence;
     if (const auto limit = ceilings.find(&planned); limit != ceilings.end()) {
-      if (below >= sequence && below - sequence < kMaxRemoteVersions) sequence = below + 1;
+      if (below >= sequence && below + 1 < limit->second) sequence = below + 1;
       for (; sequence < limit->second; ++sequence) {
         CO_TRY(const bool taken, co_await is_taken(context, link, key, sequence, planned.entry));
         if (!taken) break;
       }
       if (sequence >= limit->second) planned.entry = nullptr;
     }
-    if (planned.entry != nullptr) below = sequence;
+    if (planned.entry != nullptr) below = std::max(below, sequence);
   }
   co_return std::erase_if(*plan, [](const PlannedImport& planned) { return planned.entry == nullptr; }) == 0;
 }

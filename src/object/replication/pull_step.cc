@@ -32,6 +32,11 @@ bool has_later_copy(const RemoteKey& key, const RemoteVersion& copy) {
   });
 }
 
+bool is_same_content(const ObjectRecord& local, const PlannedImport& planned) {
+  return local.delete_marker == planned.entry->is_delete_marker && local.data.size == planned.entry->size &&
+         (planned.version.etag.empty() || planned.version.etag == local.etag);
+}
+
 // Whether a Swift POST at either site has replaced the planned copy's metadata after that date, if there is one.
 bool is_posted_after(const PlannedImport& planned, int64_t unix_ns) {
   if (unix_ns == 0 || planned.entry->is_delete_marker) return false;
@@ -179,10 +184,16 @@ class PullStep {
   // The bucket's sender may have uploaded an older version between the listing and the import. It looks for an import
   // after each upload, as this looks for an upload after the import, so one of the two sees the other.
   Task<Result<void>> check_crossed_upload(const RemoteKey* key, uint64_t newest) {
-    const RemoteVersion& last = key->versions.front();
     if (link_.remote != link_.bucket->config.replication.remote || key->key.size() > keys::kMaxObjectKey ||
-        key->has_cairn_ids() || (last.origin && last.cluster_crc == context_.cluster_crc()))
+        key->has_cairn_ids())
       co_return Result<void>();
+    if (const RemoteVersion& last = key->versions.front(); last.origin && last.cluster_crc == context_.cluster_crc()) {
+      // The step may have stopped between the import of a marker and this check.
+      CO_TRY(const auto local, co_await newest_local(key->key));
+      if (local && local->delete_marker && local->replication.original != 0 && local->sequence > last.origin->sequence)
+        CO_TRY(co_await send_again(key->key, local->sequence));
+      co_return Result<void>();
+    }
     const Result<remote::ObjectInfo> current = co_await link_.client->head(key->key, {}, link_.call.cancel);
     if (!current && current.code() != Errc::not_found && !is_lasting_failure(current.error()))
       co_return current.error();
@@ -193,14 +204,19 @@ class PullStep {
     co_return co_await send_again(key->key, newest);
   }
 
+  Task<Result<std::optional<ObjectInfo>>> newest_local(std::string key) {
+    const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
+    CO_TRY(ListResult page, co_await context_.store.list_versions(link_.name(), query, link_.call));
+    co_return page.objects.empty() ? std::nullopt : std::optional(std::move(page.objects.front()));
+  }
+
   // Without the versions below it, a marker of another server has no place among the bucket's.
   Task<Result<void>> check_deletion(std::string key) {
     if (key.size() > keys::kMaxObjectKey) co_return Result<void>();
-    const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
-    CO_TRY(const ListResult page, co_await context_.store.list_versions(link_.name(), query, link_.call));
-    if (page.objects.empty() || page.objects.front().delete_marker) co_return Result<void>();
+    CO_TRY(const auto local, co_await newest_local(key));
+    if (!local || local->delete_marker) co_return Result<void>();
     // One that is yet to be sent may be later than the deletion.
-    const ReplicationState state = page.objects.front().replication.state;
+    const ReplicationState state = local->replication.state;
     if (state == ReplicationState::pending || state == ReplicationState::failed) co_return Result<void>();
     LOG(warn, "bucket {}: '{}' is deleted at the remote, but stays current here; delete it if that is wrong",
         link_.name(), printable(key));
@@ -327,6 +343,10 @@ class PullStep {
     const ImportedVersion& version = planned->version;
     CO_TRY(const auto known, co_await find_local_version(&context_, link_.name(), key, version, link_.call));
     if (known) {
+      // The numbers of a client's writes within a second depend on which of them the remote still had.
+      if (known->replication.original != 0 && !is_same_content(*known, *planned))
+        co_return Error(Errc::unsupported, "the bucket has another version under its id; copy version " +
+                                               planned->entry->version_id + " with any S3 client");
       if (known->delete_marker || planned->entry->is_delete_marker ||
           known->encryption.mode == EncryptionMode::customer)
         co_return Result<void>();
@@ -370,9 +390,8 @@ class PullStep {
                                   link_.remote == link_.bucket->config.replication.remote &&
                                   version.sequence < imported_sequence(local->to_info(key));
     if (made_unix_ns >= local->modified_unix_ns && !precedes_replica) co_return std::optional<ObjectRecord>();
-    const ListQuery query{.prefix = key, .max_keys = 1, .end_before = key + '\0'};
-    CO_TRY(const ListResult newest, co_await context_.store.list_versions(link_.name(), query, link_.call));
-    if (!newest.objects.empty() && newest.objects.front().sequence != 0) local.reset();
+    CO_TRY(const auto newest, co_await newest_local(key));
+    if (newest && newest->sequence != 0) local.reset();
     co_return local;
   }
 

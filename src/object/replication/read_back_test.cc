@@ -83,6 +83,25 @@ TEST_F(ReadBackTest, AnIntactCopyLeavesAClientsDeletionInPlace) {
   EXPECT_EQ(arrived("k"), (Lines{"abc", "abc", "marker"}));
 }
 
+TEST_F(ReadBackTest, AnExpiredCopyIsNotSentOverAClientsDeletion) {
+  replicate();
+  for (int i = 0; i < 2; ++i) write_abc("k");
+  drain();
+  loop.run_for(seconds(30));
+  const remote::FakeVersion copy = *far.find("k");
+  ASSERT_TRUE(far.put("k", copy.body, {.headers = copy.headers}, server.now_unix_s()));
+  far.objects["k"].erase(far.objects["k"].begin());
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  EXPECT_EQ(pull("c").failed, 0U);
+  drain();
+  EXPECT_EQ(arrived("k").back(), "marker");
+  EXPECT_EQ(pull("b").failed, 0U);
+  ASSERT_TRUE(ask(&Replication::retry, "b"));
+  drain();
+  EXPECT_EQ(status().failed, 0U);
+  EXPECT_EQ(arrived("k").back(), "marker");
+}
+
 TEST_F(ReadBackTest, AVersionFailsOnceFourOfItsCopiesAreUnreadable) {
   replicate();
   write("k", "");
