@@ -89,6 +89,10 @@ story("objects and rights", (it) => {
     await closeUploads(page);
     assert.equal((await download(page, button(page, "Download 报告 2026/总结.txt"))).name, "总结.txt");
 
+    await rig("put", "carols", "encoded/x.gz", "as stored", "gzip");
+    await go(page, "objects", "carols", "encoded/");
+    assert.equal((await download(page, button(page, "Download encoded/x.gz"))).content.toString(), "as stored");
+
     await rig("put", "carols", "../../private/x", "dots");
     await go(page, "objects", "carols", "../../private/");
     assert.equal((await download(page, button(page, "Download ../../private/x"))).content.toString(), "dots");
@@ -113,6 +117,23 @@ story("objects and rights", (it) => {
     await perform(page, "Restore v/note");
     await perform(page.getByRole("row", { name: /Current/ }), "Delete v/note", {}, "The version of");
     await page.getByRole("row", { name: /Current 5 B/ }).waitFor();
+  });
+
+  it("restores an object that was deleted twice", async () => {
+    await rig("put", "carols", "twice/x", "kept");
+    for (let i = 0; i < 2; i += 1) await rig("request", "DELETE", "carols", "twice/x", {});
+    await go(page, "objects", "carols", "twice/");
+    await page.getByLabel("Show versions").check();
+    await perform(page, "Restore twice/x");
+    await page.getByRole("row", { name: /Current 4 B/ }).waitFor();
+  });
+
+  it("goes back when the last page has been deleted", async () => {
+    for (let i = 100; i <= 150; i += 1) await rig("put", "carols", `pages/${i}`, "x");
+    await go(page, "objects", "carols", "pages/");
+    await button(page, "Next").click();
+    await perform(page, "Delete pages/150");
+    await button(page, "Delete pages/100").waitFor();
   });
 
   it("deletes a folder, and nothing beside it", async () => {

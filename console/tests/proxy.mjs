@@ -26,6 +26,12 @@ story("a proxy", (it) => {
     const [link] = await perform(page, "Share large");
     assert.equal(new URL(link).origin, `https://${s3Host}`);
     assert.equal(await page.evaluate(async () => (await fetch("/metrics")).status), 403);
+    await go(page, "objects");
+    await perform(page, "S3 address", { "S3 address": `http://${s3Host}` });
+    await go(page, "objects", "files");
+    await page.getByLabel("Select large").check();
+    await button(page, "Download selected").click();
+    await sees(page, "the S3 address needs HTTPS too");
   });
 
   it("names the cure for each of the defaults", async () => {

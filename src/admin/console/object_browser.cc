@@ -193,6 +193,8 @@ Result<nlohmann::json> ObjectBrowser::presign(const Login& login, const Request&
   if (is_download) {
     const std::string name = s3::uri_encode(key.substr(key.rfind('/') + 1), false);
     query += "&response-content-disposition=" + s3::uri_encode("attachment; filename*=UTF-8''" + name, false);
+    // A browser would decompress the object, and save that under the same name.
+    query += "&response-content-encoding=identity";
   }
   const std::string path = object_path(bucket, key);
   const std::string signature = s3::compute_signature(s3::signing_key(login.secret_key, authorization), authorization,

@@ -33,9 +33,10 @@ class Rig:
         """`action`: kill, start, pause or resume."""
         getattr(self.members[number], action)()
 
-    def put(self, bucket: str, key: str, text: str) -> None:
+    def put(self, bucket: str, key: str, text: str, encoding: str = "") -> None:
         client = self.members[0].s3()
-        client.put(bucket, key, text.encode(), {"Content-Type": "text/html"})
+        client.put(bucket, key, text.encode(),
+                   {"Content-Type": "text/html", **({"Content-Encoding": encoding} if encoding else {})})
         client.drop()
 
     def request(self, method: str, bucket: str, key: Optional[str], headers: Dict[str, str]) -> Dict[str, Any]:

@@ -54,6 +54,8 @@ export const objects = {
   "Removed the delete marker": "已移除删除标记",
   Replace: "替换",
   "S3 address": "S3 地址",
+  "The console uses HTTPS, so the S3 address needs HTTPS too. Change “S3 address”.":
+    "控制台使用 HTTPS，因此 S3 地址也必须使用 HTTPS。请修改“S3 地址”。",
   "S3 needs another address than the console.": "S3 的地址必须与控制台不同。",
   "Share link": "分享链接",
   "Share {name}": "分享 {name}",

@@ -1,6 +1,6 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { File as FileIcon, Folder as FolderIcon, FolderPlus, FolderUp, Upload } from "lucide-react";
-import { type DragEvent, Fragment, type ReactNode, useState } from "react";
+import { type DragEvent, Fragment, type ReactNode, useEffect, useState } from "react";
 import { href } from "../../app/route";
 import { t } from "../../i18n";
 import { formatBytes, formatTime } from "../../text/format";
@@ -130,6 +130,12 @@ export function Folder({ name: bucket, rest: folder }: { name: string; rest: str
   // An empty folder shows its marker, so that it can be deleted.
   const rows = versions || entries.length === 1 ? entries : entries.filter((entry) => entry.key !== folder);
   const selection = useSelection(JSON.stringify(queryKey), rows, query.isPlaceholderData);
+  // All of the last page may have been deleted.
+  const isPastEnd =
+    pages.length > 0 && query.isSuccess && !query.isFetching && entries.length === 0 && !query.data.next;
+  useEffect(() => {
+    if (isPastEnd) setPages(pages.slice(0, -1));
+  });
   const drag = (event: DragEvent): void => {
     event.preventDefault();
     setDropping(event.type === "dragover");

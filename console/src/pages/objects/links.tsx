@@ -106,6 +106,10 @@ export function downloadAll(bucket: string, entries: Entry[]): void {
     "Folders and delete markers are not downloaded. Open a folder to select its files, or use an S3 client.",
   );
   if (files.length === 0) throw new Error(onlyFiles);
+  // The browser would block the frames without telling the page.
+  if (location.protocol === "https:" && s3Origin().startsWith("http:")) {
+    throw new Error(t("The console uses HTTPS, so the S3 address needs HTTPS too. Change “S3 address”."));
+  }
   ask({
     title: t("Download {count} file|Download {count} files", { count: files.length }),
     about: t("If the browser asks, allow this site to download multiple files."),

@@ -93,11 +93,15 @@ export async function restoreVersion(bucket: string, entry: Entry): Promise<void
 
 /**
  * Undoes the deletion that left `marker`. A new object can take the version ID `null` at any moment, so such a marker
- * is not deleted: the last version is copied over it, on condition that the key still has no object.
+ * is not deleted: the last version is copied over it, on condition that the key still has no object. The same is
+ * done if another marker lies below.
  */
 export async function restoreDeleted(bucket: string, marker: Entry): Promise<void> {
-  if (marker.version !== "null") return removeMarker(bucket, marker);
-  const last = await find(bucket, marker.key, true, (entry) => entry.kind === "object" && entry.version !== "null");
+  const isOlder = (entry: Entry): boolean => entry.version !== marker.version;
+  if (marker.version !== "null" && (await find(bucket, marker.key, true, isOlder))?.kind !== "marker") {
+    return removeMarker(bucket, marker);
+  }
+  const last = await find(bucket, marker.key, true, (entry) => entry.kind === "object" && isOlder(entry));
   if (!last) throw new Error(t("There is no earlier version to restore."));
   ask({
     title: t("Restore {name}?", { name: marker.key }),
