@@ -90,6 +90,9 @@ class Backups(suite.NodeTest):
         job = self.json("backup", "restore", first, *self.remote, "--as", "copy")
         self.assertEqual(self.api.ok("GET", f"/v1/backup-jobs/{job['id']}")["state"], "done")
         self.assertEqual(self.host("copy").read(MIB, PAGE), payload.make(1, PAGE))
+        self.json("backup", "restore", first, *self.remote, "--as", "private", "--no-target")
+        attached = str(self.json("target", "show", "default"))
+        self.assertEqual(("'copy'" in attached, "'private'" in attached), (True, False))
 
         image, wanted = self.tmp / "image", bytes(MIB) + payload.make(2, PAGE) + bytes(3 * MIB - PAGE)
         self.assertEqual(self.json("backup", "extract", second, *self.offline, "--output", image)["bytes"], 4 * MIB)

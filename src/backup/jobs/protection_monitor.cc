@@ -334,10 +334,11 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
                           .what = "standbys cannot apply new backups",
                           .danger = "a promotion would give old data, or fail",
                           .cure = "remove the cause, or cancel the standby; see cairn backup jobs"});
-  unprotected.raise(alarms, {.code = "no_offsite_copy",
-                             .what = "some data has no off-site copy",
-                             .danger = "it would be lost with the cluster",
-                             .cure = "see cairn backup status, and add a schedule: cairn schedule create"});
+  unprotected.raise(alarms,
+                    {.code = "no_offsite_copy",
+                     .what = "some data has no off-site copy",
+                     .danger = "it would be lost with the cluster",
+                     .cure = "see cairn backup status, and run or add a schedule for it: cairn schedule --help"});
   add_verification_alarm(unverified_, alarms);
   add_remote_alarm(state_, damaged_deleted_, alarms);
   return alarms;

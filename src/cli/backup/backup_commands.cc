@@ -70,6 +70,8 @@ void add_restore_options(const BodyOptions& restore) {
   auto* path =
       restore.add("--path", "paths", "PATH", "only this file or directory; may be repeated", Type::list)->needs(id);
   restore.flag("--standby", "standby", "keep the copy hidden, and apply each new backup")->needs(as)->excludes(path);
+  restore.flag("--no-target", "no_target", "attach the volume to no target, or give the file system no export")
+      ->needs(as);
   auto* into = restore.add("--into", "name", "FS", "restore into this existing file system")->needs(id)->excludes(as);
   into->needs(restore.add("--directory", "directory", "DIR", "the new directory that receives the files")->needs(into));
 

@@ -67,14 +67,18 @@ JsonTask BackupJobRoutes::create_backup(const Call& call) {
 }
 
 JsonTask BackupJobRoutes::restore_backup(const Call& call) {
-  CO_TRY(const json body,
-         parse_body(call.request, {"remote", "name", "pool", "paths", "directory", "standby", "as_of_unix_ns"}));
+  CO_TRY(const json body, parse_body(call.request, {"remote", "name", "pool", "paths", "directory", "standby",
+                                                    "no_target", "as_of_unix_ns"}));
   backup::RestoreRequest request{.backup = call.name};
   CO_TRY(request.target.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(request.target.pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(revise_list(request.target.paths, body, "paths", kMaxRestorePathBytes));
   CO_TRY(request.target.directory, text_member(body, "directory", kMaxRestorePathBytes));
   CO_TRY(request.standby, flag_member(body, "standby"));
+  CO_TRY(const bool no_target, flag_member(body, "no_target"));
+  if (no_target && !request.target.directory.empty())
+    co_return Error(Errc::invalid_argument, "'no_target' needs a new volume or file system, so leave out 'directory'");
+  request.target.attach = !no_target;
   if (request.target.name.empty())
     co_return Error(Errc::invalid_argument, "'name' must name the volume or file system to restore to");
   co_return co_await submit(call, body, {.what = std::move(request)});
