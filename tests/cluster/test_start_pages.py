@@ -72,7 +72,7 @@ class PageTest(unittest.TestCase):
 
 
 class BackupBox(PageTest):
-    SURVIVES = r"objects .*4\+2.* any 2 devices"
+    SURVIVES = r"default .* any 2 devices\n.*objects .*4\+2.* any 2 devices"
 
     def test_backups_survive_two_disks_and_an_attack(self):
         self.open("backup-box")
@@ -198,6 +198,7 @@ class ThreeNodes(PageTest):
         backups = system.cairn("backup", "list", "--remote", "offsite", "--volume", "vm1")["backups"]
         self.values["BACKUP_ID"] = backups[-1]["id"]
         self.follow("Back up", system)
+        self.assertNotIn("vm1-restored", json.dumps(system.cairn("target", "show", "default")))
         system.cairn("target", "create", "check")
         system.cairn("target", "attach", "check", "vm1-restored")
         system.run("cairn", "volume", "export", "vm1-restored", "/srv/restored.raw")
