@@ -1,8 +1,13 @@
 cmake_minimum_required(VERSION 3.25)
 
 if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX})
-  set(CMAKE_C_COMPILER clang-19)
-  set(CMAKE_CXX_COMPILER clang++-19)
+  set(clang_version 19)
+  cmake_host_system_information(RESULT host_platform QUERY OS_PLATFORM)
+  if(host_platform STREQUAL "aarch64")
+    set(clang_version 22)
+  endif()
+  set(CMAKE_C_COMPILER clang-${clang_version})
+  set(CMAKE_CXX_COMPILER clang++-${clang_version})
 endif()
 
 project(cairn VERSION 0.1.0 LANGUAGES C CXX)

@@ -92,6 +92,7 @@ arm64:
 ## make test-arm64          run them in an emulated ARM64 machine, also with the data and the nodes of x86-64; as root
 test-arm64: arm64 configure
 	@cmake --build $(BUILD) --target cairnd cairn
+	@CAIRN_BUILD=build/arm64 scripts/check-frames
 	@python3 tests/arm64/test_node.py
 	@python3 tests/arm64/test_units.py
 

@@ -29,13 +29,25 @@ add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:SHELL:-Xclang -fno-pch-timestamp>
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   set(architecture_options -msse4.2 -mpclmul)
 elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+  # LICM hoists a struct that holds a local's address out of a loop. A coroutine then keeps it across a suspension,
+  # although the local stays on the stack (llvm/llvm-project#149604). This ABI passes each span as such a struct.
+  # Only clang 22 can switch the pass off. scripts/check-frames looks for the fault.
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22)
+    message(FATAL_ERROR
+      "On ARM64, Cairn needs clang 22 or newer, because ${CMAKE_CXX_COMPILER_VERSION} miscompiles coroutines. "
+      "Run scripts/setup.sh, remove the build directory, and configure with a preset.")
+  endif()
+  set(coroutine_options "SHELL:-mllvm -opt-disable=licm")
   # The nodes of a mixed cluster must compute alike, so char is signed and products are rounded, as on x86-64.
-  set(architecture_options -march=armv8-a+crc -fsigned-char -ffp-contract=off)
+  set(architecture_options -march=armv8-a+crc -fsigned-char -ffp-contract=off ${coroutine_options})
 else()
   message(FATAL_ERROR "Cairn needs x86-64 or ARM64, and this is ${CMAKE_SYSTEM_PROCESSOR}.")
 endif()
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Wnon-virtual-dtor
   -Woverloaded-virtual -Werror -fno-omit-frame-pointer ${architecture_options})
+if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+  add_compile_options(-Wno-c2y-extensions)  # for __COUNTER__ in TRY
+endif()
 add_compile_options(-fdiagnostics-color=always)
 # Installed libraries and programs name files, not where somebody's checkout was.
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)

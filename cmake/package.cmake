@@ -53,8 +53,9 @@ foreach(module ${srpc_modules})
   string(REPLACE "srpc_" "" export_name "${module}")
   set_target_properties(cairn_${module} PROPERTIES EXPORT_NAME ${export_name})
   target_include_directories(cairn_${module} INTERFACE "$<INSTALL_INTERFACE:${srpc_include_folder}>")
-  # Users get the language version and nothing else of our flags.
+  # Of our flags, users get only the language version and what their coroutines need.
   target_compile_features(cairn_${module} INTERFACE cxx_std_23)
+  target_compile_options(cairn_${module} INTERFACE ${coroutine_options})
   install(TARGETS cairn_${module} EXPORT srpc ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT srpc)
 endforeach()
 install(TARGETS dep_uring dep_isal dep_ibverbs dep_rdmacm EXPORT srpc COMPONENT srpc)

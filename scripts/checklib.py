@@ -269,7 +269,7 @@ def compile_flags(tree):
         for word in words[1:]:
             if skip:
                 skip = False
-            elif word in ("-o", "-MF", "-MT", "-MQ", "-Xclang"):  # -Xclang: only precompiled headers use it
+            elif word in ("-o", "-MF", "-MT", "-MQ", "-mllvm", "-Xclang"):  # -Xclang: only precompiled headers use it
                 skip = True
             elif word not in ("-c", "-MD", "-MMD", "--", entry["file"]) and not word.endswith((".cc", ".o")):
                 kept.append(word)

@@ -49,6 +49,9 @@ if command -v node >/dev/null && command -v npm >/dev/null; then
   NODE_PACKAGES=""
 fi
 BUILD_PACKAGES="$BUILD_PACKAGES $NODE_PACKAGES"
+# See cmake/compiler.cmake.
+ARM64_PACKAGES="clang-22 lld-22"
+[ "$(dpkg --print-architecture)" != arm64 ] || BUILD_PACKAGES="$BUILD_PACKAGES $ARM64_PACKAGES libclang-rt-22-dev"
 
 kernels="kernel newer-kernel"
 case "${1:-}" in
@@ -56,7 +59,7 @@ case "${1:-}" in
   --deb) wanted="$BUILD_PACKAGES $DEB_PACKAGES" kernels="" ;;
   --image) wanted="$BUILD_PACKAGES $IMAGE_PACKAGES" kernels="" ;;
   --test) wanted="$BUILD_PACKAGES $TEST_PACKAGES" kernels="" ;;
-  --arm64) wanted="$BUILD_PACKAGES $TEST_PACKAGES qemu-system-arm kmod e2fsprogs" kernels="" ;;
+  --arm64) wanted="$BUILD_PACKAGES $TEST_PACKAGES $ARM64_PACKAGES qemu-system-arm kmod e2fsprogs" kernels="" ;;
   --libraries) echo "$BUILD_PACKAGES $TEST_PACKAGES" | tr ' ' '\n' | grep -e '-dev$' | grep -v clang; exit ;;
   "") wanted="$BUILD_PACKAGES $TEST_PACKAGES $FULL_PACKAGES" ;;
   --bench) wanted="$BUILD_PACKAGES $TEST_PACKAGES $FULL_PACKAGES $BENCH_PACKAGES" ;;

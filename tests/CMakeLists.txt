@@ -16,7 +16,7 @@ set(full_only
   iscsi_libiscsi crash crash_volumes crash_versions
   srpc_package srpc_perf srpc_syscalls srpc_soak srpc_soak_selftest
   bench_smoke bench_training
-  check_headers check_tidy check_tidy_new
+  check_frames check_headers check_tidy check_tidy_new
   cluster_.* package_.* vm_.* fuzz)
 
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
@@ -156,20 +156,20 @@ add_test(NAME configure_without_gtest COMMAND ${CMAKE_COMMAND} --preset release 
 set_tests_properties(configure_without_gtest PROPERTIES LABELS checks TIMEOUT 300)
 
 # The checks' own tests: each plants violations and sees them found.
-foreach(check format layers names bans hygiene docs sizes python headers tidy)
+foreach(check format layers names bans hygiene docs sizes python headers tidy frames)
   add_test(NAME check_${check}_selftest COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check} --self-test)
   set_tests_properties(check_${check}_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
 # The checks, over the tree. clang-tidy is slow, so CI runs it apart from `make test`, and only on the new files.
 set(check_environment "CAIRN_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-foreach(check format layers names bans hygiene docs sizes python headers tidy)
+foreach(check format layers names bans hygiene docs sizes python headers tidy frames)
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
   set_tests_properties(check_${check} PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "${check_environment}")
 endforeach()
 add_test(NAME check_tidy_new COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-tidy --new)
 set_tests_properties(check_tidy_new PROPERTIES LABELS checks COST 300 ENVIRONMENT "${check_environment}")
-set_tests_properties(check_headers check_tidy check_tidy_new PROPERTIES PROCESSORS 2 TIMEOUT 3600)
+set_tests_properties(check_frames check_headers check_tidy check_tidy_new PROPERTIES PROCESSORS 2 TIMEOUT 3600)
 set_tests_properties(check_tidy PROPERTIES DEPENDS check_tidy_new)  # It finds the new files in the cache.
 
 # The looper must be able to fail: against a server that loses, resurrects, tears or misplaces, it does.

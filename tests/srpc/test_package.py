@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -13,6 +14,8 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
 from cairntest import srpc, suite  # noqa: E402
+
+COMPILER = "clang++-22" if platform.machine() == "aarch64" else "clang++-19"
 
 
 class Package(unittest.TestCase):
@@ -25,7 +28,7 @@ class Package(unittest.TestCase):
         cls.build = cls.folder / "build"
         # The installed copy of the examples, outside of the tree.
         cls.source = cls.prefix / "share/doc/srpc/examples"
-        cls.configure(cls.source, cls.build, "-DCMAKE_CXX_COMPILER=clang++-19", "-DCMAKE_BUILD_TYPE=Release",
+        cls.configure(cls.source, cls.build, f"-DCMAKE_CXX_COMPILER={COMPILER}", "-DCMAKE_BUILD_TYPE=Release",
                       # Whoever is stricter than the package must not fail on its headers.
                       "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
         suite.run(["cmake", "--build", cls.build])
@@ -80,9 +83,9 @@ class Package(unittest.TestCase):
             self.assertNotIn(str(nodes.ROOT / "src"), include)
         everything = self.folder / "all.cc"
         everything.write_text("".join(f'#include "{h.relative_to(folder)}"\n' for h in headers))
-        suite.run(["clang++-19", *includes, "-fsyntax-only", everything])
+        suite.run([COMPILER, *includes, "-fsyntax-only", everything])
         for header in (h for h in headers if h.parent.name == "srpc"):
-            suite.run(["clang++-19", *includes, "-fsyntax-only", "-Wno-pragma-once-outside-header", "-x", "c++",
+            suite.run([COMPILER, *includes, "-fsyntax-only", "-Wno-pragma-once-outside-header", "-x", "c++",
                        header])
 
     def test_nothing_of_ours_leaks(self):
@@ -116,7 +119,7 @@ class Package(unittest.TestCase):
             "                                           [](auto&, auto&) { return nullptr; });\n"
             "  return server ? 0 : 1;\n}\n")
         build = self.folder / "rdma-build"
-        self.configure(source, build, "-DCMAKE_CXX_COMPILER=clang++-19", "-DCMAKE_BUILD_TYPE=Release")
+        self.configure(source, build, f"-DCMAKE_CXX_COMPILER={COMPILER}", "-DCMAKE_BUILD_TYPE=Release")
         suite.run(["cmake", "--build", build])
         suite.run([build / "server"], timeout=srpc.TIMEOUT)
 
@@ -127,7 +130,7 @@ class Package(unittest.TestCase):
                           'message("${srpc_FOUND}: ${srpc_NOT_FOUND_MESSAGE}")\n')
         self.assertIn("FALSE: SRPC needs clang 19 or newer, and this is GNU 12.2",
                       suite.run(["cmake", "-P", script]).stdout)
-        bare = self.configure(self.source, self.folder / "bare", "-DCMAKE_CXX_COMPILER=clang++-19", check=False,
+        bare = self.configure(self.source, self.folder / "bare", f"-DCMAKE_CXX_COMPILER={COMPILER}", check=False,
                               PKG_CONFIG_LIBDIR=str(self.folder / "none"))
         self.assertNotEqual(bare.returncode, 0)
         self.assertIn("install liburing-dev", " ".join(bare.stdout.split()))
@@ -135,7 +138,7 @@ class Package(unittest.TestCase):
         newer.mkdir()
         (newer / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.25)\nproject(x CXX)\n"
                                               "find_package(srpc 9.0 REQUIRED)\n")
-        old = self.configure(newer, self.folder / "old", "-DCMAKE_CXX_COMPILER=clang++-19", check=False)
+        old = self.configure(newer, self.folder / "old", f"-DCMAKE_CXX_COMPILER={COMPILER}", check=False)
         self.assertNotEqual(old.returncode, 0)
         self.assertIn("9.0", old.stdout)
 
