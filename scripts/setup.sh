@@ -50,8 +50,8 @@ if command -v node >/dev/null && command -v npm >/dev/null; then
 fi
 BUILD_PACKAGES="$BUILD_PACKAGES $NODE_PACKAGES"
 # See cmake/compiler.cmake.
-ARM64_PACKAGES="clang-22 lld-22"
-[ "$(dpkg --print-architecture)" != arm64 ] || BUILD_PACKAGES="$BUILD_PACKAGES $ARM64_PACKAGES libclang-rt-22-dev"
+ARM64_PACKAGES="clang-22 lld-22 libclang-rt-22-dev"
+[ "$(dpkg --print-architecture)" != arm64 ] || BUILD_PACKAGES="$BUILD_PACKAGES $ARM64_PACKAGES"
 
 kernels="kernel newer-kernel"
 case "${1:-}" in
