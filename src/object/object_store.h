@@ -44,6 +44,7 @@ struct CallContext {
   Id128 bucket{};
   const Origin* origin = nullptr;  // outlives the call, and a Writer that it returns
   bool ignores_quotas = false;
+  bool chooses_encryption = false;  // Writer::encrypt() follows, so the default key of the bucket need not exist
 };
 
 // A key's current version, or the one that is named.

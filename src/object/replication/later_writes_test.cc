@@ -349,6 +349,19 @@ TEST_F(LaterWriteTest, WritesOfOneSecondKeepTheirIdentityWhenTheFirstHasExpired)
   EXPECT_EQ(contents("b"), before);
 }
 
+TEST_F(LaterWriteTest, AnEditedWriteKeepsItsPlaceAmongThoseOfItsSecond) {
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_TRUE(far.put("k", "abc", {}, server.now_unix_s()));
+    far.find("k")->etag = "\"900150983cd24fb0d6963f7d28e17f72\"";
+  }
+  pull("b");
+  edit("k", [](Attributes& attributes) { attributes.content_type = "text/new"; });
+  drain();
+  far.find("k")->etag = "\"900150983cd24fb0d6963f7d28e17f72\"";
+  pull("c");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
 TEST_F(LaterWriteTest, APullAddsEachLaterWriteOfTheSameSecond) {
   write_at_remote();
   const int64_t second = far.find("k")->modified_unix_s;

@@ -356,6 +356,16 @@ TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
   EXPECT_EQ(pull("b").versions, 300U);
 }
 
+TEST_F(ReplicationTest, APullGivesNoReplicaADefaultKeyThatCameLater) {
+  replicate();
+  write("k", "");
+  drain();
+  ASSERT_TRUE(wait(&Store::remove, ObjectName("k", wait(&Store::head, ObjectName("k"))->version), WriteConditions{}));
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.encryption = {EncryptionMode::named_key, "removed"}; }));
+  EXPECT_EQ(pull("b").first_failure, "");
+  EXPECT_EQ(wait(&Store::head, ObjectName("k")).value().encryption.mode, EncryptionMode::managed);
+}
+
 TEST_F(ReplicationTest, NoQuotaLimitsAPull) {
   replicate();
   write("k", "12");

@@ -337,7 +337,7 @@ std::vector<PlannedImport> plan_imports(const std::vector<RemoteVersion>& versio
       // The newest version was sent again, as after a delayed marker, or there is no room. It must not become current.
       if (entry.is_delete_marker) continue;
       for (sequence = kLowestImportedSequence; history.contains(sequence) || later.contains(sequence);) ++sequence;
-    } else if (!entry.is_delete_marker && (overtaken || is_last || time + kMaxRemoteVersions < *next)) {
+    } else if (!entry.is_delete_marker && (overtaken || is_last || time < *next)) {
       // Not a marker: its time is that of its arrival, and would let it hide a version that was never sent.
       sequence = std::max(sequence, time);
     }

@@ -117,6 +117,9 @@ class ReplicaDownload {
       }
       version_.etag = origin->version.etag;
       encryption_ = {origin->encryption.mode, origin->encryption.key_name, origin->encryption.key_arn};
+      // A default key from after the version's write could be restricted or removed, and lock its readers out.
+      if (encryption_.mode == EncryptionMode::none && link_.bucket->config.encryption.mode != EncryptionMode::none)
+        encryption_.mode = EncryptionMode::managed;
       if (std::ranges::count(store_.storage_classes(), origin->storage_class) > 0)
         details_.attributes.storage_class = origin->storage_class;
     } else {
@@ -259,8 +262,10 @@ class ReplicaDownload {
   }
 
   Task<Result<void>> store_whole() {
-    CO_TRY(const auto writer, co_await store_.put(link_.name(), key_, link_.call));
-    if (encryption_.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(encryption_));
+    CallContext call = link_.call;
+    call.chooses_encryption = encryption_.mode != EncryptionMode::none;
+    CO_TRY(const auto writer, co_await store_.put(link_.name(), key_, call));
+    if (call.chooses_encryption) CO_TRY(co_await writer->encrypt(encryption_));
     CO_TRY(const PulledMd5::Value md5, co_await copy_to(writer.get(), entry_.size));
     CO_TRY(verify(to_hex(md5)));
     Writer::Commit commit{version_.etag, details_.attributes, details_.checksum, conditions()};

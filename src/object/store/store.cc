@@ -110,7 +110,8 @@ Task<Result<std::unique_ptr<Writer>>> Store::put(std::string bucket, std::string
   CO_TRY(const DataId data, co_await session_.new_data(ref.state->pool, context));
   auto writer = std::make_unique<ObjectWriter>(core_, session_, objects_, directory_, data, ref, std::move(bucket),
                                                std::move(key), context);
-  if (ref.config().encryption.mode != EncryptionMode::none) CO_TRY(co_await writer->encrypt(ref.config().encryption));
+  if (ref.config().encryption.mode != EncryptionMode::none && !context.chooses_encryption)
+    CO_TRY(co_await writer->encrypt(ref.config().encryption));
   co_return writer;
 }
 
