@@ -339,6 +339,21 @@ class ShortLease(Nfs4Test):
         self.come_back(self.a)
         self.assert_fails("RECLAIM_BAD", self.a.reclaim, file)
 
+    def test_only_a_client_without_an_export_loses_its_locks(self):
+        self.fs("allow", self.name, "127.0.0.2", "--no-root-squash")
+        b = self.client(source="127.0.0.2")
+        file = self.a.open(self.root, "f", create=0)
+        theirs = b.open(self.root, "f")
+        self.a.lock(file, 0, 1)
+        b.lock(theirs, 1, 1)
+        self.fs("revoke", self.name, "127.0.0.0/8")
+        eventually(lambda: (status_of(self.a.run), status_of(b.lock, theirs, 0, 1))[1] == "OK", "the lock is free")
+        self.fs("allow", self.name, "127.0.0.0/8", "--no-root-squash")
+        self.come_back(self.a)
+        self.assert_fails("RECLAIM_BAD", self.a.reclaim, file)
+        c = self.client()
+        self.assert_fails("DENIED", c.lock, c.open(self.root, "f"), 1, 1)
+
 
 if __name__ == "__main__":
     suite.main()

@@ -123,7 +123,8 @@ Task<Outcome<std::shared_ptr<State>>> open_current(Compound& compound, uint64_t 
   Client& client = compound.client();
   CO_TRY(check_phase(client, open.reclaim));
   const file::Node node = compound.current->node;
-  const std::shared_ptr<Lease> lease = compound.shared.clients.lease_of(client, compound.current->grant.file_system);
+  const std::shared_ptr<Lease> lease =
+      compound.shared.clients.lease_of(client, compound.current->grant.file_system, compound.call.peer);
   // The entry stays while this OPEN is in flight.
   Lease::OpenFile& file = lease->open_files[node];
   CO_TRY(check_own_opens(file, owner, open.added));

@@ -193,7 +193,9 @@ Outcome<std::shared_ptr<Session>> ClientTable::find_session(const Peer& peer, Id
   if (found == sessions_.end() || found->second->client->name.peer != peer) return Code::badsession;
   if (!found->second->client->has_lost_state()) return found->second;
   // To the client this looks like a restart. It reclaims what the other file systems still have, and learns the rest.
-  LOG(warn, "nfs: a client lost its locks, because this node could not reach a file system for a whole lease");
+  LOG(warn,
+      "nfs: a client lost its locks, because for a whole lease it had no export, or this node could not reach a file "
+      "system");
   expired_.add();
   remove_client(found->second->client, Lease::Phase::abandoned);
   return Code::badsession;
@@ -214,14 +216,14 @@ Done ClientTable::destroy_client(const Peer& peer, uint64_t id) {
   return {};
 }
 
-std::shared_ptr<Lease> ClientTable::lease_of(Client& client, Id128 file_system) {
+std::shared_ptr<Lease> ClientTable::lease_of(Client& client, Id128 file_system, const Address& peer) {
   ASSERT(!client.ended);
   std::erase_if(client.leases, [](const auto& entry) {
     return entry.second->phase() == Lease::Phase::released || entry.second->phase() == Lease::Phase::abandoned;
   });
   std::shared_ptr<Lease>& lease = client.leases[file_system];
   if (!lease) {
-    lease = std::make_shared<Lease>(files_, file_system, client.claimant(), lease_time_);
+    lease = std::make_shared<Lease>(files_, file_system, peer, client.claimant(), lease_time_);
     background_.spawn(&Lease::renew_regularly, lease, background_.token());
   }
   return lease;

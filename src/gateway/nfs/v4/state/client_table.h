@@ -59,7 +59,7 @@ class ClientTable {
   void destroy_session(const Session& session);
   Done destroy_client(const Peer& peer, uint64_t id);
 
-  std::shared_ptr<Lease> lease_of(Client& client, Id128 file_system);
+  std::shared_ptr<Lease> lease_of(Client& client, Id128 file_system, const Address& peer);
   // The lease is the client's, and is active.
   std::shared_ptr<Delegations> delegations_of(const std::shared_ptr<Client>& client,
                                               const std::shared_ptr<Lease>& lease);

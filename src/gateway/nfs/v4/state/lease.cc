@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "file/exports.h"
 #include "reactor/deadline.h"
 
 namespace cairn::nfs::v4 {
@@ -26,9 +27,11 @@ file::Share Lease::OpenFile::granted_or_in_flight() const {
   return all;
 }
 
-Lease::Lease(file::FileClient& files, Id128 file_system, file::Claimant claimant, Duration lease_time)
+Lease::Lease(file::FileClient& files, Id128 file_system, const Address& peer, file::Claimant claimant,
+             Duration lease_time)
     : files_(files),
       file_system_(file_system),
+      peer_(peer),
       claimant_(claimant),
       lease_time_(lease_time),
       session_(files.new_id()),
@@ -39,10 +42,14 @@ void Lease::end(Phase how) {
   ended_.set();
 }
 
-Task<file::Reply> Lease::call(file::Node node, file::Operation operation, client::CallContext context) {
-  file::Reply reply = co_await files_.call(
-      {.file_system = file_system_, .node = node, .caller = {.trusted = true}, .operation = std::move(operation)},
-      context);
+Task<file::Reply> Lease::call(file::Node node, file::Operation operation, client::CallContext context,
+                              uint64_t exports_revision) {
+  file::Reply reply = co_await files_.call({.file_system = file_system_,
+                                            .node = node,
+                                            .caller = {.trusted = true},
+                                            .exports_revision = exports_revision,
+                                            .operation = std::move(operation)},
+                                           context);
   if (reply.status == file::Status::session_expired) end(Phase::lost);
   co_return reply;
 }
@@ -81,9 +88,30 @@ Task<void> Lease::renew(client::CallContext context) {
   for (const auto& [node, file] : open_files) {
     if (node.snapshot == 0) renewal.open_files.push_back({node.inode, file.granted()});
   }
-  const file::Reply reply = co_await call({}, std::move(renewal), context);
+  file::Reply reply = co_await call({}, renewal, context, exports_revision_);
+  if (reply.status == file::Status::exports_changed) {
+    exports_revision_ = 0;
+    reply = co_await call({}, std::move(renewal), context);
+  }
   if (reply.ok() && ends_reclaim) must_end_reclaim_ = false;
   if (reply.status == file::Status::stale) end(Phase::abandoned);  // The file system has been removed.
+  if (reply.ok()) co_await check_export(context);
+}
+
+Task<void> Lease::check_export(client::CallContext context) {
+  if (exports_revision_ == 0) {
+    const file::Reply reply = co_await call({}, op::Describe(), context);
+    if (!reply.ok()) co_return;
+    exports_revision_ = reply.config->exports_revision;
+    if (file::find_export(reply.config->exports, peer_) != nullptr) {
+      revoked_at_.reset();
+    } else if (!revoked_at_) {
+      revoked_at_ = files_.loop().now();
+    }
+  }
+  if (open_files.empty() || !revoked_at_ || files_.loop().now() < *revoked_at_ + lease_time_) co_return;
+  end(Phase::lost);
+  (void)co_await call({}, op::EndSession{session_}, context);
 }
 
 Task<void> Lease::renew_regularly(std::shared_ptr<Lease> self, CancelToken cancel) {

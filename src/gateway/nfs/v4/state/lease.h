@@ -1,16 +1,19 @@
 // Lease: what one client has open in one file system, and the session under which that file system's leader knows it.
 //
 // The gateway renews the session for as long as the client renews its own lease. If the gateway dies, the leader keeps
-// the session for another lease and a half, in which the client can reclaim its state through any gateway.
+// the session for another lease and a half, in which the client can reclaim its state through any gateway. A client
+// that has had no export for a lease's time loses its state, since it can't release it.
 #pragma once
 
 #include <cstdint>
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "file/file_client.h"
+#include "reactor/address.h"
 
 namespace cairn::nfs::v4 {
 
@@ -50,7 +53,7 @@ class Lease : public std::enable_shared_from_this<Lease> {
     lost,       // the leader has ended its session
   };
 
-  Lease(file::FileClient& files, Id128 file_system, file::Claimant claimant, Duration lease_time);
+  Lease(file::FileClient& files, Id128 file_system, const Address& peer, file::Claimant claimant, Duration lease_time);
 
   Id128 file_system() const { return file_system_; }
   Id128 session() const { return session_; }
@@ -71,17 +74,22 @@ class Lease : public std::enable_shared_from_this<Lease> {
   Task<void> announce(file::Node node, client::CallContext context);
   file::Hold next_hold() { return {session_, ++sequence_}; }
   // Needs no export: it only gives up what the client has.
-  Task<file::Reply> call(file::Node node, file::Operation operation, client::CallContext context);
+  Task<file::Reply> call(file::Node node, file::Operation operation, client::CallContext context,
+                         uint64_t exports_revision = 0);
 
  private:
   Task<void> renew(client::CallContext context);
+  Task<void> check_export(client::CallContext context);
 
   file::FileClient& files_;
   const Id128 file_system_;
+  const Address peer_;
   const file::Claimant claimant_;
   const Duration lease_time_;
   const Id128 session_;
   uint64_t sequence_ = 0;
+  uint64_t exports_revision_ = 0;   // as of check_export()
+  std::optional<Time> revoked_at_;  // none: the peer has an export
   bool begun_ = false;
   bool must_end_reclaim_ = false;
   Phase phase_ = Phase::active;
