@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The CSI driver against a node, without a kernel's NVMe or NFS client: tests/vm/test_csi.py has those."""
 
+import base64
 import concurrent.futures
 import contextlib
 import functools
@@ -12,6 +13,7 @@ import socket
 import sys
 import tempfile
 import threading
+import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import csi, nfs, nvme, suite, tenants  # noqa: E402
@@ -357,6 +359,21 @@ class CsiTest(suite.unittest.TestCase):
                 self.assertEqual("scopedHost" in controller.publish(controller.create("disk", MIB), A), name != "old")
             hosts += [one["name"] for one in self.api.ok("GET", f"/v1/targets/k8s-{name}-node-a")["hosts"]]
         self.assertEqual((hosts[0], len(hosts), len(set(hosts))), (released, 3, 3))
+
+    def test_a_target_takes_a_new_secret_only_without_volumes(self):
+        secret, node = self.folder / "secret", "keyed@127.0.0.4"
+        secret.write_text("unused")
+        first, second = self.csi.create("keyed-1", MIB), self.csi.create("keyed-2", MIB)
+        with csi.Controller(self.folder, [self.node.endpoint("admin")], self.token, f"--nvme-secret-file={secret}",
+                            name="keyed") as controller:
+            def publish_with(volume, key):
+                secret.write_text(f"DHHC-1:00:{base64.b64encode(key + zlib.crc32(key).to_bytes(4, 'little')).decode()}:")
+                return controller.publish(volume, node)["secretId"]
+            old = publish_with(first, b"o" * 32)
+            self.assertEqual(publish_with(second, b"n" * 32), old)
+            for volume in (first, second):
+                controller.unpublish(volume, node)
+            self.assertNotEqual(publish_with(second, b"n" * 32), old)
 
     def test_a_stalled_controller_keeps_the_clone_that_another_has_completed(self):
         source, completed = self.csi.create("short-lived", MIB, mounted(RWX)), []

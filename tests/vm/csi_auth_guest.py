@@ -22,18 +22,38 @@ def a_node_without_a_secret_is_told_the_cure():
         fails("FAILED_PRECONDITION.*volumes.open_networks", attachment.stage)
 
 
+def write_after_reconnecting(attachment):
+    for path in paths(attachment.context):
+        (path / "reset_controller").write_text("1")
+    until(lambda: live_paths(attachment.context) == 3, "all paths, after a reset")
+    sh(f"echo written | dd of={attachment.path}/file conv=fsync")
+
+
 def a_node_authenticates_and_follows_a_new_secret():
     new_secret()
     with kubelet.controller(OPTION) as controller, kubelet.node_service("secret", OPTION, SOON) as node:
-        with Attachment(controller, node, controller.create("first", 32 * MIB)) as first:
+        first, second = (Attachment(controller, node, controller.create(name, 32 * MIB)) for name in ("a", "b"))
+        with first:
             # On a busy host, the emulated kernel's first authentication can time out.
             until(lambda: live_paths(first.context) == 3, "all paths")
+            old = SECRET.read_text()
             new_secret()
-            with Attachment(controller, node, controller.create("second", 32 * MIB)):
-                for path in paths(first.context):
-                    (path / "reset_controller").write_text("1")
-                until(lambda: live_paths(first.context) == 3, "all paths, with the new secret")
-                sh(f"echo written | dd of={first.path}/file conv=fsync")
+            # A pod returns before its volume is detached.
+            first.unpublish()
+            first.unstage()
+            first.staging.mkdir()
+            first.stage()
+            first.publish()
+            second.attach()
+            write_after_reconnecting(first)
+            second.detach()
+        second.attach()
+        new = SECRET.read_text()
+        SECRET.write_text(old)
+        fails("FAILED_PRECONDITION.*not that of its target", second.stage)
+        SECRET.write_text(new)
+        with second:
+            write_after_reconnecting(second)
         with Attachment(controller, node, controller.create("files", MIB, mounted(RWX)), mounted(RWX)) as files:
             sh(f"echo written | dd of={files.path}/file conv=fsync")
         assert "DHHC-1" not in controller.log() + node.log() + str(first.context)

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 """What test_csi.py runs inside a guest, which is two nodes of Kubernetes at once: csi_guest.py [CHECK...]"""
 
+import concurrent.futures
+import ctypes
 import errno
 import json
+import mmap
 import os
 import sys
 
@@ -205,6 +208,51 @@ def unstaging_flushes_what_another_mount_holds():
         assert read(disk.path / "data") == DATA
 
 
+def unstaging_flushes_the_mapped_writes_of_nfs():
+    shared = mounted(RWX)
+    volume = CONTROLLER.create("mapped", 8 * MIB, shared)
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    with Attachment(CONTROLLER, A, volume, shared) as files:
+        write(files.path / "data", bytes(MIB))
+        # Python's mmap would keep a descriptor, whose close flushes.
+        with open(files.path / "data", "r+b") as file:
+            address = libc.mmap(None, MIB, mmap.PROT_WRITE, mmap.MAP_SHARED, file.fileno(), ctypes.c_long(0))
+        ctypes.memmove(address, DATA, MIB)
+        assert libc.munmap(ctypes.c_void_p(address), MIB) == 0
+    with Attachment(CONTROLLER, B, volume, shared) as files:
+        assert read(files.path / "data") == DATA
+
+
+def a_volume_without_a_quorum_is_abnormal():
+    cairn("pool create pairs --replicas 2")
+    volume = CONTROLLER.create("stalled", 256 * MIB, raw(), pool="pairs", width="all")
+    with Attachment(CONTROLLER, A, volume, raw()) as disk, concurrent.futures.ThreadPoolExecutor() as pool:
+        until(lambda: live_paths(disk.context) == 3, "all paths")
+        ask_host("kill 2")
+        until(lambda: live_paths(disk.context) == 2, "the loss of a path")
+        writes = pool.submit(lambda: [write(disk.path, DATA[:4096], n * 4 * MIB) for n in range(64)])
+        try:
+            until(lambda: "no progress" in disk.stats().volume_condition.message, "the condition shows the stall")
+        finally:
+            ask_host("start 2")
+        writes.result()
+        assert not disk.stats().volume_condition.abnormal
+        until(lambda: live_paths(disk.context) == 3, "all paths")
+
+
+def xfs_is_thawed_only_after_an_interrupted_expansion():
+    xfs = mounted(fs_type="xfs")
+    with Attachment(CONTROLLER, A, CONTROLLER.create("frozen", 320 * MIB, xfs), xfs) as disk:
+        sh(f"fsfreeze -f {disk.path}")
+        disk.stage()
+        sh(f"fsfreeze -u {disk.path}")
+        os.setxattr(disk.path, "trusted.cairn.growing", b"")
+        sh(f"fsfreeze -f {disk.path}")
+        disk.stage()
+        assert "Invalid argument" in sh(f"fsfreeze -u {disk.path}", check=False) and not os.listxattr(disk.path)
+
+
 def a_volume_gets_a_number_that_the_session_has_seen():
     """As it does after 1,024 volumes."""
     first, second, busy = (CONTROLLER.create(name, 32 * MIB) for name in ("first", "second", "busy"))
@@ -321,5 +369,6 @@ with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
          a_volume_gets_a_number_that_the_session_has_seen, a_file_system_is_shared_and_fenced,
          ext4_errors_are_reported_and_repaired, a_file_system_that_can_not_grow_is_staged,
          deleted_files_give_their_space_back, a_group_gets_all_files_only_of_an_unshared_volume,
-         the_first_access_mode_does_not_decide,
+         the_first_access_mode_does_not_decide, unstaging_flushes_the_mapped_writes_of_nfs,
+         a_volume_without_a_quorum_is_abnormal, xfs_is_thawed_only_after_an_interrupted_expansion,
          nothing_is_left_mounted), sys.argv[1:])

@@ -10,7 +10,7 @@ sys.path.insert(0, str(HERE.parent / "lib"))
 from cairntest import guest, network, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 
-SECONDS = 800
+SECONDS = 1100
 CARD = ["-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device", "virtio-net-pci,netdev=lan,romfile="]
 
 

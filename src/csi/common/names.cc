@@ -82,6 +82,11 @@ NvmeIdentity NvmeIdentity::scoped(std::string_view driver_name, std::string_view
   return of(driver_name, fmt::format("{}/{}", node_name, subsystem));
 }
 
+std::string id_of_secret(std::string_view secret) {
+  const Sha256 hash = sha256(fmt::format("NVMe secret/{}", secret));
+  return to_hex(std::span(hash).first(kNameHashBytes));
+}
+
 std::string uuid_text(const Id128& id) {
   std::string text = id.to_string();
   for (const size_t at : {8, 13, 18, 23}) text.insert(at, "-");

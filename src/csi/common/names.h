@@ -33,6 +33,9 @@ struct NvmeIdentity {
   static NvmeIdentity scoped(std::string_view driver_name, std::string_view node_name, std::string_view subsystem);
 };
 
+// Tells NVMe secrets apart without revealing them. Never empty, even for no secret.
+std::string id_of_secret(std::string_view secret);
+
 // 8-4-4-4-12 digits.
 std::string uuid_text(const Id128& id);
 

@@ -12,7 +12,8 @@ Result<PublishContext> PublishContext::parse(const TextMap& map, Protocol protoc
   PublishContext context{.subsystem = value_of("subsystem"),
                          .namespace_id = parse_decimal<uint32_t>(value_of("namespace")).value_or(0),
                          .may_format = value_of("mayFormat") == "true",
-                         .scoped_host = value_of("scopedHost") == "true"};
+                         .scoped_host = value_of("scopedHost") == "true",
+                         .secret_id = value_of("secretId")};
   if (!value_of("writable").empty()) context.writable = value_of("writable") == "true";
   const std::string servers = value_of("servers");
   for (const std::string_view server : split_text(servers, ',')) {
@@ -32,6 +33,7 @@ void PublishContext::store(TextMap& map) const {
   if (!subsystem.empty()) map["subsystem"] = subsystem;
   if (namespace_id != 0) map["namespace"] = std::to_string(namespace_id);
   if (scoped_host) map["scopedHost"] = "true";
+  if (!secret_id.empty()) map["secretId"] = secret_id;
   if (writable.has_value()) map["writable"] = *writable ? "true" : "false";
   if (may_format) map["mayFormat"] = "true";
 }

@@ -20,6 +20,7 @@ struct PublishContext {
   uint32_t namespace_id = 0;
   bool may_format = false;
   bool scoped_host = false;  // the node connects as NvmeIdentity::scoped
+  std::string secret_id{};   // of the secret that the target expects; empty: unknown
   // None: with NFS the export decides, and with NVMe the kubelet's access mode.
   std::optional<bool> writable{};
 

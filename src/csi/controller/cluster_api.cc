@@ -7,6 +7,7 @@
 
 #include "base/decimal.h"
 #include "cli/admin_client.h"
+#include "csi/common/names.h"
 
 namespace cairn::csi {
 namespace {
@@ -14,6 +15,7 @@ namespace {
 using nlohmann::json;
 
 constexpr const char* kLastNamespaceLabel = "csi/last-namespace";
+constexpr const char* kSecretLabel = "csi/secret-id";
 
 // `read` may throw if the response lacks a member, or has one of another type.
 template <typename Read>
@@ -55,9 +57,11 @@ Resource resource_of(const json& item) {
 }
 
 NodeTarget node_target_of(const json& item) {
-  const std::string last = item.value("labels", json::object()).value(kLastNamespaceLabel, "");
-  NodeTarget target{
-      .name = item.at("name"), .nqn = item.at("nqn"), .last_namespace_id = parse_decimal<uint16_t>(last).value_or(0)};
+  const json labels = item.value("labels", json::object());
+  NodeTarget target{.name = item.at("name"),
+                    .nqn = item.at("nqn"),
+                    .last_namespace_id = parse_decimal<uint16_t>(labels.value(kLastNamespaceLabel, "")).value_or(0),
+                    .secret_id = labels.value(kSecretLabel, "")};
   for (const json& volume : item.at("volumes")) target.volumes.emplace(volume.at("namespace"), volume.at("name"));
   for (const json& host : item.at("hosts")) target.hosts.push_back(host.at("name"));
   return target;
@@ -185,7 +189,9 @@ Result<NodeTarget> ClusterApi::ensure_target(const std::string& target) {
 }
 
 Result<void> ClusterApi::allow_host(const std::string& target, const std::string& host_nqn, const std::string& secret) {
-  return changed(admin_.post("/v1/targets/" + target + "/admit", {{"host", host_nqn}, {"secret", secret}}));
+  TRY(changed(admin_.post("/v1/targets/" + target + "/admit", {{"host", host_nqn}, {"secret", secret}})));
+  const ResourceLabels labels = {{kSecretLabel, id_of_secret(secret)}};
+  return changed(admin_.post("/v1/targets/" + target + "/update", {{"labels", labels}}));
 }
 
 Result<void> ClusterApi::set_last_namespace_id(const std::string& target, uint32_t id) {

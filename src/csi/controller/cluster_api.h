@@ -46,7 +46,7 @@ class ClusterApi {
 
   // Creates the closed target if it is missing.
   Result<NodeTarget> ensure_target(const std::string& target);
-  // An empty secret removes the host's.
+  // An empty secret removes the host's. Sets the target's secret_id.
   Result<void> allow_host(const std::string& target, const std::string& host_nqn, const std::string& secret);
   Result<void> set_last_namespace_id(const std::string& target, uint32_t id);
   Result<void> attach(const std::string& target, const VolumeHandle& volume, uint32_t namespace_id, bool exclusive);

@@ -76,7 +76,12 @@ Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, cons
   context.scoped_host = std::ranges::count(target.hosts, unscoped) == 0;
   const std::string host =
       context.scoped_host ? NvmeIdentity::scoped(options_.driver_name, node.name, target.nqn).nqn : unscoped;
-  TRY(cluster_.allow_host(name, host, secret));
+  context.secret_id = target.secret_id;
+  // A node that reconnects before it has the new secret loses its paths, and with them the volumes in use.
+  if (target.volumes.empty() || std::ranges::count(target.hosts, host) == 0) {
+    TRY(cluster_.allow_host(name, host, secret));
+    context.secret_id = id_of_secret(secret);
+  }
   context.subsystem = target.nqn;
   TRY(context.namespace_id, choose_namespace_id(target, volume));
   TRY(cluster_.attach(name, volume.handle, context.namespace_id, exclusive));

@@ -18,6 +18,7 @@ struct NodeTarget {
   std::map<uint32_t, std::string> volumes{};  // by namespace ID
   uint32_t last_namespace_id = 0;             // stored as a label
   std::vector<std::string> hosts{};
+  std::string secret_id{};  // stored as a label; empty: unknown
 
   // IDs are given in turn. Cairn would give a volume that returns its previous ID, under which a fenced node may
   // still have writes queued. Errors: no_space.

@@ -95,11 +95,16 @@ Result<FileSystemState> read_xfs_state(const std::string& path) {
 Result<void> grow_xfs(const std::string& path, bool is_smaller) {
   const Fd root(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root) return os_error("open " + path);
-  // The last attempt may have ended while it was frozen.
-  ::ioctl(root.get(), FITHAW, 0);
-  if (!is_smaller) return {};
-  TRY(run_tool({"xfs_growfs", "-d", path}));
+  // It tells the freeze of an interrupted attempt from that of a backup's hook.
+  constexpr const char* kMarker = "trusted.cairn.growing";
+  const bool was_interrupted = ::fgetxattr(root.get(), kMarker, nullptr, 0) >= 0;
+  if (!is_smaller && !was_interrupted) return {};
+  if (was_interrupted) ::ioctl(root.get(), FITHAW, 0);
+  // A full file system may refuse it, and must still grow.
+  ::fsetxattr(root.get(), kMarker, "", 0, 0);
+  if (is_smaller) TRY(run_tool({"xfs_growfs", "-d", path}));
   if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0) return os_error("thaw " + path);
+  ::fremovexattr(root.get(), kMarker);
   return {};
 }
 

@@ -123,14 +123,13 @@ Result<v1::NodeGetVolumeStatsResponse> NodeService::volume_stats(const v1::NodeG
 
   v1::NodeGetVolumeStatsResponse response;
   Result<void> health = measure_volume(found, response);
-  if (health && volume.protocol == Protocol::nvme && !options_.nvme.has_live_path(volume.id))
-    health = Error(Errc::unavailable, "the volume has no live path, so I/O waits: see 'cairn health'");
+  if (health && volume.protocol == Protocol::nvme) health = options_.nvme.check_progress(found.device, volume.id);
   if (health && volume.protocol == Protocol::nvme && !found.mount.is_nvme_file())
     health = check_file_system_health(found.device, prefer_writable(table, found.mount));
   // The kubelet discards the condition of a response without a usage.
   if (response.usage().empty()) add_usage(response, v1::VolumeUsage::BYTES, 0, 0, 0);
   response.mutable_volume_condition()->set_abnormal(!health);
-  response.mutable_volume_condition()->set_message(health ? "the volume is healthy" : health.error().message());
+  response.mutable_volume_condition()->set_message(health ? "the node sees no fault" : health.error().message());
   return response;
 }
 

@@ -99,7 +99,9 @@ Result<void> check_nvme_kernel() {
                    "this node needs the kernel module nvme-tcp, and can't load it: " + loaded.error().message());
     }
   }
-  if (read_text("/sys/module/nvme_core/parameters/multipath").value_or("") == "Y") return {};
+  const Result<std::string> multipath = read_text("/sys/module/nvme_core/parameters/multipath");
+  // A kernel that always uses it, as that of RHEL 10, has only its policy as a parameter.
+  if (multipath ? *multipath == "Y" : ::access("/sys/module/nvme_core/parameters/iopolicy", F_OK) == 0) return {};
   return Error(Errc::condition_failed, "this node needs native NVMe multipath: boot it with nvme_core.multipath=Y");
 }
 

@@ -66,17 +66,28 @@ NvmeHost::Paths NvmeHost::paths_to(const std::string& subsystem) const {
   return paths;
 }
 
-Result<NvmeLogin> NvmeHost::login(const NvmeIdentity& host) const {
-  NvmeLogin login{.identity = host};
-  if (!options_.secret_file.empty()) {
-    TRY(login.secret, read_secret(options_.secret_file));
+// The file may be ahead of the target or behind it. The kernel deletes a path whose secret is refused.
+Result<std::string> NvmeHost::choose_secret(const PublishContext& context, const Paths& paths) const {
+  const auto fits = [&context](const std::string& secret) {
+    return context.secret_id.empty() || context.secret_id == id_of_secret(secret);
+  };
+  for (const NvmeController& path : paths) {
+    if (std::string secret = path.secret(); fits(secret)) return secret;
   }
-  return login;
+  if (context.secret_id == id_of_secret("")) return std::string();
+  std::string secret;
+  if (!options_.secret_file.empty()) {
+    TRY(secret, read_secret(options_.secret_file));
+  }
+  if (fits(secret)) return secret;
+  return Error(Errc::condition_failed,
+               "this node's NVMe secret is not that of its target: if that lasts for minutes after a change of the "
+               "secret, drain and uncordon the node");
 }
 
 Result<std::string> NvmeHost::open_volume(const PublishContext& context, const Id128& volume) {
   TRY(check_nvme_kernel());
-  TRY(connect(identity(context.subsystem, context.scoped_host), context.subsystem, context.servers));
+  TRY(connect(context));
   Sighting seen = await_volume(context, volume);
   if (!seen.lacking.empty()) {
     renew_sessions(seen.lacking);
@@ -89,35 +100,35 @@ Result<std::string> NvmeHost::open_volume(const PublishContext& context, const I
                            context.namespace_id, context.subsystem));
 }
 
-Result<void> NvmeHost::connect(const NvmeIdentity& host, const std::string& subsystem,
-                               const std::vector<Address>& gateways) {
+Result<void> NvmeHost::connect(const PublishContext& context) {
   const std::scoped_lock held(changing_);
-  TRY(const NvmeLogin own, login(host));
+  const std::string& subsystem = context.subsystem;
   const Paths paths = paths_to(subsystem);
-  // The controller has just given the target the present secret.
+  NvmeLogin own{.identity = identity(subsystem, context.scoped_host)};
+  TRY(own.secret, choose_secret(context, paths));
   for (const NvmeController& path : paths) {
-    const std::string attribute = path.attribute("dhchap_secret");
-    if (own.secret.empty() || read_text(attribute).value_or("") == own.secret) continue;
-    if (const Result<void> changed = write_text(attribute, own.secret); !changed)
-      LOG(warn, "can't change the NVMe secret, so reboot this node: {}", changed.error().message());
+    if (own.secret.empty() || path.secret() == own.secret) continue;
+    if (const Result<void> changed = write_text(path.attribute("dhchap_secret"), own.secret); !changed) {
+      return Error(Errc::condition_failed,
+                   "can't change the NVMe secret; if that persists, reboot this node: " + changed.error().message());
+    }
   }
   const auto is_path = [&paths](const Address& one) {
     return std::ranges::count(paths, one, &NvmeController::gateway) > 0;
   };
   const auto live = static_cast<size_t>(std::ranges::count(paths, true, &NvmeController::live));
-  if (live > 0 && (live >= kEnoughPaths || std::ranges::all_of(gateways, is_path))) return {};
-  Result<void> connected = discover_and_connect(host, subsystem, gateways);
+  if (live > 0 && (live >= kEnoughPaths || std::ranges::all_of(context.servers, is_path))) return {};
+  Result<void> connected = discover_and_connect(own, subsystem, context.servers);
   if (connected || std::ranges::none_of(paths_to(subsystem), &NvmeController::live)) return connected;
   LOG(warn, "can't add an NVMe path, so I/O uses the live ones: {}", connected.error().message());
   return {};
 }
 
-Result<void> NvmeHost::discover_and_connect(const NvmeIdentity& host, const std::string& subsystem,
+Result<void> NvmeHost::discover_and_connect(const NvmeLogin& own, const std::string& subsystem,
                                             const std::vector<Address>& gateways) {
-  TRY(const NvmeLogin own, login(host));
   // A driver that was killed has left these.
   for (const NvmeController& left : list_nvme_controllers()) {
-    if (left.subsystem == kNvmeDiscoverySubsystem && left.host_nqn == host.nqn)
+    if (left.subsystem == kNvmeDiscoverySubsystem && left.host_nqn == own.identity.nqn)
       (void)write_text(left.attribute("delete_controller"), "1");
   }
   const Paths paths = paths_to(subsystem);
@@ -132,8 +143,8 @@ Result<void> NvmeHost::discover_and_connect(const NvmeIdentity& host, const std:
   if (!found) return found.error();
   if (found->empty()) {
     return Error(Errc::condition_failed,
-                 fmt::format("Cairn does not offer {} to this node: give the driver an NVMe secret, or add the node's "
-                             "network to volumes.open_networks on all of Cairn's nodes",
+                 fmt::format("Cairn does not offer {} to this node: give the driver an NVMe secret and drain the node, "
+                             "or add the node's network to volumes.open_networks on all of Cairn's nodes",
                              subsystem));
   }
   Result<void> outcome;
@@ -198,9 +209,19 @@ Result<uint64_t> NvmeHost::await_size(const std::string& device, const Id128& vo
                fmt::format("{} has {} bytes, not {}: the controller must expand it first", device, present, bytes));
 }
 
-bool NvmeHost::has_live_path(const Id128& volume) const {
-  return std::ranges::any_of(own_paths(),
-                             [&volume](const NvmeController& path) { return path.live && path.namespace_of(volume); });
+Result<void> NvmeHost::check_progress(const std::string& device, const Id128& volume) {
+  bool has_live_path = false;
+  DiskActivity activity;
+  for (const NvmeController& path : own_paths()) {
+    const std::optional<NvmeNamespace> found = path.namespace_of(volume);
+    if (!found) continue;
+    has_live_path = has_live_path || path.live;
+    activity.add(read_text(path.attribute(found->path + "/stat")).value_or(""),
+                 read_text(path.attribute(found->path + "/inflight")).value_or(""));
+  }
+  if (!has_live_path) return Error(Errc::unavailable, "the volume has no live path, so I/O waits: see 'cairn health'");
+  if (!stalls_.is_stalled(device, activity, clock_.now())) return {};
+  return Error(Errc::unavailable, "the volume's I/O makes no progress: see 'cairn health'");
 }
 
 std::set<std::string> NvmeHost::devices() const {
@@ -233,10 +254,12 @@ void NvmeHost::drop_outdated_paths(const std::string& subsystem) {
 
 void NvmeHost::maintain_paths() {
   const std::scoped_lock held(changing_);
-  std::map<std::string, NvmeIdentity> hosts;  // by subsystem
+  std::map<std::string, NvmeLogin> hosts;  // by subsystem
   for (const NvmeController& path : own_paths()) {
-    if (path.live && path.subsystem != kNvmeDiscoverySubsystem)
-      hosts[path.subsystem] = identity(path.subsystem, path.host_nqn == identity(path.subsystem, true).nqn);
+    if (path.live && path.subsystem != kNvmeDiscoverySubsystem) {
+      const bool scoped = path.host_nqn == identity(path.subsystem, true).nqn;
+      hosts[path.subsystem] = {identity(path.subsystem, scoped), path.secret()};
+    }
     if (path.live) dropped_.erase(path.gateway.to_string());
   }
   for (const auto& [subsystem, host] : hosts) drop_outdated_paths(subsystem);

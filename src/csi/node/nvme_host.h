@@ -17,6 +17,7 @@
 #include "csi/common/publish_context.h"
 #include "csi/node/nvme_fabrics.h"
 #include "csi/node/nvme_sysfs.h"
+#include "csi/node/stall_detector.h"
 
 namespace cairn::csi {
 
@@ -34,7 +35,8 @@ class NvmeHost {
   Result<std::string> open_volume(const PublishContext& context, const Id128& volume);
   // Returns the size once it is at least `bytes`.
   Result<uint64_t> await_size(const std::string& device, const Id128& volume, uint64_t bytes);
-  bool has_live_path(const Id128& volume) const;
+  // Whether I/O makes progress. It notices a stall by comparing with earlier calls. Errors: unavailable.
+  Result<void> check_progress(const std::string& device, const Id128& volume);
   std::set<std::string> devices() const;
   // To be called every few seconds. Removes the disks of detached volumes, and adds paths to gateways that were down
   // when a volume was staged, or have been added since.
@@ -50,9 +52,9 @@ class NvmeHost {
   NvmeIdentity identity(const std::string& subsystem, bool scoped) const;
   Paths own_paths() const;
   Paths paths_to(const std::string& subsystem) const;
-  Result<NvmeLogin> login(const NvmeIdentity& host) const;
-  Result<void> connect(const NvmeIdentity& host, const std::string& subsystem, const std::vector<Address>& gateways);
-  Result<void> discover_and_connect(const NvmeIdentity& host, const std::string& subsystem,
+  Result<std::string> choose_secret(const PublishContext& context, const Paths& paths) const;
+  Result<void> connect(const PublishContext& context);
+  Result<void> discover_and_connect(const NvmeLogin& own, const std::string& subsystem,
                                     const std::vector<Address>& gateways);
   Sighting await_volume(const PublishContext& context, const Id128& volume) const;
   void renew_sessions(const Paths& paths);
@@ -60,6 +62,7 @@ class NvmeHost {
 
   const Clock& clock_;
   const Options options_;
+  StallDetector stalls_;
   std::mutex changing_;  // held while controllers are created, deleted or reset, and for the members below
   std::map<std::string, Time> last_reset_;
   std::optional<Time> last_discovery_;

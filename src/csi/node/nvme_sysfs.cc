@@ -33,6 +33,11 @@ std::string NvmeController::attribute(std::string_view attribute) const {
   return fmt::format("/sys/class/nvme/{}/{}", name, attribute);
 }
 
+std::string NvmeController::secret() const {
+  const std::string text = read_text(attribute("dhchap_secret")).value_or("");
+  return text == "none" ? "" : text;
+}
+
 std::vector<NvmeNamespace> NvmeController::namespaces() const {
   std::vector<NvmeNamespace> found;
   for (const std::string& path : nvme_entries(attribute(""))) {
@@ -42,7 +47,8 @@ std::vector<NvmeNamespace> NvmeController::namespaces() const {
     if (controller == std::string::npos || !id) continue;
     found.push_back({.id = *id,
                      .uuid = read_text(attribute(path + "/uuid")).value_or(""),
-                     .device = "/dev/" + path.substr(0, controller) + path.substr(path.rfind('n'))});
+                     .device = "/dev/" + path.substr(0, controller) + path.substr(path.rfind('n')),
+                     .path = path});
   }
   return found;
 }

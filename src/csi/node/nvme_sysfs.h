@@ -19,8 +19,11 @@ struct NvmeNamespace {
   uint32_t id = 0;
   std::string uuid{};
   std::string device{};  // the multipath disk, which all paths share
+  std::string path{};    // the hidden disk of this controller
 
-  bool operator==(const NvmeNamespace&) const = default;
+  bool operator==(const NvmeNamespace& other) const {
+    return id == other.id && uuid == other.uuid && device == other.device;
+  }
 };
 
 struct NvmeController {
@@ -31,6 +34,8 @@ struct NvmeController {
   bool live = false;
 
   std::string attribute(std::string_view attribute) const;
+  // Empty: none.
+  std::string secret() const;
   // As of its last scan. A controller that is not live keeps them.
   std::vector<NvmeNamespace> namespaces() const;
   std::optional<NvmeNamespace> namespace_of(const Id128& volume) const;

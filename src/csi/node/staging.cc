@@ -32,13 +32,14 @@ void try_to_grow(const std::string& device, const std::string& type, const std::
     LOG(warn, "can't grow the file system on {}: {}", device, grown.error().message());
 }
 
-// Unmounting writes nothing back while another mount namespace or process holds the disk, and the detach that follows
-// would cut off its cached writes. After an error they are lost anyway, and the volume must still be released.
+// Unmounting writes nothing back while another mount namespace or process holds the file system. With NFS, dirty pages
+// of a former mapping hold it too. The detach that follows would cut off those writes. After an error they are lost
+// anyway, and the volume must still be released.
 void flush(const VolumeMount& found) {
-  if (found.device.empty()) return;
+  if (found.state != VolumeMount::State::present) return;
   const Fd file(::open(found.mount.point.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file || (found.mount.is_nvme_file() ? ::fsync(file.get()) : ::syncfs(file.get())) != 0)
-    LOG(warn, "{}", os_error("flush " + found.device).message());
+    LOG(warn, "{}", os_error("flush " + found.mount.point).message());
 }
 
 }  // namespace
