@@ -254,6 +254,13 @@ TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   ++paused.keep.last;
   ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
   EXPECT_EQ(alarms(), "backup_overdue");
+  server_.options().reachable = paused.paused = false;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
+  EXPECT_TRUE(protection().overdue);
+  ASSERT_TRUE(call(&BackupManager::remove_schedule, paused.name));
+  paused.paused = true;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  EXPECT_TRUE(protection().overdue);
 }
 
 TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {

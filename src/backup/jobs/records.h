@@ -16,7 +16,7 @@ struct ScheduleRecord {
   const std::string& last_error() const { return snapshot_error.empty() ? backup_error : snapshot_error; }
 
   Schedule schedule{};
-  int64_t active_since_unix_ns = 0;  // when it was created or resumed
+  int64_t active_since_unix_ns = 0;  // when it was created, got its remote, or was resumed without one
   int64_t last_slot_unix_ns = 0;
   int64_t last_run_unix_ns = 0;
   int64_t last_success_unix_ns = 0;

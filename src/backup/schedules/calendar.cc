@@ -90,7 +90,11 @@ std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns) {
   // A date from a clock that was ahead would silence the alarm until it has come.
   const auto if_past = [&](int64_t unix_ns) { return unix_ns > now_unix_ns + kScheduleTolerance.ns ? 0 : unix_ns; };
-  const int64_t age_ns = now_unix_ns - std::max(if_past(success_unix_ns), if_past(record.active_since_unix_ns));
+  int64_t since_unix_ns = if_past(success_unix_ns);
+  // A new schedule makes no off-site copy younger.
+  if (since_unix_ns == 0 || record.schedule.remote.empty())
+    since_unix_ns = std::max(since_unix_ns, if_past(record.active_since_unix_ns));
+  const int64_t age_ns = now_unix_ns - since_unix_ns;
   // Off-site copies also age while their schedule is paused.
   if (record.schedule.paused && record.schedule.remote.empty()) return false;
   return age_ns > std::max(2 * schedule_interval_ns(record.schedule), kScheduleTolerance.ns);

@@ -107,8 +107,9 @@ Task<Result<void>> Scheduler::update(Schedule schedule) {
   for (const std::string& name : old.selection.file_systems) std::erase(added.file_systems, name);
   CO_TRY(co_await check(schedule, added));
 
-  const bool resumes = old.paused && !schedule.paused;
-  if (resumes || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
+  // Off-site copies have aged during the pause.
+  const bool starts_anew = old.paused && !schedule.paused && schedule.remote.empty();
+  if (starts_anew || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
   if (old.remote != schedule.remote) {
     record->backup_error.clear();
     record->last_success_unix_ns = 0;
