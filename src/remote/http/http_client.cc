@@ -69,6 +69,13 @@ Result<WriteResult> stored_result(const HttpResponse& response) {
   return write_result(response);
 }
 
+// For a change whose response has no result. A web server in the place of S3 would send a page.
+Result<void> require_no_page(const HttpResponse& response) {
+  const auto header = response.headers.lower_bound("x-amz-");
+  if (response.body.empty() || (header != response.headers.end() && header->first.starts_with("x-amz-"))) return {};
+  return invalid_response("is a page, not a confirmation");
+}
+
 bool failed_with(const Requester::Outcome& outcome, Errc errc) {
   return !outcome && outcome.error().error.code() == errc;
 }
@@ -125,6 +132,7 @@ class HttpS3Client final : public S3Client {
     const auto response = co_await send(request, cancel);
     if (response.code() == Errc::not_found) co_return WriteResult{};
     if (!response) co_return response.error();
+    CO_TRY(named(request, require_no_page(*response)));
     co_return write_result(*response);
   }
 
@@ -299,8 +307,8 @@ class HttpS3Client final : public S3Client {
 
   Task<Result<void>> put_document(S3Request request, std::string document, CancelToken cancel) {
     request.body = Body(document);
-    CO_TRY(co_await send(request, cancel));
-    co_return Result<void>{};
+    CO_TRY(const auto response, co_await send(request, cancel));
+    co_return named(request, require_no_page(response));
   }
 
   Requester requester_;

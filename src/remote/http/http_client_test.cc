@@ -135,6 +135,14 @@ TEST_F(HttpClient, ErrorsNameTheirCauseAndOnlyTransientOnesAreRetried) {
   }
 }
 
+TEST_F(HttpClient, AWebPageConfirmsNoChange) {
+  respond({HttpResponse{200, {}, "<html/>"}});
+  EXPECT_EQ(call(&S3Client::remove, "k", DeleteOptions{}).code(), Errc::protocol_error);
+  EXPECT_EQ(call(&S3Client::put_legal_hold, "k", "", true).code(), Errc::protocol_error);
+  respond({HttpResponse{200, {{"x-amz-request-id", "1"}}, "<?xml version=\"1.0\"?>"}});
+  EXPECT_TRUE(call(&S3Client::put_legal_hold, "k", "", true));
+}
+
 TEST_F(HttpClient, InvalidAndCancelledRequestsAreNotSent) {
   respond({stored_});
   EXPECT_EQ(call(&S3Client::remove, "", DeleteOptions{}).code(), Errc::invalid_argument);
