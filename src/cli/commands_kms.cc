@@ -16,8 +16,10 @@ using nlohmann::json;
 
 // Unlike a volume, a key doesn't show what depends on it, so scripts must agree too.
 std::expected<std::string, Failure> remove_encryption_key(const Session& session, const std::string& name) {
-  const std::string loss =
-      fmt::format("every object that is encrypted with key '{}' unreadable for good, even a locked one", name);
+  const std::string loss = fmt::format(
+      "every object that is encrypted with key '{}' unreadable for good, even a locked one, but not its replicas at a "
+      "remote",
+      name);
   if (session.asks) {
     const auto agreed = confirm(fmt::format("This makes {}. Remove the key?", loss));
     if (!agreed) return std::unexpected(agreed.error());

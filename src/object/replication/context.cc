@@ -66,8 +66,11 @@ Task<Result<void>> BufferShare::take(uint64_t bytes) {
 bool is_lasting_failure(const Error& error) {
   const Errc code = error.code();
   return code == Errc::invalid_argument || code == Errc::unsupported || code == Errc::too_large ||
-         code == Errc::permission_denied || code == Errc::corrupt ||
-         (code == Errc::not_found && error.message() == "encryption key");
+         code == Errc::permission_denied || code == Errc::corrupt || lacks_encryption_key(error);
+}
+
+bool lacks_encryption_key(const Error& error) {
+  return error.code() == Errc::not_found && error.message() == "encryption key";
 }
 
 std::string describe_failure(const Error& error) {

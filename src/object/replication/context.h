@@ -78,6 +78,7 @@ class BufferShare {
 
 // Whether an error is about one version, and will stay until somebody acts.
 bool is_lasting_failure(const Error& error);
+bool lacks_encryption_key(const Error& error);
 std::string describe_failure(const Error& error);
 // Without versioning, a replica would overwrite the previous one. Errors also: condition_failed.
 Task<Result<void>> require_remote_versioning(const ReplicationLink* link);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <optional>
 
 #include "kv/prefix_store.h"
 #include "object/keys.h"
@@ -136,7 +137,7 @@ Task<Result<bool>> MarkQueue::start_page(std::vector<kv::KeyValue> items) {
   }
   for (auto& [key, marks] : due) {
     CO_TRY(co_await slots_.take(1, context_.call().cancel));
-    senders_.spawn(&MarkQueue::send_key, this, *link, key, std::move(marks));
+    senders_.spawn(&MarkQueue::send_key, this, bucket_, key, std::move(marks));
   }
   co_return true;
 }
@@ -154,20 +155,35 @@ Task<Result<MarkQueue::LinkPtr>> MarkQueue::open_link(BucketPtr bucket) {
   co_return link_;
 }
 
-Task<void> MarkQueue::send_key(LinkPtr link, std::string key, std::vector<StoredMark> marks) {
-  if (busy_.emplace(link->bucket->id, key).second) {
-    KeySender sender(context_, *link, group_, key);
-    for (const StoredMark& mark : marks) {
-      if (!context_.core.client.is_near(group_)) break;
-      const Result<void> done = co_await sender.process(&mark);
-      has_progressed_ |= done.has_value();
-      if (done) continue;
-      co_await note_error(mark, done.error(), true);
-      break;
-    }
-    busy_.erase({link->bucket->id, key});
+Task<Result<MarkQueue::LinkPtr>> MarkQueue::renew_link(BucketPtr bucket) {
+  if (context_.core.loop.now() < link_until_) co_return link_;
+  CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket->info.name, context_.call(bucket->id)));
+  co_return co_await open_link(ref.state->bucket);
+}
+
+Task<void> MarkQueue::send_key(BucketPtr bucket, std::string key, std::vector<StoredMark> marks) {
+  if (busy_.emplace(bucket->id, key).second) {
+    co_await send_marks(bucket, key, std::move(marks));
+    busy_.erase({bucket->id, key});
   }
   slots_.give();
+}
+
+Task<void> MarkQueue::send_marks(BucketPtr bucket, std::string key, std::vector<StoredMark> marks) {
+  LinkPtr link;
+  std::optional<KeySender> sender;
+  for (const StoredMark& mark : marks) {
+    const Result<LinkPtr> renewed = co_await renew_link(bucket);
+    if (!renewed) co_return co_await note_error(mark, renewed.error(), false);
+    if (!context_.core.client.is_near(group_)) break;
+    if (!sender || link != *renewed) {
+      sender.emplace(context_, **renewed, group_, key);
+      link = *renewed;
+    }
+    const Result<void> done = co_await sender->process(&mark);
+    if (!done) co_return co_await note_error(mark, done.error(), true);
+    has_progressed_ = true;
+  }
 }
 
 Task<void> MarkQueue::note_error(StoredMark mark, Error error, bool may_have_sent) {

@@ -37,7 +37,10 @@ class MarkQueue {
   Task<Result<void>> drop_page(std::vector<kv::KeyValue> items);
   bool is_due(const ReplicationMark& mark) const;
   Task<Result<LinkPtr>> open_link(BucketPtr bucket);
-  Task<void> send_key(LinkPtr link, std::string key, std::vector<StoredMark> marks);
+  // A page can take hours, in which the settings of the bucket and of its remote may change.
+  Task<Result<LinkPtr>> renew_link(BucketPtr bucket);
+  Task<void> send_marks(BucketPtr bucket, std::string key, std::vector<StoredMark> marks);
+  Task<void> send_key(BucketPtr bucket, std::string key, std::vector<StoredMark> marks);
   Task<void> note_error(StoredMark mark, Error error, bool may_have_sent);
   // Marks that wait for their time must not be read at every poll.
   Task<Result<void>> rest();

@@ -352,7 +352,7 @@ class PullStep {
         co_return Result<void>();
       const Result<void> read = co_await read_through({key, known->version()});
       if (!read) {
-        if (read.code() != Errc::corrupt) co_return read;
+        if (read.code() != Errc::corrupt && !lacks_encryption_key(read.error())) co_return read;
         PlannedImport repair = *planned;
         repair.version.sequence = known->sequence;
         CO_TRY(co_await download(key, &repair));

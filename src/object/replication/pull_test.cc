@@ -347,28 +347,6 @@ TEST_F(ReplicationTest, ANewRemoteGetsAVersionFromAClockThatWasAhead) {
   EXPECT_EQ(other.keys(), Lines{"k"});
 }
 
-TEST_F(ReplicationTest, APullCountsOnlyForTheUrlThatItRead) {
-  replicate();
-  write("k", "");
-  drain();
-  ASSERT_TRUE(wait(&Store::remove, ObjectName("k", wait(&Store::head, ObjectName("k"))->version), WriteConditions{}));
-  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
-  remote::Registry registry(world.client);
-  const auto move_remote = [&](const std::string& path) {
-    remote::Remote moved = run(&remote::Registry::get, &registry, "far", client::CallContext{}).value();
-    moved.settings.url = remote::FakeServer::settings(path).url;
-    ASSERT_TRUE(run(&remote::Registry::update, &registry, moved, client::CallContext{}));
-  };
-  move_remote("far/unused");
-  pull("c");
-  move_remote("far");
-  const Result<void> allowed = ask(&Replication::allow, "c", "far");
-  ASSERT_FALSE(allowed);
-  EXPECT_TRUE(allowed.error().message().contains("has replicas that this bucket lacks")) << allowed.error().message();
-  EXPECT_EQ(pull("c").versions, 1U);
-  EXPECT_TRUE(ask(&Replication::allow, "c", "far"));
-}
-
 TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {
   for (int i = 0; i < 300; ++i) {
     ASSERT_TRUE(far.put(std::to_string(i), "abc", {}, server.now_unix_s()));

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/printable.h"
 #include "mem/copy.h"
 
 namespace cairn::object {
@@ -68,6 +69,7 @@ class ReplicaDownload {
   }
 
   bool used_earlier_details() const { return used_earlier_details_; }
+  const std::string& key_name() const { return encryption_.key; }
 
  private:
   uint64_t window_bytes() const {
@@ -322,7 +324,11 @@ class ReplicaDownload {
 Task<Result<DownloadedCopy>> download_copy(ReplicationContext* context, const ReplicationLink* link, std::string key,
                                            const PlannedImport* planned, const remote::ListEntry* copy) {
   ReplicaDownload download(*context, *link, std::move(key), *planned, *copy);
-  CO_TRY(co_await download.run());
+  const Result<void> stored = co_await download.run();
+  if (!stored && lacks_encryption_key(stored.error()) && !download.key_name().empty())
+    co_return Error(Errc::invalid_argument, fmt::format("its encryption key is missing; run 'cairn kms create {}'",
+                                                        printable(download.key_name())));
+  CO_TRY(stored);
   const bool is_last = planned->copies.empty() || copy == planned->copies.back();
   co_return is_last && !download.used_earlier_details() ? DownloadedCopy::last : DownloadedCopy::earlier;
 }

@@ -7,6 +7,7 @@
 
 #include "kv/prefix_store.h"
 #include "object/keys.h"
+#include "object/replication/foreign_replicas.h"
 #include "object/replication/nested_keys.h"
 #include "object/replication/remote_versions.h"
 #include "remote/overlap.h"
@@ -69,54 +70,6 @@ remote::Location location_of_remote(const std::vector<remote::Remote>& remotes, 
 std::string path_of_remote(const std::vector<remote::Remote>& remotes, std::string_view name) {
   const remote::Location location = location_of_remote(remotes, name);
   return location.bucket + "/" + location.prefix;
-}
-
-// A remote keeps a bucket's replicas after its assignment has ended. Its first versions tell whose they are.
-Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, const ReplicationLink* link, bool pulled,
-                                               bool has_earlier_date) {
-  constexpr size_t kSamples = 8;
-  const CallContext call{link->call.deadline, link->call.cancel};
-  CO_TRY(remote::ListPage page, co_await link->client->list_versions({}, call.cancel));
-  std::erase_if(page.entries, [](const remote::ListEntry& entry) {
-    return entry.is_delete_marker || entry.key.empty() || entry.key.size() > keys::kMaxObjectKey ||
-           is_reserved_remote_key(entry.key);
-  });
-  // The lost cluster may have moved the bucket there after the date of its restore.
-  const auto precedes_bucket = [&](const remote::ListEntry& entry) {
-    const int64_t arrived_unix_s = entry.received_unix_s != 0 ? entry.received_unix_s : entry.modified_unix_s;
-    return seconds(arrived_unix_s).ns < link->bucket->info.created_unix_ns;
-  };
-  if (has_earlier_date && !pulled && std::ranges::any_of(page.entries, precedes_bucket))
-    co_return Error(Errc::condition_failed,
-                    fmt::format("the bucket was restored to an earlier date, and remote '{}' has objects, which may "
-                                "be later ones; register one with a new prefix",
-                                link->remote));
-  page.entries.resize(std::min(page.entries.size(), kSamples));
-  CO_TRY(const std::vector<BucketInfo> buckets, co_await context->store.list_buckets(call));
-  std::string foreign_key;
-  for (const remote::ListEntry& entry : page.entries) {
-    RemoteVersion version{.entry = entry};
-    if (!co_await identify(link, entry.key, &version) || !version.origin) continue;
-    CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry.key, *version.origin, call));
-    if (own) co_return Result<void>();
-    // A bucket that has been replicated before may have deleted the version since.
-    if (link->bucket->config.replication.scan == 0 ||
-        version.origin->modified_unix_ns < link->bucket->info.created_unix_ns)
-      foreign_key = entry.key;
-    for (const BucketInfo& other : buckets) {
-      const auto found = co_await find_local_version(context, other.name, entry.key, *version.origin, call);
-      if (!found || !found->has_value()) continue;
-      co_return Error(Errc::condition_failed,
-                      fmt::format("remote '{}' has replicas of bucket '{}'; register one with another bucket or prefix",
-                                  link->remote, other.name));
-    }
-  }
-  if (pulled || foreign_key.empty()) co_return Result<void>();
-  co_return Error(
-      Errc::condition_failed,
-      fmt::format("remote '{}' has replicas that this bucket lacks, such as '{}', and a restore would add them; "
-                  "register one with another bucket or prefix, or run 'cairn replication pull' if they belong here",
-                  link->remote, foreign_key));
 }
 
 // For a bucket that was empty just before it got the `committed` rules. It needs a scan only if a write has come
@@ -295,7 +248,7 @@ Task<Result<void>> ReplicationService::change(std::string bucket, std::function<
 Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std::string remote, CallContext context) {
   remote::Registry registry(core_.client);
   CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
-  const remote::Location wanted = location_of_remote(remotes, remote);
+  const std::string wanted = path_of_remote(remotes, remote);
   const auto replicas = std::ranges::find_if(remotes, [&](const auto& each) { return each.settings.name == remote; });
   for (const remote::Remote& other : remotes) {
     if (replicas != remotes.end()) CO_TRY(remote::require_backups_apart(other, *replicas));
@@ -305,12 +258,12 @@ Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std:
     const Result<BucketPtr> other = co_await context_.store.find_bucket(info.name, {context.deadline, context.cancel});
     if (info.name == bucket || other.code() == Errc::not_found) continue;
     if (!other) co_return other.error();
-    const remote::Location taken = location_of_remote(remotes, (*other)->config.replication.allowed_remote);
-    if (taken.host != wanted.host || taken.bucket != wanted.bucket) continue;
-    if (!taken.prefix.starts_with(wanted.prefix) && !wanted.prefix.starts_with(taken.prefix)) continue;
-    co_return Error(Errc::condition_failed, fmt::format("remote '{}' is assigned to bucket '{}', or overlaps its "
-                                                        "remote; register one with another bucket or prefix",
-                                                        remote, info.name));
+    const std::string taken = path_of_remote(remotes, (*other)->config.replication.allowed_remote);
+    if (!taken.starts_with(wanted) && !wanted.starts_with(taken)) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("remote '{}' is assigned to bucket '{}', or overlaps its remote if both hosts are one "
+                                "server; register one with another bucket or prefix",
+                                remote, info.name));
   }
   co_return Result<void>();
 }
@@ -319,6 +272,7 @@ Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::strin
   CO_TRY(const ReplicationLink link, co_await context_.connect(bucket, remote, context));
   if (bucket->config.replication.allowed_remote != remote)
     CO_TRY(co_await require_unshared(link.name(), remote, context));
+  CO_TRY(require_unreserved_prefix(link));
   Result<void> fits = co_await require_remote_versioning(&link);
   if (fits) fits = co_await require_prefix_unused(&link);
   if (fits && bucket->config.replication.allowed_remote != remote) {

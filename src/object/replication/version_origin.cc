@@ -78,7 +78,9 @@ VersionOrigin VersionOrigin::of(const ObjectInfo& info, bool object_lock) {
                        .key_crc = crc32c(info.key.data(), info.key.size()),
                        .storage_class = info.attributes.storage_class,
                        .encryption = info.encryption,
-                       .object_lock = object_lock,
+                       // The caller's settings may be older than the version's locks.
+                       .object_lock = object_lock || info.attributes.legal_hold == true ||
+                                      info.attributes.retention.mode != LockMode::none,
                        .details = encode_details(info, false)};
   origin.encryption.wrapped_key.clear();
   origin.encryption.key_version = 0;

@@ -1,0 +1,57 @@
+#include "object/master_keys.h"
+#include "object/replication/replication_test_fixture.h"
+
+namespace cairn::object {
+namespace {
+
+// Ten versions of one key, which take two seconds each.
+class BacklogTest : public ReplicationTest {
+ public:
+  void begin_backlog() {
+    set_versioning(Versioning::enabled);
+    for (int i = 0; i < 10; ++i) write("k", std::string(200, 'x'));
+    server.options().bytes_per_s = 100;
+    replicate({{.enabled = true, .existing_objects = true}});
+    for (int i = 0; i < 100 && arrived("k").empty(); ++i) loop.run_for(milliseconds(100));
+    ASSERT_EQ(arrived("k").size(), 1U);
+  }
+  void finish_backlog() {
+    loop.run_for(seconds(2));
+    server.options().bytes_per_s = 0;
+    drain();
+  }
+};
+
+TEST_F(BacklogTest, EndsWithTheRules) {
+  begin_backlog();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  finish_backlog();
+  EXPECT_LE(arrived("k").size(), 2U);
+}
+
+TEST_F(BacklogTest, CarriesTheLocksOfABucketThatGetsObjectLock) {
+  begin_backlog();
+  enable_object_lock();
+  edit("k", [](Attributes& attributes) { attributes.legal_hold = true; });
+  finish_backlog();
+  EXPECT_EQ(pull("c").first_failure, "");
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullRepairsAVersionWhoseKeyWasReplaced) {
+  MasterKeys& keys = store->directory().master_keys();
+  ASSERT_TRUE(run(&MasterKeys::create, &keys, "named", CallContext{}));
+  ASSERT_TRUE(configure([](BucketConfig& config) { config.encryption = {EncryptionMode::named_key, "named"}; }));
+  replicate({{.enabled = true, .named_key_objects = true}});
+  write("k", "secret");
+  drain();
+  const Lines before = contents("b");
+  ASSERT_TRUE(run(&MasterKeys::remove, &keys, "named", CallContext{}));
+  EXPECT_TRUE(pull("b").first_failure.contains("cairn kms create named"));
+  ASSERT_TRUE(run(&MasterKeys::create, &keys, "named", CallContext{}));
+  EXPECT_EQ(pull("b").first_failure, "");
+  EXPECT_EQ(contents("b"), before);
+}
+
+}  // namespace
+}  // namespace cairn::object
