@@ -259,8 +259,13 @@ TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   EXPECT_TRUE(protection().overdue);
   ASSERT_TRUE(call(&BackupManager::remove_schedule, paused.name));
   paused.paused = true;
+  remote::Registry remotes(client_);
+  const remote::Remote other{Id128{{8}}, remote::FakeServer::settings("other"), std::string(64, 'a')};
+  ASSERT_TRUE(loop_.run([&] { return remotes.create(other, {}); }));
+  paused.remote = "other";
   ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
   EXPECT_TRUE(protection().overdue);
+  EXPECT_TRUE(alarms().contains("backup_overdue"));
 }
 
 TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {

@@ -18,6 +18,7 @@ class BackupAlarmCases {
   void add(const std::string& text) {
     if (++count_ <= kNamed) text_ += (count_ == 1 ? "" : "; ") + text;
   }
+  bool empty() const { return count_ == 0; }
   void raise(std::vector<Alarm>& alarms, Alarm alarm) const {
     if (count_ == 0) return;
     alarm.what += ": " + text_;
@@ -32,7 +33,8 @@ class BackupAlarmCases {
   std::string text_;
 };
 
-void add_schedule_alarms(const ManagerState& state, std::vector<Alarm>& alarms) {
+void add_schedule_alarms(const ManagerState& state, const std::vector<Protection>& exposed,
+                         std::vector<Alarm>& alarms) {
   BackupAlarmCases snapshots;
   BackupAlarmCases backups;
   BackupAlarmCases overdue;
@@ -53,6 +55,12 @@ void add_schedule_alarms(const ManagerState& state, std::vector<Alarm>& alarms) 
       continue;
     }
     overdue.add(fmt::format("schedule {} has had no success for {}", name, format_duration(nanoseconds(now - since))));
+  }
+  // A schedule that is new, or has a new remote, is not late itself.
+  const bool has_late_schedule = !overdue.empty();
+  for (const Protection& one : exposed) {
+    if (!has_late_schedule && one.overdue && one.source.kind != SourceKind::configuration)
+      overdue.add(source_title(one.source) + " has no recent backup");
   }
   snapshots.raise(alarms, {.code = "snapshot_failed",
                            .what = "scheduled snapshots failed",
@@ -279,6 +287,10 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     // A new source is not late before its schedule is.
     if (is_overdue(record, copied != 0 ? copied : record.last_success_unix_ns, state_.now_unix_ns()))
       result.overdue = true;
+    // Another remote for the schedule makes no copy younger.
+    if (copied == 0 && result.snapshot_unix_ns != 0 &&
+        is_overdue(record, result.snapshot_unix_ns, state_.now_unix_ns()))
+      result.overdue = true;
     if (result.last_error.empty() && copied < record.last_slot_unix_ns) result.last_error = record.last_error();
   }
   return result;
@@ -286,7 +298,7 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
 
 std::vector<Alarm> ProtectionMonitor::alarms() const {
   std::vector<Alarm> alarms;
-  add_schedule_alarms(state_, alarms);
+  add_schedule_alarms(state_, exposed_, alarms);
   BackupAlarmCases newer;
   BackupAlarmCases damaged;
   BackupAlarmCases unprotected;
