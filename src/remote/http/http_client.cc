@@ -1,5 +1,6 @@
 #include "remote/http/http_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -63,17 +64,22 @@ WriteResult write_result(const HttpResponse& response) {
   return {response.header("etag"), response.header("x-amz-version-id"), response.headers};
 }
 
-// Any web server may respond with 200, so only the ETag shows that something was stored.
-Result<WriteResult> stored_result(const HttpResponse& response) {
-  if (response.header("etag").empty()) return invalid_response("has no ETag");
-  return write_result(response);
+// Any web server may respond to a change with 200. Swift's S3 also labels its empty responses as HTML, and CloudFront
+// adds x-amz-cf-* to any page.
+Result<void> require_no_page(const HttpResponse& response) {
+  const bool is_from_s3 = std::ranges::any_of(response.headers, [](const auto& header) {
+    return header.first.starts_with("x-amz-") && !header.first.starts_with("x-amz-cf-");
+  });
+  const bool is_html = response.header("content-type").starts_with("text/html");
+  const bool has_body = !response.body.empty();
+  if (is_from_s3 ? is_html && has_body : is_html || has_body) return invalid_response("is a page, not a confirmation");
+  return {};
 }
 
-// For a change whose response has no result. A web server in the place of S3 would send a page.
-Result<void> require_no_page(const HttpResponse& response) {
-  const auto header = response.headers.lower_bound("x-amz-");
-  if (response.body.empty() || (header != response.headers.end() && header->first.starts_with("x-amz-"))) return {};
-  return invalid_response("is a page, not a confirmation");
+Result<WriteResult> stored_result(const HttpResponse& response) {
+  if (response.header("etag").empty()) return invalid_response("has no ETag");
+  TRY(require_no_page(response));
+  return write_result(response);
 }
 
 bool failed_with(const Requester::Outcome& outcome, Errc errc) {

@@ -136,9 +136,18 @@ TEST_F(HttpClient, ErrorsNameTheirCauseAndOnlyTransientOnesAreRetried) {
 }
 
 TEST_F(HttpClient, AWebPageConfirmsNoChange) {
-  respond({HttpResponse{200, {}, "<html/>"}});
-  EXPECT_EQ(call(&S3Client::remove, "k", DeleteOptions{}).code(), Errc::protocol_error);
-  EXPECT_EQ(call(&S3Client::put_legal_hold, "k", "", true).code(), Errc::protocol_error);
+  const std::pair<std::string, std::string> html{"content-type", "text/html; charset=UTF-8"};
+  for (HttpResponse page : {HttpResponse{200, {}, "<html/>"}, HttpResponse{200, {html}, ""},
+                            HttpResponse{200, {{"x-amz-cf-id", "1"}}, "ok"},
+                            HttpResponse{200, {html, {"x-amz-request-id", "1"}}, "<html/>"}}) {
+    page.headers.emplace("etag", "\"page\"");
+    respond({page});
+    EXPECT_EQ(put().code(), Errc::protocol_error);
+    EXPECT_EQ(call(&S3Client::remove, "k", DeleteOptions{}).code(), Errc::protocol_error);
+    EXPECT_EQ(call(&S3Client::put_legal_hold, "k", "", true).code(), Errc::protocol_error);
+  }
+  respond({HttpResponse{200, {html, {"x-amz-request-id", "1"}}, ""}});
+  EXPECT_TRUE(call(&S3Client::put_legal_hold, "k", "", true));
   respond({HttpResponse{200, {{"x-amz-request-id", "1"}}, "<?xml version=\"1.0\"?>"}});
   EXPECT_TRUE(call(&S3Client::put_legal_hold, "k", "", true));
 }
