@@ -114,6 +114,8 @@ struct ImportedVersion {
   std::string etag{};
   std::string pulled_from{};  // a remote; empty: it is a replica, which its source has sent
   uint64_t original = 0;      // see VersionReplication
+  // ReplicationConfig::scan when the pull connected, if the bucket had rules for that remote. Its URL may change later.
+  std::optional<uint64_t> pulled_at_scan{};
 };
 
 // Conditions on the object that stands under the key, checked atomically with the change.

@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "object/keys.h"
@@ -11,6 +14,8 @@
 
 namespace cairn::object {
 namespace {
+
+constexpr size_t kSampledReplicas = 8;
 
 // Tests the path, and what follows each of its slashes.
 bool has_matching_tail(std::string_view path, const auto& matches) {
@@ -22,11 +27,63 @@ bool has_matching_tail(std::string_view path, const auto& matches) {
   return true;
 }
 
-// Whether a bucket has sent it through a remote above or below this one.
-Task<bool> is_replica_of_other_prefix(const ReplicationLink* link, const remote::ListEntry* entry) {
-  const auto head = co_await link->client->head(entry->key, {.version_id = entry->version_id}, link->call.cancel);
-  const auto is_its_key = [&](std::string_view key) { return VersionOrigin::of_replica(key, *head).has_value(); };
-  co_return head.has_value() && has_matching_tail(link->prefix + entry->key, is_its_key);
+// The first objects outside Cairn's own folders, which may fill any number of pages.
+Task<Result<std::vector<remote::ListEntry>>> list_first_objects(const ReplicationLink* link) {
+  constexpr int kMaxPages = 16;
+  std::vector<remote::ListEntry> found;
+  remote::ListOptions options;
+  for (int pages = 0; pages < kMaxPages && found.size() < kSampledReplicas; ++pages) {
+    CO_TRY(remote::ListPage page, co_await link->client->list_versions(options, link->call.cancel));
+    const std::string last = page.entries.empty() ? "" : page.entries.back().key;
+    for (remote::ListEntry& entry : page.entries) {
+      if (!entry.is_delete_marker && !entry.key.empty() && entry.key.size() <= keys::kMaxObjectKey &&
+          !is_reserved_remote_key(entry.key))
+        found.push_back(std::move(entry));
+    }
+    if (page.cursor.empty()) break;
+    const std::string folder = last.substr(0, last.find('/') + 1);
+    // Their keys are ASCII below '~'.
+    if (is_reserved_remote_key(folder) && options.start_after < folder) {
+      options = {.start_after = folder + "~"};
+    } else {
+      options.cursor = std::move(page.cursor);
+    }
+  }
+  co_return found;
+}
+
+struct SampledOwners {
+  bool has_own = false;
+  std::string other_bucket{};      // of this cluster, which has a sampled version
+  std::string unknown_key{};       // of a replica that the bucket can't have sent
+  std::string other_prefix_key{};  // of one that was sent through a remote above or below this one
+};
+
+Task<Result<void>> find_owner(ReplicationContext* context, const ReplicationLink* link,
+                              const std::vector<BucketInfo>* buckets, const remote::ListEntry* entry,
+                              SampledOwners* owners) {
+  const CallContext call{link->call.deadline, link->call.cancel};
+  const auto head = co_await link->client->head(entry->key, {.version_id = entry->version_id}, call.cancel);
+  if (!head && head.code() != Errc::not_found && !is_lasting_failure(head.error())) co_return head.error();
+  if (!head) co_return Result<void>();
+  const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(entry->key, *head);
+  if (!origin) {
+    const auto is_its_key = [&](std::string_view key) { return VersionOrigin::of_replica(key, *head).has_value(); };
+    if (has_matching_tail(link->prefix + entry->key, is_its_key)) owners->other_prefix_key = entry->key;
+    co_return Result<void>();
+  }
+  CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry->key, origin->version, call));
+  owners->has_own |= own.has_value();
+  if (owners->has_own) co_return Result<void>();
+  // A bucket that has been replicated before may have deleted the version since.
+  if (link->bucket->config.replication.scan == 0 ||
+      origin->version.modified_unix_ns < link->bucket->info.created_unix_ns)
+    owners->unknown_key = entry->key;
+  for (const BucketInfo& other : *buckets) {
+    const auto found = co_await find_local_version(context, other.name, entry->key, origin->version, call);
+    if (found && found->has_value()) owners->other_bucket = other.name;
+  }
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -40,47 +97,28 @@ Result<void> require_unreserved_prefix(const ReplicationLink& link) {
 
 Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, const ReplicationLink* link, bool pulled,
                                                bool has_earlier_date) {
-  constexpr size_t kSamples = 8;
-  const CallContext call{link->call.deadline, link->call.cancel};
-  CO_TRY(remote::ListPage page, co_await link->client->list_versions({}, call.cancel));
-  std::erase_if(page.entries, [](const remote::ListEntry& entry) {
-    return entry.is_delete_marker || entry.key.empty() || entry.key.size() > keys::kMaxObjectKey ||
-           is_reserved_remote_key(entry.key);
-  });
+  CO_TRY(std::vector<remote::ListEntry> entries, co_await list_first_objects(link));
   // The lost cluster may have moved the bucket there after the date of its restore.
   const auto precedes_bucket = [&](const remote::ListEntry& entry) {
     const int64_t arrived_unix_s = entry.received_unix_s != 0 ? entry.received_unix_s : entry.modified_unix_s;
     return seconds(arrived_unix_s).ns < link->bucket->info.created_unix_ns;
   };
-  if (has_earlier_date && !pulled && std::ranges::any_of(page.entries, precedes_bucket))
+  if (has_earlier_date && !pulled && std::ranges::any_of(entries, precedes_bucket))
     co_return Error(Errc::condition_failed,
                     fmt::format("the bucket was restored to an earlier date, and remote '{}' has objects, which may "
                                 "be later ones; register one with a new prefix",
                                 link->remote));
-  page.entries.resize(std::min(page.entries.size(), kSamples));
-  CO_TRY(const std::vector<BucketInfo> buckets, co_await context->store.list_buckets(call));
-  std::string foreign_key;
-  for (const remote::ListEntry& entry : page.entries) {
-    RemoteVersion version{.entry = entry};
-    if (!co_await identify(link, entry.key, &version)) continue;
-    if (!version.origin) {
-      if (co_await is_replica_of_other_prefix(link, &entry)) foreign_key = entry.key;
-      continue;
-    }
-    CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry.key, *version.origin, call));
-    if (own) co_return Result<void>();
-    // A bucket that has been replicated before may have deleted the version since.
-    if (link->bucket->config.replication.scan == 0 ||
-        version.origin->modified_unix_ns < link->bucket->info.created_unix_ns)
-      foreign_key = entry.key;
-    for (const BucketInfo& other : buckets) {
-      const auto found = co_await find_local_version(context, other.name, entry.key, *version.origin, call);
-      if (!found || !found->has_value()) continue;
-      co_return Error(Errc::condition_failed,
-                      fmt::format("remote '{}' has replicas of bucket '{}'; register one with another bucket or prefix",
-                                  link->remote, other.name));
-    }
-  }
+  entries.resize(std::min(entries.size(), kSampledReplicas));
+  CO_TRY(const std::vector<BucketInfo> buckets,
+         co_await context->store.list_buckets({link->call.deadline, link->call.cancel}));
+  SampledOwners owners;
+  for (const remote::ListEntry& entry : entries) CO_TRY(co_await find_owner(context, link, &buckets, &entry, &owners));
+  if (!owners.has_own && !owners.other_bucket.empty())
+    co_return Error(Errc::condition_failed,
+                    fmt::format("remote '{}' has replicas of bucket '{}'; register one with another bucket or prefix",
+                                link->remote, owners.other_bucket));
+  const std::string& foreign_key =
+      owners.has_own || owners.unknown_key.empty() ? owners.other_prefix_key : owners.unknown_key;
   if (pulled || foreign_key.empty()) co_return Result<void>();
   co_return Error(
       Errc::condition_failed,

@@ -40,6 +40,55 @@ TEST_F(ForeignReplicasTest, AreFoundFromAboveAndBelow) {
   EXPECT_EQ(refusal(), "");
 }
 
+TEST_F(ForeignReplicasTest, AreFoundBehindCairnsFoldersAndOwnReplicas) {
+  for (int i = 0; i < 17'000; ++i) ASSERT_TRUE(far.put(fmt::format("b/cairn-replication/{}", i), "", {}, 1));
+  EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks"));
+  server.set_fault_hook([](Operation operation, const std::string& key) {
+    return operation == Operation::head && key.ends_with("/k") ? Fault::refuse : Fault::none;
+  });
+  EXPECT_NE(refusal(), "");
+  server.set_fault_hook({});
+  write("a", "");
+  move_remote("far/own");
+  replicate({{.enabled = true, .existing_objects = true}});
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  far.objects["own/inner/folder/k"] = far.objects.at("b/folder/k");
+  EXPECT_FALSE(ask(&Replication::allow, "b", "far"));
+}
+
+TEST_F(ForeignReplicasTest, TwoBucketsThatRaceDoNotShareARemote) {
+  move_remote("far/empty");
+  size_t allowed = 0;
+  const auto allow = [](Replication* replication, std::string bucket, size_t* count) -> Task<void> {
+    if (co_await replication->allow(std::move(bucket), "far", {})) ++*count;
+  };
+  Scope racers(loop);
+  for (const char* bucket : {"b", "c"}) racers.spawn(allow, store->replication(), bucket, &allowed);
+  loop.run_for(seconds(30));
+  EXPECT_LE(allowed, 1U);
+  size_t assigned = 0;
+  for (const char* bucket : {"b", "c"}) assigned += ask(&Replication::status, bucket)->allowed_remote.empty() ? 0 : 1;
+  EXPECT_EQ(assigned, allowed);
+}
+
+TEST_F(ForeignReplicasTest, ACancelledPullVouchesForNoNewUrl) {
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_TRUE(far.put(fmt::format("b/{}", i), "abc", {}, server.now_unix_s()));
+    far.find(fmt::format("b/{}", i))->etag = "900150983cd24fb0d6963f7d28e17f72";
+  }
+  server.options().bytes_per_s = 1;
+  ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
+  loop.run_for(seconds(2));
+  ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
+  move_remote("far/new");
+  replicate({{.enabled = true, .existing_objects = true}});
+  loop.run_for(seconds(30));
+  server.options().bytes_per_s = 0;
+  drain();
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(arrived(fmt::format("new/{}", i)), Lines{"abc"});
+}
+
 TEST_F(ForeignReplicasTest, APullCountsOnlyForTheUrlThatItRead) {
   move_remote("far/unused");
   pull("c");

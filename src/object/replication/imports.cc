@@ -97,7 +97,8 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
     if (auto origin = record.attributes.user_metadata.extract(std::string(kOriginMetadata)))
       record.replication.origin = std::move(origin.mapped());
   } else {
-    const bool is_there = imported.pulled_from == config.replication.remote;
+    const bool is_there =
+        imported.pulled_from == config.replication.remote && imported.pulled_at_scan == config.replication.scan;
     record.replication.state = is_there ? ReplicationState::completed : first_replication_state(config, key, record);
     remember_state(record);
   }

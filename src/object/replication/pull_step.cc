@@ -152,6 +152,8 @@ class PullStep {
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
       planned.version.pulled_from = link_.remote;
+      if (const ReplicationConfig& config = link_.bucket->config.replication; config.remote == link_.remote)
+        planned.version.pulled_at_scan = config.scan;
       const PullLimits& limits = job_.progress.limits;
       const bool posted_later =
           is_posted_after(planned, limits.before_unix_ns) || is_posted_after(planned, limits.as_of_unix_ns);

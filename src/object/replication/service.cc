@@ -244,6 +244,32 @@ Task<Result<void>> ReplicationService::change(std::string bucket, std::function<
   co_return Result<void>();
 }
 
+Task<Result<void>> ReplicationService::assign(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
+                                              CallContext context) {
+  ReplicationConfig before;
+  std::string remote;
+  const auto apply = [&](ReplicationConfig& config) {
+    before = config;
+    Result<void> edited = edit(config);
+    remote = config.allowed_remote;
+    return edited;
+  };
+  CO_TRY(co_await change(bucket, apply, context));
+  if (remote.empty() || remote == before.allowed_remote) co_return Result<void>();
+  const Result<void> unshared = co_await require_unshared(bucket, remote, context);
+  if (unshared) co_return unshared;
+  const auto undo = [&](ReplicationConfig& config) {
+    if (config.allowed_remote != remote) return Result<void>();
+    // Versions may have been sent meanwhile, which the earlier remote lacks.
+    before.scans_all = !before.rules.empty();
+    before.scan = config.scan + (before.scans_all ? 1 : 0);
+    config = before;
+    return Result<void>();
+  };
+  CO_TRY(co_await change(std::move(bucket), undo, context));
+  co_return unshared;
+}
+
 // The keys of two buckets would mix, and a pull would hand the objects of one to the owner of the other.
 Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std::string remote, CallContext context) {
   remote::Registry registry(core_.client);
@@ -312,7 +338,7 @@ Task<Result<void>> ReplicationService::allow(std::string bucket, std::string rem
     if (config.remote != remote) clear_rules(config);
     return {};
   };
-  co_return co_await change(std::move(bucket), edit, context);
+  co_return co_await assign(std::move(bucket), edit, context);
 }
 
 Task<Result<std::string>> ReplicationService::choose_remote(BucketPtr bucket, const Rules* rules, CallContext context) {
@@ -371,7 +397,7 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     committed = config;
     return {};
   };
-  CO_TRY(co_await change(bucket, edit, context));
+  CO_TRY(co_await assign(bucket, edit, context));
   if (asks || committed.scans_all || !first.objects.empty()) co_return Result<void>();
   co_return co_await cover_empty_bucket(&context_, std::move(bucket), std::move(committed), context);
 }
