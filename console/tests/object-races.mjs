@@ -117,6 +117,30 @@ story("objects that change behind the page", (it) => {
     assert.equal(await read("raced", "report"), "new");
   });
 
+  it("warns that a suspended bucket loses an earlier version", async () => {
+    await api("POST", "buckets", { name: "earlier" });
+    for (const key of ["shown", "hidden"]) await put("earlier", key, "original");
+    await versioning("earlier", "enabled");
+    for (const key of ["shown", "hidden"]) await put("earlier", key, "later");
+    await remove("earlier", "hidden");
+    await remove("earlier", "hidden");
+    await versioning("earlier", "suspended");
+    await open("earlier");
+    await perform(page, "Delete shown", {}, "even an earlier one");
+    await open("earlier", { versions: true });
+    await perform(page, "Restore hidden", {}, "even an earlier one");
+  });
+
+  it("takes no login page of a proxy for a success", async () => {
+    await api("POST", "buckets", { name: "proxied" });
+    await put("proxied", "report", "kept");
+    await open("proxied");
+    const pattern = "**/console/s3?*";
+    const login = (route) => route.fulfill({ contentType: "text/html", body: "<h1>Log in</h1>" });
+    await refused("Delete report", () => page.route(pattern, login), "A proxy has responded");
+    await page.unroute(pattern, login);
+  });
+
   it("makes no version current that has been replaced, before or during the copy", async () => {
     for (const bucket of ["before", "during"]) {
       await api("POST", "buckets", { name: bucket });

@@ -15,7 +15,7 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import browser, cluster, iscsi, nfs, nvme, suite, vhost  # noqa: E402
+from cairntest import browser, cluster, iscsi, nfs, nvme, suite, tenants, vhost  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 
@@ -149,6 +149,14 @@ class Sessions(suite.NodeTest):
         with urllib.request.urlopen(self.node.url + path) as response:
             self.assertEqual(response.headers["Content-Disposition"], "attachment; filename*=UTF-8''page.html")
         self.assertEqual(self.admin.status("GET", path), 404)
+
+    def test_a_link_ends_with_its_key(self):
+        key = tenants.answer(self.node, "key", "create", "--valid", "1h")
+        visitor = Visitor(self.node).log_in(access_key=key["access_key"], secret_key=key["secret_key"])
+        link = {"host": self.node.endpoint(), "bucket": self.bucket, "key": "k", "valid_seconds": 86400}
+        for who, longest in ((visitor, 3600), (self.admin, 86400)):
+            seconds = json.loads(who.send("POST", "/console/presign", link).body)["valid_seconds"]
+            self.assertIn(seconds, range(longest - 1800, longest + 1))
 
     def test_a_support_bundle_has_no_secrets(self):
         user = self.api.ok("POST", "/v1/users", {"name": "secretive"})

@@ -1,4 +1,5 @@
 // S3 requests, which the node signs with the session's key.
+import { t } from "../i18n";
 import { ApiError, CSRF_HEADER, csrfToken, failureOf, noResponse } from "./client";
 
 export interface S3Request {
@@ -28,13 +29,17 @@ export function textOf(parent: Element | null, name: string): string {
 function responseOf(request: XMLHttpRequest): S3Response | ApiError {
   const text = request.responseText.trim();
   // A proxy's error page is HTML.
+  const isHtml = request.getResponseHeader("Content-Type")?.includes("html") === true;
   const document =
-    text.startsWith("<") && !request.getResponseHeader("Content-Type")?.includes("html")
+    text.startsWith("<") && !isHtml
       ? new DOMParser().parseFromString(text.replace(/^<\?xml.*?\?>/, ""), "application/xml").documentElement
       : null;
   // A completion that takes long has the status 200 also if it fails.
   if (document?.localName === "Error") return new ApiError(request.status, textOf(document, "Message"));
   if (request.status >= 300) return failureOf(request.status, text);
+  if (!request.getResponseHeader("x-amz-request-id") && (isHtml || !request.responseURL.includes("/console/s3?"))) {
+    return new ApiError(502, t("A proxy has responded instead of Cairn. Reload the page to log in there again."));
+  }
   const lines = [...request.getAllResponseHeaders().matchAll(/^([^:\r\n]+): (.*)$/gm)];
   return { document, headers: Object.fromEntries(lines.map(([, name = "", value = ""]) => [name, value])) };
 }

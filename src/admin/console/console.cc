@@ -137,7 +137,8 @@ Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, 
   }
   if (call.path == "/console/presign" && call.method == "POST") {
     CO_TRY(co_await authorize_objects(session));
-    CO_TRY(const nlohmann::json link, browser_.presign(session->login, call));
+    const int64_t expiry_unix_ns = co_await browser_.key_expiry_unix_ns(&session->login);
+    CO_TRY(const nlohmann::json link, browser_.presign(session->login, expiry_unix_ns, call));
     if (!session->login.is_user())
       log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
     co_return json_response(link);

@@ -126,10 +126,12 @@ Task<Result<void>> ObjectBrowser::choose_key(Login* login) {
                         ? "the object browser needs an access key of the user admin; create one with 'cairn key create'"
                         : "the object browser needs an access key of yours that has no policy; create one first");
   }
-  // The oldest is the least likely to be removed, which would end the links that it has signed.
-  const auto& oldest = *std::ranges::min_element(keys, {}, &object::ObjectStore::AccessKey::created_unix_ns);
-  login->access_key = oldest.access_key;
-  login->secret_key = oldest.secret_key;
+  // Links end with the key that has signed them. Of those that last longest, the oldest is the least likely to go.
+  const auto& chosen = *std::ranges::min_element(keys, {}, [](const object::ObjectStore::AccessKey& key) {
+    return std::pair(-(key.expires_unix_ns != 0 ? key.expires_unix_ns : INT64_MAX), key.created_unix_ns);
+  });
+  login->access_key = chosen.access_key;
+  login->secret_key = chosen.secret_key;
   co_return Result<void>();
 }
 
@@ -170,7 +172,13 @@ Task<Result<void>> ObjectBrowser::forward(const Login* login, http::Request* req
   co_return Result<void>();
 }
 
-Result<nlohmann::json> ObjectBrowser::presign(const Login& login, const Request& request) const {
+Task<int64_t> ObjectBrowser::key_expiry_unix_ns(const Login* login) {
+  const auto key = co_await context_.store.get_access_key(login->access_key, call_context());
+  co_return key && key->expires_unix_ns != 0 ? key->expires_unix_ns : INT64_MAX;
+}
+
+Result<nlohmann::json> ObjectBrowser::presign(const Login& login, int64_t expiry_unix_ns,
+                                              const Request& request) const {
   TRY(const nlohmann::json body,
       parse_body(request, {"host", "bucket", "key", "version", "valid_seconds", "download"}));
   TRY(const std::string host, text_member(body, "host", kMaxNameBytes));
@@ -199,7 +207,9 @@ Result<nlohmann::json> ObjectBrowser::presign(const Login& login, const Request&
   const std::string path = object_path(bucket, key);
   const std::string signature = s3::compute_signature(s3::signing_key(login.secret_key, authorization), authorization,
                                                       {"GET", path, query, {{"host", host}}});
-  return nlohmann::json{{"path", fmt::format("{}?{}&X-Amz-Signature={}", path, query, signature)}};
+  const int64_t left_seconds = (expiry_unix_ns - context_.wall_clock.unix_ns()) / seconds(1).ns;
+  return nlohmann::json{{"path", fmt::format("{}?{}&X-Amz-Signature={}", path, query, signature)},
+                        {"valid_seconds", std::clamp<int64_t>(left_seconds, 0, static_cast<int64_t>(valid_seconds))}};
 }
 
 }  // namespace cairn::admin

@@ -37,8 +37,10 @@ class ObjectBrowser {
   // `source-version` makes a PUT copy that version of the same object.
   // After an error nothing has been sent.
   Task<Result<void>> forward(const Login* login, http::Request* request, http::ResponseWriter* response);
-  // {"path"}: the path and query of a presigned URL.
-  Result<nlohmann::json> presign(const Login& login, const Request& request) const;
+  // {"path", "valid_seconds"}: the path and query of a presigned URL, and how long it works.
+  Result<nlohmann::json> presign(const Login& login, int64_t expiry_unix_ns, const Request& request) const;
+  // Of the login's access key. INT64_MAX: never, or unknown.
+  Task<int64_t> key_expiry_unix_ns(const Login* login);
 
  private:
   object::CallContext call_context() const { return {.deadline = context_.clock.now() + seconds(15)}; }

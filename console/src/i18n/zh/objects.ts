@@ -93,8 +93,10 @@ export const objects = {
   "Folders and delete markers are not downloaded. Open a folder to select its files, or use an S3 client.":
     "不会下载文件夹和删除标记。请打开文件夹选择其中的文件，或使用 S3 客户端。",
   "If the browser asks, allow this site to download multiple files.": "如果浏览器询问，请允许此网站下载多个文件。",
-  "If versioning is suspended, the copy destroys the version that was written without versioning.":
-    "如果版本控制已暂停，该副本会销毁未启用版本控制时写入的版本。",
+  "If versioning is suspended, this destroys the version that was written without versioning, even an earlier one.":
+    "如果版本控制已暂停，此操作会销毁未启用版本控制时写入的版本，即使它是较早的版本。",
+  "A proxy has responded instead of Cairn. Reload the page to log in there again.":
+    "响应来自代理而非 Cairn。请重新加载页面，在代理处再次登录。",
   "It is unknown how this browser reaches S3. Set s3.public_hosts on the node, or “S3 address” on the object browser's first page.":
     "无法确定此浏览器访问 S3 的地址。请在节点上设置 s3.public_hosts，或在对象浏览器首页设置“S3 地址”。",
   "Make current": "设为当前版本",

@@ -19,26 +19,36 @@ export function createFolder(bucket: string, parent: string): void {
   });
 }
 
-/** False also if the user may not read the setting: the question then assumes the worse. */
-export async function keepsVersions(bucket: string): Promise<boolean> {
+/** Empty if it has never been enabled. "Unknown" if the user may not read it: a question then assumes the worst. */
+export async function versioningOf(bucket: string): Promise<string> {
   const response = await s3({ method: "GET", query: { bucket, versioning: "" } }).catch(() => undefined);
-  return response !== undefined && textOf(response.document, "Status") === "Enabled";
+  return response ? textOf(response.document, "Status") : "Unknown";
+}
+
+/** A write or a deletion then takes the version ID `null`, which an earlier version may have. */
+export function warnOfSuspension(versioning: string): string | false {
+  return (
+    versioning !== "Enabled" &&
+    versioning !== "" &&
+    t("If versioning is suspended, this destroys the version that was written without versioning, even an earlier one.")
+  );
 }
 
 export async function deleteEntry(bucket: string, entry: Entry): Promise<void> {
   const { key, version, bytes, modifiedMs } = entry;
   const size = formatBytes(bytes);
+  const versioning = version ? "" : await versioningOf(bucket);
   const consequence = version
     ? t("The version of {time}, with {size}, is destroyed. This can't be undone.", {
         time: formatTime(modifiedMs),
         size,
       })
-    : (await keepsVersions(bucket))
+    : versioning === "Enabled"
       ? t("The object is hidden. Its versions are kept, and you can restore it under “Show versions”.")
       : t("The object, with {size}, is destroyed. This can't be undone.", { size });
   ask({
     title: t("Delete {name}?", { name: key }),
-    consequences: [consequence],
+    consequences: [consequence, warnOfSuspension(versioning)],
     submit: t("Delete"),
     run: async () => {
       await deleteUnchanged(bucket, entry);

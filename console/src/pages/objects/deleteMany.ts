@@ -2,7 +2,7 @@ import { messageOf } from "../../api/client";
 import { t } from "../../i18n";
 import { formatBytes } from "../../text/format";
 import { ask, type Progress } from "../../ui/Dialog";
-import { keepsVersions } from "./actions";
+import { versioningOf, warnOfSuspension } from "./actions";
 import { type Entry, list, type Listing, RECURSIVE } from "./listing";
 import { deleteByName, deleteUnchanged } from "./unchanged";
 
@@ -77,9 +77,10 @@ async function deleteAll(bucket: string, batches: AsyncIterable<Batch>, progress
 }
 
 async function fateOfObjects(bucket: string): Promise<string> {
-  return (await keepsVersions(bucket))
+  const versioning = await versioningOf(bucket);
+  return versioning === "Enabled"
     ? t("They are hidden. Their versions are kept, and you can restore them under “Show versions”.")
-    : t("They are destroyed. This can't be undone.");
+    : [t("They are destroyed. This can't be undone."), warnOfSuspension(versioning)].filter(Boolean).join(" ");
 }
 
 export async function deleteSelected(

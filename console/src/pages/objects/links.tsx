@@ -65,7 +65,13 @@ export function chooseS3Origin(): void {
   });
 }
 
-async function presign(bucket: string, { key, version }: Entry, seconds: number, download: boolean): Promise<string> {
+interface Link {
+  link: string;
+  /** Less than was asked for if the key that signs it expires before. */
+  seconds: number;
+}
+
+async function presign(bucket: string, { key, version }: Entry, seconds: number, download: boolean): Promise<Link> {
   if (!isS3OriginKnown()) {
     throw new Error(
       t(
@@ -76,12 +82,13 @@ async function presign(bucket: string, { key, version }: Entry, seconds: number,
   const origin = s3Origin();
   if (origin === location.origin) throw new Error(t("S3 needs another address than the console."));
   const body = { host: new URL(origin).host, bucket, key, version, valid_seconds: seconds, download };
-  return origin + (await post<{ path: string }>("/console/presign", body)).path;
+  const signed = await post<{ path: string; valid_seconds: number }>("/console/presign", body);
+  return { link: origin + signed.path, seconds: signed.valid_seconds };
 }
 
 export async function download(bucket: string, entry: Entry): Promise<void> {
   const link = document.createElement("a");
-  link.href = await presign(bucket, entry, DOWNLOAD_SECONDS, true);
+  link.href = (await presign(bucket, entry, DOWNLOAD_SECONDS, true)).link;
   // An error of S3 must not replace the console, which may be uploading.
   link.target = "_blank";
   link.rel = "noreferrer";
@@ -93,7 +100,7 @@ async function downloadInFrame(bucket: string, entry: Entry): Promise<void> {
   const frame = document.createElement("iframe");
   frame.hidden = true;
   frame.sandbox.add("allow-downloads");
-  frame.src = await presign(bucket, entry, DOWNLOAD_SECONDS, true);
+  frame.src = (await presign(bucket, entry, DOWNLOAD_SECONDS, true)).link;
   // Only an error has a page to load.
   frame.onload = () => toast(t("{name} was not downloaded. Download it alone to see why.", { name: entry.key }), "bad");
   document.body.append(frame);
@@ -146,8 +153,7 @@ export function share(bucket: string, entry: Entry): void {
     ],
     submit: t("Create link"),
     run: async (values) => {
-      const seconds = values.count("seconds");
-      const link = await presign(bucket, entry, seconds, false);
+      const { link, seconds } = await presign(bucket, entry, values.count("seconds"), false);
       const isLocal = LOOPBACK.test(new URL(link).host);
       return {
         done: t("Share link"),

@@ -4,7 +4,7 @@ import { s3, textOf } from "../../api/s3";
 import { t } from "../../i18n";
 import { formatBytes, formatTime, formatUse } from "../../text/format";
 import { ask, type Progress } from "../../ui/Dialog";
-import { keepsVersions, removeMarker } from "./actions";
+import { removeMarker, versioningOf, warnOfSuspension } from "./actions";
 import { type Entry, find } from "./listing";
 import { changed, requireUnchanged } from "./unchanged";
 import { ENCRYPTION, encryptionOf, KMS_KEY, putInParts } from "./writing";
@@ -76,13 +76,16 @@ function aboutCopy({ modifiedMs }: Entry): string {
   });
 }
 
+async function consequencesOfCopy(bucket: string): Promise<string[] | undefined> {
+  const warning = warnOfSuspension(await versioningOf(bucket));
+  return warning ? [warning] : undefined;
+}
+
 export async function restoreVersion(bucket: string, entry: Entry): Promise<void> {
   ask({
     title: t("Make this version of {name} current?", { name: entry.key }),
     about: aboutCopy(entry),
-    consequences: (await keepsVersions(bucket))
-      ? undefined
-      : [t("If versioning is suspended, the copy destroys the version that was written without versioning.")],
+    consequences: await consequencesOfCopy(bucket),
     submit: t("Make current"),
     run: async (_, progress) => {
       await copyVersion(bucket, entry, progress);
@@ -106,6 +109,8 @@ export async function restoreDeleted(bucket: string, marker: Entry): Promise<voi
   ask({
     title: t("Restore {name}?", { name: marker.key }),
     about: aboutCopy(last),
+    // If the marker has the version ID `null`, no object has it.
+    consequences: marker.version === "null" ? undefined : await consequencesOfCopy(bucket),
     submit: t("Restore"),
     run: async (_, progress) => {
       await requireUnchanged(bucket, marker);
