@@ -360,6 +360,17 @@ class CsiTest(suite.unittest.TestCase):
             hosts += [one["name"] for one in self.api.ok("GET", f"/v1/targets/k8s-{name}-node-a")["hosts"]]
         self.assertEqual((hosts[0], len(hosts), len(set(hosts))), (released, 3, 3))
 
+    def test_unpublishing_fails_while_a_wider_export_admits_the_node(self):
+        volume = self.csi.create("widened", MIB, mounted(RWX))
+        self.csi.publish(volume, A, mounted(RWX))
+        tenants.answer(self.node, "fs", "allow", "k8s-widened", "127.0.0.0/24")
+        with self.refused("FAILED_PRECONDITION.*cairn fs revoke k8s-widened 127.0.0.0/24"):
+            self.csi.unpublish(volume, A)
+        self.csi.unpublish(volume, B)
+        tenants.answer(self.node, "fs", "revoke", "k8s-widened", "127.0.0.0/24")
+        self.csi.unpublish(volume, A)
+        self.assertEqual(self.stored(volume)["exports"], [])
+
     def test_a_target_takes_a_new_secret_only_without_volumes(self):
         secret, node = self.folder / "secret", "keyed@127.0.0.4"
         secret.write_text("unused")

@@ -10,7 +10,7 @@ import os
 import sys
 
 import kubelet
-from cairntest.csi import MIB, ROX, RWOP, RWX, fails, mounted, raw
+from cairntest.csi import MIB, ROX, RWOP, RWX, CsiError, fails, mounted, raw
 from initiator import Diary, ask_host, cairn, run, sh, size_of, until
 from kubelet import FOLDER, Attachment, live_paths
 
@@ -224,21 +224,36 @@ def unstaging_flushes_the_mapped_writes_of_nfs():
         assert read(files.path / "data") == DATA
 
 
+def condition_of(disk):
+    """A report may hang in the file system, and the kubelet then asks again."""
+    try:
+        return disk.call("NodeGetVolumeStats", volume_path=str(disk.path), timeout=10).volume_condition.message
+    except CsiError:
+        return ""
+
+
 def a_volume_without_a_quorum_is_abnormal():
+    def fill(folder):
+        for number in range(32):
+            (folder / str(number)).mkdir()
+            write(folder / f"{number}/file", DATA[:4096])
     cairn("pool create pairs --replicas 2")
-    volume = CONTROLLER.create("stalled", 256 * MIB, raw(), pool="pairs", width="all")
-    with Attachment(CONTROLLER, A, volume, raw()) as disk, concurrent.futures.ThreadPoolExecutor() as pool:
+    xfs = mounted(fs_type="xfs")
+    volume = CONTROLLER.create("stalled", 320 * MIB, xfs, pool="pairs", width="all")
+    with Attachment(CONTROLLER, A, volume, xfs) as disk, concurrent.futures.ThreadPoolExecutor() as pool:
         until(lambda: live_paths(disk.context) == 3, "all paths")
         ask_host("kill 2")
         until(lambda: live_paths(disk.context) == 2, "the loss of a path")
-        writes = pool.submit(lambda: [write(disk.path, DATA[:4096], n * 4 * MIB) for n in range(64)])
+        writes = pool.submit(fill, disk.path)
         try:
-            until(lambda: "no progress" in disk.stats().volume_condition.message, "the condition shows the stall")
+            until(lambda: "no progress" in condition_of(disk), "the condition shows the stall")
+            ask_host("cut 1")
+            until(lambda: "no usable path" in condition_of(disk), "the condition shows that Cairn is down")
         finally:
+            ask_host("start 1")
             ask_host("start 2")
         writes.result()
-        assert not disk.stats().volume_condition.abnormal
-        until(lambda: live_paths(disk.context) == 3, "all paths")
+        until(lambda: "no fault" in condition_of(disk) and live_paths(disk.context) == 3, "all paths")
 
 
 def xfs_is_thawed_only_after_an_interrupted_expansion():

@@ -17,6 +17,9 @@ CARD = ["-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device",
 class CsiTest(suite.unittest.TestCase):
     def kill(self, number):
         self.cluster.wait_healthy()
+        self.cut(number)
+
+    def cut(self, number):
         self.cluster.nodes[int(number)].kill()
 
     def start(self, number):
@@ -43,7 +46,7 @@ class CsiTest(suite.unittest.TestCase):
             print(said[-1], end="", flush=True)
             if said[-1].startswith("@host "):
                 _, request, number = said[-1].split()
-                {"kill": self.kill, "start": self.start}[request](number)
+                {"kill": self.kill, "cut": self.cut, "start": self.start}[request](number)
         self.assertEqual(machine.wait(60)[0], 0, "\n".join(node.log_tail() for node in self.cluster.nodes))
         self.assertEqual(said[-1], "all is well\n")
         self.assertTrue(all(node.alive() for node in self.cluster.nodes))

@@ -21,6 +21,18 @@ bool is_host_export(const std::string& network) {
   return network.ends_with(network.contains(':') ? "/128" : "/32") && !is_loopback_export(network);
 }
 
+Result<void> require_no_wider_export(const Resource& file_system, const NodeHandle& node) {
+  TRY(const Address address, Address::parse(node.address, 0));
+  for (const std::string& network : file_system.exports) {
+    if (network == network_of(node) || !Network::parse(network).value_or(Network()).contains(address)) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("file system '{0}' is exported to {1}, so unpublishing could not keep the node out: run "
+                             "'cairn fs revoke {0} {1}'",
+                             file_system.handle.name, network));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<v1::ControllerPublishVolumeResponse> ControllerService::publish_volume(
@@ -112,14 +124,7 @@ Result<PublishContext> ControllerService::export_to(const NodeHandle& node, cons
                  fmt::format("file system '{}' is published to another node at {}, and its access mode allows one node",
                              name, node.address));
   }
-  TRY(const Address address, Address::parse(node.address, 0));
-  for (const std::string& network : file_system.exports) {
-    if (network == network_of(node) || !Network::parse(network).value_or(Network()).contains(address)) continue;
-    return Error(Errc::condition_failed,
-                 fmt::format("file system '{0}' is exported to {1}, so unpublishing could not keep the node out: run "
-                             "'cairn fs revoke {0} {1}'",
-                             name, network));
-  }
+  TRY(require_no_wider_export(file_system, node));
   TRY(std::vector<Address> servers, nfs_servers());
   std::erase_if(servers, [&node](const Address& server) { return server.is_ipv4() == node.is_ipv6(); });
   if (servers.empty()) {
@@ -171,7 +176,10 @@ Result<void> ControllerService::revoke_from(const NodeHandle& node, const Volume
   if (found.code() == Errc::not_found) return {};
   if (!found) return found.error();
   ExportHolders holders(*found);
-  if (!holders.has_other_at_address_of(node)) TRY(cluster_.revoke_network(file_system, network_of(node)));
+  if (!holders.has_other_at_address_of(node)) {
+    if (std::ranges::count(found->exports, network_of(node)) > 0) TRY(require_no_wider_export(*found, node));
+    TRY(cluster_.revoke_network(file_system, network_of(node)));
+  }
   holders.remove(node);
   return cluster_.set_labels(file_system, holders.changed_labels());
 }

@@ -113,8 +113,9 @@ Result<v1::NodeGetVolumeStatsResponse> NodeService::volume_stats(const v1::NodeG
   TRY(require_field(request.volume_id(), "volume_id"));
   TRY(require_field(request.volume_path(), "volume_path"));
   TRY(const VolumeHandle volume, VolumeHandle::parse(request.volume_id()));
-  // NFS hangs while its server is down. That must neither collect threads nor hold up the volume's other calls.
-  TRY(const auto guard, locks_.lock("the statistics of " + request.volume_id()));
+  // A file system hangs while its storage is down. That must neither collect threads nor hold up the other calls.
+  const auto guard = locks_.lock("the statistics of " + request.volume_id());
+  if (!guard && volume.protocol == Protocol::nfs) return guard.error();
   TRY(const MountTable table, MountTable::read());
   VolumeMount found = VolumeMount::at(table, request.volume_path(), volume);
   if (found.state == VolumeMount::State::absent)
@@ -122,8 +123,10 @@ Result<v1::NodeGetVolumeStatsResponse> NodeService::volume_stats(const v1::NodeG
   if (!found.belongs_to_volume()) return not_mounted(request.volume_id(), request.volume_path());
 
   v1::NodeGetVolumeStatsResponse response;
-  Result<void> health = measure_volume(found, response);
-  if (health && volume.protocol == Protocol::nvme) health = options_.nvme.check_progress(found.device, volume.id);
+  Result<void> health;
+  if (guard) health = measure_volume(found, response);
+  if (health && !found.device.empty()) health = options_.nvme.check_progress(found.device, volume.id);
+  if (health && !guard) return guard.error();
   if (health && volume.protocol == Protocol::nvme && !found.mount.is_nvme_file())
     health = check_file_system_health(found.device, prefer_writable(table, found.mount));
   // The kubelet discards the condition of a response without a usage.

@@ -215,11 +215,14 @@ Result<void> NvmeHost::check_progress(const std::string& device, const Id128& vo
   for (const NvmeController& path : own_paths()) {
     const std::optional<NvmeNamespace> found = path.namespace_of(volume);
     if (!found) continue;
-    has_live_path = has_live_path || path.live;
+    // In any other state, I/O waits at the multipath disk, and no path counts it.
+    const std::string access = read_text(path.attribute(found->path + "/ana_state")).value_or("optimized");
+    has_live_path = has_live_path || (path.live && (access == "optimized" || access == "non-optimized"));
     activity.add(read_text(path.attribute(found->path + "/stat")).value_or(""),
                  read_text(path.attribute(found->path + "/inflight")).value_or(""));
   }
-  if (!has_live_path) return Error(Errc::unavailable, "the volume has no live path, so I/O waits: see 'cairn health'");
+  if (!has_live_path)
+    return Error(Errc::unavailable, "the volume has no usable path, so I/O waits: see 'cairn health'");
   if (!stalls_.is_stalled(device, activity, clock_.now())) return {};
   return Error(Errc::unavailable, "the volume's I/O makes no progress: see 'cairn health'");
 }

@@ -100,13 +100,13 @@ class Service:
     def log(self):
         return self.log_path.read_text(errors="replace")
 
-    def call(self, method, **fields):
+    def call(self, method, timeout=300, **fields):
         """The response as a message."""
         request, response = (getattr(messages(), method + part, messages().Empty) for part in ("Request", "Response"))
         service = "Identity" if method.startswith(("GetPlugin", "Probe")) else self.kind
         send = self.channel.unary_unary(f"/csi.v1.{service}/{method}", request.SerializeToString, response.FromString)
         try:
-            return send(json_format.ParseDict(fields, request()), timeout=300)
+            return send(json_format.ParseDict(fields, request()), timeout=timeout)
         except grpc.RpcError as error:
             raise CsiError(f"{error.code().name}: {error.details()}") from None
 

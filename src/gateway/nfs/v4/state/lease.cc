@@ -38,6 +38,8 @@ Lease::Lease(file::FileClient& files, Id128 file_system, const Address& peer, fi
       ended_(files.loop()) {}
 
 void Lease::end(Phase how) {
+  // Without an export, the client can't reclaim it.
+  if (how == Phase::abandoned && revoked_at_) how = Phase::released;
   if (phase_ == Phase::active) phase_ = how;
   ended_.set();
 }
