@@ -222,7 +222,10 @@ TEST_F(DiskFileTest, AFailedFlushSpoilsAllLaterOnesOnAllReactors) {
     EXPECT_EQ(reactor->run_task(write_it, &device, &pool), Errc::io_error);
   }
   file = Error(Errc::closed);
-  file = DiskFile::open(folder / "device");
+  const auto pause = [](Reactor* loop) -> Task<void> { (void)co_await loop->sleep(milliseconds(10), {}); };
+  // Linux 6.1 releases a ring's file, and with it the lock, some time after it is unregistered.
+  while ((file = DiskFile::open(folder / "device")).code() == Errc::busy) reactor->run_task(pause, reactor.get());
+  ASSERT_TRUE(file);
   Registry another;
   UringDevice device(*reactor, *file, another);
   EXPECT_EQ(reactor->run_task(flush_it, &device), Errc::ok);
