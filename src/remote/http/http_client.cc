@@ -64,16 +64,27 @@ WriteResult write_result(const HttpResponse& response) {
   return {response.header("etag"), response.header("x-amz-version-id"), response.headers};
 }
 
-// Any web server may respond to a change with 200. Swift's S3 also labels its empty responses as HTML, and CloudFront
-// adds x-amz-cf-* to any page.
-Result<void> require_no_page(const HttpResponse& response) {
-  const bool is_from_s3 = std::ranges::any_of(response.headers, [](const auto& header) {
+// CloudFront adds x-amz-cf-* to any page.
+bool has_s3_header(const HttpResponse& response) {
+  return std::ranges::any_of(response.headers, [](const auto& header) {
     return header.first.starts_with("x-amz-") && !header.first.starts_with("x-amz-cf-");
   });
-  const bool is_html = response.header("content-type").starts_with("text/html");
+}
+
+bool is_html(const HttpResponse& response) { return response.header("content-type").starts_with("text/html"); }
+
+// Any web server may respond to a change with 200. Swift's S3 also labels its empty responses as HTML.
+Result<void> require_no_page(const HttpResponse& response) {
   const bool has_body = !response.body.empty();
-  if (is_from_s3 ? is_html && has_body : is_html || has_body) return invalid_response("is a page, not a confirmation");
+  if (has_s3_header(response) ? is_html(response) && has_body : is_html(response) || has_body)
+    return invalid_response("is a page, not a confirmation");
   return {};
+}
+
+// Some servers send no header of S3's with a plain object, but all with versions name the version.
+Result<void> require_object(const HttpResponse& response, const std::string& version_id) {
+  if (has_s3_header(response) || (!is_html(response) && (version_id.empty() || version_id == "null"))) return {};
+  return invalid_response("is a page, not an object");
 }
 
 Result<WriteResult> stored_result(const HttpResponse& response) {
@@ -112,6 +123,7 @@ class HttpS3Client final : public S3Client {
       request.headers["range"] = fmt::format("bytes={}-", options.offset);
     }
     CO_TRY(auto response, co_await send(request, cancel));
+    CO_TRY(named(request, require_object(response, options.version_id)));
     co_return named(request, parse_object(std::move(response), options));
   }
 
@@ -129,6 +141,7 @@ class HttpS3Client final : public S3Client {
       if (outcome || outcome.error().status == 416) outcome = co_await requester_.perform(request, cancel);
     }
     CO_TRY(auto response, response_of(request, std::move(outcome)));
+    CO_TRY(named(request, require_object(response, options.version_id)));
     co_return named(request, parse_object_info(std::move(response)));
   }
 

@@ -152,6 +152,19 @@ TEST_F(HttpClient, AWebPageConfirmsNoChange) {
   EXPECT_TRUE(call(&S3Client::put_legal_hold, "k", "", true));
 }
 
+TEST_F(HttpClient, AWebPageIsNoObject) {
+  HttpResponse page{200, {{"content-length", "2"}, {"last-modified", "Fri, 24 May 2013 00:00:00 GMT"}}, "ok"};
+  respond({page});
+  EXPECT_TRUE(call(&S3Client::get, "k", GetOptions{}));
+  EXPECT_EQ(call(&S3Client::head, "k", GetOptions{.version_id = "1"}).code(), Errc::protocol_error);
+  page.headers.emplace("content-type", "text/html");
+  respond({page});
+  EXPECT_EQ(call(&S3Client::get, "k", GetOptions{}).code(), Errc::protocol_error);
+  page.headers.emplace("x-amz-version-id", "1");
+  respond({page});
+  EXPECT_TRUE(call(&S3Client::get, "k", GetOptions{}));
+}
+
 TEST_F(HttpClient, InvalidAndCancelledRequestsAreNotSent) {
   respond({stored_});
   EXPECT_EQ(call(&S3Client::remove, "", DeleteOptions{}).code(), Errc::invalid_argument);
