@@ -138,7 +138,7 @@ struct ReplicationRule {
 // Stored only in cluster format 4.
 struct ReplicationConfig {
   std::string allowed_remote{};  // the administrator's
-  std::string remote{};          // Invariant: empty without rules, and otherwise the allowed one
+  std::string remote{};          // Invariant: empty without rules; else the allowed one, but during a move
   std::string role{};            // only shown
   std::vector<ReplicationRule> rules{};
   // A change of this number starts a scan that marks existing versions: for all rules, or for those that ask for it.

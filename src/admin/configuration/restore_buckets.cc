@@ -16,6 +16,7 @@
 #include "admin/configuration/restore_run.h"
 #include "object/records.h"
 #include "object/replication.h"
+#include "remote/registry.h"
 
 namespace cairn::admin::configuration {
 namespace {
@@ -137,6 +138,28 @@ Result<Outcome> check_existing_bucket(const RestoreRun& run, const object::Bucke
   return Outcome::skip(message);
 }
 
+// The cluster may have had a remote of that name for a bucket of its own, whose objects the pull would hand over.
+Task<Result<void>> require_unused_remote(RestoreRun& run, std::string remote, Id128 saved_id) {
+  const std::string& record = run.archive[Section::replica][saved_id.to_string()];
+  if (record.empty()) co_return Result<void>();
+  CO_TRY(const auto saved, decode_saved<SavedReplica>(record));
+  remote::Registry registry(run.services.client);
+  const auto current = co_await registry.get(remote, run.services.call());
+  if (!current && current.code() != Errc::not_found) co_return current.error();
+  if (!current || current->settings.url == saved.url) co_return Result<void>();
+  CO_TRY(const auto buckets, co_await run.services.objects.list_buckets(run.services.object_call()));
+  for (const object::BucketInfo& info : buckets) {
+    const auto other = co_await run.services.objects.find_bucket(info.name, run.services.object_call());
+    if (!other && other.code() != Errc::not_found) co_return other.error();
+    if (!other || (*other)->config.replication.allowed_remote != remote) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("remote '{}' serves bucket '{}' here; move that bucket to a remote of another name, "
+                                "remove this one, and restore again",
+                                remote, info.name));
+  }
+  co_return Result<void>();
+}
+
 Task<Result<void>> cancel_own_pull(RestoreRun& run, object::Replication& replication, std::string name);
 
 Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, const std::string& record) {
@@ -161,6 +184,7 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
   replication.allowed_remote = replication.remote;
   BucketPull pull{.bucket = name, .remote = replication.remote};
   if (replicated) pull.lifecycle = std::exchange(config.lifecycle, {});
+  if (replicated && !current) CO_TRY(co_await require_unused_remote(run, pull.remote, saved.id));
 
   if (current) {
     const bool same_access = (*current)->info.user == saved.user && has_same_bucket_access((*current)->config, config);

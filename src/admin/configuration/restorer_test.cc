@@ -269,6 +269,19 @@ TEST_F(ClusterRestoreTest, ABackupThatIsRemovedBeforeItsTurnIsRestored) {
   expect_restored(new_);
 }
 
+TEST_F(ClusterRestoreTest, ABucketGetsNoRemoteThatServesAnotherHere) {
+  for (const auto& [site, name] : {std::pair{&old_, "docs"}, std::pair{&new_, "local"}}) {
+    remote::Remote far{Id128{{9}}, remote::FakeServer::settings("offsite")};
+    far.settings.url += std::string("/") + name;
+    remote::Registry remotes(site->world.client);
+    ASSERT_TRUE(site->world.loop.run([&] { return remotes.create(far, {}); }));
+    ASSERT_TRUE(site->objects(&object::Store::add_bucket, object::BucketInfo{.name = name}, replicated()));
+  }
+  old_.back_up(*old_.settings);
+  EXPECT_FALSE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("bucket", "docs"), "failed");
+}
+
 TEST_F(ClusterRestoreTest, VanishedBackupsFailTheRestore) {
   const std::string chain = "cairn-backup/chains/" + old_.chains.at("a");
   const auto older = bucket_.keys(chain);

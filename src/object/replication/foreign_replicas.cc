@@ -54,10 +54,20 @@ Task<Result<std::vector<remote::ListEntry>>> list_first_objects(const Replicatio
 
 struct SampledOwners {
   bool has_own = false;
-  std::string other_bucket{};      // of this cluster, which has a sampled version
+  std::string sender{};            // another bucket of this cluster, which has replicated a version that this one lacks
+  std::string holder{};            // one that has such a version, perhaps from a pull
   std::string unknown_key{};       // of a replica that the bucket can't have sent
-  std::string other_prefix_key{};  // of one that was sent through a remote above or below this one
+  std::string other_prefix_key{};  // of an object that was sent through a remote above or below this one
 };
+
+// Unlike a pull, it takes no object with the same key and data for that version.
+Task<Result<std::optional<ObjectRecord>>> find_same_version(ReplicationContext* context, std::string bucket,
+                                                            std::string key, ImportedVersion version,
+                                                            CallContext call) {
+  CO_TRY(auto found, co_await find_local_version(context, std::move(bucket), key, version, call));
+  if (found && imported_sequence(found->to_info(key)) != version.sequence) found.reset();
+  co_return found;
+}
 
 Task<Result<void>> find_owner(ReplicationContext* context, const ReplicationLink* link,
                               const std::vector<BucketInfo>* buckets, const remote::ListEntry* entry,
@@ -69,19 +79,23 @@ Task<Result<void>> find_owner(ReplicationContext* context, const ReplicationLink
   const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(entry->key, *head);
   if (!origin) {
     const auto is_its_key = [&](std::string_view key) { return VersionOrigin::of_replica(key, *head).has_value(); };
-    if (has_matching_tail(link->prefix + entry->key, is_its_key)) owners->other_prefix_key = entry->key;
+    if (has_matching_tail(link->prefix + entry->key, is_its_key) ||
+        has_matching_tail(entry->key, is_reserved_remote_key))
+      owners->other_prefix_key = entry->key;
     co_return Result<void>();
   }
-  CO_TRY(const auto own, co_await find_local_version(context, link->name(), entry->key, origin->version, call));
+  CO_TRY(const auto own, co_await find_same_version(context, link->name(), entry->key, origin->version, call));
   owners->has_own |= own.has_value();
-  if (owners->has_own) co_return Result<void>();
+  if (own) co_return Result<void>();
   // A bucket that has been replicated before may have deleted the version since.
   if (link->bucket->config.replication.scan == 0 ||
       origin->version.modified_unix_ns < link->bucket->info.created_unix_ns)
     owners->unknown_key = entry->key;
   for (const BucketInfo& other : *buckets) {
-    const auto found = co_await find_local_version(context, other.name, entry->key, origin->version, call);
-    if (found && found->has_value()) owners->other_bucket = other.name;
+    const auto found = co_await find_same_version(context, other.name, entry->key, origin->version, call);
+    const std::optional<ObjectRecord> record = found.value_or(std::nullopt);
+    if (record)
+      (record->replication.state == ReplicationState::completed ? owners->sender : owners->holder) = other.name;
   }
   co_return Result<void>();
 }
@@ -113,10 +127,11 @@ Task<Result<void>> require_no_foreign_replicas(ReplicationContext* context, cons
          co_await context->store.list_buckets({link->call.deadline, link->call.cancel}));
   SampledOwners owners;
   for (const remote::ListEntry& entry : entries) CO_TRY(co_await find_owner(context, link, &buckets, &entry, &owners));
-  if (!owners.has_own && !owners.other_bucket.empty())
+  const std::string& other_bucket = owners.has_own || owners.holder.empty() ? owners.sender : owners.holder;
+  if (!other_bucket.empty())
     co_return Error(Errc::condition_failed,
                     fmt::format("remote '{}' has replicas of bucket '{}'; register one with another bucket or prefix",
-                                link->remote, owners.other_bucket));
+                                link->remote, other_bucket));
   const std::string& foreign_key =
       owners.has_own || owners.unknown_key.empty() ? owners.other_prefix_key : owners.unknown_key;
   if (pulled || foreign_key.empty()) co_return Result<void>();

@@ -57,6 +57,33 @@ TEST_F(ForeignReplicasTest, AreFoundBehindCairnsFoldersAndOwnReplicas) {
   EXPECT_FALSE(ask(&Replication::allow, "b", "far"));
 }
 
+TEST_F(ForeignReplicasTest, AreFoundByTheirAttributesAlone) {
+  ASSERT_TRUE(far.put("outer/inner/cairn-replication/1", "", {}, 1));
+  move_remote("far/outer");
+  EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks"));
+}
+
+TEST_F(ForeignReplicasTest, AReusedNameAdmitsNoPullOfAnotherBucket) {
+  write("own", "");
+  move_remote("far/unused");
+  pull("b");
+  move_remote("far/c");
+  ASSERT_EQ(refusal(), "");
+  EXPECT_EQ(ask(&Replication::start_pull, "b", "far", PullLimits()).code(), Errc::condition_failed);
+}
+
+TEST_F(ReplicationTest, AnEqualObjectFromBeforeVersioningOwnsNoPrefix) {
+  write("keep", "");
+  replicate({{.enabled = true, .existing_objects = true}});
+  drain();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  const auto writer = run(&Store::put, store.get(), "c", "keep", CallContext{}).value();
+  ASSERT_TRUE(run(&Writer::commit, writer.get(), Writer::Commit{.etag = etag_of("")}));
+  EXPECT_FALSE(ask(&Replication::allow, "c", "far"));
+  EXPECT_TRUE(ask(&Replication::allow, "b", "far"));
+}
+
 TEST_F(ForeignReplicasTest, TwoBucketsThatRaceDoNotShareARemote) {
   move_remote("far/empty");
   size_t allowed = 0;

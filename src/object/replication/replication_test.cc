@@ -191,6 +191,7 @@ TEST_F(ReplicationTest, AWriteJustBeforeTheRulesOfAnEmptyBucketIsSent) {
   using Client = client::MemoryClient;
   set_versioning(Versioning::enabled);
   write("k", "x");
+  ASSERT_TRUE(ask(&Replication::allow, "b", "far"));
   // Listings miss the write until the rules are committed.
   world.client.set_scan_hook([](const kv::ScanOptions& options, kv::ScanResult& result) {
     if (options.begin.starts_with(keys::kObjects) || options.begin.starts_with(keys::kVersions)) result.items.clear();

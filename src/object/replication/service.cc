@@ -46,7 +46,10 @@ std::vector<std::string> remotes_ahead_after(const std::optional<ReplicationJob>
   return ahead;
 }
 
-void clear_rules(ReplicationConfig& config) { config = {.allowed_remote = config.allowed_remote, .scan = config.scan}; }
+// The new number outdates the links of senders and pulls, since the remote's URL can then change.
+void clear_rules(ReplicationConfig& config) {
+  config = {.allowed_remote = config.allowed_remote, .scan = config.scan + (config.rules.empty() ? 0 : 1)};
+}
 
 Result<void> require_rules(const ReplicationConfig& config) {
   if (!config.rules.empty()) return {};
@@ -244,29 +247,20 @@ Task<Result<void>> ReplicationService::change(std::string bucket, std::function<
   co_return Result<void>();
 }
 
-Task<Result<void>> ReplicationService::assign(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
-                                              CallContext context) {
-  ReplicationConfig before;
-  std::string remote;
-  const auto apply = [&](ReplicationConfig& config) {
-    before = config;
-    Result<void> edited = edit(config);
-    remote = config.allowed_remote;
-    return edited;
-  };
-  CO_TRY(co_await change(bucket, apply, context));
-  if (remote.empty() || remote == before.allowed_remote) co_return Result<void>();
-  const Result<void> unshared = co_await require_unshared(bucket, remote, context);
-  if (unshared) co_return unshared;
-  const auto undo = [&](ReplicationConfig& config) {
-    if (config.allowed_remote != remote) return Result<void>();
-    // Versions may have been sent meanwhile, which the earlier remote lacks.
-    before.scans_all = !before.rules.empty();
-    before.scan = config.scan + (before.scans_all ? 1 : 0);
-    config = before;
+Task<Result<void>> ReplicationService::reserve(std::string bucket, std::string remote, CallContext context) {
+  std::string before;
+  const auto take = [&](ReplicationConfig& config) {
+    before = std::exchange(config.allowed_remote, remote);
     return Result<void>();
   };
-  CO_TRY(co_await change(std::move(bucket), undo, context));
+  CO_TRY(co_await change(bucket, take, context));
+  const Result<void> unshared = co_await require_unshared(bucket, remote, context);
+  if (unshared) co_return unshared;
+  const auto give_back = [&](ReplicationConfig& config) {
+    if (config.allowed_remote == remote) config.allowed_remote = before;
+    return Result<void>();
+  };
+  CO_TRY(co_await change(std::move(bucket), give_back, context));
   co_return unshared;
 }
 
@@ -284,8 +278,12 @@ Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std:
     const Result<BucketPtr> other = co_await context_.store.find_bucket(info.name, {context.deadline, context.cancel});
     if (info.name == bucket || other.code() == Errc::not_found) continue;
     if (!other) co_return other.error();
-    const std::string taken = path_of_remote(remotes, (*other)->config.replication.allowed_remote);
-    if (!taken.starts_with(wanted) && !wanted.starts_with(taken)) continue;
+    const auto overlaps = [&](const std::string& name) {
+      const std::string taken = path_of_remote(remotes, name);
+      return !name.empty() && (taken.starts_with(wanted) || wanted.starts_with(taken));
+    };
+    const ReplicationConfig& config = (*other)->config.replication;
+    if (!overlaps(config.allowed_remote) && !overlaps(config.remote)) continue;
     co_return Error(Errc::condition_failed,
                     fmt::format("remote '{}' is assigned to bucket '{}', or overlaps its remote if both hosts are one "
                                 "server; register one with another bucket or prefix",
@@ -324,9 +322,10 @@ Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::strin
 Task<Result<void>> ReplicationService::allow(std::string bucket, std::string remote, CallContext context) {
   if (!remote.empty()) {
     CO_TRY(require_format());
-    CO_TRY(BucketPtr found, co_await context_.store.find_bucket(bucket, context));
+    CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
     CO_TRY(co_await require_not_ahead(found->id, remote, context));
-    CO_TRY(co_await check_remote(std::move(found), remote, context));
+    CO_TRY(co_await check_remote(found, remote, context));
+    if (found->config.replication.rules.empty()) CO_TRY(co_await reserve(bucket, remote, context));
   }
   const auto edit = [&](ReplicationConfig& config) -> Result<void> {
     if (!remote.empty() && !config.rules.empty() && config.remote != remote)
@@ -338,7 +337,7 @@ Task<Result<void>> ReplicationService::allow(std::string bucket, std::string rem
     if (config.remote != remote) clear_rules(config);
     return {};
   };
-  co_return co_await assign(std::move(bucket), edit, context);
+  co_return co_await change(std::move(bucket), edit, context);
 }
 
 Task<Result<std::string>> ReplicationService::choose_remote(BucketPtr bucket, const Rules* rules, CallContext context) {
@@ -379,6 +378,14 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     CO_TRY(co_await require_not_ahead(found->id, remote, context));
   // Rules can be changed while their remote is down.
   if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
+  if (rules.by_administrator && found->config.replication.allowed_remote != remote) {
+    CO_TRY(co_await reserve(bucket, remote, context));
+  } else if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled)) {
+    // A restore, or a reservation that was interrupted, allows a remote without this check.
+    const Result<void> unshared = co_await require_unshared(bucket, remote, context);
+    if (unshared.code() == Errc::condition_failed && !rules.by_administrator) co_return remote_not_allowed(bucket);
+    CO_TRY(unshared);
+  }
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
   const bool asks = std::ranges::any_of(
@@ -389,7 +396,7 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     config.role = rules.role;
     if (config.remote != remote || config.rules != rules.rules) {
       const bool resyncs = scan && config.scans_all && config.remote == remote;
-      if (resyncs || asks) ++config.scan;
+      if (resyncs || asks || (!config.remote.empty() && config.remote != remote)) ++config.scan;
       config.scans_all = resyncs;
       config.allowed_remote = config.remote = remote;
       config.rules = rules.rules;
@@ -397,7 +404,7 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     committed = config;
     return {};
   };
-  CO_TRY(co_await assign(bucket, edit, context));
+  CO_TRY(co_await change(bucket, edit, context));
   if (asks || committed.scans_all || !first.objects.empty()) co_return Result<void>();
   co_return co_await cover_empty_bucket(&context_, std::move(bucket), std::move(committed), context);
 }
@@ -431,7 +438,7 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
                     "an unfinished pull may have added versions after that date; "
                     "save and verify what only this bucket has, then remove the bucket, and restore again");
   if (!first.objects.empty() && ref.config().replication.allowed_remote != remote &&
-      (!last || last->progress.remote != remote)) {
+      (!last || last->progress.remote != remote || last->remote_path != path_of_remote(remotes, remote))) {
     const Result<void> unshared = co_await require_unshared(bucket, remote, context);
     if (unshared.code() == Errc::condition_failed)
       co_return Error(Errc::condition_failed, fmt::format("remote '{}' is in use for other data, which would mix with "

@@ -41,9 +41,8 @@ class ReplicationService final : public Replication {
   Task<Result<std::string>> choose_remote(BucketPtr bucket, const Rules* rules, CallContext context);
   Task<Result<void>> require_unshared(std::string bucket, std::string remote, CallContext context);
   Task<Result<void>> check_remote(BucketPtr bucket, std::string remote, CallContext context);
-  // A change() that may give the bucket a remote. Of two that race for one, at least one is undone.
-  Task<Result<void>> assign(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
-                            CallContext context);
+  // Allows the remote before any rule uses it. Of two buckets that race for one, at least one fails.
+  Task<Result<void>> reserve(std::string bucket, std::string remote, CallContext context);
   Task<Result<void>> change(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
                             CallContext context);
 

@@ -120,6 +120,16 @@ Task<Result<void>> check_place_of_remote(const Call& call, remote::Registry& reg
   co_return Result<void>();
 }
 
+// One that has taken the remote just before its move may have sent versions to the old URL.
+Task<Result<void>> resync_buckets_of(const Call& call, object::Replication* replication) {
+  CO_TRY(const auto buckets, co_await replication->statuses(call.within()));
+  for (const object::ReplicationStatus& bucket : buckets) {
+    if (bucket.remote == call.name && bucket.configured)
+      CO_TRY(co_await replication->resync(bucket.bucket, call.within()));
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 std::vector<Route> RemoteRoutes::routes() {
@@ -181,15 +191,20 @@ JsonTask RemoteRoutes::update_remote(const Call& call) {
                                                     "ca_certificate", "proxy", "rate_limit_bytes_per_second"}));
   CO_TRY(const auto create, optional_flag_member(body, "create"));
   CO_TRY(remote::Remote remote, co_await registry_.get(call.name, call.client_context()));
+  const remote::Settings before = remote.settings;
   // A mistyped URL must not become an empty repository that hides the old backups.
   const bool creates_repository = create.value_or(remote.sealing_key.empty());
   CO_TRY(revise_remote(remote, body));
-  if (body.contains("url") || body.contains("key"))
-    CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
+  const bool needs_place = body.contains("url") || body.contains("key");
+  if (needs_place) CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
   // A limit that is too low for the probe must be correctable.
   const bool only_rate = body.size() == 1 && body.contains("rate_limit_bytes_per_second");
   if (!only_rate) CO_TRY(co_await probe(call, remote, creates_repository));
+  // A bucket may have taken the remote during the probe.
+  if (needs_place) CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
   CO_TRY(const auto updated, co_await registry_.update(std::move(remote), call.client_context()));
+  if (!remote::is_same_place(before, updated.settings) && objects_.replication() != nullptr)
+    CO_TRY(co_await resync_buckets_of(call, objects_.replication()));
   co_return registered_remote_json(updated);
 }
 
