@@ -102,7 +102,7 @@ Result<void> grow_xfs(const std::string& path, bool is_smaller) {
   if (was_interrupted) ::ioctl(root.get(), FITHAW, 0);
   // A full file system may refuse it, and must still grow.
   ::fsetxattr(root.get(), kMarker, "", 0, 0);
-  const Result<void> grown = is_smaller ? run_tool({"xfs_growfs", "-d", path}) : Result<void>();
+  Result<void> grown = is_smaller ? run_tool({"xfs_growfs", "-d", path}) : Result<void>();
   if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0) return os_error("thaw " + path);
   ::fremovexattr(root.get(), kMarker);
   return grown;
