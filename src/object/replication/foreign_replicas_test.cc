@@ -99,6 +99,23 @@ TEST_F(ForeignReplicasTest, TwoBucketsThatRaceDoNotShareARemote) {
   EXPECT_EQ(assigned, allowed);
 }
 
+TEST_F(ForeignReplicasTest, ARemoteThatMovesDuringItsCheckIsRefused) {
+  move_remote("far/empty");
+  server.options().latency_max = seconds(2);
+  std::optional<Result<void>> allowed;
+  const auto allow = [](Replication* replication, std::optional<Result<void>>* out) -> Task<void> {
+    *out = co_await replication->allow("c", "far", {});
+  };
+  Scope checking(loop);
+  checking.spawn(allow, store->replication(), &allowed);
+  const uint64_t calls = server.calls(Operation::get_bucket);
+  for (int i = 0; i < 1000 && server.calls(Operation::get_bucket) == calls; ++i) loop.run_for(milliseconds(10));
+  move_remote("far/b");
+  loop.run_for(seconds(60));
+  EXPECT_EQ(allowed.value_or(Result<void>()).code(), Errc::condition_failed);
+  EXPECT_EQ(ask(&Replication::status, "c")->allowed_remote, "");
+}
+
 TEST_F(ForeignReplicasTest, ACancelledPullVouchesForNoNewUrl) {
   for (int i = 0; i < 20; ++i) {
     ASSERT_TRUE(far.put(fmt::format("b/{}", i), "abc", {}, server.now_unix_s()));

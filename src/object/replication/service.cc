@@ -247,21 +247,34 @@ Task<Result<void>> ReplicationService::change(std::string bucket, std::function<
   co_return Result<void>();
 }
 
-Task<Result<void>> ReplicationService::reserve(std::string bucket, std::string remote, CallContext context) {
+Task<Result<std::string>> ReplicationService::place_of(std::string remote, CallContext context) {
+  remote::Registry registry(core_.client);
+  const auto found = co_await registry.get(std::move(remote), core_.call(context));
+  if (!found && found.code() != Errc::not_found) co_return found.error();
+  co_return found ? found->id.to_string() + found->settings.url : "";
+}
+
+Task<Result<void>> ReplicationService::reserve(std::string bucket, std::string remote, std::string checked,
+                                               CallContext context) {
   std::string before;
   const auto take = [&](ReplicationConfig& config) {
     before = std::exchange(config.allowed_remote, remote);
     return Result<void>();
   };
   CO_TRY(co_await change(bucket, take, context));
-  const Result<void> unshared = co_await require_unshared(bucket, remote, context);
-  if (unshared) co_return unshared;
+  Result<void> held = co_await require_unshared(bucket, remote, context);
+  const Result<std::string> place = co_await place_of(remote, context);
+  if (!place) held = place.error();
+  if (place && *place != checked)
+    held =
+        Error(Errc::condition_failed, fmt::format("remote '{}' has changed while it was checked; try again", remote));
+  if (held) co_return held;
   const auto give_back = [&](ReplicationConfig& config) {
     if (config.allowed_remote == remote) config.allowed_remote = before;
     return Result<void>();
   };
   CO_TRY(co_await change(std::move(bucket), give_back, context));
-  co_return unshared;
+  co_return held;
 }
 
 // The keys of two buckets would mix, and a pull would hand the objects of one to the owner of the other.
@@ -324,8 +337,9 @@ Task<Result<void>> ReplicationService::allow(std::string bucket, std::string rem
     CO_TRY(require_format());
     CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
     CO_TRY(co_await require_not_ahead(found->id, remote, context));
+    CO_TRY(const std::string place, co_await place_of(remote, context));
     CO_TRY(co_await check_remote(found, remote, context));
-    if (found->config.replication.rules.empty()) CO_TRY(co_await reserve(bucket, remote, context));
+    if (found->config.replication.rules.empty()) CO_TRY(co_await reserve(bucket, remote, place, context));
   }
   const auto edit = [&](ReplicationConfig& config) -> Result<void> {
     if (!remote.empty() && !config.rules.empty() && config.remote != remote)
@@ -376,10 +390,11 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
   CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
   if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled))
     CO_TRY(co_await require_not_ahead(found->id, remote, context));
+  CO_TRY(const std::string place, co_await place_of(remote, context));
   // Rules can be changed while their remote is down.
   if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
   if (rules.by_administrator && found->config.replication.allowed_remote != remote) {
-    CO_TRY(co_await reserve(bucket, remote, context));
+    CO_TRY(co_await reserve(bucket, remote, place, context));
   } else if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled)) {
     // A restore, or a reservation that was interrupted, allows a remote without this check.
     const Result<void> unshared = co_await require_unshared(bucket, remote, context);

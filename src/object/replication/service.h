@@ -42,7 +42,10 @@ class ReplicationService final : public Replication {
   Task<Result<void>> require_unshared(std::string bucket, std::string remote, CallContext context);
   Task<Result<void>> check_remote(BucketPtr bucket, std::string remote, CallContext context);
   // Allows the remote before any rule uses it. Of two buckets that race for one, at least one fails.
-  Task<Result<void>> reserve(std::string bucket, std::string remote, CallContext context);
+  // `checked` is the place_of() that its checks have seen.
+  Task<Result<void>> reserve(std::string bucket, std::string remote, std::string checked, CallContext context);
+  // Empty: there is no such remote.
+  Task<Result<std::string>> place_of(std::string remote, CallContext context);
   Task<Result<void>> change(std::string bucket, std::function<Result<void>(ReplicationConfig&)> edit,
                             CallContext context);
 
