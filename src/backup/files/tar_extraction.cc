@@ -111,7 +111,7 @@ Task<Result<void>> TarWriter::add_blocks(std::span<const Entry> blocks, uint64_t
 
 Task<Result<void>> extract_tar(OpenBackup* backup, std::vector<std::string> paths, Output* output, Progress* progress) {
   CO_TRY(files::require_file_system(backup->info));
-  files::DirectoryWalk walk(*backup->tree);
+  files::DirectoryWalk walk(*backup->tree, files::DirectoryWalk::Paths::whole);
   CO_TRY(co_await walk.start(paths));
   progress->phase = "extracting files";
   progress->done_bytes = 0;

@@ -19,8 +19,8 @@ Task<Result<void>> DirectoryWalk::start(std::vector<std::string> paths, uint64_t
   co_return Result<void>();
 }
 
-Task<Result<WalkStep>> DirectoryWalk::visit(std::string path, uint64_t number) {
-  WalkStep step{.path = std::move(path), .number = number};
+Task<Result<WalkStep>> DirectoryWalk::visit(std::string name, uint64_t number) {
+  WalkStep step{.path = prefix_ + name, .number = number};
   CO_TRY(step.inode, co_await load_inode(tree_, number));
   const bool is_root = stack_.empty();
   if (is_root && !step.inode.is_directory()) co_return malformed("root");
@@ -29,7 +29,8 @@ Task<Result<WalkStep>> DirectoryWalk::visit(std::string path, uint64_t number) {
   if (!is_root && (number == file::kRootInode || step.inode.parent != stack_.back().directory.number))
     co_return malformed("directory");
   const bool is_chosen = chosen_.contains(number) || (!is_root && stack_.back().entries);
-  stack_.push_back({step});
+  if (paths_ == Paths::whole && !is_root) prefix_.append(name).append("/");
+  stack_.push_back({{.path = std::move(name), .number = number, .inode = step.inode}});
   if (is_chosen) stack_.back().entries.emplace(tree_, TreeReader::Scan{keys_of(kNames, number)});
   co_return step;
 }
@@ -53,20 +54,21 @@ Task<Result<void>> DirectoryWalk::fill_window(Level& level) {
 Task<Result<WalkStep>> DirectoryWalk::advance() {
   if (stack_.empty()) co_return co_await visit("", file::kRootInode);
   Level& level = stack_.back();
-  const std::string prefix = level.directory.path.empty() ? "" : level.directory.path + '/';
   if (level.entries) {
     if (level.window.empty()) CO_TRY(co_await fill_window(level));
     if (!level.window.empty()) {
       const auto entry = level.window.extract(level.window.begin());
-      co_return co_await visit(prefix + entry.mapped().first, entry.mapped().second);
+      co_return co_await visit(entry.mapped().first, entry.mapped().second);
     }
   } else if (auto& entries = parents_[level.directory.number]; !entries.empty()) {
     const auto entry = entries.extract(entries.begin());
-    co_return co_await visit(prefix + entry.key(), entry.mapped());
+    co_return co_await visit(entry.key(), entry.mapped());
   }
   WalkStep step = std::move(level.directory);
   step.leaves = true;
   stack_.pop_back();
+  if (!prefix_.empty()) prefix_.resize(prefix_.size() - step.path.size() - 1);
+  step.path.insert(0, prefix_);
   co_return step;
 }
 
@@ -103,6 +105,7 @@ Task<Result<std::vector<WalkStep>>> DirectoryWalk::next() {
   std::vector<BlockRef> blocks;
   for (size_t bytes = 0; (steps_ == 0 || !stack_.empty()) && steps.size() < kMaxSteps && bytes < kTargetBytes;) {
     CO_TRY(steps.emplace_back(), co_await advance());
+    bytes += steps.back().path.size();
     if (steps_++ < skipped_) continue;
     CO_TRY(const size_t added, co_await load_content(steps.back()));
     bytes += added;

@@ -18,7 +18,7 @@ namespace cairn::backup::files {
 struct WalkStep {
   static constexpr uint64_t kSmallFileBytes = uint64_t{1} << 20;
 
-  std::string path{};  // relative; empty for the root
+  std::string path{};  // relative, or only the name; empty for the root
   uint64_t number = 0;
   SavedInode inode{};
   bool leaves = false;  // the second visit of a directory, after its entries
@@ -31,7 +31,9 @@ struct WalkStep {
 
 class DirectoryWalk {
  public:
-  explicit DirectoryWalk(TreeReader& tree) : tree_(tree) {}
+  // Directories can be nested without limit, so whole paths can cost time in the square of the depth.
+  enum class Paths : uint8_t { names_only, whole };
+  explicit DirectoryWalk(TreeReader& tree, Paths paths = Paths::names_only) : tree_(tree), paths_(paths) {}
 
   // Once, first. No paths: all. The first `skipped` steps come without content. Errors: not_found, invalid_argument.
   Task<Result<void>> start(std::vector<std::string> paths, uint64_t skipped = 0);
@@ -40,18 +42,20 @@ class DirectoryWalk {
 
  private:
   struct Level {
-    WalkStep directory{};
+    WalkStep directory{};                                                // with only its name
     std::optional<EntryStream> entries{};                                // none: it is only a parent of chosen paths
     std::multimap<uint64_t, std::pair<std::string, uint64_t>> window{};  // the next names and inodes, by rank
   };
 
   static Task<Result<void>> fill_window(Level& level);
   Task<Result<WalkStep>> advance();
-  Task<Result<WalkStep>> visit(std::string path, uint64_t number);
+  Task<Result<WalkStep>> visit(std::string name, uint64_t number);
   // Returns the number of bytes that the step will hold.
   Task<Result<size_t>> load_content(WalkStep& step);
 
   TreeReader& tree_;
+  const Paths paths_;
+  std::string prefix_;  // with whole paths, that of the innermost directory and a slash
   std::set<uint64_t> chosen_;
   std::map<uint64_t, std::map<std::string, uint64_t>> parents_;  // their unvisited entries that lead to chosen paths
   std::deque<Level> stack_;

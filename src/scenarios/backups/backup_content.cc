@@ -133,7 +133,7 @@ Task<Result<BackupContent>> content_of_keys(backup::TreeReader* tree, backup::Ke
 Task<Result<BackupContent>> content_of_saved_files(backup::TreeReader* tree) {
   namespace saved = backup::files;
   BackupContent content;
-  saved::DirectoryWalk walk(*tree);
+  saved::DirectoryWalk walk(*tree, saved::DirectoryWalk::Paths::whole);
   CO_TRY(co_await walk.start({}));
   for (;;) {
     CO_TRY(const auto steps, co_await walk.next());
