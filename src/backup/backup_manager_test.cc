@@ -524,6 +524,17 @@ TEST_F(BackupManagerTest, APromotionFindsTheNewestSnapshotAndReportsANamesake) {
   EXPECT_EQ(volumes_.items.at("spare").text, "two");
 }
 
+TEST_F(BackupManagerTest, AStandbyReportsTheSuccessorOfARenamedSource) {
+  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
+  volumes_.items["old"] = db();
+  volumes_.add("db", "successor");
+  for (int run = 0; run < 2; ++run) {
+    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .group = true})).state, JobState::done);
+    loop_.run_for(seconds(70));
+    EXPECT_TRUE(alarms().contains("standby_failed"));
+  }
+}
+
 TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
   volumes_.add("wal", "log");
   volumes_.add("web", "pages");

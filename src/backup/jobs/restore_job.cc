@@ -24,6 +24,10 @@ namespace {
 
 // A promotion looks for a last backup, but must also work when the remote is gone.
 constexpr Duration kPromotionPollTimeout = seconds(10);
+// Once the remote has responded. The search for a group takes several requests for each chain.
+constexpr Duration kPromotionTimePerChain = seconds(3);
+// Beyond any difference between two clusters' clocks.
+constexpr Duration kMaxStandbyClockLead = seconds(3600);
 // Longer than one interrupted run of a daily schedule leaves a group incomplete.
 constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
 constexpr const char* kLossSinceEarlierBackup =
@@ -81,6 +85,7 @@ class RestoreJob {
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
       Result<void> updated = co_await update(last_round);
       if (updated) updated = check_not_replaced();
+      if (updated) updated = check_not_ahead();
       if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
       std::set<Id128> removed_peers;
       if (last_round) removed_peers = co_await find_removed_peers(state_, job_);
@@ -104,6 +109,7 @@ class RestoreJob {
         describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
+    if (!check_not_ahead()) add("it has a backup that is dated in the future");
     const std::string refusal = notes;
     if (!reported_loss().empty()) add(reported_loss());
     if (!updated) add("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
@@ -134,8 +140,19 @@ class RestoreJob {
     co_return Result<void>();
   }
 
+  Result<void> check_not_ahead() const {
+    if (job_.applied_snapshot_unix_ns <= state_.now_unix_ns() + kMaxStandbyClockLead.ns) return {};
+    return Error(Errc::condition_failed,
+                 fmt::format("backup {} is dated in the future, so this copy ignores later ones; check both clocks, "
+                             "remove that backup, and start a new standby",
+                             job_.applied));
+  }
+
   Result<void> check_not_replaced() const {
-    if (namesake_.snapshot.created_unix_ns <= job_.applied_snapshot_unix_ns) return {};
+    // A source that was renamed may have backups as new as those of its successor.
+    const bool has_yielded = !latest_name_.empty() && latest_name_ != namesake_.source.name &&
+                             namesake_.completed_unix_ns > job_.created_unix_ns;
+    if (!has_yielded && namesake_.snapshot.created_unix_ns <= job_.applied_snapshot_unix_ns) return {};
     return Error(Errc::condition_failed, fmt::format("{} was replaced by another of that name, and this copy is of the "
                                                      "old one; for the new one, restore backup {}",
                                                      source_title(namesake_.source), namesake_.id));
@@ -156,11 +173,22 @@ class RestoreJob {
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying);
     // Only a backup that has become unreadable is abandoned for another one.
     if (!resumed && !is_lost_object(resumed.code())) co_return resumed;
-    Deadline poll(state_.loop, last_round ? state_.loop.now() + kPromotionPollTimeout : Time::never(),
-                  last_round ? run_.token() : run_.idle_token());
+    Time until = Time::never();
+    if (last_round) {
+      CO_TRY(const int64_t chains, co_await count_chains());
+      until = state_.loop.now() + kPromotionPollTimeout + kPromotionTimePerChain * chains;
+    }
+    Deadline poll(state_.loop, until, last_round ? run_.token() : run_.idle_token());
     CO_TRY(const std::string newest, co_await find_newest(poll.token()));
     if (newest == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
     co_return co_await apply(newest);
+  }
+
+  Task<Result<int64_t>> count_chains() {
+    Deadline limit(state_.loop, state_.loop.now() + kPromotionPollTimeout, run_.token());
+    CO_TRY(const auto repository, co_await run_.connect(limit.token()));
+    CO_TRY(const auto chains, co_await repository->list_chains());
+    co_return std::ssize(chains);
   }
 
   // Never older than the applied backup.
@@ -184,7 +212,7 @@ class RestoreJob {
       const bool same_kind = head.cluster == job_.cluster && head.source.kind == job_.source.kind;
       if (!same_kind || head.source.id != job_.source.id) {
         other_chains_[chain] = same_kind ? head.source.id : Id128();
-        if (same_kind && head.source.name == job_.source.name &&
+        if (same_kind && (head.source.name == job_.source.name || head.source.name == latest_name_) &&
             head.snapshot.created_unix_ns > namesake_.snapshot.created_unix_ns)
           namesake_ = head;
         continue;
@@ -195,6 +223,7 @@ class RestoreJob {
       if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
+    latest_name_ = newest->source.name;
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
     }
@@ -246,7 +275,10 @@ class RestoreJob {
     CO_TRY(check(backup.info));
     CO_TRY(Driver* const driver, state_.driver(backup.info.source.kind));
     if (job_.applying != id) {
+      // It keeps its first name, by which a successor is recognized.
+      std::string name = job_.applied.empty() ? backup.info.source.name : job_.source.name;
       job_.source = backup.info.source;
+      job_.source.name = std::move(name);
       job_.cluster = backup.info.cluster;
       job_.staged = true;
       CO_TRY(co_await start_over(id, !job_.applying.empty()));
@@ -331,6 +363,7 @@ class RestoreJob {
   std::string unreadable_head_;                // the error of a chain that may have a newer backup
   std::string skipped_manifest_;               // the error of an earlier backup, whose snapshot may be newer
   std::map<std::string, Id128> other_chains_;  // their sources; zero for another kind or cluster
+  std::string latest_name_;                    // of the source, in its newest backup
   BackupInfo namesake_;                        // the newest backup seen of another source with this one's name
 };
 

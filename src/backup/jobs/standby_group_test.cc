@@ -72,6 +72,15 @@ TEST_F(StandbyGroupTest, APromotionNamesTheInstantsOfEarlierOnes) {
   EXPECT_TRUE(promote(late).items.at(0).message.contains("db2 was promoted as of "));
 }
 
+TEST_F(StandbyGroupTest, APromotionHasTimeForALargeGroup) {
+  for (int i = 0; i < 40; ++i) volumes_.add(std::to_string(i), "");
+  db().text = "two";
+  ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .group = true})).state, JobState::done);
+  server_.options().latency_max = milliseconds(100);
+  ASSERT_EQ(promote(db_).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("db2").text, "two");
+}
+
 TEST_F(StandbyGroupTest, ARemovedCopyDoesNotCount) {
   ASSERT_EQ(promote(wal_).state, JobState::done);
   volumes_.items.erase("wal2");

@@ -24,6 +24,18 @@ TEST_F(BackupManagerTest, AWrongDateDisplacesNoSnapshotOrBackup) {
   EXPECT_EQ(count_backups(backups[0]), 4u);
 }
 
+TEST_F(BackupManagerTest, AStandbyReportsABackupFromTheFuture) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  volumes_.clock_error = seconds(3 * 86'400);
+  back_up();
+  volumes_.clock_error = {};
+  loop_.run_for(seconds(70));
+  EXPECT_TRUE(alarms().contains("standby_failed"));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  loop_.run_for(seconds(5));
+  EXPECT_TRUE(wait(standby).error_message.contains("in the future"));
+}
+
 TEST_F(BackupManagerTest, ASlotThatRanEarlyGetsANewSnapshot) {
   Schedule local = schedule("");
   local.keep.last = 20;
