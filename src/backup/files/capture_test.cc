@@ -16,6 +16,7 @@
 #include "backup/files/file_backup.h"
 #include "backup/files/format.h"
 #include "backup/files/import.h"
+#include "backup/files/walk.h"
 #include "backup/testing/memory_cell.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
@@ -304,6 +305,33 @@ TEST_F(FileCaptureTest, MemoryDoesNotGrowWithTheFiles) {
   EXPECT_EQ(capture().value().files, count + 1);
   EXPECT_EQ(tree.puts, 3 * count + 1);
   EXPECT_LT(peak - before, size_t{2} << 20);
+}
+
+TEST_F(FileCaptureTest, AWalkDoesNotHoldThePathOfEachLevel) {
+  constexpr uint64_t kDepth = 1000;
+  const std::string name(255, 'd');
+  add_inode(kDirectory, {.attributes = {.type = FileType::directory, .links = 3}, .parent = 1, .entries = 3});
+  for (uint64_t number = 100, parent = kDirectory; number < 100 + kDepth; parent = number++) {
+    const uint32_t entries = number + 1 < 100 + kDepth ? 1 : 0;
+    add_inode(
+        number,
+        {.attributes = {.type = FileType::directory, .links = 2 + entries}, .parent = parent, .entries = entries});
+    add(keys::name(parent, name), file::Name{number});
+  }
+  ASSERT_TRUE(loop.run(&FileCaptureTest::back_up, this));
+  for (const auto paths : {DirectoryWalk::Paths::names_only, DirectoryWalk::Paths::whole}) {
+    const size_t before = used_heap_bytes();
+    size_t peak = before;
+    size_t longest = 0;
+    DirectoryWalk walk(*backup.tree, paths);
+    ASSERT_TRUE(loop.run([&] { return walk.start({}); }));
+    for (std::vector<WalkStep> steps; !(steps = loop.run([&] { return walk.next(); }).value()).empty();) {
+      peak = std::max(peak, used_heap_bytes());
+      for (const WalkStep& step : steps) longest = std::max(longest, step.path.size());
+    }
+    EXPECT_EQ(longest, paths == DirectoryWalk::Paths::whole ? 3 + 256 * kDepth : name.size());
+    EXPECT_LT(peak - before, size_t{32} << 20);
+  }
 }
 
 struct CountingTarget final : ImportTarget {
