@@ -378,7 +378,8 @@ class CsiTest(suite.unittest.TestCase):
         with csi.Controller(self.folder, [self.node.endpoint("admin")], self.token, f"--nvme-secret-file={secret}",
                             name="keyed") as controller:
             def publish_with(volume, key):
-                secret.write_text(f"DHHC-1:00:{base64.b64encode(key + zlib.crc32(key).to_bytes(4, 'little')).decode()}:")
+                checked = key + zlib.crc32(key).to_bytes(4, "little")
+                secret.write_text(f"DHHC-1:00:{base64.b64encode(checked).decode()}:")
                 return controller.publish(volume, node)["secretId"]
             old = publish_with(first, b"o" * 32)
             self.assertEqual(publish_with(second, b"n" * 32), old)

@@ -78,6 +78,7 @@ uint64_t fingerprint(const remote::ListEntry& entry) {
   const std::string_view etag = entry.version_id == "null" ? entry.etag : std::string_view();
   const Sha256 hash = sha256(fmt::format("{} {} {}", entry.modified_unix_s, entry.version_id, etag));
   uint64_t value = 0;
+  // cairn-allow(memcpy): the start of a hash
   std::memcpy(&value, hash.data(), sizeof value);
   return std::max<uint64_t>(value, 1);
 }

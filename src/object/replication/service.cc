@@ -407,13 +407,14 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
       rules.rules, [](const ReplicationRule& rule) { return rule.enabled && rule.existing_objects == true; });
   ReplicationConfig committed;
   const auto edit = [&](ReplicationConfig& config) -> Result<void> {
-    if (!rules.by_administrator && config.allowed_remote != remote) return remote_not_allowed(bucket);
+    // Also for the administrator: once the permission is gone, the remote may have moved.
+    if (config.allowed_remote != remote) return remote_not_allowed(bucket);
     config.role = rules.role;
     if (config.remote != remote || config.rules != rules.rules) {
       const bool resyncs = scan && config.scans_all && config.remote == remote;
       if (resyncs || asks || (!config.remote.empty() && config.remote != remote)) ++config.scan;
       config.scans_all = resyncs;
-      config.allowed_remote = config.remote = remote;
+      config.remote = remote;
       config.rules = rules.rules;
     }
     committed = config;
