@@ -535,6 +535,24 @@ TEST_F(BackupManagerTest, AStandbyReportsTheSuccessorOfARenamedSource) {
   }
 }
 
+TEST_F(BackupManagerTest, ANewLeaderNamesTheLastBackupOfASuccessorUnderALaterName) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  const auto back_up_renamed = [&] {
+    const std::string id = wait(submit(BackupRequest{.selection = {.volumes = {"renamed"}}})).items.at(0).backup;
+    loop_.run_for(seconds(70));
+    return id;
+  };
+  volumes_.items["renamed"] = db();
+  volumes_.items.erase("db");
+  back_up_renamed();
+  volumes_.add("renamed", "successor");
+  back_up_renamed();
+  leader_ = 1;
+  loop_.run_for(seconds(70));
+  const std::string last = back_up_renamed();
+  EXPECT_TRUE(wait(standby).error_message.contains(last));
+}
+
 TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
   volumes_.add("wal", "log");
   volumes_.add("web", "pages");

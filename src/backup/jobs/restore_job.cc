@@ -15,6 +15,7 @@
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/standby_group.h"
+#include "backup/jobs/standby_watch.h"
 #include "backup/repository/errors.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
@@ -26,8 +27,6 @@ namespace {
 constexpr Duration kPromotionPollTimeout = seconds(10);
 // Once the remote has responded. The search for a group takes several requests for each chain.
 constexpr Duration kPromotionTimePerChain = seconds(3);
-// Beyond any difference between two clusters' clocks.
-constexpr Duration kMaxStandbyClockLead = seconds(3600);
 // Longer than one interrupted run of a daily schedule leaves a group incomplete.
 constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
 constexpr const char* kLossSinceEarlierBackup =
@@ -84,14 +83,14 @@ class RestoreJob {
       if (!last_round) job_.refusal.clear();
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
       Result<void> updated = co_await update(last_round);
-      if (updated) updated = check_not_replaced();
-      if (updated) updated = check_not_ahead();
       if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
       std::set<Id128> removed_peers;
       if (last_round) removed_peers = co_await find_removed_peers(state_, job_);
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       if (last_round) co_return check_promotion(updated, removed_peers);
       if (job_.promoting) continue;
+      if (updated) updated = watch_.check_not_replaced();
+      if (updated) updated = watch_.check_not_ahead(state_.now_unix_ns());
       if (updated) updated = check_group_wait();
       job_.error = updated.code();
       job_.error_message = updated ? "" : job_error_text(updated.error());
@@ -109,8 +108,9 @@ class RestoreJob {
         describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
-    if (!check_not_ahead()) add("it has a backup that is dated in the future");
+    if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
     const std::string refusal = notes;
+    if (const auto current = watch_.check_not_replaced(); !current) add(current.error().message());
     if (!reported_loss().empty()) add(reported_loss());
     if (!updated) add("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
     if (updated && !skipped_manifest_.empty()) add("a newer backup may exist: " + skipped_manifest_);
@@ -138,24 +138,6 @@ class RestoreJob {
     job_.progress.phase = "waiting for the next backup";
     if (std::exchange(job_.state, JobState::standby) != JobState::standby) CO_TRY(co_await run_.save());
     co_return Result<void>();
-  }
-
-  Result<void> check_not_ahead() const {
-    if (job_.applied_snapshot_unix_ns <= state_.now_unix_ns() + kMaxStandbyClockLead.ns) return {};
-    return Error(Errc::condition_failed,
-                 fmt::format("backup {} is dated in the future, so this copy ignores later ones; check both clocks, "
-                             "remove that backup, and start a new standby",
-                             job_.applied));
-  }
-
-  Result<void> check_not_replaced() const {
-    // A source that was renamed may have backups as new as those of its successor.
-    const bool has_yielded = !latest_name_.empty() && latest_name_ != namesake_.source.name &&
-                             namesake_.completed_unix_ns > job_.created_unix_ns;
-    if (!has_yielded && namesake_.snapshot.created_unix_ns <= job_.applied_snapshot_unix_ns) return {};
-    return Error(Errc::condition_failed, fmt::format("{} was replaced by another of that name, and this copy is of the "
-                                                     "old one; for the new one, restore backup {}",
-                                                     source_title(namesake_.source), namesake_.id));
   }
 
   Task<Result<void>> start_over_if_lost() {
@@ -201,7 +183,7 @@ class RestoreJob {
     unreadable_head_.clear();
     skipped_manifest_.clear();
     for (const std::string& chain : chains) {
-      if (other_chains_.contains(chain)) continue;
+      if (other_chains_.contains(chain) && !watch_.is_successor(chain)) continue;
       CO_TRY(const BackupListing listing, co_await repository->list(chain, 1));
       // A newer backup may still be readable, so the update goes on, and fails afterwards.
       if (!listing.unreadable.empty() &&
@@ -209,12 +191,10 @@ class RestoreJob {
         unreadable_head_ = listing.unreadable.front();
       if (listing.backups.empty()) continue;
       const BackupInfo& head = listing.backups.back();
+      watch_.note(head);
       const bool same_kind = head.cluster == job_.cluster && head.source.kind == job_.source.kind;
       if (!same_kind || head.source.id != job_.source.id) {
         other_chains_[chain] = same_kind ? head.source.id : Id128();
-        if (same_kind && (head.source.name == job_.source.name || head.source.name == latest_name_) &&
-            head.snapshot.created_unix_ns > namesake_.snapshot.created_unix_ns)
-          namesake_ = head;
         continue;
       }
       search.own_chains.push_back(chain);
@@ -223,7 +203,6 @@ class RestoreJob {
       if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
-    latest_name_ = newest->source.name;
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
     }
@@ -363,8 +342,7 @@ class RestoreJob {
   std::string unreadable_head_;                // the error of a chain that may have a newer backup
   std::string skipped_manifest_;               // the error of an earlier backup, whose snapshot may be newer
   std::map<std::string, Id128> other_chains_;  // their sources; zero for another kind or cluster
-  std::string latest_name_;                    // of the source, in its newest backup
-  BackupInfo namesake_;                        // the newest backup seen of another source with this one's name
+  StandbyWatch watch_{job_};
 };
 
 ClusterRestorer::Run cluster_restore_run(JobRun& run, Repository* repository, StateCell* checkpoint) {

@@ -26,9 +26,10 @@ TEST_F(BackupManagerTest, AWrongDateDisplacesNoSnapshotOrBackup) {
 
 TEST_F(BackupManagerTest, AStandbyReportsABackupFromTheFuture) {
   const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
-  volumes_.clock_error = seconds(3 * 86'400);
+  volumes_.clock_error = seconds(600);
   back_up();
   volumes_.clock_error = {};
+  back_up();
   loop_.run_for(seconds(70));
   EXPECT_TRUE(alarms().contains("standby_failed"));
   ASSERT_TRUE(call(&BackupManager::promote, standby));

@@ -1,0 +1,78 @@
+#include "backup/jobs/standby_watch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/jobs/job_run.h"
+#include "base/decimal.h"
+
+namespace cairn::backup {
+namespace {
+
+// Beyond any difference between two clusters' clocks.
+constexpr Duration kMaxStandbyClockLead = seconds(3600);
+// The snapshots of one run.
+constexpr Duration kSameRunTime = seconds(600);
+
+std::string chain_in_id(const std::string& backup) { return backup.substr(0, backup.find('-')); }
+
+}  // namespace
+
+void StandbyWatch::note(const BackupInfo& head) {
+  if (head.source.kind != job_.source.kind) return;
+  const auto origin = head.source.labels.find("cairn/restored-from");
+  const bool is_of_same_cluster = head.cluster == job_.cluster;
+  auto& heads = is_of_same_cluster && head.source.id == job_.source.id ? own_ : others_;
+  heads[head.chain] = {.id = head.id,
+                       .name = head.source.name,
+                       .restored_chain = origin != head.source.labels.end() ? chain_in_id(origin->second) : "",
+                       .sequence = head.sequence,
+                       .snapshot_unix_ns = head.snapshot.created_unix_ns,
+                       .completed_unix_ns = head.completed_unix_ns,
+                       .is_of_same_cluster = is_of_same_cluster};
+}
+
+bool StandbyWatch::is_successor(const std::string& chain) const {
+  const auto found = others_.find(chain);
+  if (found == others_.end()) return false;
+  const Head& other = found->second;
+  // Clusters that share a remote may use a name for unrelated data.
+  if (!other.is_of_same_cluster && !own_.contains(other.restored_chain)) return false;
+  return other.name == job_.source.name ||
+         std::ranges::any_of(own_, [&](const auto& own) { return own.second.name == other.name; });
+}
+
+Result<void> StandbyWatch::check_not_replaced() const {
+  const auto applied = own_.find(chain_in_id(job_.applied));
+  const Head* newest = nullptr;
+  for (const auto& [chain, other] : others_) {
+    if (!is_successor(chain)) continue;
+    // A source that was renamed may be backed up together with its successor.
+    const bool has_yielded =
+        applied != own_.end() && applied->second.name != other.name && other.completed_unix_ns > job_.created_unix_ns;
+    if (other.snapshot_unix_ns + (has_yielded ? kSameRunTime.ns : 0) <= job_.applied_snapshot_unix_ns) continue;
+    if (newest == nullptr || other.snapshot_unix_ns > newest->snapshot_unix_ns) newest = &other;
+  }
+  if (newest == nullptr) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("{} was replaced by another of that name, and this copy is of the old one; for the new one, "
+                           "restore backup {}",
+                           source_title({.kind = job_.source.kind, .name = newest->name}), newest->id));
+}
+
+Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
+  const auto own = own_.find(chain_in_id(job_.applied));
+  const uint64_t sequence =
+      parse_decimal<uint64_t>(job_.applied.substr(job_.applied.find('-') + 1)).value_or(UINT64_MAX);
+  // Unlike the second test, this one holds for any lead, and after the date has come.
+  const bool hides_later = own != own_.end() && own->second.sequence > sequence &&
+                           own->second.completed_unix_ns < job_.applied_snapshot_unix_ns;
+  if (!hides_later && job_.applied_snapshot_unix_ns <= now_unix_ns + kMaxStandbyClockLead.ns) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("backup {} was dated in the future, so this copy ignores later ones; check both clocks, "
+                           "remove that backup, and start a new standby",
+                           job_.applied));
+}
+
+}  // namespace cairn::backup
