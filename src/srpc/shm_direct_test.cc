@@ -2,6 +2,7 @@
 // its memory stays its server's.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/memfd.h>
 #include <sys/mman.h>
 
 #include <cstring>
@@ -38,7 +39,7 @@ TEST(PeerMemory, RefusesWhatCouldHurt) {
   EXPECT_EQ(PeerMemory::adopt(sealed(0, 0, F_SEAL_SHRINK)).code(), Errc::protocol_error);
   EXPECT_EQ(PeerMemory::adopt(Fd(::open("/dev/zero", O_RDWR | O_CLOEXEC))).code(), Errc::protocol_error);
   // Of huge pages: there may be none for a hole, and who reads it is killed. (Where the system has them at all.)
-  if (const Fd huge = sealed(2 * kMiB, MFD_HUGETLB, F_SEAL_SHRINK)) {
+  if (const Fd huge = sealed(2 * kMiB, MFD_HUGETLB | MFD_HUGE_2MB, F_SEAL_SHRINK)) {
     EXPECT_EQ(PeerMemory::adopt(huge).code(), Errc::protocol_error);
   }
 }

@@ -27,7 +27,8 @@ class ArmGuest(guest.Guest):
         if not BIN.exists():
             raise guest.GuestError(f"{BIN} is missing: run make arm64")
         super().__init__(kernel=self.root / f"kernels/{page_kib}k", memory_mib=4096, shares=[nodes.ROOT, *shares],
-                         modules=["virtio_blk", "ext4", "fuse"], append="console=ttyAMA0 cryptomgr.notests",
+                         modules=["virtio_blk", "ext4", "fuse", "tcp_diag"],
+                         append="console=ttyAMA0 cryptomgr.notests",
                          qemu=["-drive", f"file={disk},format=raw,if=virtio,cache=unsafe,discard=unmap", *qemu])
         self.page_kib = page_kib
 
