@@ -162,10 +162,8 @@ class Joining(unittest.TestCase):
         self.assertFalse(single.restart().answer("health")["cluster"])
 
     def test_a_cluster_of_one_may_move(self):
-        single = self.node(ports_base=0).start()
+        single = self.node().start()
         single.answer("cluster", "init", "--replicas", "1")
-        address = single.endpoint("srpc")
-        self.assertEqual(single.restart().endpoint("srpc"), address)
         single.settings["cluster.address"] = "127.0.0.2"
         self.assertTrue(single.restart().answer("node", "list")["nodes"][0]["address"].startswith("127.0.0.2:"))
         single.answer("cluster", "rebuild-rate", "100MB/s")

@@ -43,6 +43,13 @@ Result<cluster::JoinToken> token_of(const std::string& argument) {
   return cluster::JoinToken::parse(text);
 }
 
+// A port that is in use is not given out either, and its service reports it.
+void hold(const std::string& address, std::vector<HeldPort>& ports) {
+  const auto at = Address::parse(address);
+  if (!at) return;
+  if (auto held = HeldPort::take(*at)) ports.push_back(*std::move(held));
+}
+
 }  // namespace
 
 Result<void> Enrolment::load() {
@@ -117,6 +124,13 @@ Result<void> Enrolment::derive_settings() {
   return {};
 }
 
+std::vector<HeldPort> Enrolment::hold_known_ports() const {
+  std::vector<HeldPort> ports;
+  if (!file_) return ports;
+  for (const std::string& known : {file_->address, file_->etcd_client, file_->etcd_peer}) hold(known, ports);
+  return ports;
+}
+
 std::string Enrolment::advertised(const Address& srpc) const {
   const std::string& host = line_.settings.values().cluster_address;
   return host.empty() ? srpc.to_string() : Address::parse(host, srpc.port())->to_string();
@@ -138,6 +152,8 @@ Result<void> Enrolment::choose_addresses(control::NodeEntry& self, bool probe) c
   if (stands_for_all(own)) own = Address::loopback(own.port());
   self.address = own.to_string();
   TRY(self.etcd_client, etcd_address(Service::etcd, own, file_ ? file_->etcd_client : "", probe));
+  std::vector<HeldPort> chosen;
+  if (probe) hold(self.etcd_client, chosen);
   TRY(self.etcd_peer, etcd_address(Service::etcd_peer, own, file_ ? file_->etcd_peer : "", probe));
   return {};
 }

@@ -23,6 +23,7 @@
 #include "node/directory/data_directory.h"
 #include "node/network/ports.h"
 #include "reactor/address.h"
+#include "reactor/held_port.h"
 #include "reactor/offload.h"
 
 namespace cairn::node {
@@ -34,6 +35,8 @@ class Enrolment {
 
   // First of all: reads cluster.json and --join, and sets the settings that follow from them.
   Result<void> load();
+  // The ports by which the cluster knows this node. While they are held, no service gets one as "any free port".
+  std::vector<HeldPort> hold_known_ports() const;
   // The data directory is new, and redeem() comes before it is opened.
   bool has_token() const { return token_.has_value(); }
   // `srpc`: where this node listens.

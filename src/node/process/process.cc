@@ -73,6 +73,7 @@ Result<void> Process::prepare() {
   TRY(enrolment_.renew_secrets(*directory_));
   if (!enrolment_.has_token()) {
     wait_for_last_run(*directory_, line_.settings.values(), &hung_disks_);
+    const std::vector<HeldPort> known_ports = enrolment_.hold_known_ports();
     TRY(ports_.take(line_.settings.values(), line_.data_directory));
   }
   return set_up();
