@@ -364,13 +364,13 @@ TEST_P(RdmaFaults, BrokenCompletionQueueIsReplaced) {
       return 0;
     });
     settle();
-    bool slept = false;
-    EXPECT_TRUE(until([&] { return std::exchange(slept, true); }));  // asleep once: the queue is armed
+    // As before a sleep, which a slow machine may not get to between two timers.
+    EXPECT_TRUE(until([&] { return server.group->arm(); }));
     server.verbs.fail_call(1, EIO, verb);
     std::thread network([&] { fabric.release(); });
     EXPECT_TRUE(until([&] { return s->failed.has_value(); })) << verb_name(verb);
     network.join();
-    EXPECT_THAT(*s->failed, HasSubstr(std::string(verb_name(verb))));
+    EXPECT_THAT(s->failed.value_or(""), HasSubstr(std::string(verb_name(verb))));
     EXPECT_TRUE(exchange(connect())) << verb_name(verb);
   }
 }
