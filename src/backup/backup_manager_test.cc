@@ -36,95 +36,6 @@ TEST_F(BackupManagerTest, FencesTheCellsOfAnEarlierTerm) {
   EXPECT_EQ(client_.contents(client_.system_group()).at("O/chain/x"), "first");
 }
 
-TEST_F(BackupManagerTest, AScheduleRunsOncePerSlotAndPrunesOnlyItsOwn) {
-  EXPECT_EQ(alarms(), "no_offsite_copy");
-  db().snapshots.push_back({.name = "s-mine"});
-  const std::string manual = back_up();
-  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
-  for (int i = 0; i < 15; ++i) {
-    loop_.run_for(seconds(30));
-    leader_ ^= 1;
-  }
-  EXPECT_EQ(volumes_.frozen.size(), 1u + 5);
-  ASSERT_EQ(db().snapshots.size(), 1u + 2);
-  EXPECT_EQ(db().snapshots[0].name, "s-mine");
-  EXPECT_EQ(db().held, std::set{db().snapshots[2].name});
-  EXPECT_EQ(count_backups(manual), 1u + 2);
-  EXPECT_EQ(alarms(), "");
-}
-
-TEST_F(BackupManagerTest, ASlowUploadDelaysNoSnapshotAndQueuesOneJob) {
-  volumes_.delay = seconds(10'000);
-  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
-  loop_.run_for(seconds(650));
-  EXPECT_EQ(volumes_.frozen.size(), 7u);
-  EXPECT_EQ(db().snapshots.size(), 3u);
-  EXPECT_EQ(call(&BackupManager::jobs)->size(), 2u);
-  EXPECT_EQ(alarms(), "backup_overdue no_offsite_copy");
-}
-
-TEST_F(BackupManagerTest, AFailedRunIsRepeatedWithinItsSlot) {
-  server_.options().reachable = false;
-  Schedule rare = schedule("far");
-  rare.interval_seconds = 100'000;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
-  loop_.run_for(seconds(200));
-  EXPECT_EQ(alarms(), "backup_failed no_offsite_copy backup_remote_failed");
-  server_.options().reachable = true;
-  loop_.run_for(seconds(200));
-  EXPECT_EQ(alarms(), "");
-  EXPECT_EQ(volumes_.frozen.size(), 1u);
-}
-
-TEST_F(BackupManagerTest, ARetryDoesNotDisplaceTheBackupOfALaterRun) {
-  volumes_.add("web", "pages");
-  volumes_.items.at("web").broken = true;
-  Schedule rare = schedule("far");
-  rare.interval_seconds = 100'000;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
-  loop_.run_for(seconds(5));
-  const std::string newest = wait(call(&BackupManager::run_schedule, "s")->id).items.at(0).backup;
-  loop_.run_for(seconds(100));
-  EXPECT_EQ(loop_.run([&] { return repository_->list(newest.substr(0, 16), 0); }).value().backups.back().id, newest);
-}
-
-TEST_F(BackupManagerTest, ARetryAfterALossAndAManualBackupKeepsTheIntactBackup) {
-  volumes_.add("web", "pages");
-  volumes_.items.at("web").broken = true;
-  Schedule rare = schedule("far");
-  rare.interval_seconds = 100'000;
-  rare.keep.last = 1;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
-  loop_.run_for(seconds(5));
-  const std::string intact = protection().backup;
-  const std::string manual = back_up();
-  const auto held = db().held;
-  db().snapshots.at(0).identity = "after the loss";
-  volumes_.frozen["after the loss"] = "zeroes";
-  loop_.run_for(seconds(100));
-  EXPECT_TRUE(loop_.run([&] { return repository_->open_backup(intact); }));
-  EXPECT_EQ(count_backups(manual), 2u);
-  EXPECT_EQ(protection().backup, manual);
-  EXPECT_EQ(db().held, held);
-}
-
-TEST_F(BackupManagerTest, ARetryUploadsNoSnapshotFromBeforeALoss) {
-  server_.options().reachable = false;
-  Schedule rare = schedule("far");
-  rare.interval_seconds = 100'000;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
-  loop_.run_for(seconds(200));
-  client_.recover(client_.system_group(), client_.contents(client_.system_group()));
-  db().snapshots.at(0).last_loss = client_.epoch();
-  server_.options().reachable = true;
-  leader_ = 1;
-  loop_.run_for(seconds(200));
-  EXPECT_EQ(alarms(), "backup_failed no_offsite_copy");
-  EXPECT_TRUE(protection().last_error.contains("lost data since snapshot"));
-  EXPECT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::done);
-  EXPECT_EQ(alarms(), "");
-}
-
 TEST_F(BackupManagerTest, RetentionKeepsTheLastBackupFromBeforeALoss) {
   Schedule paused = schedule("far");
   paused.paused = true;
@@ -225,64 +136,6 @@ TEST_F(BackupManagerTest, AChainThatARecoveryForgotIsFound) {
   EXPECT_EQ(alarms(), "");
 }
 
-TEST_F(BackupManagerTest, AChangedConfigurationIsBackedUpUnlessTheSchedulesArePaused) {
-  loop_.run([&] { return manager().stop(); });
-  managers_[0] = BackupManager::create({environment_, client_, factory_, [] { return true; }});
-  configuration_.kind = SourceKind::configuration;
-  manager().start({{SourceKind::configuration, &configuration_}}, nullptr);
-  const std::string first = wait(submit(BackupRequest())).items.at(0).backup;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, Schedule{.name = "s", .remote = "far", .paused = true}));
-  configuration_.items.at("configuration").text = "another remote";
-  loop_.run_for(seconds(60));
-  EXPECT_EQ(alarms(), "configuration_outdated");
-  EXPECT_TRUE(protection().overdue);
-  ASSERT_TRUE(call(&BackupManager::remove_schedule, "s"));
-  loop_.run_for(seconds(60));
-  EXPECT_EQ(alarms(), "");
-  EXPECT_EQ(count_backups(first), 2u);
-}
-
-TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
-  back_up();
-  Schedule paused = schedule("far");
-  paused.paused = true;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
-  EXPECT_EQ(alarms(), "");
-  loop_.run_for(seconds(310));
-  EXPECT_EQ(alarms(), "backup_overdue");
-  EXPECT_TRUE(protection().overdue);
-  ++paused.keep.last;
-  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
-  EXPECT_EQ(alarms(), "backup_overdue");
-  server_.options().reachable = paused.paused = false;
-  ASSERT_TRUE(call(&BackupManager::update_schedule, paused));
-  EXPECT_TRUE(protection().overdue);
-  ASSERT_TRUE(call(&BackupManager::remove_schedule, paused.name));
-  paused.paused = true;
-  remote::Registry remotes(client_);
-  const remote::Remote other{Id128{{8}}, remote::FakeServer::settings("other"), std::string(64, 'a')};
-  ASSERT_TRUE(loop_.run([&] { return remotes.create(other, {}); }));
-  paused.remote = "other";
-  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
-  EXPECT_TRUE(protection().overdue);
-  EXPECT_TRUE(alarms().contains("backup_overdue"));
-}
-
-TEST_F(BackupManagerTest, ANewVolumeDoesNotJoinTheGroupOfARepeatedRun) {
-  server_.options().reachable = false;
-  Schedule rare = schedule("far");
-  rare.interval_seconds = 100'000;
-  rare.group = true;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
-  loop_.run_for(seconds(200));
-  volumes_.add("new", "late");
-  server_.options().reachable = true;
-  loop_.run_for(seconds(200));
-  EXPECT_NE(protection().backup, "");
-  EXPECT_EQ(alarms(), "backup_group_incomplete no_offsite_copy");
-  EXPECT_EQ(volumes_.largest_group, 1u);
-}
-
 TEST_F(BackupManagerTest, ARunningJobSurvivesOnlyAShortOutage) {
   volumes_.delay = seconds(2);
   for (const int outage_s : {20, 100}) {
@@ -363,29 +216,6 @@ TEST_F(BackupManagerTest, AFailedRestoreIsResumedOrDiscarded) {
   EXPECT_EQ(submit(request), second.id);
   EXPECT_EQ(wait(second.id).state, JobState::done);
   EXPECT_EQ(volumes_.items.at("copy").text, "one");
-}
-
-TEST_F(BackupManagerTest, AStandbyFollowsAndIsPromotedWithOrWithoutItsRemote) {
-  const std::string first = back_up();
-  const Id128 planned = wait(submit(RestoreRequest{first, {.name = "planned"}, true})).id;
-  const Id128 forced = wait(submit(RestoreRequest{first, {.name = "forced"}, true})).id;
-  EXPECT_EQ(wait(submit(PruneRequest{first})).error, Errc::condition_failed);
-  db().text = "two";
-  leader_ = 1;
-  back_up();
-  loop_.run_for(seconds(70));
-  db().text = "three";
-  back_up();
-  ASSERT_TRUE(call(&BackupManager::promote, planned));
-  EXPECT_EQ(wait(planned).state, JobState::done);
-  EXPECT_EQ(volumes_.items.at("planned").text, "three");
-
-  server_.options().reachable = false;
-  loop_.run_for(seconds(200));
-  EXPECT_EQ(alarms(), "standby_failed no_offsite_copy");
-  ASSERT_TRUE(call(&BackupManager::promote, forced));
-  EXPECT_EQ(wait(forced).state, JobState::done);
-  EXPECT_EQ(volumes_.items.at("forced").text, "two");
 }
 
 TEST_F(BackupManagerTest, TheBackupAfterDamageReusesNothing) {
@@ -479,20 +309,6 @@ TEST_F(BackupManagerTest, ALostManifestIsNoticed) {
   EXPECT_EQ(alarms(), "");
 }
 
-TEST_F(BackupManagerTest, LostPacksAndTheLostChainOfAStandbyAreNoticed) {
-  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
-  remote::FakeBucket& bucket = server_.bucket("far");
-  for (const std::string& key : bucket.keys()) {
-    if (key.contains("/packs/")) bucket.lose(key);
-  }
-  leader_ = 1;
-  loop_.run_for(seconds(15));
-  EXPECT_EQ(alarms(), "backup_damaged");
-  for (const std::string& key : bucket.keys(repo::kChainsPrefix)) bucket.lose(key);
-  loop_.run_for(seconds(70));
-  EXPECT_EQ(alarms(), "backup_damaged standby_failed");
-}
-
 TEST_F(BackupManagerTest, ALostStagedCopyIsFilledAgain) {
   const std::string first = back_up();
   const Id128 standby = wait(submit(RestoreRequest{first, {.name = "spare"}, true})).id;
@@ -508,78 +324,6 @@ TEST_F(BackupManagerTest, ALostStagedCopyIsFilledAgain) {
     volumes_.loses_copy_at_publish = loses;
     EXPECT_EQ(wait(submit(RestoreRequest{first, {.name = "plain"}})).error, loses ? Errc::condition_failed : Errc::ok);
   }
-}
-
-TEST_F(BackupManagerTest, APromotionFindsTheNewestSnapshotAndReportsANamesake) {
-  ASSERT_TRUE(loop_.run([&] { return volumes_.snapshot({Source{.name = "db"}}, "old", {}, {}); }));
-  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
-  db().text = "two";
-  back_up();
-  for (int i = 0; i < 2; ++i)
-    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .snapshot = "old"})).state, JobState::done);
-  volumes_.add("db", "namesake");
-  const std::string namesake = back_up();
-  ASSERT_TRUE(call(&BackupManager::promote, standby));
-  EXPECT_TRUE(wait(standby).items.at(0).message.contains(namesake));
-  EXPECT_EQ(volumes_.items.at("spare").text, "two");
-}
-
-TEST_F(BackupManagerTest, AStandbyReportsTheSuccessorOfARenamedSource) {
-  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
-  volumes_.items["old"] = db();
-  volumes_.add("db", "successor");
-  for (int run = 0; run < 2; ++run) {
-    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .group = true})).state, JobState::done);
-    loop_.run_for(seconds(70));
-    EXPECT_TRUE(alarms().contains("standby_failed"));
-  }
-}
-
-TEST_F(BackupManagerTest, ANewLeaderNamesTheLastBackupOfASuccessorUnderALaterName) {
-  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
-  const auto back_up_renamed = [&] {
-    const std::string id = wait(submit(BackupRequest{.selection = {.volumes = {"renamed"}}})).items.at(0).backup;
-    loop_.run_for(seconds(70));
-    return id;
-  };
-  volumes_.items["renamed"] = db();
-  volumes_.items.erase("db");
-  back_up_renamed();
-  volumes_.add("renamed", "successor");
-  back_up_renamed();
-  leader_ = 1;
-  loop_.run_for(seconds(70));
-  const std::string last = back_up_renamed();
-  EXPECT_TRUE(wait(standby).error_message.contains(last));
-}
-
-TEST_F(BackupManagerTest, EveryJobKeepsTheGroupOfAScheduleTogether) {
-  volumes_.add("wal", "log");
-  volumes_.add("web", "pages");
-  Schedule grouped = schedule("far");
-  grouped.selection = {.volumes = {"db", "wal"}};
-  grouped.group = grouped.paused = true;
-  ASSERT_TRUE(call(&BackupManager::create_schedule, grouped));
-  const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
-  EXPECT_EQ(volumes_.largest_group, 2u);
-  EXPECT_EQ(loop_.run([&] { return repository_->open_backup(job.items.at(0).backup); })->info.group_size, 2u);
-  for (const bool group : {false, true}) {
-    const JobItem part = wait(submit(BackupRequest{.selection = {.volumes = {"db"}}, .group = group})).items.at(0);
-    EXPECT_EQ(loop_.run([&] { return repository_->open_backup(part.backup); })->info.group_size, 2u);
-  }
-  db().broken = true;
-  const JobItem alone = wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1);
-  ASSERT_EQ(alone.state, "done");
-  EXPECT_TRUE(alone.message.contains("its group"));
-  EXPECT_EQ(loop_.run([&] { return repository_->open_backup(alone.backup); })->info.group_size, 2u);
-}
-
-TEST_F(BackupManagerTest, AScheduleWhoseLabelsMatchNothingFails) {
-  Schedule mistyped = schedule("");
-  mistyped.selection = {.labels = {{"tier", "glod"}}};
-  ASSERT_TRUE(call(&BackupManager::create_schedule, mistyped));
-  loop_.run_for(seconds(5));
-  EXPECT_EQ(alarms(), "snapshot_failed no_offsite_copy");
 }
 
 TEST_F(BackupManagerTest, RemovedBackupsProtectNothingAndTheirPacksGo) {

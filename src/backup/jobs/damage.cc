@@ -6,6 +6,7 @@
 #include "backup/jobs/group_census.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
+#include "backup/repository/layout.h"
 #include "remote/errors.h"
 #include "remote/settings.h"
 
@@ -204,8 +205,7 @@ Task<Result<void>> clear_damage(ManagerState& state, Repository& repository, rem
       explain_remaining_damage(state, before, abandoned.error());
       continue;
     }
-    const auto listing =
-        co_await list_live_backups(state, repository, remote, before.backup.substr(0, before.backup.find('-')));
+    const auto listing = co_await list_live_backups(state, repository, remote, repo::chain_of(before.backup));
     if (prevents_restore(listing.code())) {
       explain_remaining_damage(state, before, listing.error());
       continue;

@@ -75,7 +75,7 @@ ScheduleRecord* ManagerState::find_schedule(const std::string& name) {
 }
 
 CopyRecord* ManagerState::find_copy(Id128 remote, const std::string& backup) {
-  const std::string chain = backup.substr(0, backup.find('-'));
+  const std::string chain = repo::chain_of(backup);
   if (chain.empty()) return nullptr;
   const auto matches = [&](const CopyRecord& copy) {
     return copy.remote_id == remote && (copy.chain == chain || copy.backup == backup);

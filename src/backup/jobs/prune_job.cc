@@ -8,6 +8,7 @@
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/source_chain.h"
 #include "backup/repository/errors.h"
+#include "backup/repository/layout.h"
 
 namespace cairn::backup {
 namespace {
@@ -29,7 +30,7 @@ Task<Result<void>> remove_own_backup(JobRun& run, Repository& repository, std::s
     co_return Error(Errc::condition_failed,
                     fmt::format("backup {} belongs to another cluster or to an abandoned chain; to delete all backups "
                                 "of its chain, run cairn backup prune --remote {} --foreign-chain {}",
-                                id, run.job.request.remote, id.substr(0, id.find('-'))));
+                                id, run.job.request.remote, repo::chain_of(id)));
   }
   SourceChain chain(run, repository, copy->source);
   co_return co_await chain.prune(id);

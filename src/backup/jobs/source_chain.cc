@@ -11,6 +11,7 @@
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/retention.h"
+#include "backup/repository/layout.h"
 #include "backup/schedules/snapshot_set.h"
 #include "control/cluster_map.h"
 
@@ -129,7 +130,7 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
   if (head && suffices(*head)) co_return head;
   if (copy_.backup.empty() || copy_.snapshot_unix_ns < wanted_ns) co_return found;
   CO_TRY(const BackupListing listing,
-         co_await list_live_backups(state_, repository_, run_.remote, copy_.backup.substr(0, copy_.backup.find('-'))));
+         co_await list_live_backups(state_, repository_, run_.remote, repo::chain_of(copy_.backup)));
   for (const BackupInfo& other : listing.backups) {
     if (suffices(other)) found = other;
   }

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "backup/jobs/job_run.h"
-#include "base/decimal.h"
+#include "backup/repository/layout.h"
 
 namespace cairn::backup {
 namespace {
@@ -14,8 +14,6 @@ namespace {
 constexpr Duration kMaxStandbyClockLead = seconds(3600);
 // The snapshots of one run.
 constexpr Duration kSameRunTime = seconds(600);
-
-std::string chain_in_id(const std::string& backup) { return backup.substr(0, backup.find('-')); }
 
 }  // namespace
 
@@ -26,7 +24,7 @@ void StandbyWatch::note(const BackupInfo& head) {
   auto& heads = is_of_same_cluster && head.source.id == job_.source.id ? own_ : others_;
   heads[head.chain] = {.id = head.id,
                        .name = head.source.name,
-                       .restored_chain = origin != head.source.labels.end() ? chain_in_id(origin->second) : "",
+                       .restored_chain = origin != head.source.labels.end() ? repo::chain_of(origin->second) : "",
                        .sequence = head.sequence,
                        .snapshot_unix_ns = head.snapshot.created_unix_ns,
                        .completed_unix_ns = head.completed_unix_ns,
@@ -44,7 +42,7 @@ bool StandbyWatch::is_successor(const std::string& chain) const {
 }
 
 Result<void> StandbyWatch::check_not_replaced() const {
-  const auto applied = own_.find(chain_in_id(job_.applied));
+  const auto applied = own_.find(repo::chain_of(job_.applied));
   const Head* newest = nullptr;
   for (const auto& [chain, other] : others_) {
     if (!is_successor(chain)) continue;
@@ -62,11 +60,10 @@ Result<void> StandbyWatch::check_not_replaced() const {
 }
 
 Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
-  const auto own = own_.find(chain_in_id(job_.applied));
-  const uint64_t sequence =
-      parse_decimal<uint64_t>(job_.applied.substr(job_.applied.find('-') + 1)).value_or(UINT64_MAX);
+  const auto own = own_.find(repo::chain_of(job_.applied));
+  const auto applied = repo::BackupId::parse(job_.applied);
   // Unlike the second test, this one holds for any lead, and after the date has come.
-  const bool hides_later = own != own_.end() && own->second.sequence > sequence &&
+  const bool hides_later = applied && own != own_.end() && own->second.sequence > applied->sequence &&
                            own->second.completed_unix_ns < job_.applied_snapshot_unix_ns;
   if (!hides_later && job_.applied_snapshot_unix_ns <= now_unix_ns + kMaxStandbyClockLead.ns) return {};
   return Error(Errc::condition_failed,

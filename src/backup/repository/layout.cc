@@ -27,6 +27,8 @@ std::string BackupId::to_string() const { return fmt::format("{}-{}", chain, seq
 std::string BackupId::manifest_name() const { return fmt::format("{}{:020}", backups_prefix(chain), sequence); }
 std::string BackupId::tombstone_name() const { return manifest_name() + ".removed"; }
 
+std::string chain_of(std::string_view backup) { return std::string(backup.substr(0, backup.find('-'))); }
+
 std::string new_chain_id(Rng& rng) { return fmt::format("{:016x}", rng.next()); }
 
 Result<void> check_chain_id(std::string_view chain) {

@@ -23,6 +23,8 @@ struct BackupId {
   std::string tombstone_name() const;
 };
 
+// Of an id that Cairn has made; BackupId::parse() checks those of users.
+std::string chain_of(std::string_view backup);
 std::string new_chain_id(Rng& rng);
 Result<void> check_chain_id(std::string_view chain);
 std::string backups_prefix(const std::string& chain);

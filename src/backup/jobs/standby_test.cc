@@ -1,0 +1,88 @@
+#include "backup/repository/layout.h"
+#include "backup/testing/manager_fixture.h"
+
+namespace cairn::backup {
+namespace {
+
+TEST_F(BackupManagerTest, AStandbyFollowsAndIsPromotedWithOrWithoutItsRemote) {
+  const std::string first = back_up();
+  const Id128 planned = wait(submit(RestoreRequest{first, {.name = "planned"}, true})).id;
+  const Id128 forced = wait(submit(RestoreRequest{first, {.name = "forced"}, true})).id;
+  EXPECT_EQ(wait(submit(PruneRequest{first})).error, Errc::condition_failed);
+  db().text = "two";
+  leader_ = 1;
+  back_up();
+  loop_.run_for(seconds(70));
+  db().text = "three";
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, planned));
+  EXPECT_EQ(wait(planned).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("planned").text, "three");
+
+  server_.options().reachable = false;
+  loop_.run_for(seconds(200));
+  EXPECT_EQ(alarms(), "standby_failed no_offsite_copy");
+  ASSERT_TRUE(call(&BackupManager::promote, forced));
+  EXPECT_EQ(wait(forced).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("forced").text, "two");
+}
+
+TEST_F(BackupManagerTest, LostPacksAndTheLostChainOfAStandbyAreNoticed) {
+  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
+  remote::FakeBucket& bucket = server_.bucket("far");
+  for (const std::string& key : bucket.keys()) {
+    if (key.contains("/packs/")) bucket.lose(key);
+  }
+  leader_ = 1;
+  loop_.run_for(seconds(15));
+  EXPECT_EQ(alarms(), "backup_damaged");
+  for (const std::string& key : bucket.keys(repo::kChainsPrefix)) bucket.lose(key);
+  loop_.run_for(seconds(70));
+  EXPECT_EQ(alarms(), "backup_damaged standby_failed");
+}
+
+TEST_F(BackupManagerTest, APromotionFindsTheNewestSnapshotAndReportsANamesake) {
+  ASSERT_TRUE(loop_.run([&] { return volumes_.snapshot({Source{.name = "db"}}, "old", {}, {}); }));
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  back_up();
+  for (int i = 0; i < 2; ++i)
+    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .snapshot = "old"})).state, JobState::done);
+  volumes_.add("db", "namesake");
+  const std::string namesake = back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains(namesake));
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
+}
+
+TEST_F(BackupManagerTest, AStandbyReportsTheSuccessorOfARenamedSource) {
+  wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true}));
+  volumes_.items["old"] = db();
+  volumes_.add("db", "successor");
+  for (int run = 0; run < 2; ++run) {
+    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.all = true}, .group = true})).state, JobState::done);
+    loop_.run_for(seconds(70));
+    EXPECT_TRUE(alarms().contains("standby_failed"));
+  }
+}
+
+TEST_F(BackupManagerTest, ANewLeaderNamesTheLastBackupOfASuccessorUnderALaterName) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  const auto back_up_renamed = [&] {
+    const std::string id = wait(submit(BackupRequest{.selection = {.volumes = {"renamed"}}})).items.at(0).backup;
+    loop_.run_for(seconds(70));
+    return id;
+  };
+  volumes_.items["renamed"] = db();
+  volumes_.items.erase("db");
+  back_up_renamed();
+  volumes_.add("renamed", "successor");
+  back_up_renamed();
+  leader_ = 1;
+  loop_.run_for(seconds(70));
+  const std::string last = back_up_renamed();
+  EXPECT_TRUE(wait(standby).error_message.contains(last));
+}
+
+}  // namespace
+}  // namespace cairn::backup
