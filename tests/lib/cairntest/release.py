@@ -1,5 +1,6 @@
 """Earlier versions, built from the repository's history when they are first needed."""
 
+import fcntl
 import pathlib
 
 from . import node as nodes
@@ -21,16 +22,23 @@ def _port(source: pathlib.Path) -> None:
     parser.write_text(parser.read_text().replace("boost::string_view", "boost::beast::string_view"))
 
 
+def _build(commit: str, source: pathlib.Path) -> None:
+    suite.run(["git", "archive", "--output", source / "source.tar", commit], cwd=nodes.ROOT)
+    suite.run(["tar", "xf", "source.tar"], cwd=source)
+    _port(source)
+    suite.run(["cmake", "--preset", "release"], cwd=source)
+    suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
+
+
 def cairnd(commit: str = COMMIT) -> str:
     source = nodes.bin_folder() / f"release-{commit}"
     program = source / "build/release/cairnd"
-    if not program.exists():
-        source.mkdir(exist_ok=True)
-        suite.run(["git", "archive", "--output", source / "source.tar", commit], cwd=nodes.ROOT)
-        suite.run(["tar", "xf", "source.tar"], cwd=source)
-        _port(source)
-        suite.run(["cmake", "--preset", "release"], cwd=source)
-        suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
+    source.mkdir(exist_ok=True)
+    # Tests that run side by side may need the same release.
+    with open(source / "build.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not program.exists():
+            _build(commit, source)
     return str(program)
 
 
