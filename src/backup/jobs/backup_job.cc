@@ -241,6 +241,17 @@ class BackupJob {
     co_return co_await run_.save();
   }
 
+  // Tells a standby in another cluster when the next backup is due.
+  void label_interval(BackupInfo& info) const {
+    uint64_t shortest = UINT64_MAX;
+    for (const auto& [name, record] : state_.schedules) {
+      const Schedule& schedule = record.schedule;
+      if (schedule.remote == job_.request.remote && selects_source(schedule.selection, info.source))
+        shortest = std::min(shortest, schedule.interval_seconds);
+    }
+    if (shortest != UINT64_MAX) info.snapshot.labels[kIntervalLabel] = std::to_string(shortest);
+  }
+
   Task<void> upload(Member& member, BackupInfo& info, Expiry expiry) {
     info.source = member.source;
     info.snapshot = member.snapshot;
@@ -248,6 +259,7 @@ class BackupJob {
     const bool may_precede_loss =
         job_.schedule.empty() && member.snapshot.last_loss > (request_.snapshot.empty() ? job_.snapshot_epoch : 0);
     if (may_precede_loss) info.snapshot.labels[kUploadedAfterLossLabel] = "true";
+    label_interval(info);
     job_.progress.phase = "backing up " + source_title(member.source);
     SourceChain chain(run_, *repository_, member.source);
     member.status = co_await chain.back_up(info, request_.full, expiry);

@@ -52,7 +52,7 @@ class RestoreJob {
       : run_(run), state_(run.state), job_(run.job), request_(std::move(request)) {}
 
   Task<Result<void>> run() {
-    if (job_.applied.empty()) CO_TRY(co_await apply(request_.backup));
+    if (job_.applied.empty()) CO_TRY(co_await apply(request_.backup, run_.token()));
     if (request_.standby && !job_.publishing) CO_TRY(co_await follow());
     if (run_.token().cancelled()) co_return Error(Errc::cancelled);
     // From here on clients may have the copy, so no later attempt may update it.
@@ -91,6 +91,8 @@ class RestoreJob {
       if (job_.promoting) continue;
       if (updated) updated = watch_.check_not_replaced();
       if (updated) updated = watch_.check_not_ahead(state_.now_unix_ns());
+      if (updated) updated = watch_.check_not_removed();
+      if (updated) updated = watch_.check_not_overdue(state_.now_unix_ns());
       if (updated) updated = check_group_wait();
       job_.error = updated.code();
       job_.error_message = updated ? "" : job_error_text(updated.error());
@@ -109,8 +111,10 @@ class RestoreJob {
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
     if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
+    if (const auto current = watch_.check_not_removed(); !current) add(current.error().message());
     const std::string refusal = notes;
     if (const auto current = watch_.check_not_replaced(); !current) add(current.error().message());
+    if (const auto current = watch_.check_not_overdue(state_.now_unix_ns()); !current) add(current.error().message());
     if (!reported_loss().empty()) add(reported_loss());
     if (!updated) add("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
     if (updated && !skipped_manifest_.empty()) add("a newer backup may exist: " + skipped_manifest_);
@@ -151,19 +155,21 @@ class RestoreJob {
 
   Task<Result<void>> update(bool last_round) {
     if (job_.applying.empty()) CO_TRY(co_await start_over_if_lost());
+    // A promotion interrupts the requests of an update, and resumes it only if the remote responds.
+    const CancelToken cancel = last_round ? run_.token() : run_.idle_token();
+    int64_t chains = 0;
+    if (last_round) {
+      CO_TRY(chains, co_await count_chains());
+    }
     Result<void> resumed;
-    if (!job_.applying.empty()) resumed = co_await apply(job_.applying);
+    if (!job_.applying.empty()) resumed = co_await apply(job_.applying, cancel);
     // Only a backup that has become unreadable is abandoned for another one.
     if (!resumed && !is_lost_object(resumed.code())) co_return resumed;
-    Time until = Time::never();
-    if (last_round) {
-      CO_TRY(const int64_t chains, co_await count_chains());
-      until = state_.loop.now() + kPromotionPollTimeout + kPromotionTimePerChain * chains;
-    }
-    Deadline poll(state_.loop, until, last_round ? run_.token() : run_.idle_token());
+    const Duration limit = kPromotionPollTimeout + kPromotionTimePerChain * chains;
+    Deadline poll(state_.loop, last_round ? state_.loop.now() + limit : Time::never(), cancel);
     CO_TRY(const std::string newest, co_await find_newest(poll.token()));
     if (newest == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
-    co_return co_await apply(newest);
+    co_return co_await apply(newest, cancel);
   }
 
   Task<Result<int64_t>> count_chains() {
@@ -203,6 +209,7 @@ class RestoreJob {
       if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
+    watch_.note_newest(unreadable_head_.empty() && skipped_manifest_.empty() ? *newest : BackupInfo());
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
     }
@@ -245,9 +252,9 @@ class RestoreJob {
     co_return co_await run_.save();
   }
 
-  Task<Result<void>> apply(std::string id) {
+  Task<Result<void>> apply(std::string id, CancelToken remote_cancel) {
     CO_TRY(const auto slot, co_await run_.begin());
-    CO_TRY(const auto repository, co_await run_.connect(run_.token()));
+    CO_TRY(const auto repository, co_await run_.connect(remote_cancel));
     auto opened = co_await repository->open_backup(id);
     if (!opened) co_return co_await record_backup_check(run_, id, opened.error());
     OpenBackup& backup = *opened;

@@ -12,6 +12,7 @@
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
+#include "backup/repository/errors.h"
 
 namespace cairn::backup {
 namespace {
@@ -118,7 +119,8 @@ std::string describe_group_mismatch(const ManagerState& state, const JobRecord& 
   for (const auto& [id, other] : state.jobs) {
     if (!is_standby_peer(standby, other) || removed_jobs.contains(id)) continue;
     const int64_t ahead_ns = other.applied_snapshot_unix_ns - standby.applied_snapshot_unix_ns;
-    const bool can_catch_up = ahead_ns < 0 && !other.publishing && available.contains(other.source.id);
+    const bool can_catch_up =
+        ahead_ns < 0 && !other.publishing && !is_lost_object(other.error) && available.contains(other.source.id);
     if (ahead_ns == 0 || can_catch_up || ++count > kNamed) continue;
     text += fmt::format(", {} has backup {} ({} {})", other.as<RestoreRequest>()->target.name, other.applied,
                         format_duration(nanoseconds(std::abs(ahead_ns))), ahead_ns > 0 ? "newer" : "older");

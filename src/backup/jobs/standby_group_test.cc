@@ -1,3 +1,4 @@
+#include "backup/repository/layout.h"
 #include "backup/testing/manager_fixture.h"
 
 namespace cairn::backup {
@@ -90,6 +91,14 @@ TEST_F(StandbyGroupTest, ARemovedCopyDoesNotCount) {
 
 TEST_F(StandbyGroupTest, APeerThatCannotCatchUpStopsTheFirstPromotion) {
   back_up();
+  EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
+}
+
+TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
+  const std::string chain = wait(start_group("two")).items.at(1).backup.substr(0, 16);
+  remote::FakeBucket& bucket = server_.bucket("far");
+  for (const std::string& key : bucket.keys(repo::packs_prefix(chain))) bucket.lose(key);
+  loop_.run_for(seconds(70));
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 

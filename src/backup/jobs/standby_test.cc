@@ -64,6 +64,74 @@ TEST_F(BackupManagerTest, AStandbyReportsTheSuccessorOfARenamedSource) {
     loop_.run_for(seconds(70));
     EXPECT_TRUE(alarms().contains("standby_failed"));
   }
+  loop_.run_for(seconds(3600));
+  ASSERT_EQ(wait(submit(BackupRequest{.selection = {.volumes = {"old"}}})).state, JobState::done);
+  loop_.run_for(seconds(70));
+  EXPECT_TRUE(alarms().contains("standby_failed"));
+}
+
+TEST_F(BackupManagerTest, AStandbyWarnsWhenScheduledBackupsStop) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  loop_.run_for(seconds(1000));
+  EXPECT_FALSE(alarms().contains("standby_failed"));
+  ASSERT_TRUE(call(&BackupManager::create_schedule, schedule("far")));
+  loop_.run_for(seconds(1000));
+  EXPECT_FALSE(alarms().contains("standby_failed"));
+  // The last backup is a manual one, and a new leader has seen no other.
+  loop_.run_for(seconds(20));
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::remove_schedule, std::string("s")));
+  leader_ = 1;
+  loop_.run_for(seconds(400));
+  EXPECT_TRUE(alarms().contains("standby_failed"));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_EQ(wait(standby).state, JobState::done);
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains("backed up every 1m 40s, but not for"));
+}
+
+TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
+  const std::string good = back_up();
+  const Id128 standby = wait(submit(RestoreRequest{good, {.name = "spare"}, true})).id;
+  db().text = "bad";
+  const std::string bad = back_up();
+  loop_.run_for(seconds(70));
+  // As from another cluster, whose jobs don't protect the backup.
+  server_.bucket("far").lose(repo::BackupId::parse(bad)->manifest_name());
+  loop_.run_for(seconds(70));
+  EXPECT_TRUE(alarms().contains("standby_failed"));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).error_message.contains("restore backup " + good));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_EQ(wait(standby).state, JobState::done);
+}
+
+TEST_F(BackupManagerTest, APromotionDoesNotWaitForAnUpdateWhoseRemoteHangs) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  back_up();
+  volumes_.delay = seconds(5);
+  while (call(&BackupManager::job, standby)->state == JobState::standby) loop_.run_for(seconds(1));
+  loop_.run_for(seconds(1));
+  server_.options().latency_max = seconds(1'000'000);
+  loop_.run_for(seconds(10));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  loop_.run_for(seconds(15));
+  const Job promoted = call(&BackupManager::job, standby).value();
+  ASSERT_EQ(promoted.state, JobState::done);
+  EXPECT_TRUE(promoted.items.at(0).message.contains("a newer backup may exist"));
+  EXPECT_EQ(volumes_.items.at("spare").text, "one");
+}
+
+TEST_F(BackupManagerTest, APromotionResumesTheUpdateThatItInterrupts) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  back_up();
+  volumes_.delay = seconds(5);
+  while (call(&BackupManager::job, standby)->state == JobState::standby) loop_.run_for(seconds(1));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_FALSE(wait(standby).items.at(0).message.contains("may exist"));
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
+  EXPECT_FALSE(alarms().contains("backup_damaged"));
 }
 
 TEST_F(BackupManagerTest, ANewLeaderNamesTheLastBackupOfASuccessorUnderALaterName) {

@@ -6,14 +6,19 @@
 
 #include "backup/jobs/job_run.h"
 #include "backup/repository/layout.h"
+#include "backup/schedules/calendar.h"
+#include "base/decimal.h"
 
 namespace cairn::backup {
 namespace {
 
 // Beyond any difference between two clusters' clocks.
 constexpr Duration kMaxStandbyClockLead = seconds(3600);
-// The snapshots of one run.
-constexpr Duration kSameRunTime = seconds(600);
+
+uint32_t interval_of_backup(const BackupInfo& info) {
+  const auto label = info.snapshot.labels.find(kIntervalLabel);
+  return label == info.snapshot.labels.end() ? 0 : parse_decimal<uint32_t>(label->second).value_or(0);
+}
 
 }  // namespace
 
@@ -28,7 +33,13 @@ void StandbyWatch::note(const BackupInfo& head) {
                        .sequence = head.sequence,
                        .snapshot_unix_ns = head.snapshot.created_unix_ns,
                        .completed_unix_ns = head.completed_unix_ns,
+                       .interval_seconds = interval_of_backup(head),
                        .is_of_same_cluster = is_of_same_cluster};
+}
+
+void StandbyWatch::note_newest(const BackupInfo& newest) {
+  newest_ = newest.id;
+  newest_snapshot_unix_ns_ = newest.snapshot.created_unix_ns;
 }
 
 bool StandbyWatch::is_successor(const std::string& chain) const {
@@ -46,10 +57,10 @@ Result<void> StandbyWatch::check_not_replaced() const {
   const Head* newest = nullptr;
   for (const auto& [chain, other] : others_) {
     if (!is_successor(chain)) continue;
-    // A source that was renamed may be backed up together with its successor.
+    // A source that was renamed may still get backups beside its successor.
     const bool has_yielded =
         applied != own_.end() && applied->second.name != other.name && other.completed_unix_ns > job_.created_unix_ns;
-    if (other.snapshot_unix_ns + (has_yielded ? kSameRunTime.ns : 0) <= job_.applied_snapshot_unix_ns) continue;
+    if (!has_yielded && other.snapshot_unix_ns <= job_.applied_snapshot_unix_ns) continue;
     if (newest == nullptr || other.snapshot_unix_ns > newest->snapshot_unix_ns) newest = &other;
   }
   if (newest == nullptr) return {};
@@ -70,6 +81,26 @@ Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
                fmt::format("backup {} was dated in the future, so this copy ignores later ones; check both clocks, "
                            "remove that backup, and start a new standby",
                            job_.applied));
+}
+
+Result<void> StandbyWatch::check_not_removed() const {
+  if (newest_.empty() || newest_snapshot_unix_ns_ >= job_.applied_snapshot_unix_ns) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("this copy has backup {}, which is gone from the remote; if it was removed for bad data, "
+                           "restore backup {} instead",
+                           job_.applied, newest_));
+}
+
+Result<void> StandbyWatch::check_not_overdue(int64_t now_unix_ns) const {
+  const auto last = std::ranges::max_element(own_, {}, [](const auto& own) { return own.second.completed_unix_ns; });
+  if (last == own_.end() || last->second.interval_seconds == 0) return {};
+  const Duration interval = seconds(last->second.interval_seconds);
+  const Duration age = nanoseconds(now_unix_ns - last->second.completed_unix_ns);
+  if (age <= overdue_age(interval)) return {};
+  return Error(Errc::condition_failed,
+               fmt::format("its source was backed up every {}, but not for {}; if that now goes to another place, or "
+                           "from another cluster, start a new standby",
+                           format_duration(interval), format_duration(age)));
 }
 
 }  // namespace cairn::backup

@@ -13,11 +13,15 @@ class StandbyWatch {
   explicit StandbyWatch(const JobRecord& job) : job_(job) {}
 
   void note(const BackupInfo& head);
+  // The source's backup that a restore would choose. Without an id: unknown, because of damage.
+  void note_newest(const BackupInfo& newest);
   // Whether the chain may have replaced the source, so that its later backups matter.
   bool is_successor(const std::string& chain) const;
-  // Errors of both: condition_failed.
+  // Errors of all: condition_failed.
   Result<void> check_not_replaced() const;
   Result<void> check_not_ahead(int64_t now_unix_ns) const;
+  Result<void> check_not_removed() const;
+  Result<void> check_not_overdue(int64_t now_unix_ns) const;
 
  private:
   struct Head {
@@ -27,10 +31,13 @@ class StandbyWatch {
     uint64_t sequence = 0;
     int64_t snapshot_unix_ns = 0;
     int64_t completed_unix_ns = 0;
+    uint32_t interval_seconds = 0;  // 0: no schedule
     bool is_of_same_cluster = false;
   };
 
   const JobRecord& job_;
+  std::string newest_;
+  int64_t newest_snapshot_unix_ns_ = 0;
   // By chain.
   std::map<std::string, Head> own_;
   std::map<std::string, Head> others_;

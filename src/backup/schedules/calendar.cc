@@ -87,6 +87,8 @@ std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns
                      utc.tm_hour, utc.tm_min, utc.tm_sec, tag == 0 ? "" : fmt::format("-{:06x}", tag & 0xffffffU));
 }
 
+Duration overdue_age(Duration interval) { return std::max(interval * 2, kScheduleTolerance); }
+
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns) {
   // A date from a clock that was ahead would silence the alarm until it has come.
   const auto if_past = [&](int64_t unix_ns) { return unix_ns > now_unix_ns + kScheduleTolerance.ns ? 0 : unix_ns; };
@@ -97,7 +99,7 @@ bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t n
   const int64_t age_ns = now_unix_ns - since_unix_ns;
   // Off-site copies also age while their schedule is paused.
   if (record.schedule.paused && record.schedule.remote.empty()) return false;
-  return age_ns > std::max(2 * schedule_interval_ns(record.schedule), kScheduleTolerance.ns);
+  return age_ns > overdue_age(nanoseconds(schedule_interval_ns(record.schedule))).ns;
 }
 
 std::vector<bool> apply_retention(const Retention& keep, std::span<const int64_t> unix_ns) {

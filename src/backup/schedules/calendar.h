@@ -13,6 +13,9 @@
 
 namespace cairn::backup {
 
+// On the snapshot in a backup: the seconds between the runs of the source's most frequent schedule for that remote.
+inline constexpr const char* kIntervalLabel = "cairn/backup-interval";
+
 // Errors: invalid_argument.
 Result<void> validate_schedule(const Schedule& schedule);
 bool selects_nothing(const Selection& selection);
@@ -23,6 +26,8 @@ int64_t schedule_slot(const Schedule& schedule, int64_t unix_ns);
 int64_t next_schedule_slot(const ScheduleRecord& record, int64_t now_unix_ns);
 // "NAME-20270101t150000z", and a tag other than 0 as six hex digits
 std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns, uint32_t tag = 0);
+// The age at which the last success is too old.
+Duration overdue_age(Duration interval);
 // Whether a success at that time is too long ago.
 bool is_overdue(const ScheduleRecord& record, int64_t success_unix_ns, int64_t now_unix_ns);
 
