@@ -70,9 +70,11 @@ test: estimate-test setup-test configure
 	@ctest --test-dir $(BUILD) --output-on-failure -j5 -LE full
 
 ## make test-full           all tests: also virtual machines, all seeds, soak, fuzzers, benchmarks' smoke test, sanitizers
+# The earlier releases are built first, or that would count against the time limits of their tests.
 test-full: setup build
 	@scripts/npm-install
 	@scripts/fuzz --build-only
+	@PYTHONPATH=tests/lib python3 -B -m cairntest.release
 	@CAIRN_TEST_FULL=1 ctest --test-dir $(BUILD) --output-on-failure -j3
 	@$(MAKE) test-shapes asan tsan
 

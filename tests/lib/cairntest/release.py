@@ -48,3 +48,9 @@ def replace(node: nodes.Node) -> nodes.Node:
     node._command = [str(nodes.bin_folder() / "cairnd")]
     node.start()
     return node
+
+
+if __name__ == "__main__":
+    for each in (COMMIT, FIRST_CLUSTER_COMMIT, FORMAT_2_COMMIT, FORMAT_3_COMMIT):
+        print(f"release {each}", flush=True)
+        cairnd(each)
