@@ -131,6 +131,15 @@ class Guides(unittest.TestCase):
         self.follow("Named keys")
         self.assertEqual(self.user.head("photos", "report.pdf").headers["x-amz-server-side-encryption-aws-kms-key-id"],
                          "payroll")
+        self.user.put("photos", "cat.jpg", b"cat")
+        self.follow("Re-encrypt objects")
+        copies = [self.user.head("photos", key).headers for key in ("cat.jpg", "report.pdf")]
+        self.assertEqual([copy["x-amz-server-side-encryption"] for copy in copies], ["AES256", "aws:kms"])
+        restrict, release = self.page.take("Restrict a key").splitlines()
+        self.shell(f"cairn group create accounting; cairn group create auditors; {restrict}")
+        self.assertEqual(self.user.request("GET", "photos", "report.pdf").status, 403)
+        self.shell(release)
+        self.assertEqual(self.user.get("photos", "report.pdf").body, b"report")
         self.follow("Customer keys")
         self.assertEqual((self.tmp / "back.pdf").read_bytes(), b"report")
         self.assertEqual(self.user.head("photos", "report.pdf").status, 400)
