@@ -25,6 +25,24 @@ class CsiTest(suite.unittest.TestCase):
     def start(self, number):
         self.cluster.nodes[int(number)].start()
 
+    def fill(self, bucket):
+        """The bucket appears when the pool is full."""
+        s3 = self.cluster.nodes[0].s3()
+        s3.create_bucket("filler")
+        self.filled = 0
+        for body in (os.urandom(4 << 20), os.urandom(300 << 10)):
+            while (status := s3.request("PUT", "filler", str(self.filled), body=body).status) == 200:
+                self.filled += 1
+            self.assertEqual(status, 507)
+        s3.create_bucket(bucket)
+        s3.drop()
+
+    def empty(self, bucket):
+        s3 = self.cluster.nodes[0].s3()
+        for key in range(self.filled):
+            s3.request("DELETE", bucket, str(key))
+        s3.drop()
+
     def run_guest(self, command, kernel=guest.KERNEL, **settings):
         for program in ("mkfs.ext4", "mkfs.xfs"):
             suite.need(program)
@@ -45,14 +63,17 @@ class CsiTest(suite.unittest.TestCase):
             said.append(line.decode(errors="replace"))
             print(said[-1], end="", flush=True)
             if said[-1].startswith("@host "):
-                _, request, number = said[-1].split()
-                {"kill": self.kill, "cut": self.cut, "start": self.start}[request](number)
+                _, request, argument = said[-1].split()
+                getattr(self, request)(argument)
         self.assertEqual(machine.wait(60)[0], 0, "\n".join(node.log_tail() for node in self.cluster.nodes))
         self.assertEqual(said[-1], "all is well\n")
         self.assertTrue(all(node.alive() for node in self.cluster.nodes))
 
     def test_on_a_trusted_network(self):
         self.run_guest([HERE / "csi_guest.py", *os.environ.get("CAIRN_CHECKS", "").split()])
+
+    def test_in_a_full_pool(self):
+        self.run_guest([HERE / "csi_full_guest.py"], **{"device.size": "512MiB"})
 
     def test_with_an_nvme_secret(self):
         self.run_guest([HERE / "csi_auth_guest.py"], guest.NEWER_KERNEL, **{"volumes.open_networks": ""})

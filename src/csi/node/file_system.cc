@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -28,13 +29,14 @@ constexpr uint64_t kMaxUnusableBytes = 16 * kMiB;
 struct FileSystemState {
   uint64_t bytes = 0;
   bool has_errors = false;
+  bool needs_recovery = false;  // ext4 only
 };
 
 // A mounted ext4 keeps its superblock in the device's page cache, so this is current.
 Result<FileSystemState> read_ext4_state(const std::string& device) {
   constexpr ssize_t kSuperblockBytes = 1024;  // also its offset
   constexpr size_t kBlocksLow = 0x04, kLogBlockSize = 0x18, kState = 0x3a, kFeatures = 0x60, kBlocksHigh = 0x150;
-  constexpr uint64_t kErrorState = 0x02, k64BitFeature = 0x80, kMaxLogBlockSize = 6;
+  constexpr uint64_t kErrorState = 0x02, kRecoveryFeature = 0x04, k64BitFeature = 0x80, kMaxLogBlockSize = 6;
   std::array<uint8_t, kSuperblockBytes> block{};
   const Fd disk(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
   if (!disk || ::pread(disk.get(), block.data(), block.size(), kSuperblockBytes) != kSuperblockBytes)
@@ -46,7 +48,38 @@ Result<FileSystemState> read_ext4_state(const std::string& device) {
   };
   const uint64_t blocks = word(kBlocksLow) | ((word(kFeatures) & k64BitFeature) != 0 ? word(kBlocksHigh) << 32 : 0);
   return FileSystemState{.bytes = blocks * (kKiB << std::min(word(kLogBlockSize), kMaxLogBlockSize)),
-                         .has_errors = (word(kState) & kErrorState) != 0};
+                         .has_errors = (word(kState) & kErrorState) != 0,
+                         .needs_recovery = (word(kFeatures) & kRecoveryFeature) != 0};
+}
+
+Error needs_manual_repair(std::string_view problem, const std::string& device) {
+  return {Errc::condition_failed, fmt::format("{}: make sure that its pool has free space, take a snapshot, and run "
+                                              "'e2fsck -f {}' in the driver's pod on this node",
+                                              problem, device)};
+}
+
+Result<bool> has_journal_entries(const std::string& device) {
+  constexpr std::string_view kField = "\nJournal start:";
+  TRY(const ToolResult result, try_tool({"env", "LC_ALL=C", "dumpe2fs", "-f", "-h", device}));
+  const size_t field = result.output.find(kField);
+  if (field == std::string::npos) return false;
+  const size_t value = result.output.find_first_not_of(' ', field + kField.size());
+  return value != std::string::npos && result.output[value] != '0';
+}
+
+// It gets no mount point, so a crash of the driver leaves nothing behind.
+Result<void> mount_and_release_ext4(const std::string& device) {
+  const Fd context(::fsopen("ext4", FSOPEN_CLOEXEC));
+  if (!context || ::fsconfig(context.get(), FSCONFIG_SET_STRING, "source", device.c_str(), 0) != 0 ||
+      ::fsconfig(context.get(), FSCONFIG_SET_FLAG, "ro", nullptr, 0) != 0)
+    return os_error("prepare a mount of " + device);
+  if (::fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0) return {};
+  // No tool can erase the journal while a container has it mounted, or while the disk is read-only.
+  if (errno == EBUSY || errno == EROFS) return {};
+  return Error(Errc::unavailable,
+               os_error("replay the journal").message() +
+                   "; if the volume's pool is full, free space, and don't run e2fsck before, which would lose files; "
+                   "otherwise see the node's kernel log");
 }
 
 // The kernel's struct xfs_fsop_geom, which its exported headers lack.
@@ -115,6 +148,18 @@ Result<FileSystemState> read_file_system_state(const std::string& device, const 
 
 }  // namespace
 
+// In a full pool a replay fails, whereas erasing the journal succeeds. Only the kernel then keeps the journal.
+Result<void> recover_journal(const std::string& device, const std::string& type) {
+  if (type != "ext4") return {};
+  TRY(const FileSystemState state, read_ext4_state(device));
+  if (state.needs_recovery) return mount_and_release_ext4(device);
+  // An unmount whose writes fail leaves this, and any mount would discard the entries.
+  TRY(const bool is_unfinished, has_journal_entries(device));
+  if (is_unfinished)
+    return needs_manual_repair("the file system's journal has changes that a mount would lose", device);
+  return {};
+}
+
 Result<void> repair_file_system(const std::string& device, const std::string& type) {
   constexpr int kErrorsLeft = 4;
   constexpr int kNotChecked = 8;
@@ -127,10 +172,7 @@ Result<void> repair_file_system(const std::string& device, const std::string& ty
   // A container may still have it mounted, or it may have features that only the kernel knows.
   TRY(const FileSystemState state, read_ext4_state(device));
   if (result.exit_code >= kNotChecked && !state.has_errors) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("the file system has errors that can't be repaired unattended: take a snapshot, and run "
-                           "'e2fsck -f {}' in the driver's pod on this node",
-                           device));
+  return needs_manual_repair("the file system has errors that can't be repaired unattended", device);
 }
 
 Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path) {

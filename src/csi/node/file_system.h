@@ -8,6 +8,8 @@
 
 namespace cairn::csi {
 
+// Before any mount or repair. Errors: unavailable, if the replay fails; condition_failed, if it must be done by hand.
+Result<void> recover_journal(const std::string& device, const std::string& type);
 // Before it is mounted. Makes only the repairs that are safe unattended. Errors: condition_failed, if errors remain.
 Result<void> repair_file_system(const std::string& device, const std::string& type);
 // To the size of the disk, unless it has that. It must be mounted writable at `path`.

@@ -90,6 +90,7 @@ Result<void> NodeService::stage(const VolumeHandle& volume, const std::string& s
                           .record = fmt::format("{}/formatted-{}", options_.state_directory, context.namespace_id),
                           .volume = volume.id.to_string()};
   TRY(const std::string type, ensure_file_system(device, order));
+  TRY(recover_journal(device, type));
   if (!capability.read_only) TRY(repair_file_system(device, type));
   TRY(mount_disk(device, type, staging, capability));
   // A clone may be larger than its source, and the volume may have grown while it was not staged.
