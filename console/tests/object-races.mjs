@@ -141,6 +141,17 @@ story("objects that change behind the page", (it) => {
     await page.unroute(pattern, login);
   });
 
+  it("takes no truncated response for a success", async () => {
+    await api("POST", "buckets", { name: "truncated" });
+    await versioning("truncated", "enabled");
+    for (const text of ["first", "second"]) await put("truncated", "image", text);
+    await open("truncated", { versions: true });
+    const body = '<?xml version="1.0" encoding="UTF-8"?>\n  ';
+    const truncate = (route) => route.fulfill({ contentType: "application/xml", body });
+    await refused("Make current image", () => page.route(/source-version/, truncate), "has not responded");
+    await page.unroute(/source-version/, truncate);
+  });
+
   it("makes no version current that has been replaced, before or during the copy", async () => {
     for (const bucket of ["before", "during"]) {
       await api("POST", "buckets", { name: bucket });

@@ -26,14 +26,19 @@ export function textOf(parent: Element | null, name: string): string {
   return childrenOf(parent, name)[0]?.textContent ?? "";
 }
 
-function responseOf(request: XMLHttpRequest): S3Response | ApiError {
+/** Through a proxy that speaks HTTP/1.0 to the node, a response that breaks off looks complete. */
+function isTruncated(xml: string): boolean {
+  const root = /^<([\w:]+)/.exec(xml)?.[1];
+  return root === undefined || !(xml.endsWith(`</${root}>`) || /^<[^>]*\/>$/.test(xml));
+}
+
+function responseOf(method: string, request: XMLHttpRequest): S3Response | ApiError {
   const text = request.responseText.trim();
   // A proxy's error page is HTML.
   const isHtml = request.getResponseHeader("Content-Type")?.includes("html") === true;
-  const document =
-    text.startsWith("<") && !isHtml
-      ? new DOMParser().parseFromString(text.replace(/^<\?xml.*?\?>/, ""), "application/xml").documentElement
-      : null;
+  const xml = text.startsWith("<") && !isHtml ? text.replace(/^<\?xml.*?\?>\s*/, "") : undefined;
+  if (xml !== undefined && request.status < 300 && isTruncated(xml)) return noResponse(method);
+  const document = xml ? new DOMParser().parseFromString(xml, "application/xml").documentElement : null;
   // A completion that takes long has the status 200 also if it fails.
   if (document?.localName === "Error") return new ApiError(request.status, textOf(document, "Message"));
   if (request.status >= 300) return failureOf(request.status, text);
@@ -57,7 +62,7 @@ export function s3({ method, query, body, headers, signal, onProgress }: S3Reque
     request.upload.onprogress = (event) => onProgress?.(event.loaded);
     request.onloadend = () => {
       signal?.removeEventListener("abort", abort);
-      const response = request.status === 0 ? noResponse(method) : responseOf(request);
+      const response = request.status === 0 ? noResponse(method) : responseOf(method, request);
       if (response instanceof ApiError) reject(response);
       else resolve(response);
     };
