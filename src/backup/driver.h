@@ -83,6 +83,8 @@ class Driver {
   virtual Task<Result<void>> restore(Restore restore, Work work) = 0;
   // Whether the staged copy that restore() has completed must be filled again, as after a loss in its pool.
   virtual Task<Result<bool>> has_lost_copy(RestoreTarget target, Work work) = 0;
+  // The backup whose content publish() would use. Empty: none.
+  virtual Task<Result<std::string>> completed_backup(RestoreTarget target, Work work) = 0;
   // Gives the staged copy its name, with the content of the last restore() that completed. No write of a deposed leader
   // changes it afterwards. Needs no remote. Errors: condition_failed, if there is no such content.
   virtual Task<Result<void>> publish(RestoreTarget target, Work work) = 0;

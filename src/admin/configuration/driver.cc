@@ -45,6 +45,7 @@ class ConfigurationDriver final : public backup::Driver {
 
   Task<Result<void>> restore(backup::Restore, backup::Work) override { co_return refusal(); }
   Task<Result<bool>> has_lost_copy(backup::RestoreTarget, backup::Work) override { co_return refusal(); }
+  Task<Result<std::string>> completed_backup(backup::RestoreTarget, backup::Work) override { co_return refusal(); }
   Task<Result<void>> publish(backup::RestoreTarget, backup::Work) override { co_return refusal(); }
   Task<Result<void>> discard(backup::RestoreTarget, backup::Work) override { co_return Result<void>(); }
 

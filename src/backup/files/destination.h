@@ -25,6 +25,8 @@ class Destination {
   virtual ~Destination() = default;
   virtual Task<Result<void>> restore(const Restore& from, RestoreCheckpoint& checkpoint) = 0;
   virtual Task<Result<bool>> has_lost_copy() = 0;
+  // Only destinations that can be standbys need to know it.
+  virtual Task<Result<std::string>> completed_backup() { co_return std::string(); }
   virtual Task<Result<void>> publish() = 0;
   virtual Task<Result<void>> discard() = 0;
 };

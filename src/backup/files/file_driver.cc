@@ -67,6 +67,9 @@ class FileDriver final : public Driver {
   Task<Result<bool>> has_lost_copy(RestoreTarget target, Work work) override {
     co_return co_await destination(std::move(target), work)->has_lost_copy();
   }
+  Task<Result<std::string>> completed_backup(RestoreTarget target, Work work) override {
+    co_return co_await destination(std::move(target), work)->completed_backup();
+  }
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
     co_return co_await destination(std::move(target), work)->publish();
   }

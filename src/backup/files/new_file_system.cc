@@ -39,6 +39,7 @@ class NewFileSystem final : public Destination {
 
   Task<Result<void>> restore(const Restore& from, RestoreCheckpoint& checkpoint) override;
   Task<Result<bool>> has_lost_copy() override;
+  Task<Result<std::string>> completed_backup() override;
   Task<Result<void>> publish() override;
   Task<Result<void>> discard() override;
 
@@ -190,7 +191,14 @@ Task<Result<void>> NewFileSystem::copy_fallback(const file::FileSystem& staged, 
                        .snapshots = {.number = fallback.snapshot},
                        .read_chunk = read_chunk,
                        .validate = validate};
-  CO_TRY(co_await import_snapshot(std::move(source), access, context_.work.progress));
+  Result<void> imported = co_await import_snapshot(std::move(source), access, context_.work.progress);
+  if (imported.code() == Errc::no_space) {
+    // The partial copy would keep the pool full for its other users.
+    CO_TRY(co_await destroy(copy));
+    co_return std::move(imported).error().with_context(
+        "without its remote, this promotion needs space for a second copy of the file system");
+  }
+  CO_TRY(std::move(imported));
   CO_TRY(co_await access.apply({}, file::op::SetQuota{fallback.settings.quota_bytes, fallback.settings.quota_files}));
   ResourceLabels labels = staged.labels;
   labels[kCompleteLabel] = fmt::format("{} {} {}", access.revision(), fallback.last_loss, fallback.backup);
@@ -306,6 +314,14 @@ Task<Result<bool>> NewFileSystem::has_lost_copy() {
   CO_TRY(const Slots slots, co_await find_slots());
   const Found& staged = slots[best_of(slots)];
   co_return !staged || (file::is_staged_name(staged->config.name) && content_of(*staged).empty());
+}
+
+Task<Result<std::string>> NewFileSystem::completed_backup() {
+  CO_TRY(const Slots slots, co_await find_slots());
+  const Found& staged = slots[best_of(slots)];
+  if (!staged) co_return std::string();
+  if (std::string backup = content_of(*staged); !backup.empty()) co_return backup;
+  co_return fallback_of(*staged).value_or(Fallback()).backup;
 }
 
 Task<Result<void>> NewFileSystem::publish() {

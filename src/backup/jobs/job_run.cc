@@ -23,10 +23,10 @@ void JobRun::cancel() {
   wake();
 }
 
-Task<Result<NamedLocks::Guard>> JobRun::begin() {
+Task<Result<NamedLocks::Guard>> JobRun::begin(CancelToken cancel) {
   // Restores and plain snapshots do not wait behind long uploads.
   const char* lane = job.restores() ? "restores" : job.request.remote.empty() ? "snapshots" : "backups";
-  CO_TRY(auto slot, co_await slots_.take(lane, token()));
+  CO_TRY(auto slot, co_await slots_.take(lane, cancel));
   job.state = JobState::running;
   ++job.attempts;
   CO_TRY(co_await save());

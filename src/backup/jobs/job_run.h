@@ -39,7 +39,8 @@ class JobRun {
   Work work() { return {.job = job.id, .progress = &job.progress, .cancel = token()}; }
 
   // Waits until few enough jobs run, and marks this one as running.
-  Task<Result<NamedLocks::Guard>> begin();
+  Task<Result<NamedLocks::Guard>> begin() { return begin(token()); }
+  Task<Result<NamedLocks::Guard>> begin(CancelToken cancel);
   // Sets `remote` and `unreachable`.
   Task<Result<std::unique_ptr<Repository>>> connect(CancelToken cancel);
   // Errors: unavailable, so that the job is repeated, if the remote no longer has this URL.

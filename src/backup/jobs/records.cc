@@ -93,12 +93,13 @@ class ManagerRecordFields {
     all(r.schedule, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns, r.retries,
         r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag);
   }
+  void one(BackupInstant& i) { all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss); }
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);
     all(r.snapshot, r.snapshot_error, r.configuration_backup, r.snapshot_epoch);
-    all(r.source, r.cluster, r.applied, r.applying, r.applied_snapshot_unix_ns, r.applied_completed_unix_ns,
-        r.applied_last_loss, r.replace_all, r.promoting, r.publishing, r.removing, r.group_peers, r.refusal);
+    all(r.source, r.cluster, r.applied, r.applying, r.applied_instant, r.applying_instant, r.applied_is_gone,
+        r.replace_all, r.promoting, r.publishing, r.removing, r.group_peers, r.refusal);
   }
   void one(CopyRecord& r) {
     all(r.remote_id, r.source, r.chain, r.base_snapshot, r.backup, r.url, r.snapshot_unix_ns, r.verified_unix_ns,

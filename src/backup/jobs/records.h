@@ -27,6 +27,14 @@ struct ScheduleRecord {
   uint32_t name_tag = 0;    // changes when slots may repeat, so that no run reuses an old snapshot
 };
 
+// What a restore must know of a backup when the remote is gone.
+struct BackupInstant {
+  int64_t snapshot_unix_ns = 0;
+  int64_t completed_unix_ns = 0;
+  uint64_t last_loss = 0;
+  bool uploaded_after_loss = false;
+};
+
 struct JobRecord : Job {
   static constexpr const char* kPrefix = "O/job/";
   std::string key() const { return kPrefix + id.to_string(); }
@@ -56,10 +64,10 @@ struct JobRecord : Job {
   Id128 cluster{};
   std::string applied{};   // the last backup that was restored completely
   std::string applying{};  // the backup that the checkpoint belongs to
-  int64_t applied_snapshot_unix_ns = 0;
-  int64_t applied_completed_unix_ns = 0;
-  uint64_t applied_last_loss = 0;
-  bool replace_all = false;  // the difference from `applied` is not enough
+  BackupInstant applied_instant{};
+  BackupInstant applying_instant{};
+  bool applied_is_gone = false;  // the remote has neither it nor a later backup
+  bool replace_all = false;      // the difference from `applied` is not enough
   bool promoting = false;
   bool publishing = false;
   std::set<Id128> group_peers{};  // the other volumes of the last complete group that a standby has seen

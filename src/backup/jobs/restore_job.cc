@@ -65,9 +65,11 @@ class RestoreJob {
     work.cancel = state_.store.token();
     auto published = co_await driver->publish(request_.target, work);
     if (published) job_.staged = false;
-    if (published.code() == Errc::condition_failed || published.code() == Errc::already_exists) job_.publishing = false;
+    const Errc code = published.code();
+    if (code == Errc::condition_failed || code == Errc::already_exists || code == Errc::no_space)
+      job_.publishing = false;
     // The copy is unusable, so the next attempt must fill it again. A standby checks its copy by itself.
-    if (published.code() == Errc::condition_failed && !request_.standby) {
+    if (code == Errc::condition_failed && !request_.standby) {
       job_.applied.clear();
       job_.items.clear();
     }
@@ -84,6 +86,7 @@ class RestoreJob {
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
       Result<void> updated = co_await update(last_round);
       if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
+      if (last_round) CO_TRY(co_await adopt_completed_update());
       std::set<Id128> removed_peers;
       if (last_round) removed_peers = co_await find_removed_peers(state_, job_);
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
@@ -105,13 +108,15 @@ class RestoreJob {
   // Nothing may suspend between this and setting `publishing`, or concurrent promotions could miss each other.
   Result<void> check_promotion(const Result<void>& updated, const std::set<Id128>& removed_peers) {
     const bool complete =
-        updated && group_.backup && group_.backup->snapshot.created_unix_ns == job_.applied_snapshot_unix_ns;
+        updated && group_.backup && group_.backup->snapshot.created_unix_ns == job_.applied_instant.snapshot_unix_ns;
     std::string notes =
         describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
     if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
     if (const auto current = watch_.check_not_removed(); !current) add(current.error().message());
+    if (!job_.applying.empty() && job_.applying != job_.applied)
+      add(fmt::format("backup {} is newer, but could not be applied", job_.applying));
     const std::string refusal = notes;
     if (const auto current = watch_.check_not_replaced(); !current) add(current.error().message());
     if (const auto current = watch_.check_not_overdue(state_.now_unix_ns()); !current) add(current.error().message());
@@ -165,6 +170,7 @@ class RestoreJob {
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying, cancel);
     // Only a backup that has become unreadable is abandoned for another one.
     if (!resumed && !is_lost_object(resumed.code())) co_return resumed;
+    CO_TRY(co_await adopt_completed_update());
     const Duration limit = kPromotionPollTimeout + kPromotionTimePerChain * chains;
     Deadline poll(state_.loop, last_round ? state_.loop.now() + limit : Time::never(), cancel);
     CO_TRY(const std::string newest, co_await find_newest(poll.token()));
@@ -208,8 +214,11 @@ class RestoreJob {
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
       if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
+    if (unreadable_head_.empty() && skipped_manifest_.empty()) {
+      const bool is_gone = !newest || newest->snapshot.created_unix_ns < job_.applied_instant.snapshot_unix_ns;
+      if (std::exchange(job_.applied_is_gone, is_gone) != is_gone) CO_TRY(co_await run_.save());
+    }
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
-    watch_.note_newest(unreadable_head_.empty() && skipped_manifest_.empty() ? *newest : BackupInfo());
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
     }
@@ -226,10 +235,10 @@ class RestoreJob {
   }
 
   bool supersedes_applied(const BackupInfo& info) const {
-    if (info.snapshot.created_unix_ns != job_.applied_snapshot_unix_ns)
-      return info.snapshot.created_unix_ns > job_.applied_snapshot_unix_ns;
-    return info.completed_unix_ns > job_.applied_completed_unix_ns &&
-           last_loss_of_backup(info) <= job_.applied_last_loss;
+    if (info.snapshot.created_unix_ns != job_.applied_instant.snapshot_unix_ns)
+      return info.snapshot.created_unix_ns > job_.applied_instant.snapshot_unix_ns;
+    return info.completed_unix_ns > job_.applied_instant.completed_unix_ns &&
+           last_loss_of_backup(info) <= job_.applied_instant.last_loss;
   }
 
   // Updates `group_` and the job's peers.
@@ -242,7 +251,8 @@ class RestoreJob {
       return job_.group_peers.contains(other_chains_.at(chain));
     });
     // A standby that began with a part of a group learns its peers from an older backup.
-    if (!job_.group_peers.empty() || !searched_backup_.empty()) search.since_unix_ns = job_.applied_snapshot_unix_ns;
+    if (!job_.group_peers.empty() || !searched_backup_.empty())
+      search.since_unix_ns = job_.applied_instant.snapshot_unix_ns;
     CO_TRY(group_, co_await find_complete_group(repository, std::move(search)));
     searched_backup_ = newest.id;
     // The search for a missing member reads every volume's chain, which must stay a small part of the load.
@@ -253,13 +263,17 @@ class RestoreJob {
   }
 
   Task<Result<void>> apply(std::string id, CancelToken remote_cancel) {
-    CO_TRY(const auto slot, co_await run_.begin());
+    CO_TRY(const auto slot, co_await run_.begin(remote_cancel));
     CO_TRY(const auto repository, co_await run_.connect(remote_cancel));
     auto opened = co_await repository->open_backup(id);
     if (!opened) co_return co_await record_backup_check(run_, id, opened.error());
     OpenBackup& backup = *opened;
     CO_TRY(check(backup.info));
     CO_TRY(Driver* const driver, state_.driver(backup.info.source.kind));
+    job_.applying_instant = {.snapshot_unix_ns = backup.info.snapshot.created_unix_ns,
+                             .completed_unix_ns = backup.info.completed_unix_ns,
+                             .last_loss = last_loss_of_backup(backup.info),
+                             .uploaded_after_loss = backup.info.snapshot.labels.contains(kUploadedAfterLossLabel)};
     if (job_.applying != id) {
       // It keeps its first name, by which a successor is recognized.
       std::string name = job_.applied.empty() ? backup.info.source.name : job_.source.name;
@@ -282,13 +296,24 @@ class RestoreJob {
     if (restored.code() == Errc::corrupt && previous) CO_TRY(co_await start_over(id, true));
     if (restored.code() == Errc::corrupt && !previous) co_return co_await record_backup_check(run_, id, restored);
     if (!restored) co_return restored;
+    co_return co_await record_applied();
+  }
 
-    const bool lost = !job_.applied.empty() && job_.applied_last_loss < last_loss_of_backup(backup.info);
+  // The driver commits an update before the job records it, and either may fail in between.
+  Task<Result<void>> adopt_completed_update() {
+    if (job_.applying.empty() || job_.applying == job_.applied) co_return Result<void>();
+    CO_TRY(Driver* const driver, state_.driver(job_.source.kind));
+    CO_TRY(const std::string completed, co_await driver->completed_backup(request_.target, run_.work()));
+    if (completed != job_.applying) co_return Result<void>();
+    co_return co_await record_applied();
+  }
+
+  Task<Result<void>> record_applied() {
+    const bool lost = !job_.applied.empty() && job_.applied_instant.last_loss < job_.applying_instant.last_loss;
     job_.applied = std::exchange(job_.applying, "");
-    job_.applied_snapshot_unix_ns = backup.info.snapshot.created_unix_ns;
-    job_.applied_completed_unix_ns = backup.info.completed_unix_ns;
-    job_.applied_last_loss = last_loss_of_backup(backup.info);
-    if (backup.info.snapshot.labels.contains(kUploadedAfterLossLabel)) {
+    job_.applied_instant = job_.applying_instant;
+    job_.applied_is_gone = false;
+    if (job_.applied_instant.uploaded_after_loss) {
       report(kUploadedAfterLossWarning);
     } else {
       report(lost || !reported_loss().empty() ? kLossSinceEarlierBackup : "");

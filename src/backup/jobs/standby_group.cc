@@ -18,7 +18,7 @@ namespace cairn::backup {
 namespace {
 
 std::string applied_instant_text(const JobRecord& job) {
-  const std::time_t unix_s = job.applied_snapshot_unix_ns / seconds(1).ns;
+  const std::time_t unix_s = job.applied_instant.snapshot_unix_ns / seconds(1).ns;
   std::tm date{};
   ::gmtime_r(&unix_s, &date);
   std::array<char, 32> text{};
@@ -118,9 +118,9 @@ std::string describe_group_mismatch(const ManagerState& state, const JobRecord& 
   std::string text;
   for (const auto& [id, other] : state.jobs) {
     if (!is_standby_peer(standby, other) || removed_jobs.contains(id)) continue;
-    const int64_t ahead_ns = other.applied_snapshot_unix_ns - standby.applied_snapshot_unix_ns;
-    const bool can_catch_up =
-        ahead_ns < 0 && !other.publishing && !is_lost_object(other.error) && available.contains(other.source.id);
+    const int64_t ahead_ns = other.applied_instant.snapshot_unix_ns - standby.applied_instant.snapshot_unix_ns;
+    const bool is_stuck = prevents_restore(other.error) || other.error == Errc::no_space;
+    const bool can_catch_up = ahead_ns < 0 && !other.publishing && !is_stuck && available.contains(other.source.id);
     if (ahead_ns == 0 || can_catch_up || ++count > kNamed) continue;
     text += fmt::format(", {} has backup {} ({} {})", other.as<RestoreRequest>()->target.name, other.applied,
                         format_duration(nanoseconds(std::abs(ahead_ns))), ahead_ns > 0 ? "newer" : "older");
@@ -139,7 +139,7 @@ std::string describe_promoted_instants(const ManagerState& state, const JobRecor
     if (request == nullptr || !request->standby || other.source.kind != SourceKind::volume) continue;
     if (other.state != JobState::done && !other.publishing) continue;
     if (other.request.remote != standby.request.remote && other.cluster != standby.cluster) continue;
-    const int64_t ahead_ns = other.applied_snapshot_unix_ns - standby.applied_snapshot_unix_ns;
+    const int64_t ahead_ns = other.applied_instant.snapshot_unix_ns - standby.applied_instant.snapshot_unix_ns;
     if (ahead_ns == 0 || ++count > kNamed) continue;
     text += fmt::format("; {} was promoted as of {} ({} {})", request->target.name, applied_instant_text(other),
                         format_duration(nanoseconds(std::abs(ahead_ns))), ahead_ns > 0 ? "newer" : "older");

@@ -90,8 +90,7 @@ TEST_F(BackupManagerTest, AStandbyWarnsWhenScheduledBackupsStop) {
 }
 
 TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
-  const std::string good = back_up();
-  const Id128 standby = wait(submit(RestoreRequest{good, {.name = "spare"}, true})).id;
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
   db().text = "bad";
   const std::string bad = back_up();
   loop_.run_for(seconds(70));
@@ -99,8 +98,11 @@ TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
   server_.bucket("far").lose(repo::BackupId::parse(bad)->manifest_name());
   loop_.run_for(seconds(70));
   EXPECT_TRUE(alarms().contains("standby_failed"));
+  server_.options().reachable = false;
+  leader_ = 1;
+  loop_.run_for(seconds(5));
   ASSERT_TRUE(call(&BackupManager::promote, standby));
-  EXPECT_TRUE(wait(standby).error_message.contains("restore backup " + good));
+  EXPECT_TRUE(wait(standby).error_message.contains(bad + ", which is gone"));
   ASSERT_TRUE(call(&BackupManager::promote, standby));
   EXPECT_EQ(wait(standby).state, JobState::done);
 }
@@ -116,10 +118,38 @@ TEST_F(BackupManagerTest, APromotionDoesNotWaitForAnUpdateWhoseRemoteHangs) {
   loop_.run_for(seconds(10));
   ASSERT_TRUE(call(&BackupManager::promote, standby));
   loop_.run_for(seconds(15));
-  const Job promoted = call(&BackupManager::job, standby).value();
-  ASSERT_EQ(promoted.state, JobState::done);
-  EXPECT_TRUE(promoted.items.at(0).message.contains("a newer backup may exist"));
+  EXPECT_TRUE(call(&BackupManager::job, standby)->error_message.contains("could not be applied"));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  loop_.run_for(seconds(15));
+  ASSERT_EQ(call(&BackupManager::job, standby)->state, JobState::done);
   EXPECT_EQ(volumes_.items.at("spare").text, "one");
+}
+
+TEST_F(BackupManagerTest, APromotionNamesAnUpdateThatTheLastLeaderDidNotRecord) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  const std::string second = back_up();
+  volumes_.delay_after_restore = seconds(10);
+  while (volumes_.staged.at(standby) != "two") loop_.run_for(seconds(1));
+  server_.options().reachable = false;
+  leader_ = 1;
+  loop_.run_for(seconds(5));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_EQ(wait(standby).items.at(0).backup, second);
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
+}
+
+TEST_F(BackupManagerTest, APromotionThatLackedSpaceLooksForBackupsAgain) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  volumes_.publish_error = Errc::no_space;
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_EQ(wait(standby).error, Errc::no_space);
+  volumes_.publish_error = Errc::ok;
+  db().text = "two";
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_EQ(wait(standby).state, JobState::done);
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
 }
 
 TEST_F(BackupManagerTest, APromotionResumesTheUpdateThatItInterrupts) {

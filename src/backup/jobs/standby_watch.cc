@@ -37,11 +37,6 @@ void StandbyWatch::note(const BackupInfo& head) {
                        .is_of_same_cluster = is_of_same_cluster};
 }
 
-void StandbyWatch::note_newest(const BackupInfo& newest) {
-  newest_ = newest.id;
-  newest_snapshot_unix_ns_ = newest.snapshot.created_unix_ns;
-}
-
 bool StandbyWatch::is_successor(const std::string& chain) const {
   const auto found = others_.find(chain);
   if (found == others_.end()) return false;
@@ -60,7 +55,7 @@ Result<void> StandbyWatch::check_not_replaced() const {
     // A source that was renamed may still get backups beside its successor.
     const bool has_yielded =
         applied != own_.end() && applied->second.name != other.name && other.completed_unix_ns > job_.created_unix_ns;
-    if (!has_yielded && other.snapshot_unix_ns <= job_.applied_snapshot_unix_ns) continue;
+    if (!has_yielded && other.snapshot_unix_ns <= job_.applied_instant.snapshot_unix_ns) continue;
     if (newest == nullptr || other.snapshot_unix_ns > newest->snapshot_unix_ns) newest = &other;
   }
   if (newest == nullptr) return {};
@@ -75,8 +70,8 @@ Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
   const auto applied = repo::BackupId::parse(job_.applied);
   // Unlike the second test, this one holds for any lead, and after the date has come.
   const bool hides_later = applied && own != own_.end() && own->second.sequence > applied->sequence &&
-                           own->second.completed_unix_ns < job_.applied_snapshot_unix_ns;
-  if (!hides_later && job_.applied_snapshot_unix_ns <= now_unix_ns + kMaxStandbyClockLead.ns) return {};
+                           own->second.completed_unix_ns < job_.applied_instant.snapshot_unix_ns;
+  if (!hides_later && job_.applied_instant.snapshot_unix_ns <= now_unix_ns + kMaxStandbyClockLead.ns) return {};
   return Error(Errc::condition_failed,
                fmt::format("backup {} was dated in the future, so this copy ignores later ones; check both clocks, "
                            "remove that backup, and start a new standby",
@@ -84,11 +79,11 @@ Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
 }
 
 Result<void> StandbyWatch::check_not_removed() const {
-  if (newest_.empty() || newest_snapshot_unix_ns_ >= job_.applied_snapshot_unix_ns) return {};
+  if (!job_.applied_is_gone) return {};
   return Error(Errc::condition_failed,
                fmt::format("this copy has backup {}, which is gone from the remote; if it was removed for bad data, "
-                           "restore backup {} instead",
-                           job_.applied, newest_));
+                           "restore an earlier one instead",
+                           job_.applied));
 }
 
 Result<void> StandbyWatch::check_not_overdue(int64_t now_unix_ns) const {

@@ -13,8 +13,6 @@ class StandbyWatch {
   explicit StandbyWatch(const JobRecord& job) : job_(job) {}
 
   void note(const BackupInfo& head);
-  // The source's backup that a restore would choose. Without an id: unknown, because of damage.
-  void note_newest(const BackupInfo& newest);
   // Whether the chain may have replaced the source, so that its later backups matter.
   bool is_successor(const std::string& chain) const;
   // Errors of all: condition_failed.
@@ -36,8 +34,6 @@ class StandbyWatch {
   };
 
   const JobRecord& job_;
-  std::string newest_;
-  int64_t newest_snapshot_unix_ns_ = 0;
   // By chain.
   std::map<std::string, Head> own_;
   std::map<std::string, Head> others_;

@@ -1,7 +1,7 @@
 // TextDriver: sources whose whole content is one short text, for tests of the manager.
 //
 // Fault model: snapshots of one source can fail; captures and restores can be slow; restores can fail halfway;
-// staged copies can be lost.
+// staged copies can be lost; publishing can fail.
 #pragma once
 
 #include <algorithm>
@@ -87,12 +87,17 @@ struct TextDriver final : Driver {
     const auto cursor = restore.backup->tree->scan({.with_data = true});
     CO_TRY(const auto entries, co_await cursor->next());
     staged[work.job] = entries.at(0).data;
-    co_return Result<void>();
+    completed[work.job] = restore.backup->info.id;
+    co_return co_await loop.sleep(delay_after_restore, work.cancel);
+  }
+  Task<Result<std::string>> completed_backup(RestoreTarget /*target*/, Work work) override {
+    co_return staged.contains(work.job) ? completed[work.job] : "";
   }
   Task<Result<bool>> has_lost_copy(RestoreTarget /*target*/, Work work) override {
     co_return !staged.contains(work.job);
   }
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
+    if (publish_error != Errc::ok) co_return Error(publish_error);
     if (loses_copy_at_publish) staged.erase(work.job);
     if (!staged.contains(work.job) && !items.contains(target.name)) co_return Error(Errc::condition_failed);
     if (const auto copy = staged.extract(work.job)) add(target.name, copy.mapped());
@@ -108,8 +113,11 @@ struct TextDriver final : Driver {
   std::map<std::string, Item> items;
   std::map<std::string, std::string> frozen;  // by snapshot identity
   std::map<Id128, std::string> staged;        // by job
+  std::map<Id128, std::string> completed;     // backup ids, by job
   SourceKind kind = SourceKind::volume;
   Duration delay;
+  Duration delay_after_restore;
+  Errc publish_error = Errc::ok;
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;
   bool omits_attributes = false;

@@ -386,6 +386,7 @@ TEST_F(VolumeBackupTest, AnInterruptedUpdateLeavesTheLastCompleteContent) {
   discard({0, kChunk});
   OpenBackup second = back_up("b");
   ASSERT_EQ(restore(second), Errc::ok);
+  EXPECT_EQ(call(&Driver::completed_backup, target_, work_).value(), second.info.id);
   const VolumeImage complete = model_;
   write_every_chunk();
   OpenBackup third = back_up("c");

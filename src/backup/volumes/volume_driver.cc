@@ -110,6 +110,11 @@ class VolumeDriver final : public Driver {
     co_return !manager_.staged().is_published(work.job);
   }
 
+  Task<Result<std::string>> completed_backup(RestoreTarget /*target*/, Work work) override {
+    CO_TRY(manager_.known());
+    co_return manager_.staged().completed_backup(work.job);
+  }
+
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
     const VolumeAccess calls = access(work.cancel);
     co_return co_await calls.retry([&](client::CallContext context) {

@@ -207,6 +207,13 @@ Task<Result<void>> StagedVolumes::complete_restore(Id128 volume, StagedContent c
   co_return co_await changes_.change(editor, context);
 }
 
+std::string StagedVolumes::completed_backup(Id128 job) const {
+  const Catalog& catalog = changes_.catalog();
+  const auto staged = find_staged(catalog, staged_restore_name(job));
+  const auto complete = staged ? complete_content(catalog, *staged, PoolLosses(client_)) : std::nullopt;
+  return complete ? label_or_empty(complete->labels, kRestoreBackupLabel) : "";
+}
+
 Task<Result<void>> StagedVolumes::publish(Id128 job, std::string name, bool attach, CallContext context) {
   CO_TRY(check_name("volume", name));
   const std::string target = attach ? "default" : "";

@@ -54,6 +54,8 @@ class StagedVolumes {
   Task<Result<RestoreAttempt>> begin_restore(StagedContent content, CallContext context);
   Task<Result<void>> save_position(Id128 volume, uint64_t position, CallContext context);
   Task<Result<void>> complete_restore(Id128 volume, StagedContent content, CallContext context);
+  // Of the last complete content. Empty: there is none.
+  std::string completed_backup(Id128 job) const;
   // Turns the last complete content into an ordinary volume. `attach`: to the default target, if that has room.
   Task<Result<void>> publish(Id128 job, std::string name, bool attach, CallContext context);
   bool is_published(Id128 job) const;

@@ -54,6 +54,9 @@ class BackupNode::ObservedDriver final : public backup::Driver {
   Task<Result<bool>> has_lost_copy(backup::RestoreTarget target, backup::Work work) override {
     return real_->has_lost_copy(std::move(target), work);
   }
+  Task<Result<std::string>> completed_backup(backup::RestoreTarget target, backup::Work work) override {
+    return real_->completed_backup(std::move(target), work);
+  }
   Task<Result<void>> publish(backup::RestoreTarget target, backup::Work work) override {
     return real_->publish(std::move(target), work);
   }

@@ -286,6 +286,7 @@ TEST_F(FileBackupTest, AStandbyKeepsItsLastCompleteContent) {
       ASSERT_EQ(restore(two, true, &one, 2), Errc::unavailable);
     }
     ASSERT_EQ(restore(two, true, nullptr, 2), Errc::unavailable);
+    EXPECT_EQ(run(&backup::Driver::completed_backup, driver.get(), target, work).value(), one.info.id);
     ASSERT_EQ(publish(), Errc::ok);
     EXPECT_EQ(dump(true), expected);
     EXPECT_EQ(find(target.name).value().config.quota_files, 100U);
