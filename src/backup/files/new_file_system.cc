@@ -196,7 +196,7 @@ Task<Result<void>> NewFileSystem::copy_fallback(const file::FileSystem& staged, 
     // The partial copy would keep the pool full for its other users.
     CO_TRY(co_await destroy(copy));
     co_return std::move(imported).error().with_context(
-        "without its remote, this promotion needs space for a second copy of the file system");
+        "after an unfinished update, a promotion needs space for a second copy of the file system");
   }
   CO_TRY(std::move(imported));
   CO_TRY(co_await access.apply({}, file::op::SetQuota{fallback.settings.quota_bytes, fallback.settings.quota_files}));
@@ -247,7 +247,11 @@ Task<Result<void>> NewFileSystem::restore(const Restore& from, RestoreCheckpoint
   }
   Found& staged = slots[slot];
   if (start) {
-    if (!content_of(*staged).empty()) CO_TRY(co_await save_fallback(*staged));
+    if (!content_of(*staged).empty()) {
+      // Older content that a crash has left in the other slot would outrank the fallback.
+      if (slots[1 - slot]) CO_TRY(co_await remove_older_content(slot, checkpoint));
+      CO_TRY(co_await save_fallback(*staged));
+    }
     checkpoint.position = *start;
   } else {
     CO_TRY(co_await checkpoint.store());  // A deposed leader must not destroy its successor's work.

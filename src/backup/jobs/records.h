@@ -66,7 +66,7 @@ struct JobRecord : Job {
   std::string applying{};  // the backup that the checkpoint belongs to
   BackupInstant applied_instant{};
   BackupInstant applying_instant{};
-  bool applied_is_gone = false;  // the remote has neither it nor a later backup
+  bool applied_is_gone = false;  // it left the remote while no later backup existed
   bool replace_all = false;      // the difference from `applied` is not enough
   bool promoting = false;
   bool publishing = false;

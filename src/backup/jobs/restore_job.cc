@@ -17,6 +17,7 @@
 #include "backup/jobs/standby_group.h"
 #include "backup/jobs/standby_watch.h"
 #include "backup/repository/errors.h"
+#include "backup/repository/layout.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
 
@@ -65,6 +66,7 @@ class RestoreJob {
     work.cancel = state_.store.token();
     auto published = co_await driver->publish(request_.target, work);
     if (published) job_.staged = false;
+    if (!job_.items.empty()) job_.items.front().state = published ? "done" : "failed";
     const Errc code = published.code();
     if (code == Errc::condition_failed || code == Errc::already_exists || code == Errc::no_space)
       job_.publishing = false;
@@ -86,7 +88,8 @@ class RestoreJob {
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
       Result<void> updated = co_await update(last_round);
       if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
-      if (last_round) CO_TRY(co_await adopt_completed_update());
+      // Also between promotions, since those of its peers read the record.
+      if (const Result<void> adopted = co_await adopt_completed_update(); !adopted && last_round) co_return adopted;
       std::set<Id128> removed_peers;
       if (last_round) removed_peers = co_await find_removed_peers(state_, job_);
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
@@ -115,8 +118,9 @@ class RestoreJob {
     if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
     if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
     if (const auto current = watch_.check_not_removed(); !current) add(current.error().message());
-    if (!job_.applying.empty() && job_.applying != job_.applied)
-      add(fmt::format("backup {} is newer, but could not be applied", job_.applying));
+    if (const std::string& next = job_.applying.empty() ? chosen_ : job_.applying;
+        !next.empty() && next != job_.applied)
+      add(fmt::format("backup {} is newer, but could not be applied", next));
     const std::string refusal = notes;
     if (const auto current = watch_.check_not_replaced(); !current) add(current.error().message());
     if (const auto current = watch_.check_not_overdue(state_.now_unix_ns()); !current) add(current.error().message());
@@ -168,14 +172,14 @@ class RestoreJob {
     }
     Result<void> resumed;
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying, cancel);
-    // Only a backup that has become unreadable is abandoned for another one.
-    if (!resumed && !is_lost_object(resumed.code())) co_return resumed;
+    // Only a backup that has become unreadable, or does not fit, is abandoned for another one.
+    if (!resumed && !is_lost_object(resumed.code()) && resumed.code() != Errc::no_space) co_return resumed;
     CO_TRY(co_await adopt_completed_update());
     const Duration limit = kPromotionPollTimeout + kPromotionTimePerChain * chains;
     Deadline poll(state_.loop, last_round ? state_.loop.now() + limit : Time::never(), cancel);
-    CO_TRY(const std::string newest, co_await find_newest(poll.token()));
-    if (newest == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
-    co_return co_await apply(newest, cancel);
+    CO_TRY(chosen_, co_await find_newest(poll.token()));
+    if (chosen_ == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
+    co_return co_await apply(chosen_, cancel);
   }
 
   Task<Result<int64_t>> count_chains() {
@@ -214,10 +218,7 @@ class RestoreJob {
       CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
       if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
     }
-    if (unreadable_head_.empty() && skipped_manifest_.empty()) {
-      const bool is_gone = !newest || newest->snapshot.created_unix_ns < job_.applied_instant.snapshot_unix_ns;
-      if (std::exchange(job_.applied_is_gone, is_gone) != is_gone) CO_TRY(co_await run_.save());
-    }
+    CO_TRY(co_await note_removal(newest, tombstones[repo::chain_of(job_.applied)]));
     if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
     for (const std::string& chain : chains) {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
@@ -234,6 +235,18 @@ class RestoreJob {
     co_return job_.applied;
   }
 
+  // A later backup ends the warning only once it is applied.
+  Task<Result<void>> note_removal(const std::optional<BackupInfo>& newest, const std::vector<uint64_t>& tombstones) {
+    CO_TRY(const auto applied, repo::BackupId::parse(job_.applied));
+    const bool is_certain = (unreadable_head_.empty() && skipped_manifest_.empty()) ||
+                            std::ranges::binary_search(tombstones, applied.sequence);
+    bool is_gone = job_.applied_is_gone && !(newest && newest->id == job_.applied);
+    if (is_certain && (!newest || newest->snapshot.created_unix_ns < job_.applied_instant.snapshot_unix_ns))
+      is_gone = true;
+    if (std::exchange(job_.applied_is_gone, is_gone) == is_gone) co_return Result<void>();
+    co_return co_await run_.save();
+  }
+
   bool supersedes_applied(const BackupInfo& info) const {
     if (info.snapshot.created_unix_ns != job_.applied_instant.snapshot_unix_ns)
       return info.snapshot.created_unix_ns > job_.applied_instant.snapshot_unix_ns;
@@ -245,7 +258,9 @@ class RestoreJob {
   Task<Result<void>> search_group(Repository& repository, BackupInfo newest, GroupSearch search) {
     if (newest.group_size < 2) group_ = {.backup = newest};
     const Time start = state_.loop.now();
-    if (group_.backup && group_.backup->id == newest.id && group_.waiting_since_unix_ns == 0) co_return Result<void>();
+    const bool was_complete = group_.backup && group_.backup->id == newest.id && group_.waiting_since_unix_ns == 0;
+    // A promotion searches again, since a peer's backup may have been removed.
+    if (was_complete && (!job_.promoting || newest.group_size < 2)) co_return Result<void>();
     if (searched_backup_ == newest.id && start < next_group_search_) co_return Result<void>();
     std::ranges::partition(search.other_chains, [this](const std::string& chain) {
       return job_.group_peers.contains(other_chains_.at(chain));
@@ -368,6 +383,7 @@ class RestoreJob {
   ManagerState& state_;
   JobRecord& job_;
   const RestoreRequest request_;
+  std::string chosen_;  // by the last search
   CompleteGroup group_;
   std::string searched_backup_;  // the source's newest one when `group_` was found
   Time next_group_search_;

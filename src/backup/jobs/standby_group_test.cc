@@ -102,6 +102,14 @@ TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 
+TEST_F(StandbyGroupTest, APromotionNoticesThatAPeersBackupHasGone) {
+  ASSERT_TRUE(call(&BackupManager::cancel, wal_));
+  const std::string peer = wait(start_group("two")).items.at(1).backup;
+  loop_.run_for(seconds(70));
+  ASSERT_EQ(wait(submit(PruneRequest{peer})).state, JobState::done);
+  EXPECT_TRUE(promote(db_).error_message.contains("not all volumes"));
+}
+
 TEST_F(StandbyGroupTest, ANewLeaderNoticesAMismatchWithoutTheRemote) {
   wait(start_group("two"));
   ASSERT_EQ(promote(db_).state, JobState::done);

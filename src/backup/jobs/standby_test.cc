@@ -107,6 +107,31 @@ TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
   EXPECT_EQ(wait(standby).state, JobState::done);
 }
 
+TEST_F(BackupManagerTest, ARemovalCountsUntilALaterBackupIsApplied) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  const std::string bad = back_up();
+  loop_.run_for(seconds(70));
+  server_.bucket("far").lose(repo::BackupId::parse(bad)->manifest_name());
+  loop_.run_for(seconds(70));
+  volumes_.restore_error = Errc::io_error;
+  back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).error_message.contains(bad + ", which is gone"));
+  volumes_.restore_error = Errc::ok;
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_FALSE(wait(standby).items.at(0).message.contains("is gone"));
+}
+
+TEST_F(BackupManagerTest, ABackupThatDoesNotFitGivesWayToALaterOne) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  volumes_.restore_error = Errc::no_space;
+  back_up();
+  loop_.run_for(seconds(70));
+  const std::string later = back_up();
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).error_message.contains(later + " is newer"));
+}
+
 TEST_F(BackupManagerTest, APromotionDoesNotWaitForAnUpdateWhoseRemoteHangs) {
   const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
   db().text = "two";
@@ -144,6 +169,7 @@ TEST_F(BackupManagerTest, APromotionThatLackedSpaceLooksForBackupsAgain) {
   volumes_.publish_error = Errc::no_space;
   ASSERT_TRUE(call(&BackupManager::promote, standby));
   EXPECT_EQ(wait(standby).error, Errc::no_space);
+  EXPECT_EQ(wait(standby).items.at(0).state, "failed");
   volumes_.publish_error = Errc::ok;
   db().text = "two";
   back_up();
