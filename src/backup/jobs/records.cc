@@ -93,7 +93,9 @@ class ManagerRecordFields {
     all(r.schedule, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns, r.retries,
         r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag);
   }
-  void one(BackupInstant& i) { all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss); }
+  void one(BackupInstant& i) {
+    all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss, i.root);
+  }
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);

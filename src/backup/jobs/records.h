@@ -27,12 +27,13 @@ struct ScheduleRecord {
   uint32_t name_tag = 0;    // changes when slots may repeat, so that no run reuses an old snapshot
 };
 
-// What a restore must know of a backup when the remote is gone.
+// What a restore must know of a backup when its manifest or the remote is gone.
 struct BackupInstant {
   int64_t snapshot_unix_ns = 0;
   int64_t completed_unix_ns = 0;
   uint64_t last_loss = 0;
   bool uploaded_after_loss = false;
+  std::string root{};
 };
 
 struct JobRecord : Job {

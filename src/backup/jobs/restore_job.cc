@@ -173,7 +173,7 @@ class RestoreJob {
     Result<void> resumed;
     if (!job_.applying.empty()) resumed = co_await apply(job_.applying, cancel);
     // Only a backup that has become unreadable, or does not fit, is abandoned for another one.
-    if (!resumed && !is_lost_object(resumed.code()) && resumed.code() != Errc::no_space) co_return resumed;
+    if (!resumed && !prevents_restore(resumed.code()) && resumed.code() != Errc::no_space) co_return resumed;
     CO_TRY(co_await adopt_completed_update());
     const Duration limit = kPromotionPollTimeout + kPromotionTimePerChain * chains;
     Deadline poll(state_.loop, last_round ? state_.loop.now() + limit : Time::never(), cancel);
@@ -288,7 +288,8 @@ class RestoreJob {
     job_.applying_instant = {.snapshot_unix_ns = backup.info.snapshot.created_unix_ns,
                              .completed_unix_ns = backup.info.completed_unix_ns,
                              .last_loss = last_loss_of_backup(backup.info),
-                             .uploaded_after_loss = backup.info.snapshot.labels.contains(kUploadedAfterLossLabel)};
+                             .uploaded_after_loss = backup.info.snapshot.labels.contains(kUploadedAfterLossLabel),
+                             .root = backup.root};
     if (job_.applying != id) {
       // It keeps its first name, by which a successor is recognized.
       std::string name = job_.applied.empty() ? backup.info.source.name : job_.source.name;
@@ -339,6 +340,8 @@ class RestoreJob {
   Task<Result<std::optional<OpenBackup>>> open_previous(Repository& repository) {
     if (job_.applied.empty() || job_.replace_all) co_return std::optional<OpenBackup>();
     auto opened = co_await repository.open_backup(job_.applied);
+    // Retention in the source's cluster often removes it as soon as the next backup exists.
+    if (opened.code() == Errc::not_found) opened = repository.reopen_backup(job_.applied, job_.applied_instant.root);
     if (opened) co_return std::optional(*std::move(opened));
     if (!is_lost_object(opened.code())) co_return opened.error();
     CO_TRY(co_await start_over(job_.applying, true));

@@ -99,6 +99,7 @@ TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
   remote::FakeBucket& bucket = server_.bucket("far");
   for (const std::string& key : bucket.keys(repo::packs_prefix(chain))) bucket.lose(key);
   loop_.run_for(seconds(70));
+  EXPECT_EQ(promote(wal_).state, JobState::failed);
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 

@@ -132,6 +132,22 @@ TEST_F(BackupManagerTest, ABackupThatDoesNotFitGivesWayToALaterOne) {
   EXPECT_TRUE(wait(standby).error_message.contains(later + " is newer"));
 }
 
+TEST_F(BackupManagerTest, AStandbyUsesAnExpiredBaseWhileItsPacksExist) {
+  std::string base = back_up();
+  const Id128 standby = wait(submit(RestoreRequest{base, {.name = "spare"}, true})).id;
+  remote::FakeBucket& bucket = server_.bucket("far");
+  for (const bool has_packs : {true, false}) {
+    const auto packs = bucket.keys(repo::packs_prefix(repo::chain_of(base)));
+    db().text += "more";
+    const std::string next = wait(submit(BackupRequest{.selection = {.all = true}, .full = true})).items.at(0).backup;
+    bucket.lose(repo::BackupId::parse(std::exchange(base, next))->manifest_name());
+    for (const std::string& pack : has_packs ? std::vector<std::string>() : packs) bucket.lose(pack);
+    loop_.run_for(seconds(130));
+    EXPECT_EQ(volumes_.staged.at(standby), db().text);
+    EXPECT_EQ(volumes_.had_previous, has_packs);
+  }
+}
+
 TEST_F(BackupManagerTest, APromotionDoesNotWaitForAnUpdateWhoseRemoteHangs) {
   const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
   db().text = "two";

@@ -11,6 +11,7 @@
 #include "backup/repository/pack_table.h"
 #include "backup/repository/pruner.h"
 #include "backup/repository/verifier.h"
+#include "backup/tree/node.h"
 #include "backup/tree/stored_tree.h"
 #include "base/decimal.h"
 #include "base/log.h"
@@ -103,7 +104,14 @@ class BucketRepository final : public Repository {
     CO_TRY(const Manifest manifest, co_await read_backup(bucket_, backup));
     BackupInfo info = co_await describe_backup(bucket_, backup, manifest);
     co_return OpenBackup{std::move(info),
-                         std::make_unique<StoredTree>(bucket_, backup.chain, backup.sequence, manifest.trees.content)};
+                         std::make_unique<StoredTree>(bucket_, backup.chain, backup.sequence, manifest.trees.content),
+                         manifest.trees.content};
+  }
+
+  Result<OpenBackup> reopen_backup(std::string id, std::string root) override {
+    TRY(const BackupId backup, BackupId::parse(id));
+    if (!is_valid_root(root)) return Error(Errc::corrupt, "the saved root of backup " + id + " is invalid");
+    return OpenBackup{{.id = id}, std::make_unique<StoredTree>(bucket_, backup.chain, backup.sequence, root), root};
   }
 
   Task<Result<Verification>> verify(std::string id) override {

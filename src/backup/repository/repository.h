@@ -24,6 +24,7 @@ namespace cairn::backup {
 struct OpenBackup {
   BackupInfo info{};
   std::unique_ptr<TreeReader> tree{};
+  std::string root{};  // of the tree, for reopen_backup()
 };
 
 struct BackupListing {
@@ -73,6 +74,8 @@ class Repository {
   virtual Task<Result<BackupListing>> list_readable(std::string chain, size_t newest) = 0;
   // Errors: invalid_argument, not_found, corrupt.
   virtual Task<Result<OpenBackup>> open_backup(std::string id) = 0;
+  // Needs no manifest, so it reads a removed backup until its packs are deleted. Of its info, only the id is set.
+  virtual Result<OpenBackup> reopen_backup(std::string id, std::string root) = 0;
   // Reads and authenticates every node and block, and continues after damage. Updates the progress.
   virtual Task<Result<Verification>> verify(std::string id) = 0;
   // Reads only the pack table and a listing. Errors: corrupt, if a pack is missing; not_found; the remote's.

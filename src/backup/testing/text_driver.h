@@ -82,6 +82,11 @@ struct TextDriver final : Driver {
   }
   Task<Result<void>> restore(Restore restore, Work work) override {
     staged.try_emplace(work.job);
+    had_previous = restore.previous != nullptr;
+    if (had_previous) {
+      const auto base = restore.previous->tree->scan({.with_data = true});
+      CO_TRY(co_await base->next());
+    }
     CO_TRY(co_await loop.sleep(delay, work.cancel));
     if (restore_error != Errc::ok) co_return Error(restore_error);
     const auto cursor = restore.backup->tree->scan({.with_data = true});
@@ -120,6 +125,7 @@ struct TextDriver final : Driver {
   Errc publish_error = Errc::ok;
   Errc restore_error = Errc::ok;
   bool loses_copy_at_publish = false;
+  bool had_previous = false;  // in the last restore
   bool omits_attributes = false;
   Duration clock_error{};
   size_t largest_group = 0;
