@@ -67,8 +67,9 @@ struct JobRecord : Job {
   std::string applying{};  // the backup that the checkpoint belongs to
   BackupInstant applied_instant{};
   BackupInstant applying_instant{};
-  bool applied_is_gone = false;  // it left the remote while no later backup existed
-  bool replace_all = false;      // the difference from `applied` is not enough
+  bool applied_is_gone = false;    // it left the remote while no later backup existed
+  bool update_has_failed = false;  // since `applied`; unlike the error, it outlasts a new attempt
+  bool replace_all = false;        // the difference from `applied` is not enough
   bool promoting = false;
   bool publishing = false;
   std::set<Id128> group_peers{};  // the other volumes of the last complete group that a standby has seen

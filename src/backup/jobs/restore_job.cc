@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "backup/jobs/backup_loss.h"
+#include "backup/jobs/damage.h"
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/standby_group.h"
@@ -32,6 +33,9 @@ constexpr Duration kPromotionTimePerChain = seconds(3);
 constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
 constexpr const char* kLossSinceEarlierBackup =
     "its source's pool has lost data, which earlier backups may still have; see cairn backup list";
+
+// As for an archived object, and unlike for revoked credentials.
+bool is_refused_alone(const Error& error) { return is_refused_object(error.code()) && !is_access_lost(error); }
 
 // A chain's last backup may be of an old snapshot. One that completed before a snapshot cannot have a newer one.
 Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo head, std::string& skipped) {
@@ -88,6 +92,7 @@ class RestoreJob {
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
       Result<void> updated = co_await update(last_round);
       if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
+      if (!updated && updated.code() != Errc::cancelled && !job_.applying.empty()) job_.update_has_failed = true;
       // Also between promotions, since those of its peers read the record.
       if (const Result<void> adopted = co_await adopt_completed_update(); !adopted && last_round) co_return adopted;
       std::set<Id128> removed_peers;
@@ -300,19 +305,25 @@ class RestoreJob {
       CO_TRY(co_await start_over(id, !job_.applying.empty()));
     }
     CO_TRY(auto previous, co_await open_previous(*repository));
-
-    FencedCell checkpoint(state_.store, job_.checkpoint_key());
-    auto restored = co_await driver->restore({.backup = &backup,
-                                              .target = request_.target,
-                                              .checkpoint = &checkpoint,
-                                              .update = !job_.applied.empty(),
-                                              .previous = previous ? &*previous : nullptr},
-                                             run_.work());
-    // The damage may be in the previous backup.
-    if (restored.code() == Errc::corrupt && previous) CO_TRY(co_await start_over(id, true));
-    if (restored.code() == Errc::corrupt && !previous) co_return co_await record_backup_check(run_, id, restored);
+    Result<void> restored = co_await fill(*driver, backup, previous ? &*previous : nullptr);
+    // The fault may be in the previous backup.
+    if (previous && !restored && (restored.code() == Errc::corrupt || is_refused_alone(restored.error()))) {
+      CO_TRY(co_await start_over(id, true));
+      restored = co_await fill(*driver, backup, nullptr);
+    }
+    if (restored.code() == Errc::corrupt) co_return co_await record_backup_check(run_, id, restored);
     if (!restored) co_return restored;
     co_return co_await record_applied();
+  }
+
+  Task<Result<void>> fill(Driver& driver, OpenBackup& backup, OpenBackup* previous) {
+    FencedCell checkpoint(state_.store, job_.checkpoint_key());
+    co_return co_await driver.restore({.backup = &backup,
+                                       .target = request_.target,
+                                       .checkpoint = &checkpoint,
+                                       .update = !job_.applied.empty(),
+                                       .previous = previous},
+                                      run_.work());
   }
 
   // The driver commits an update before the job records it, and either may fail in between.
@@ -329,6 +340,7 @@ class RestoreJob {
     job_.applied = std::exchange(job_.applying, "");
     job_.applied_instant = job_.applying_instant;
     job_.applied_is_gone = false;
+    job_.update_has_failed = false;
     if (job_.applied_instant.uploaded_after_loss) {
       report(kUploadedAfterLossWarning);
     } else {
@@ -343,7 +355,7 @@ class RestoreJob {
     // Retention in the source's cluster often removes it as soon as the next backup exists.
     if (opened.code() == Errc::not_found) opened = repository.reopen_backup(job_.applied, job_.applied_instant.root);
     if (opened) co_return std::optional(*std::move(opened));
-    if (!is_lost_object(opened.code())) co_return opened.error();
+    if (!is_lost_object(opened.code()) && !is_refused_alone(opened.error())) co_return opened.error();
     CO_TRY(co_await start_over(job_.applying, true));
     co_return std::optional<OpenBackup>();
   }

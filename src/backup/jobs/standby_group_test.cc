@@ -100,6 +100,8 @@ TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
   for (const std::string& key : bucket.keys(repo::packs_prefix(chain))) bucket.lose(key);
   loop_.run_for(seconds(70));
   EXPECT_EQ(promote(wal_).state, JobState::failed);
+  volumes_.delay = seconds(100);
+  ASSERT_TRUE(call(&BackupManager::promote, wal_));
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 

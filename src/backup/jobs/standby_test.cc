@@ -142,7 +142,10 @@ TEST_F(BackupManagerTest, AStandbyUsesAnExpiredBaseWhileItsPacksExist) {
     const std::string next = wait(submit(BackupRequest{.selection = {.all = true}, .full = true})).items.at(0).backup;
     bucket.lose(repo::BackupId::parse(std::exchange(base, next))->manifest_name());
     for (const std::string& pack : has_packs ? std::vector<std::string>() : packs) bucket.lose(pack);
-    loop_.run_for(seconds(130));
+    for (int i = 0; i < 130 && volumes_.staged.at(standby) != db().text; ++i) {
+      loop_.run_for(seconds(1));
+      ASSERT_EQ(call(&BackupManager::job, standby)->error, Errc::ok);
+    }
     EXPECT_EQ(volumes_.staged.at(standby), db().text);
     EXPECT_EQ(volumes_.had_previous, has_packs);
   }

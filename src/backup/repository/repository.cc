@@ -111,7 +111,8 @@ class BucketRepository final : public Repository {
   Result<OpenBackup> reopen_backup(std::string id, std::string root) override {
     TRY(const BackupId backup, BackupId::parse(id));
     if (!is_valid_root(root)) return Error(Errc::corrupt, "the saved root of backup " + id + " is invalid");
-    return OpenBackup{{.id = id}, std::make_unique<StoredTree>(bucket_, backup.chain, backup.sequence, root), root};
+    // Without its sequence, because the pruned packs of a removed backup are no damage.
+    return OpenBackup{{.id = id}, std::make_unique<StoredTree>(bucket_, backup.chain, 0, root), root};
   }
 
   Task<Result<Verification>> verify(std::string id) override {
