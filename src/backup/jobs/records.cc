@@ -101,7 +101,8 @@ class ManagerRecordFields {
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);
     all(r.snapshot, r.snapshot_error, r.configuration_backup, r.snapshot_epoch);
     all(r.source, r.cluster, r.applied, r.applying, r.applied_instant, r.applying_instant, r.applied_is_gone,
-        r.update_has_failed, r.replace_all, r.promoting, r.publishing, r.removing, r.group_peers, r.refusal);
+        r.update_has_failed, r.replace_all, r.promoting, r.publishing, r.removing, r.group_peers, r.waits_for_group,
+        r.refusal);
   }
   void one(CopyRecord& r) {
     all(r.remote_id, r.source, r.chain, r.base_snapshot, r.backup, r.url, r.snapshot_unix_ns, r.verified_unix_ns,

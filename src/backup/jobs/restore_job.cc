@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "backup/jobs/backup_loss.h"
-#include "backup/jobs/damage.h"
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/standby_group.h"
@@ -33,9 +32,6 @@ constexpr Duration kPromotionTimePerChain = seconds(3);
 constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
 constexpr const char* kLossSinceEarlierBackup =
     "its source's pool has lost data, which earlier backups may still have; see cairn backup list";
-
-// As for an archived object, and unlike for revoked credentials.
-bool is_refused_alone(const Error& error) { return is_refused_object(error.code()) && !is_access_lost(error); }
 
 // A chain's last backup may be of an old snapshot. One that completed before a snapshot cannot have a newer one.
 Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo head, std::string& skipped) {
@@ -120,7 +116,7 @@ class RestoreJob {
     std::string notes =
         describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
     const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
-    if (group_.waiting_since_unix_ns != 0) add(incomplete_group_text());
+    if (job_.waits_for_group) add(incomplete_group_text());
     if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
     if (const auto current = watch_.check_not_removed(); !current) add(current.error().message());
     if (const std::string& next = job_.applying.empty() ? chosen_ : job_.applying;
@@ -141,6 +137,7 @@ class RestoreJob {
   }
 
   std::string incomplete_group_text() const {
+    if (searched_backup_.empty()) return "the group of its last known backup is incomplete";
     if (searched_backup_ == job_.applied) return "not all volumes of its group have a backup of this instant";
     return fmt::format("backup {} is newer, but its group is incomplete", searched_backup_);
   }
@@ -229,6 +226,8 @@ class RestoreJob {
       if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
     }
     CO_TRY(co_await search_group(*repository, *newest, std::move(search)));
+    const bool waits = group_.waiting_since_unix_ns != 0;
+    if (std::exchange(job_.waits_for_group, waits) != waits) CO_TRY(co_await run_.save());
     // If the remote has never had the whole group, there is no consistent state to keep.
     if (!job_.group_peers.empty()) newest = group_.backup;
     if (!newest || !supersedes_applied(*newest)) co_return job_.applied;
@@ -306,8 +305,8 @@ class RestoreJob {
     }
     CO_TRY(auto previous, co_await open_previous(*repository));
     Result<void> restored = co_await fill(*driver, backup, previous ? &*previous : nullptr);
-    // The fault may be in the previous backup.
-    if (previous && !restored && (restored.code() == Errc::corrupt || is_refused_alone(restored.error()))) {
+    // The damage may be in the previous backup. A refusal may pass, so it does not justify a second copy.
+    if (previous && restored.code() == Errc::corrupt) {
       CO_TRY(co_await start_over(id, true));
       restored = co_await fill(*driver, backup, nullptr);
     }
@@ -355,7 +354,7 @@ class RestoreJob {
     // Retention in the source's cluster often removes it as soon as the next backup exists.
     if (opened.code() == Errc::not_found) opened = repository.reopen_backup(job_.applied, job_.applied_instant.root);
     if (opened) co_return std::optional(*std::move(opened));
-    if (!is_lost_object(opened.code()) && !is_refused_alone(opened.error())) co_return opened.error();
+    if (!is_lost_object(opened.code())) co_return opened.error();
     CO_TRY(co_await start_over(job_.applying, true));
     co_return std::optional<OpenBackup>();
   }

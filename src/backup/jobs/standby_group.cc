@@ -119,7 +119,9 @@ std::string describe_group_mismatch(const ManagerState& state, const JobRecord& 
   for (const auto& [id, other] : state.jobs) {
     if (!is_standby_peer(standby, other) || removed_jobs.contains(id)) continue;
     const int64_t ahead_ns = other.applied_instant.snapshot_unix_ns - standby.applied_instant.snapshot_unix_ns;
-    const bool is_stuck = prevents_restore(other.error) || other.update_has_failed;
+    // Another remote may lack the backups that this one has.
+    const bool is_stuck =
+        prevents_restore(other.error) || other.update_has_failed || other.request.remote != standby.request.remote;
     const bool can_catch_up = ahead_ns < 0 && !other.publishing && !is_stuck && available.contains(other.source.id);
     if (ahead_ns == 0 || can_catch_up || ++count > kNamed) continue;
     text += fmt::format(", {} has backup {} ({} {})", other.as<RestoreRequest>()->target.name, other.applied,

@@ -122,6 +122,16 @@ TEST_F(StandbyGroupTest, ANewLeaderNoticesAMismatchWithoutTheRemote) {
   EXPECT_TRUE(promote(wal_).error_message.contains("db2"));
 }
 
+TEST_F(StandbyGroupTest, ANewLeaderRemembersAnIncompleteGroup) {
+  interrupt_group_after_db();
+  loop_.run_for(seconds(70));
+  server_.options().reachable = false;
+  leader_ = 1;
+  loop_.run_for(seconds(5));
+  EXPECT_TRUE(promote(db_).error_message.contains("is incomplete"));
+  EXPECT_EQ(promote(db_).state, JobState::done);
+}
+
 TEST_F(StandbyGroupTest, AStandbyThatBeganWithAPartOfAGroupIsNoticed) {
   const Id128 ahead = standby(interrupt_group_after_db(), "ahead");
   EXPECT_TRUE(promote(wal_).error_message.contains("ahead has backup"));
