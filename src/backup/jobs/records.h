@@ -73,7 +73,7 @@ struct JobRecord : Job {
   bool promoting = false;
   bool publishing = false;
   std::set<Id128> group_peers{};  // the other volumes of the last complete group that a standby has seen
-  bool waits_for_group = false;   // the source's newest backup has an incomplete one
+  bool waits_for_group = false;   // the group of the source's newest backup is incomplete
   std::string refusal{};          // why the last promotion was refused; the next one accepts exactly that
 
   // Of a removal: the backup existed, so its absence now means success.
