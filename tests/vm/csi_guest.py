@@ -225,9 +225,9 @@ def unstaging_flushes_the_mapped_writes_of_nfs():
 
 
 def condition_of(disk):
-    """A report may hang in the file system, and the kubelet then asks again."""
+    """A report may hang in the file system, and the kubelet then asks again. Later ones wait 10 s for it."""
     try:
-        return disk.call("NodeGetVolumeStats", volume_path=str(disk.path), timeout=10).volume_condition.message
+        return disk.call("NodeGetVolumeStats", volume_path=str(disk.path), timeout=30).volume_condition.message
     except CsiError:
         return ""
 
@@ -242,6 +242,8 @@ def a_volume_without_a_quorum_is_abnormal():
     volume = CONTROLLER.create("stalled", 320 * MIB, xfs, pool="pairs", width="all")
     with Attachment(CONTROLLER, A, volume, xfs) as disk, concurrent.futures.ThreadPoolExecutor() as pool:
         until(lambda: live_paths(disk.context) == 3, "all paths")
+        # A mkdir that has to read keeps the root directory locked, which makes a report hang.
+        sh("sync; for i in 1 2 3 4 5; do echo 3 > /proc/sys/vm/drop_caches; done")
         ask_host("kill 2")
         until(lambda: live_paths(disk.context) == 2, "the loss of a path")
         writes = pool.submit(fill, disk.path)

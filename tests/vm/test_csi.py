@@ -23,7 +23,8 @@ class CsiTest(suite.unittest.TestCase):
         self.cluster.nodes[int(number)].kill()
 
     def start(self, number):
-        self.cluster.nodes[int(number)].start()
+        if not self.cluster.nodes[int(number)].alive():
+            self.cluster.nodes[int(number)].start()
 
     def fill(self, bucket):
         """The bucket appears when the pool is full."""
