@@ -8,7 +8,7 @@
 #include <ranges>
 
 #include "backup/jobs/damage.h"
-#include "backup/jobs/standby_group.h"
+#include "backup/jobs/standby/group.h"
 #include "backup/schedules/snapshot_set.h"
 #include "base/log.h"
 

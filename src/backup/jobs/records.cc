@@ -96,13 +96,15 @@ class ManagerRecordFields {
   void one(BackupInstant& i) {
     all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss, i.root);
   }
+  void one(StandbyFindings& f) {
+    all(f.chosen, f.incomplete, f.successor, f.applied_is_gone, f.applied_hides_later, f.update_has_failed);
+  }
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);
     all(r.snapshot, r.snapshot_error, r.configuration_backup, r.snapshot_epoch);
-    all(r.source, r.cluster, r.applied, r.applying, r.applied_instant, r.applying_instant, r.applied_is_gone,
-        r.update_has_failed, r.replace_all, r.promoting, r.publishing, r.removing, r.group_peers, r.waits_for_group,
-        r.refusal);
+    all(r.source, r.cluster, r.applied, r.applying, r.applied_instant, r.applying_instant, r.replace_all, r.promoting,
+        r.publishing, r.removing, r.group_peers, r.findings, r.refusal);
   }
   void one(CopyRecord& r) {
     all(r.remote_id, r.source, r.chain, r.base_snapshot, r.backup, r.url, r.snapshot_unix_ns, r.verified_unix_ns,
@@ -130,6 +132,11 @@ bool is_same_remote_url(const std::string& first, const std::string& second) {
 uint64_t CopyRecord::sequence_of(const std::string& id) const {
   const auto parsed = repo::BackupId::parse(id);
   return parsed && parsed->chain == chain ? parsed->sequence : 0;
+}
+
+const std::string& JobRecord::wanted_backup() const {
+  if (!applying.empty() && applying != applied) return applying;
+  return findings.chosen.empty() ? applied : findings.chosen;
 }
 
 std::string CopyRecord::suffix() const {

@@ -36,6 +36,18 @@ struct BackupInstant {
   std::string root{};
 };
 
+// What a standby last learned of its source's backups. A promotion relies on it if the remote is gone.
+struct StandbyFindings {
+  bool operator==(const StandbyFindings&) const = default;
+
+  std::string chosen{};              // the backup that the copy should have
+  std::string incomplete{};          // the source's newest backup, if its group is incomplete
+  std::string successor{};           // the warning that another source has taken its name
+  bool applied_is_gone = false;      // it left the remote while no later backup existed
+  bool applied_hides_later = false;  // it was dated after them
+  bool update_has_failed = false;    // since the applied backup; unlike the job's error, it outlasts a new attempt
+};
+
 struct JobRecord : Job {
   static constexpr const char* kPrefix = "O/job/";
   std::string key() const { return kPrefix + id.to_string(); }
@@ -46,6 +58,8 @@ struct JobRecord : Job {
     return std::get_if<Request>(&request.what);
   }
   bool restores() const { return as<RestoreRequest>() != nullptr || as<ClusterRestoreRequest>() != nullptr; }
+  // Of a standby: `applied`, unless it knows of a better one.
+  const std::string& wanted_backup() const;
 
   uint64_t number = 0;  // orders the jobs, whatever the clock does
   uint32_t attempts = 0;
@@ -67,14 +81,12 @@ struct JobRecord : Job {
   std::string applying{};  // the backup that the checkpoint belongs to
   BackupInstant applied_instant{};
   BackupInstant applying_instant{};
-  bool applied_is_gone = false;    // it left the remote while no later backup existed
-  bool update_has_failed = false;  // since `applied`; unlike the error, it outlasts a new attempt
-  bool replace_all = false;        // the difference from `applied` is not enough
+  bool replace_all = false;  // the difference from `applied` is not enough
   bool promoting = false;
   bool publishing = false;
   std::set<Id128> group_peers{};  // the other volumes of the last complete group that a standby has seen
-  bool waits_for_group = false;   // the group of the source's newest backup is incomplete
-  std::string refusal{};          // why the last promotion was refused; the next one accepts exactly that
+  StandbyFindings findings{};
+  std::string refusal{};  // why the last promotion was refused; the next one accepts exactly that
 
   // Of a removal: the backup existed, so its absence now means success.
   bool removing = false;

@@ -6,18 +6,16 @@
 //              standby ───────────────────────────┘
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/job_run.h"
-#include "backup/jobs/live_backups.h"
-#include "backup/jobs/standby_group.h"
-#include "backup/jobs/standby_watch.h"
+#include "backup/jobs/standby/group.h"
+#include "backup/jobs/standby/promotion.h"
+#include "backup/jobs/standby/search.h"
 #include "backup/repository/errors.h"
-#include "backup/repository/layout.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
 
@@ -28,24 +26,6 @@ namespace {
 constexpr Duration kPromotionPollTimeout = seconds(10);
 // Once the remote has responded. The search for a group takes several requests for each chain.
 constexpr Duration kPromotionTimePerChain = seconds(3);
-// Longer than one interrupted run of a daily schedule leaves a group incomplete.
-constexpr Duration kMaxStandbyGroupWait = seconds(int64_t{36} * 3600);
-constexpr const char* kLossSinceEarlierBackup =
-    "its source's pool has lost data, which earlier backups may still have; see cairn backup list";
-
-// A chain's last backup may be of an old snapshot. One that completed before a snapshot cannot have a newer one.
-Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo head, std::string& skipped) {
-  for (size_t count = 2;; count *= 4) {
-    CO_TRY(BackupListing listing, co_await repository.list(head.chain, count));
-    if (!listing.unreadable.empty()) skipped = listing.unreadable.front();
-    const bool has_all = listing.backups.size() < count;
-    drop_backups_with_tombstones(listing);
-    if (listing.backups.empty() && has_all) co_return head;
-    if (listing.backups.empty()) continue;
-    const BackupInfo& newest = *std::ranges::max_element(listing.backups, {}, &restore_rank);
-    if (has_all || listing.backups.front().completed_unix_ns <= newest.snapshot.created_unix_ns) co_return newest;
-  }
-}
 
 class RestoreJob {
  public:
@@ -83,70 +63,29 @@ class RestoreJob {
   Task<Result<void>> follow() {
     for (;;) {
       const bool last_round = job_.promoting;
-      if (last_round) next_group_search_ = state_.loop.now();
       if (!last_round) job_.refusal.clear();
       if (!last_round && job_.applying.empty()) CO_TRY(co_await rest());
+      const StandbyFindings before = job_.findings;
       Result<void> updated = co_await update(last_round);
-      if (updated && !unreadable_head_.empty()) updated = Error(Errc::corrupt, unreadable_head_);
-      if (!updated && updated.code() != Errc::cancelled && !job_.applying.empty()) job_.update_has_failed = true;
+      if (updated) updated = search_.check_readable();
+      if (!updated && updated.code() != Errc::cancelled && job_.wanted_backup() != job_.applied)
+        job_.findings.update_has_failed = true;
       // Also between promotions, since those of its peers read the record.
       if (const Result<void> adopted = co_await adopt_completed_update(); !adopted && last_round) co_return adopted;
+      search_.update_warnings();
+      if (job_.findings != before) CO_TRY(co_await run_.save());
       std::set<Id128> removed_peers;
       if (last_round) removed_peers = co_await find_removed_peers(state_, job_);
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
-      if (last_round) co_return check_promotion(updated, removed_peers);
+      if (last_round) co_return check_promotion(run_, search_, updated, removed_peers);
       if (job_.promoting) continue;
-      if (updated) updated = watch_.check_not_replaced();
-      if (updated) updated = watch_.check_not_ahead(state_.now_unix_ns());
-      if (updated) updated = watch_.check_not_removed();
-      if (updated) updated = watch_.check_not_overdue(state_.now_unix_ns());
-      if (updated) updated = check_group_wait();
+      if (updated) updated = check_standby(run_, search_);
       job_.error = updated.code();
       job_.error_message = updated ? "" : job_error_text(updated.error());
       CO_TRY(co_await rest());
       (void)co_await state_.loop.sleep(state_.tuning.standby_poll, run_.idle_token());
       if (run_.token().cancelled()) co_return Error(Errc::cancelled);
     }
-  }
-
-  // Nothing may suspend between this and setting `publishing`, or concurrent promotions could miss each other.
-  Result<void> check_promotion(const Result<void>& updated, const std::set<Id128>& removed_peers) {
-    const bool complete =
-        updated && group_.backup && group_.backup->snapshot.created_unix_ns == job_.applied_instant.snapshot_unix_ns;
-    std::string notes =
-        describe_group_mismatch(state_, job_, complete ? group_.peers : std::set<Id128>(), removed_peers);
-    const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "; ") + note; };
-    if (job_.waits_for_group) add(incomplete_group_text());
-    if (const auto current = watch_.check_not_ahead(state_.now_unix_ns()); !current) add(current.error().message());
-    if (const auto current = watch_.check_not_removed(); !current) add(current.error().message());
-    if (const std::string& next = job_.applying.empty() ? chosen_ : job_.applying;
-        !next.empty() && next != job_.applied)
-      add(fmt::format("backup {} is newer, but could not be applied", next));
-    const std::string refusal = notes;
-    if (const auto current = watch_.check_not_replaced(); !current) add(current.error().message());
-    if (const auto current = watch_.check_not_overdue(state_.now_unix_ns()); !current) add(current.error().message());
-    if (!reported_loss().empty()) add(reported_loss());
-    if (!updated) add("the last update failed, so a newer backup may exist: " + job_error_text(updated.error()));
-    if (updated && !skipped_manifest_.empty()) add("a newer backup may exist: " + skipped_manifest_);
-    report(describe_promoted_instants(state_, job_) + (notes.empty() ? "" : "; ") + notes);
-    if (refusal.empty() || std::exchange(job_.refusal, refusal) == refusal) return {};
-    job_.items.front().state = "failed";
-    return Error(Errc::condition_failed, refusal +
-                                             "; restore backups of one instant by their ids (see cairn backup list), "
-                                             "or promote again to accept this");
-  }
-
-  std::string incomplete_group_text() const {
-    if (searched_backup_.empty()) return "the group of its last known backup is incomplete";
-    if (searched_backup_ == job_.applied) return "not all volumes of its group have a backup of this instant";
-    return fmt::format("backup {} is newer, but its group is incomplete", searched_backup_);
-  }
-
-  Result<void> check_group_wait() const {
-    const int64_t since_ns = group_.waiting_since_unix_ns;
-    if (since_ns == 0 || searched_backup_ == job_.applied || state_.now_unix_ns() - since_ns <= kMaxStandbyGroupWait.ns)
-      return {};
-    return Error(Errc::condition_failed, incomplete_group_text() + "; back up the whole group to this remote");
   }
 
   Task<Result<void>> rest() {
@@ -179,9 +118,9 @@ class RestoreJob {
     CO_TRY(co_await adopt_completed_update());
     const Duration limit = kPromotionPollTimeout + kPromotionTimePerChain * chains;
     Deadline poll(state_.loop, last_round ? state_.loop.now() + limit : Time::never(), cancel);
-    CO_TRY(chosen_, co_await find_newest(poll.token()));
-    if (chosen_ == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
-    co_return co_await apply(chosen_, cancel);
+    CO_TRY(job_.findings.chosen, co_await search_.find_newest(poll.token()));
+    if (job_.findings.chosen == (job_.applying.empty() ? job_.applied : job_.applying)) co_return resumed;
+    co_return co_await apply(job_.findings.chosen, cancel);
   }
 
   Task<Result<int64_t>> count_chains() {
@@ -189,96 +128,6 @@ class RestoreJob {
     CO_TRY(const auto repository, co_await run_.connect(limit.token()));
     CO_TRY(const auto chains, co_await repository->list_chains());
     co_return std::ssize(chains);
-  }
-
-  // Never older than the applied backup.
-  Task<Result<std::string>> find_newest(CancelToken cancel) {
-    CO_TRY(const auto repository, co_await run_.connect(cancel));
-    CO_TRY(const auto chains, co_await repository->list_chains());
-    std::optional<BackupInfo> newest;
-    GroupSearch search;
-    std::map<std::string, std::vector<uint64_t>> tombstones;  // by chain
-    unreadable_head_.clear();
-    skipped_manifest_.clear();
-    for (const std::string& chain : chains) {
-      if (other_chains_.contains(chain) && !watch_.is_successor(chain)) continue;
-      CO_TRY(const BackupListing listing, co_await repository->list(chain, 1));
-      // A newer backup may still be readable, so the update goes on, and fails afterwards.
-      if (!listing.unreadable.empty() &&
-          (listing.backups.empty() || listing.backups.back().source.id == job_.source.id))
-        unreadable_head_ = listing.unreadable.front();
-      if (listing.backups.empty()) continue;
-      const BackupInfo& head = listing.backups.back();
-      watch_.note(head);
-      const bool same_kind = head.cluster == job_.cluster && head.source.kind == job_.source.kind;
-      if (!same_kind || head.source.id != job_.source.id) {
-        other_chains_[chain] = same_kind ? head.source.id : Id128();
-        continue;
-      }
-      search.own_chains.push_back(chain);
-      tombstones[chain] = listing.tombstones;
-      CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
-      if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
-    }
-    CO_TRY(co_await note_removal(newest, tombstones[repo::chain_of(job_.applied)]));
-    if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
-    for (const std::string& chain : chains) {
-      if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
-    }
-    CO_TRY(co_await search_group(*repository, *newest, std::move(search)));
-    const bool waits = group_.waiting_since_unix_ns != 0;
-    if (std::exchange(job_.waits_for_group, waits) != waits) CO_TRY(co_await run_.save());
-    // If the remote has never had the whole group, there is no consistent state to keep.
-    if (!job_.group_peers.empty()) newest = group_.backup;
-    if (!newest || !supersedes_applied(*newest)) co_return job_.applied;
-
-    // A standby never goes back, so it must not apply data that a user has rejected.
-    CO_TRY(const bool removed, co_await is_removal_on_record(state_, *newest));
-    if (!removed && !std::ranges::binary_search(tombstones[newest->chain], newest->sequence)) co_return newest->id;
-    unreadable_head_ = "backup " + newest->id + " is not applied, because it may have been removed; remove it again";
-    co_return job_.applied;
-  }
-
-  // A later backup ends the warning only once it is applied.
-  Task<Result<void>> note_removal(const std::optional<BackupInfo>& newest, const std::vector<uint64_t>& tombstones) {
-    CO_TRY(const auto applied, repo::BackupId::parse(job_.applied));
-    const bool is_certain = (unreadable_head_.empty() && skipped_manifest_.empty()) ||
-                            std::ranges::binary_search(tombstones, applied.sequence);
-    bool is_gone = job_.applied_is_gone && !(newest && newest->id == job_.applied);
-    if (is_certain && (!newest || newest->snapshot.created_unix_ns < job_.applied_instant.snapshot_unix_ns))
-      is_gone = true;
-    if (std::exchange(job_.applied_is_gone, is_gone) == is_gone) co_return Result<void>();
-    co_return co_await run_.save();
-  }
-
-  bool supersedes_applied(const BackupInfo& info) const {
-    if (info.snapshot.created_unix_ns != job_.applied_instant.snapshot_unix_ns)
-      return info.snapshot.created_unix_ns > job_.applied_instant.snapshot_unix_ns;
-    return info.completed_unix_ns > job_.applied_instant.completed_unix_ns &&
-           last_loss_of_backup(info) <= job_.applied_instant.last_loss;
-  }
-
-  // Updates `group_` and the job's peers.
-  Task<Result<void>> search_group(Repository& repository, BackupInfo newest, GroupSearch search) {
-    if (newest.group_size < 2) group_ = {.backup = newest};
-    const Time start = state_.loop.now();
-    const bool was_complete = group_.backup && group_.backup->id == newest.id && group_.waiting_since_unix_ns == 0;
-    // A promotion searches again, since a peer's backup may have been removed.
-    if (was_complete && (!job_.promoting || newest.group_size < 2)) co_return Result<void>();
-    if (searched_backup_ == newest.id && start < next_group_search_) co_return Result<void>();
-    std::ranges::partition(search.other_chains, [this](const std::string& chain) {
-      return job_.group_peers.contains(other_chains_.at(chain));
-    });
-    // A standby that began with a part of a group learns its peers from an older backup.
-    if (!job_.group_peers.empty() || !searched_backup_.empty())
-      search.since_unix_ns = job_.applied_instant.snapshot_unix_ns;
-    CO_TRY(group_, co_await find_complete_group(repository, std::move(search)));
-    searched_backup_ = newest.id;
-    // The search for a missing member reads every volume's chain, which must stay a small part of the load.
-    next_group_search_ = start + (state_.loop.now() - start) * 10;
-    if (group_.peers.empty() || group_.peers == job_.group_peers) co_return Result<void>();
-    job_.group_peers = group_.peers;
-    co_return co_await run_.save();
   }
 
   Task<Result<void>> apply(std::string id, CancelToken remote_cancel) {
@@ -338,13 +187,10 @@ class RestoreJob {
     const bool lost = !job_.applied.empty() && job_.applied_instant.last_loss < job_.applying_instant.last_loss;
     job_.applied = std::exchange(job_.applying, "");
     job_.applied_instant = job_.applying_instant;
-    job_.applied_is_gone = false;
-    job_.update_has_failed = false;
-    if (job_.applied_instant.uploaded_after_loss) {
-      report(kUploadedAfterLossWarning);
-    } else {
-      report(lost || !reported_loss().empty() ? kLossSinceEarlierBackup : "");
-    }
+    job_.findings.chosen.clear();
+    job_.findings.applied_is_gone = false;
+    job_.findings.update_has_failed = false;
+    report_applied_backup(job_, lost);
     co_return co_await run_.save();
   }
 
@@ -378,33 +224,11 @@ class RestoreJob {
     return {};
   }
 
-  std::string reported_loss() const {
-    for (const char* note : {kUploadedAfterLossWarning, kLossSinceEarlierBackup}) {
-      if (!job_.items.empty() && job_.items.front().message.contains(note)) return note;
-    }
-    return "";
-  }
-
-  void report(std::string message) {
-    job_.items = {{.kind = job_item_kind(job_.source.kind),
-                   .name = request_.target.name,
-                   .backup = job_.applied,
-                   .state = "done",
-                   .message = std::move(message)}};
-  }
-
   JobRun& run_;
   ManagerState& state_;
   JobRecord& job_;
   const RestoreRequest request_;
-  std::string chosen_;  // by the last search
-  CompleteGroup group_;
-  std::string searched_backup_;  // the source's newest one when `group_` was found
-  Time next_group_search_;
-  std::string unreadable_head_;                // the error of a chain that may have a newer backup
-  std::string skipped_manifest_;               // the error of an earlier backup, whose snapshot may be newer
-  std::map<std::string, Id128> other_chains_;  // their sources; zero for another kind or cluster
-  StandbyWatch watch_{job_};
+  StandbySearch search_{run_};
 };
 
 ClusterRestorer::Run cluster_restore_run(JobRun& run, Repository* repository, StateCell* checkpoint) {

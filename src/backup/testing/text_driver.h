@@ -81,7 +81,7 @@ struct TextDriver final : Driver {
     co_return std::set<std::string>{entries.at(0).data};
   }
   Task<Result<void>> restore(Restore restore, Work work) override {
-    staged.try_emplace(work.job);
+    if (staged.try_emplace(work.job).second) completed.erase(work.job);
     had_previous = restore.previous != nullptr;
     if (had_previous) {
       const auto base = restore.previous->tree->scan({.with_data = true});
@@ -104,7 +104,8 @@ struct TextDriver final : Driver {
   Task<Result<void>> publish(RestoreTarget target, Work work) override {
     if (publish_error != Errc::ok) co_return Error(publish_error);
     if (loses_copy_at_publish) staged.erase(work.job);
-    if (!staged.contains(work.job) && !items.contains(target.name)) co_return Error(Errc::condition_failed);
+    const bool is_complete = staged.contains(work.job) && !completed[work.job].empty();
+    if (!is_complete && !items.contains(target.name)) co_return Error(Errc::condition_failed);
     if (const auto copy = staged.extract(work.job)) add(target.name, copy.mapped());
     co_return Result<void>();
   }

@@ -1,4 +1,4 @@
-#include "backup/jobs/standby_group.h"
+#include "backup/jobs/standby/group.h"
 
 #include <fmt/format.h>
 
@@ -78,8 +78,7 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
 
 bool is_standby_peer(const JobRecord& standby, const JobRecord& other) {
   const auto* request = other.as<RestoreRequest>();
-  if (request == nullptr || !request->standby || other.applied.empty() || other.cluster != standby.cluster)
-    return false;
+  if (request == nullptr || !request->standby || other.cluster != standby.cluster) return false;
   const bool has_copy = other.state == JobState::done ? other.finished_unix_ns >= standby.created_unix_ns
                                                       : other.publishing || (other.staged && !other.cancelling);
   return has_copy && (standby.group_peers.contains(other.source.id) || other.group_peers.contains(standby.source.id));
@@ -118,13 +117,19 @@ std::string describe_group_mismatch(const ManagerState& state, const JobRecord& 
   std::string text;
   for (const auto& [id, other] : state.jobs) {
     if (!is_standby_peer(standby, other) || removed_jobs.contains(id)) continue;
+    const std::string& name = other.as<RestoreRequest>()->target.name;
+    if (other.applied.empty()) {
+      // If its first restore succeeds, its own promotion checks the instant.
+      if (other.finished() && ++count <= kNamed) text += fmt::format(", the first restore of {} has failed", name);
+      continue;
+    }
     const int64_t ahead_ns = other.applied_instant.snapshot_unix_ns - standby.applied_instant.snapshot_unix_ns;
     // Another remote may lack the backups that this one has.
-    const bool is_stuck =
-        prevents_restore(other.error) || other.update_has_failed || other.request.remote != standby.request.remote;
+    const bool is_stuck = prevents_restore(other.error) || other.findings.update_has_failed ||
+                          other.request.remote != standby.request.remote;
     const bool can_catch_up = ahead_ns < 0 && !other.publishing && !is_stuck && available.contains(other.source.id);
     if (ahead_ns == 0 || can_catch_up || ++count > kNamed) continue;
-    text += fmt::format(", {} has backup {} ({} {})", other.as<RestoreRequest>()->target.name, other.applied,
+    text += fmt::format(", {} has backup {} ({} {})", name, other.applied,
                         format_duration(nanoseconds(std::abs(ahead_ns))), ahead_ns > 0 ? "newer" : "older");
   }
   if (count == 0) return "";

@@ -105,6 +105,16 @@ TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 
+TEST_F(StandbyGroupTest, APeerWhoseFirstRestoreFailedStopsTheFirstPromotion) {
+  ASSERT_TRUE(call(&BackupManager::cancel, wal_));
+  const std::string peer = wait(start_group("two")).items.at(1).backup;
+  volumes_.restore_error = Errc::no_space;
+  standby(peer, "broken");
+  volumes_.restore_error = Errc::ok;
+  EXPECT_TRUE(promote(db_).error_message.contains("first restore of broken"));
+  EXPECT_EQ(promote(db_).state, JobState::done);
+}
+
 TEST_F(StandbyGroupTest, APromotionNoticesThatAPeersBackupHasGone) {
   ASSERT_TRUE(call(&BackupManager::cancel, wal_));
   const std::string peer = wait(start_group("two")).items.at(1).backup;

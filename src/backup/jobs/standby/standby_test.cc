@@ -107,6 +107,18 @@ TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
   EXPECT_EQ(wait(standby).state, JobState::done);
 }
 
+TEST_F(BackupManagerTest, APromotionWithoutTheRemoteRepeatsTheLastLeadersWarning) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  volumes_.add("db", "namesake");
+  const std::string namesake = back_up();
+  loop_.run_for(seconds(70));
+  server_.options().reachable = false;
+  leader_ = 1;
+  loop_.run_for(seconds(5));
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains(namesake));
+}
+
 TEST_F(BackupManagerTest, ARemovalCountsUntilALaterBackupIsApplied) {
   const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
   const std::string bad = back_up();

@@ -1,4 +1,4 @@
-#include "backup/jobs/standby_watch.h"
+#include "backup/jobs/standby/watch.h"
 
 #include <fmt/format.h>
 
@@ -11,9 +11,6 @@
 
 namespace cairn::backup {
 namespace {
-
-// Beyond any difference between two clusters' clocks.
-constexpr Duration kMaxStandbyClockLead = seconds(3600);
 
 uint32_t interval_of_backup(const BackupInfo& info) {
   const auto label = info.snapshot.labels.find(kIntervalLabel);
@@ -47,7 +44,7 @@ bool StandbyWatch::is_successor(const std::string& chain) const {
          std::ranges::any_of(own_, [&](const auto& own) { return own.second.name == other.name; });
 }
 
-Result<void> StandbyWatch::check_not_replaced() const {
+std::string StandbyWatch::describe_successor() const {
   const auto applied = own_.find(repo::chain_of(job_.applied));
   const Head* newest = nullptr;
   for (const auto& [chain, other] : others_) {
@@ -58,44 +55,31 @@ Result<void> StandbyWatch::check_not_replaced() const {
     if (!has_yielded && other.snapshot_unix_ns <= job_.applied_instant.snapshot_unix_ns) continue;
     if (newest == nullptr || other.snapshot_unix_ns > newest->snapshot_unix_ns) newest = &other;
   }
-  if (newest == nullptr) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("{} was replaced by another of that name, and this copy is of the old one; for the new one, "
-                           "restore backup {}",
-                           source_title({.kind = job_.source.kind, .name = newest->name}), newest->id));
+  if (newest == nullptr) return "";
+  return fmt::format(
+      "{} was replaced by another of that name, and this copy is of the old one; for the new one, "
+      "restore backup {}",
+      source_title({.kind = job_.source.kind, .name = newest->name}), newest->id);
 }
 
-Result<void> StandbyWatch::check_not_ahead(int64_t now_unix_ns) const {
+// Unlike a comparison with the clock, this holds for any lead, and after the date has come.
+bool StandbyWatch::applied_hides_later() const {
   const auto own = own_.find(repo::chain_of(job_.applied));
   const auto applied = repo::BackupId::parse(job_.applied);
-  // Unlike the second test, this one holds for any lead, and after the date has come.
-  const bool hides_later = applied && own != own_.end() && own->second.sequence > applied->sequence &&
-                           own->second.completed_unix_ns < job_.applied_instant.snapshot_unix_ns;
-  if (!hides_later && job_.applied_instant.snapshot_unix_ns <= now_unix_ns + kMaxStandbyClockLead.ns) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("backup {} was dated in the future, so this copy ignores later ones; check both clocks, "
-                           "remove that backup, and start a new standby",
-                           job_.applied));
+  return applied && own != own_.end() && own->second.sequence > applied->sequence &&
+         own->second.completed_unix_ns < job_.applied_instant.snapshot_unix_ns;
 }
 
-Result<void> StandbyWatch::check_not_removed() const {
-  if (!job_.applied_is_gone) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("this copy has backup {}, which is gone from the remote; if it was removed for bad data, "
-                           "restore an earlier one instead",
-                           job_.applied));
-}
-
-Result<void> StandbyWatch::check_not_overdue(int64_t now_unix_ns) const {
+std::string StandbyWatch::describe_overdue(int64_t now_unix_ns) const {
   const auto last = std::ranges::max_element(own_, {}, [](const auto& own) { return own.second.completed_unix_ns; });
-  if (last == own_.end() || last->second.interval_seconds == 0) return {};
+  if (last == own_.end() || last->second.interval_seconds == 0) return "";
   const Duration interval = seconds(last->second.interval_seconds);
   const Duration age = nanoseconds(now_unix_ns - last->second.completed_unix_ns);
-  if (age <= overdue_age(interval)) return {};
-  return Error(Errc::condition_failed,
-               fmt::format("its source was backed up every {}, but not for {}; if that now goes to another place, or "
-                           "from another cluster, start a new standby",
-                           format_duration(interval), format_duration(age)));
+  if (age <= overdue_age(interval)) return "";
+  return fmt::format(
+      "its source was backed up every {}, but not for {}; if that now goes to another place, or "
+      "from another cluster, start a new standby",
+      format_duration(interval), format_duration(age));
 }
 
 }  // namespace cairn::backup

@@ -15,11 +15,10 @@ class StandbyWatch {
   void note(const BackupInfo& head);
   // Whether the chain may have replaced the source, so that its later backups matter.
   bool is_successor(const std::string& chain) const;
-  // Errors of all: condition_failed.
-  Result<void> check_not_replaced() const;
-  Result<void> check_not_ahead(int64_t now_unix_ns) const;
-  Result<void> check_not_removed() const;
-  Result<void> check_not_overdue(int64_t now_unix_ns) const;
+  bool applied_hides_later() const;
+  // Empty if there is nothing to report.
+  std::string describe_successor() const;
+  std::string describe_overdue(int64_t now_unix_ns) const;
 
  private:
   struct Head {
