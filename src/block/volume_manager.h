@@ -136,6 +136,8 @@ class VolumeManager final : public CatalogKeeper {
 
   // Whether something of the volume may have been lost in a recovery, or with a device, which fails I/O there.
   bool may_have_lost(const VolumeRecord& volume) const;
+  // See last_data_loss().
+  uint64_t last_loss(const VolumeRecord& volume) const;
   // The names of those volumes, and of the ones that may have data in `unavailable`. On any node.
   Task<Result<std::vector<std::string>>> find_lost(std::set<engine::GroupId> unavailable, CallContext context);
   // See find_corrupt_ranges(). On any node.

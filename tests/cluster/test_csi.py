@@ -44,6 +44,47 @@ class CsiTest(suite.unittest.TestCase):
         cluster.wait_healthy()
         self.assertEqual(new.read(0, 4096), NEW)
 
+    def test_a_loss_does_not_make_a_used_volume_look_new(self):
+        cluster = self.enterContext(Cluster(4, "1GiB"))
+        first, dead = cluster.nodes[0], cluster.nodes[3]
+        first.answer("pool", "create", "scratch", "--replicas", "1")
+        cluster.wait_healthy()
+        api, node = AdminApi(first), "a@192.0.2.1"
+        controller = self.enterContext(csi.Controller(self.folder, [first.endpoint("admin")],
+                                                      csi.write_token(self.folder, first),
+                                                      f"--nfs-server={first.endpoint('nfs')}"))
+
+        def stored(volume):
+            return api.ok("GET", "/v1/volumes/" + volume.split("/")[1])
+
+        def may_format(volume):
+            context = controller.publish(volume, node)
+            controller.unpublish(volume, node)
+            return "mayFormat" in context
+        # Enough of each kind that some are on the node that dies.
+        used = [controller.create(f"used{number}", MIB, pool="scratch") for number in range(60)]
+        shared = [controller.create(f"shared{number}", MIB, mounted(RWX), pool="scratch") for number in range(60)]
+        unused = controller.create("unused", MIB, pool="scratch")
+        for volume in used:
+            with csi.nvme_host(first, volume, controller.publish(volume, node)) as host:
+                host.write(0, OLD)
+            controller.unpublish(volume, node)
+        dead.kill()
+        hidden = eventually(lambda: next((one for one in used if "mapped_bytes" not in stored(one)), None), "an outage")
+        self.assertNotIn("mayFormat", controller.publish(hidden, "b@192.0.2.2"))
+
+        first.answer("node", "remove", dead.id, "--dead", "--yes")
+        lost = eventually(lambda: next((one for one in used if one != hidden and stored(one).get("mapped_bytes") == 0),
+                                       None), "a lost volume")
+        first.answer("volume", "accept-loss", lost.split("/")[1], "--yes")
+        self.assertFalse(may_format(lost))
+        clone = controller.create("clone", MIB, pool="scratch", snapshot=controller.snapshot("s", lost).snapshot_id)
+        self.assertFalse(may_format(clone))
+        self.assertTrue(may_format(unused))
+        for volume in shared:
+            controller.delete(volume)
+        self.assertEqual(api.ok("GET", "/v1/file-systems")["file_systems"], [])
+
     def test_a_clone_of_files_outlasts_the_node_that_copies_them(self):
         cluster = self.enterContext(Cluster(3))
         first, _, frozen = cluster.nodes

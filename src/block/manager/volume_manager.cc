@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "block/changed_chunks.h"
 #include "block/edit_steps.h"
 #include "block/gateways/gateway_numbers.h"
 #include "block/layers/mapped_chunks.h"
@@ -139,6 +140,10 @@ Task<Result<uint64_t>> VolumeManager::mapped_bytes(std::string name, CallContext
 
 bool VolumeManager::may_have_lost(const VolumeRecord& volume) const {
   return PoolLosses(client_).affect(catalog().chain(volume.layer));
+}
+
+uint64_t VolumeManager::last_loss(const VolumeRecord& volume) const {
+  return last_data_loss(client_, volume.layer.pool());
 }
 
 Task<Result<std::vector<std::string>>> VolumeManager::find_lost(std::set<engine::GroupId> unavailable,

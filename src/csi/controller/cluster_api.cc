@@ -177,9 +177,15 @@ Result<void> ClusterApi::remove(const VolumeHandle& handle) {
                            handle.name, manual));
 }
 
-Result<bool> ClusterApi::is_unwritten(const VolumeHandle& volume, bool otherwise) {
-  return read_response(admin_.get(path_of(volume)), [otherwise](const json& found) {
-    return found.contains("mapped_bytes") ? found.at("mapped_bytes") == 0 : otherwise;
+Result<void> ClusterApi::remove_lost_file_system(const VolumeHandle& handle) {
+  return removed(admin_.remove(path_of(handle)));
+}
+
+Result<VolumeContent> ClusterApi::content_of(const VolumeHandle& volume) {
+  return read_response(admin_.get(path_of(volume)), [](const json& found) {
+    VolumeContent content{.last_loss = found.value("last_loss", uint64_t{0})};
+    if (found.contains("mapped_bytes")) content.mapped_bytes = found.at("mapped_bytes").get<uint64_t>();
+    return content;
   });
 }
 

@@ -24,6 +24,11 @@ struct NewResource {
   ResourceLabels labels{};
 };
 
+struct VolumeContent {
+  std::optional<uint64_t> mapped_bytes{};  // none while a missing device hides it
+  uint64_t last_loss = 0;                  // changes whenever its pool loses data
+};
+
 class ClusterApi {
  public:
   explicit ClusterApi(AdminOptions options) : admin_(std::move(options)) {}
@@ -40,9 +45,9 @@ class ClusterApi {
   Result<void> set_labels(const VolumeHandle& handle, const ResourceLabels& changes);
   // A file system loses its files and snapshots. A volume may have only the snapshots of schedules and backups.
   Result<void> remove(const VolumeHandle& handle);
-  // Whether nothing has been written to a volume. False if that is unknown.
-  // `otherwise` is the result while a missing device keeps Cairn from knowing.
-  Result<bool> is_unwritten(const VolumeHandle& volume, bool otherwise);
+  // Spares one that has files or snapshots.
+  Result<void> remove_lost_file_system(const VolumeHandle& handle);
+  Result<VolumeContent> content_of(const VolumeHandle& volume);
 
   // Creates the closed target if it is missing.
   Result<NodeTarget> ensure_target(const std::string& target);

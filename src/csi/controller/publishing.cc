@@ -33,6 +33,12 @@ Result<void> require_no_wider_export(const Resource& file_system, const NodeHand
   return {};
 }
 
+bool is_unwritten(const Resource& volume, const VolumeContent& content) {
+  if (!content.mapped_bytes) return volume.labels.contains(kUnusedLabel);
+  const std::string first_use = volume.label(kFirstUseLabel);
+  return *content.mapped_bytes == 0 && (first_use.empty() || first_use == std::to_string(content.last_loss));
+}
+
 }  // namespace
 
 Result<v1::ControllerPublishVolumeResponse> ControllerService::publish_volume(
@@ -74,9 +80,12 @@ Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, cons
                  "all addresses");
   }
   // The node can't tell that it is empty: a raw device has data anywhere, and a loss can take a file system's start.
-  if (!capability.raw) {
-    TRY(context.may_format, cluster_.is_unwritten(volume.handle, volume.labels.contains(kFormatLabel)));
+  const bool is_first_use = !volume.labels.contains(kFirstUseLabel);
+  VolumeContent content;
+  if (!capability.raw || is_first_use) {
+    TRY(content, cluster_.content_of(volume.handle));
   }
+  context.may_format = !capability.raw && is_unwritten(volume, content);
   std::string secret;
   if (!options_.nvme_secret_file.empty()) {
     TRY(secret, read_secret(options_.nvme_secret_file));
@@ -97,6 +106,9 @@ Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, cons
   context.subsystem = target.nqn;
   TRY(context.namespace_id, choose_namespace_id(target, volume));
   TRY(cluster_.attach(name, volume.handle, context.namespace_id, exclusive));
+  // No node uses the volume before this call succeeds.
+  if (is_first_use)
+    TRY(cluster_.set_labels(volume.handle, {{kUnusedLabel, ""}, {kFirstUseLabel, std::to_string(content.last_loss)}}));
   return context;
 }
 

@@ -18,9 +18,10 @@ inline constexpr const char* kSourceLabel = "csi/source";
 inline constexpr const char* kSnapshotLabel = "csi/snapshot";
 // The size that its creation ends with. A clone starts with that of its source.
 inline constexpr const char* kBytesLabel = "csi/bytes";
-// Present if it and all its sources were created for a file system, and not as a raw device. It decides only while
-// Cairn can't tell whether the volume has been written.
-inline constexpr const char* kFormatLabel = "csi/may-format";
+// Present on a volume without a source until it is first attached.
+inline constexpr const char* kUnusedLabel = "csi/unused";
+// The pool's `last_loss` when it, or its source, was first attached. After a later loss, it may only look unwritten.
+inline constexpr const char* kFirstUseLabel = "csi/loss-at-first-use";
 
 struct FileSnapshot {
   std::string name{};

@@ -70,7 +70,7 @@ Result<v1::Snapshot> ControllerService::take_snapshot(const v1::CreateSnapshotRe
     labels[kNameLabel] = request.name();
     labels[kSourceLabel] = request.source_volume_id();
     labels[kSnapshotLabel] = "true";
-    if (source.labels.contains(kFormatLabel)) labels[kFormatLabel] = "true";
+    if (source.labels.contains(kFirstUseLabel)) labels[kFirstUseLabel] = source.label(kFirstUseLabel);
     TRY(const Resource clone, cluster_.create({.name = name_of_snapshot_clone(options_.prefix, request.name()),
                                                .source = source.handle,
                                                .labels = std::move(labels)}));

@@ -144,10 +144,10 @@ Result<Resource> ControllerService::create_resource(const VolumeOrder& order) {
                      .block_bytes = order.parameters.block_bytes.value_or(kDefaultBlockBytes),
                      .width = order.parameters.width,
                      .labels = order.parameters.labels};
-  bool may_format = order.protocol == Protocol::nvme && std::ranges::none_of(order.capabilities, &Capability::raw);
   bool defers_quota = false;
   if (order.source_id.empty()) {
     TRY(wanted.bytes, order.capacity.choose(order.protocol == Protocol::nfs ? 1 : wanted.block_bytes));
+    if (order.protocol == Protocol::nvme) wanted.labels[kUnusedLabel] = "true";
   } else {
     TRY(const Resource source, find_source(order.request.volume_content_source()));
     TRY(order.check_can_clone(source));
@@ -162,13 +162,12 @@ Result<Resource> ControllerService::create_resource(const VolumeOrder& order) {
       defers_quota = quota != 0 && quota <= wanted.bytes;
     }
     wanted.labels[kSourceLabel] = order.source_id;
-    may_format = may_format && source.labels.contains(kFormatLabel);
+    if (source.labels.contains(kFirstUseLabel)) wanted.labels[kFirstUseLabel] = source.label(kFirstUseLabel);
   }
   // The claim's events are where its user looks for the reason.
   if (order.protocol == Protocol::nfs) TRY(nfs_servers());
   wanted.labels[kNameLabel] = order.request.name();
   wanted.labels[kBytesLabel] = std::to_string(wanted.bytes);
-  if (may_format) wanted.labels[kFormatLabel] = "true";
   // Concurrent writers can exceed a quota, so a copy that is as large as its source gets its own when it is complete.
   if (defers_quota) wanted.bytes = 0;
   Result<Resource> created = cluster_.create(wanted);
@@ -192,7 +191,12 @@ Result<v1::Empty> ControllerService::delete_volume(const v1::DeleteVolumeRequest
   TRY(require_field(request.volume_id(), "volume_id"));
   TRY(const auto guard, locks_.lock(request.volume_id()));
   const Result<Resource> volume = find_volume(request.volume_id());
-  if (volume.code() == Errc::not_found) return v1::Empty();
+  if (volume.code() == Errc::not_found) {
+    // A file system that its pool has lost still has its name.
+    const Result<VolumeHandle> handle = VolumeHandle::parse(request.volume_id());
+    if (handle && handle->protocol == Protocol::nfs) TRY(cluster_.remove_lost_file_system(*handle));
+    return v1::Empty();
+  }
   if (!volume) return volume.error();
   TRY(check_deletable(*volume));
   TRY(cluster_.remove(volume->handle));

@@ -359,7 +359,9 @@ Task<Response> VolumeRoutes::show_volume(const Call& call) {
   if (volume && leader) add_current_leader(*volume, *leader);
   if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
   if (volume) {
-    const Id128 id = block::find_volume(catalog, name)->id;
+    const block::VolumeRecord record = *block::find_volume(catalog, name);
+    const Id128 id = record.id;
+    (*volume)["last_loss"] = node_.volumes().last_loss(record);
     if ((*volume)["may_have_lost"] == true) add_shared_losses(*volume, node_.volumes(), id);
     const auto at = activities.volumes.find(id);
     (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
