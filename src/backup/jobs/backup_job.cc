@@ -91,6 +91,7 @@ class BackupJob {
     selected_ = snapshots_.members();
     if (job_.automatic || !request_.snapshot.empty()) {
       co_await snapshots_.find(job_.snapshot, job_.schedule);
+      if (!request_.snapshot.empty()) co_await snapshots_.count_other_groups(job_.snapshot);
     } else if (job_.schedule.empty()) {
       co_await snapshots_.take(job_.snapshot, {{SnapshotSet::kManualLabel, job_.request.remote}}, request_.group);
     } else {
@@ -126,11 +127,14 @@ class BackupJob {
 
   Task<Result<void>> upload_sources() {
     const auto in_group = [this](const Member& member) { return group_of(member) != 0 && member.status; };
-    std::map<int64_t, uint32_t> group_sizes;  // by the snapshot's time
-    std::map<size_t, uint32_t> wanted_sizes;  // by group, with its failed members
+    std::map<int64_t, uint32_t> group_sizes;                   // by the snapshot's time
+    std::map<size_t, uint32_t> wanted_sizes;                   // by group, with its failed members
+    std::map<std::pair<size_t, int64_t>, uint32_t> own_sizes;  // by both
     for (const Member& member : snapshots_.members()) {
       ++wanted_sizes[group_of(member)];
-      if (in_group(member)) ++group_sizes[member.snapshot.created_unix_ns];
+      if (!in_group(member)) continue;
+      ++group_sizes[member.snapshot.created_unix_ns];
+      ++own_sizes[{group_of(member), member.snapshot.created_unix_ns}];
     }
     for (Member& member : snapshots_.members()) {
       if (!member.status) {
@@ -142,7 +146,9 @@ class BackupJob {
       // A schedule's own group is complete even if it overlaps another.
       const uint32_t left_out = request_.group && !job_.schedule.empty() ? 0 : member.left_out;
       // Separate snapshots are stored as incomplete groups, so that no restore takes them for consistent.
-      const uint32_t group_size = in_group(member) ? std::max(together, wanted_sizes[group_of(member)]) + left_out : 0;
+      const uint32_t apart =
+          wanted_sizes[group_of(member)] - own_sizes[{group_of(member), member.snapshot.created_unix_ns}];
+      const uint32_t group_size = in_group(member) ? together + apart + left_out : 0;
       if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
       const bool waits =
           (in_group(member) && !job_.schedule.empty()) || verifies() || retention_waits_for_repair(member);

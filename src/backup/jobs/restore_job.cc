@@ -80,8 +80,9 @@ class RestoreJob {
       if (last_round) co_return check_promotion(run_, search_, updated, removed_peers);
       if (job_.promoting) continue;
       if (updated) updated = check_standby(run_, search_);
-      job_.error = updated.code();
       job_.error_message = updated ? "" : job_error_text(updated.error());
+      // The next leader must warn before its first search has ended.
+      if (std::exchange(job_.error, updated.code()) != updated.code()) CO_TRY(co_await run_.save());
       CO_TRY(co_await rest());
       (void)co_await state_.loop.sleep(state_.tuning.standby_poll, run_.idle_token());
       if (run_.token().cancelled()) co_return Error(Errc::cancelled);

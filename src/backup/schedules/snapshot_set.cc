@@ -18,7 +18,6 @@ bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const
 }
 
 Task<void> SnapshotSet::select(Selection selection) {
-  std::vector<Source> unselected;
   for (const SourceKind kind : {SourceKind::volume, SourceKind::file_system}) {
     const auto& names = kind == SourceKind::volume ? selection.volumes : selection.file_systems;
     if (names.empty() && selection.labels.empty() && !selection.all) continue;
@@ -34,7 +33,7 @@ Task<void> SnapshotSet::select(Selection selection) {
       if (selects_source(selection, source)) {
         members_.push_back({.source = std::move(source)});
       } else if (kind == SourceKind::volume) {
-        unselected.push_back(std::move(source));
+        unselected_.push_back(std::move(source));
       }
     }
     for (const std::string& name : missing) {
@@ -43,11 +42,11 @@ Task<void> SnapshotSet::select(Selection selection) {
     }
   }
   labels_match_nothing_ = members_.empty() && !selection.labels.empty() && !selection.all;
-  find_groups(unselected);
+  find_groups();
 }
 
 // A restore takes each volume's newest backup, so every job must keep the groups of all schedules together.
-void SnapshotSet::find_groups(const std::vector<Source>& unselected) {
+void SnapshotSet::find_groups() {
   size_t number = 0;
   for (const auto& [name, record] : state_.schedules) {
     if (!record.schedule.group) continue;
@@ -55,7 +54,7 @@ void SnapshotSet::find_groups(const std::vector<Source>& unselected) {
     const Selection& grouped = record.schedule.selection;
     // A volume that the schedule names belongs to the group even if it no longer exists.
     std::set<std::string> left_out(grouped.volumes.begin(), grouped.volumes.end());
-    for (const Source& source : unselected) {
+    for (const Source& source : unselected_) {
       if (selects_source(grouped, source)) left_out.insert(source.name);
     }
     for (const Member& member : members_) {
@@ -158,6 +157,33 @@ Task<void> SnapshotSet::find(std::string name, std::string schedule) {
   std::erase_if(members_, [&](const Member& member) {
     return member.status && !snapshot_has_label(member.snapshot, kScheduleLabel, schedule);
   });
+}
+
+bool SnapshotSet::share_a_group(const Source& first, const Source& second) const {
+  return std::ranges::any_of(state_.schedules, [&](const auto& entry) {
+    const Schedule& schedule = entry.second.schedule;
+    return schedule.group && selects_source(schedule.selection, first) && selects_source(schedule.selection, second);
+  });
+}
+
+Task<void> SnapshotSet::count_other_groups(std::string name) {
+  for (const Source& other : unselected_) {
+    if (!share_a_group(other, other)) continue;
+    co_await state_.loop.yield();
+    const auto all = co_await state_.drivers.at(SourceKind::volume)->snapshots(other, cancel_);
+    if (all.code() == Errc::not_found) continue;
+    for (Member& member : members_) {
+      if (member.group == 0 || !member.status) continue;
+      if (!all) {
+        member.status = all.error();
+        continue;
+      }
+      const auto is_same = [&](const Snapshot& snapshot) {
+        return snapshot.name == name && snapshot.created_unix_ns == member.snapshot.created_unix_ns;
+      };
+      if (std::ranges::any_of(*all, is_same) && !share_a_group(member.source, other)) ++member.left_out;
+    }
+  }
 }
 
 Task<Result<void>> SnapshotSet::prune(std::string schedule) {

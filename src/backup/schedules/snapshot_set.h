@@ -29,6 +29,8 @@ class SnapshotSet {
   Task<void> take(std::string name, ResourceLabels labels, bool group);
   // Uses existing snapshots. With a schedule, it drops the sources for which that has not taken one.
   Task<void> find(std::string name, std::string schedule);
+  // After find(). A snapshot that spans several groups makes them one, since its backups cannot tell them apart.
+  Task<void> count_other_groups(std::string name);
   // Applies the schedule's retention to the sources that have their new snapshot.
   Task<Result<void>> prune(std::string schedule);
 
@@ -37,7 +39,8 @@ class SnapshotSet {
   Result<void> status() const;
 
  private:
-  void find_groups(const std::vector<Source>& unselected);
+  void find_groups();
+  bool share_a_group(const Source& first, const Source& second) const;
   Task<void> drop_late_volumes(std::string name, ResourceLabels labels);
   Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
   Task<Result<void>> prune_source(const Member& member, std::string schedule);
@@ -45,6 +48,7 @@ class SnapshotSet {
   ManagerState& state_;
   const CancelToken cancel_;
   std::vector<Member> members_;
+  std::vector<Source> unselected_;  // only volumes
   bool labels_match_nothing_ = false;
 };
 

@@ -29,7 +29,7 @@ std::string applied_instant_text(const JobRecord& job) {
 Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository, std::string chain, int64_t unix_ns) {
   const auto is_older = [unix_ns](const BackupInfo& info) { return info.snapshot.created_unix_ns < unix_ns; };
   for (size_t count = 1;; count *= 4) {
-    CO_TRY(BackupListing listing, co_await repository.list(chain, count));
+    CO_TRY(BackupListing listing, co_await repository.list_readable(chain, count));
     std::vector<BackupInfo>& backups = listing.backups;
     const bool far_enough =
         !backups.empty() && is_older(backups.front()) && backups.front().completed_unix_ns < unix_ns;
@@ -56,11 +56,13 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
   std::ranges::sort(own, std::greater(), &restore_rank);
   GroupCensus census;
   for (const BackupInfo& info : own) census.add(info);
+  std::map<Id128, int64_t> last_snapshots;  // of the other volumes
   for (const std::string& chain : search.other_chains) {
     if (own.empty() || !census.lacks_members(own.front())) break;
     CO_TRY(const auto backups, co_await list_backups_since(repository, chain, own.back().snapshot.created_unix_ns));
     for (const BackupInfo& info : backups) {
       if (!census.members(info).empty()) census.add(info);
+      last_snapshots[info.source.id] = std::max(last_snapshots[info.source.id], info.snapshot.created_unix_ns);
     }
   }
   CompleteGroup found;
@@ -69,6 +71,9 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
       found.backup = info;
       found.peers = census.members(info);
       found.peers.erase(info.source.id);
+      for (const Id128& peer : found.peers) {
+        if (last_snapshots[peer] == info.snapshot.created_unix_ns) found.settled_peers.insert(peer);
+      }
       break;
     }
     found.waiting_since_unix_ns = info.completed_unix_ns;

@@ -22,6 +22,7 @@ struct GroupSearch {
 struct CompleteGroup {
   std::optional<BackupInfo> backup{};  // the volume's newest one that is not part of an incomplete group
   std::set<Id128> peers{};             // the other volumes of its group
+  std::set<Id128> settled_peers{};     // those without a later backup
   int64_t waiting_since_unix_ns = 0;   // when the first newer backup was completed, or 0
 };
 
@@ -34,7 +35,7 @@ bool is_standby_peer(const JobRecord& standby, const JobRecord& other);
 Task<std::set<Id128>> find_removed_peers(ManagerState& state, const JobRecord& standby);
 
 // Names the peers that cannot reach the standby's instant. Empty if there are none.
-// `available` has the volumes of which the remote is known to have that instant.
+// `available` has the volumes whose newest backup is known to be of that instant.
 std::string describe_group_mismatch(const ManagerState& state, const JobRecord& standby,
                                     const std::set<Id128>& available, const std::set<Id128>& removed_jobs);
 

@@ -94,6 +94,35 @@ TEST_F(StandbyGroupTest, APeerThatCannotCatchUpStopsTheFirstPromotion) {
   EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
 }
 
+TEST_F(StandbyGroupTest, APeerThatWouldPassTheInstantStopsTheFirstPromotion) {
+  wait(start_group("two"));
+  wait(submit(BackupRequest{.selection = {.volumes = {"wal"}}}));
+  EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
+}
+
+TEST_F(StandbyGroupTest, VolumesOfAnotherGroupDoNotCompleteASnapshotThatSpansBoth) {
+  std::vector<Source> all;
+  volumes_.add("x", "");
+  volumes_.add("y", "");
+  for (const auto& [first, second] : {std::pair("db", "wal"), std::pair("x", "y")}) {
+    ASSERT_TRUE(call(&BackupManager::create_schedule, Schedule{.name = first,
+                                                               .selection = {.volumes = {first, second}},
+                                                               .interval_seconds = 1'000'000,
+                                                               .keep = {2, 0, 0, 0},
+                                                               .group = true}));
+    all.insert(all.end(), {{.name = first}, {.name = second}});
+  }
+  db().text = volumes_.items.at("wal").text = "two";
+  ASSERT_TRUE(loop_.run([&] { return volumes_.snapshot(all, "both", {}, {}); }));
+  for (const char* volume : {"db", "x", "y", "wal"}) {
+    EXPECT_EQ(volumes_.staged.at(db_), "one");
+    ASSERT_EQ(wait(submit(BackupRequest{.selection = {.volumes = {volume}}, .snapshot = "both"})).state,
+              JobState::done);
+    loop_.run_for(seconds(70));
+  }
+  EXPECT_EQ(volumes_.staged.at(db_), "two");
+}
+
 TEST_F(StandbyGroupTest, APeerWithADamagedBackupStopsTheFirstPromotion) {
   const std::string chain = wait(start_group("two")).items.at(1).backup.substr(0, 16);
   remote::FakeBucket& bucket = server_.bucket("far");

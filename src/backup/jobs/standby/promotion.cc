@@ -29,7 +29,7 @@ std::string reported_source_loss(const JobRecord& job) {
 std::string describe_incomplete_group(const JobRecord& job) {
   const std::string& backup = job.findings.incomplete;
   if (backup.empty()) return "";
-  if (backup == job.applied) return "not all volumes of its group have a backup of this instant";
+  if (backup == job.applied) return "not all volumes of its group have a backup of the same instant as " + backup;
   return fmt::format("backup {} is newer, but its group is incomplete", backup);
 }
 

@@ -36,7 +36,7 @@ Task<Result<std::string>> StandbySearch::find_newest(CancelToken cancel) {
   skipped_manifest_.clear();
   for (const std::string& chain : chains) {
     if (other_chains_.contains(chain) && !watch_.is_successor(chain)) continue;
-    CO_TRY(const BackupListing listing, co_await repository->list(chain, 1));
+    CO_TRY(const BackupListing listing, co_await repository->list_readable(chain, 1));
     // A newer backup may still be readable, so the update goes on, and fails afterwards.
     if (!listing.unreadable.empty() && (listing.backups.empty() || listing.backups.back().source.id == job_.source.id))
       unreadable_head_ = listing.unreadable.front();
@@ -55,6 +55,7 @@ Task<Result<std::string>> StandbySearch::find_newest(CancelToken cancel) {
   }
   has_all_heads_ = true;
   CO_TRY(note_removal(newest, tombstones[repo::chain_of(job_.applied)]));
+  if (!newest) CO_TRY(check_readable());
   if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
   for (const std::string& chain : chains) {
     if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
@@ -129,7 +130,7 @@ void StandbySearch::update_warnings() {
 
 std::set<Id128> StandbySearch::peers_at_applied_instant() const {
   if (!group_.backup || group_.backup->snapshot.created_unix_ns != job_.applied_instant.snapshot_unix_ns) return {};
-  return group_.peers;
+  return group_.settled_peers;
 }
 
 }  // namespace cairn::backup

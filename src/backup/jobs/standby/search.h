@@ -24,7 +24,7 @@ class StandbySearch {
   // Some findings depend on the applied backup, so this follows each update.
   void update_warnings();
 
-  // The other volumes of which the remote has that instant.
+  // The other volumes whose newest backup is of that instant.
   std::set<Id128> peers_at_applied_instant() const;
   int64_t group_incomplete_since_unix_ns() const { return group_.waiting_since_unix_ns; }
   // The error of an earlier backup, whose snapshot may be newer.

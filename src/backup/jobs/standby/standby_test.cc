@@ -107,6 +107,29 @@ TEST_F(BackupManagerTest, APromotionOfARemovedBackupNeedsConfirmation) {
   EXPECT_EQ(wait(standby).state, JobState::done);
 }
 
+TEST_F(BackupManagerTest, AStandbysWarningOutlastsItsLeader) {
+  const std::string first = back_up();
+  const Id128 standby = wait(submit(RestoreRequest{first, {.name = "spare"}, true})).id;
+  server_.bucket("far").lose(repo::BackupId::parse(first)->manifest_name());
+  loop_.run_for(seconds(70));
+  server_.options().latency_max = seconds(1'000'000);
+  leader_ = 1;
+  loop_.run_for(seconds(5));
+  EXPECT_EQ(call(&BackupManager::job, standby)->error, Errc::not_found);
+}
+
+TEST_F(BackupManagerTest, AStandbyIsUpdatedAlthoughAnotherChainIsRefused) {
+  const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
+  db().text = "two";
+  back_up();
+  volumes_.add("other", "");
+  const std::string other = wait(submit(BackupRequest{.selection = {.volumes = {"other"}}})).items.at(0).backup;
+  server_.bucket("far").find(repo::BackupId::parse(other)->manifest_name())->archived = true;
+  ASSERT_TRUE(call(&BackupManager::promote, standby));
+  EXPECT_TRUE(wait(standby).items.at(0).message.contains("a newer backup may exist"));
+  EXPECT_EQ(volumes_.items.at("spare").text, "two");
+}
+
 TEST_F(BackupManagerTest, APromotionWithoutTheRemoteRepeatsTheLastLeadersWarning) {
   const Id128 standby = wait(submit(RestoreRequest{back_up(), {.name = "spare"}, true})).id;
   volumes_.add("db", "namesake");
