@@ -82,10 +82,10 @@ void PeerWatch::connect(Peer& peer, bool slow) {
 }
 
 void PeerWatch::note_failure(Peer& peer, const Error& why) {
+  peer.epoch = 0;
   if (peer.failing_since != Time::never()) return;
   LOG(warn, "node {} at {} does not respond: {}", peer.entry.name, peer.entry.address, why.to_string());
   peer.failing_since = context_.loop.now();
-  peer.epoch = 0;
 }
 
 void PeerWatch::spread_map() {
@@ -107,11 +107,13 @@ Task<void> PeerWatch::watch(std::shared_ptr<Peer> peer) {
     if (scope_.token().cancelled()) break;
     const bool was_failing = peer->failing_since != Time::never();
     if (pinged) {
+      const uint64_t epoch = context_.local.map().epoch;
+      // It needs the map. If its data directory hangs, it responds only to pings without one, which is no recovery.
+      if (peer->epoch < epoch && !knew_epoch) continue;
       if (was_failing) LOG(info, "node {} responds again", peer->entry.name);
       peer->failing_since = Time::never();
-      // It has just turned out to need the map, or the map has changed meanwhile.
-      const uint64_t epoch = context_.local.map().epoch;
-      if (peer->epoch < epoch && (!knew_epoch || told < epoch)) continue;
+      // The map has changed meanwhile.
+      if (peer->epoch < epoch && told < epoch) continue;
     } else {
       note_failure(*peer, pinged.error());
     }

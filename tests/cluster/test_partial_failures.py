@@ -2,6 +2,7 @@
 """Faults that heartbeats miss, under checked load. Clients must be served while the fault lasts, health must name it,
 and its cure must end it. The simulator's scenario `combined` checks the length of the pause."""
 
+import contextlib
 import pathlib
 import shutil
 import sys
@@ -172,7 +173,14 @@ class PartialFailures(unittest.TestCase):
     def test_the_disk_of_the_data_directory_hangs(self):
         system = self.enterContext(stalling.FreezableFileSystem(1024))
         self.form(system=system)
-        self.assert_survives(system.frozen())
+        self.assert_survives(self.stays_silent(system.frozen()))
+
+    @contextlib.contextmanager
+    def stays_silent(self, fault):
+        """The node responds to pings that don't bring a new map, which must not end its outage."""
+        with fault:
+            yield
+            eventually(lambda: any(node["silent_seconds"] > 10 for node in self.second.health()["nodes"]), "an outage")
 
     def test_a_slow_node(self):
         self.form()
