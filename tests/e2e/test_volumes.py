@@ -28,6 +28,7 @@ class Volumes(VolumeTest):
         self.assertEqual((volume["bytes"], volume["block_bytes"], volume["mapped_bytes"]), (10 * GIB, 512, 0))
         target, = volume["targets"]
         name = f"2026-12.io.cairn:{self.json('target', 'show', 'default')['id'][:12]}:default"
+        target.pop("preferred_gateway", None)  # only in a cluster
         self.assertEqual(target, {"name": "default", "number": 1, "namespace": 1, "lun": 0, "nqn": f"nqn.{name}", "iqn": f"iqn.{name}"})
         self.assertIn("default (1)", self.cairn("volume", "list"))
         self.assertIn("target attach", self.cairn("volume", "create", "vm2", "1GiB", "--no-target"))

@@ -11,6 +11,7 @@
 #include "backup/jobs/job_run.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
+#include "backup/jobs/retention.h"
 #include "backup/jobs/source_chain.h"
 #include "backup/schedules/calendar.h"
 #include "backup/schedules/snapshot_set.h"
@@ -91,7 +92,6 @@ class BackupJob {
     selected_ = snapshots_.members();
     if (job_.automatic || !request_.snapshot.empty()) {
       co_await snapshots_.find(job_.snapshot, job_.schedule);
-      if (!request_.snapshot.empty()) co_await snapshots_.count_other_groups(job_.snapshot);
     } else if (job_.schedule.empty()) {
       co_await snapshots_.take(job_.snapshot, {{SnapshotSet::kManualLabel, job_.request.remote}}, request_.group);
     } else {
@@ -125,16 +125,30 @@ class BackupJob {
     co_return groups;
   }
 
+  // By group_of(), with the volumes that have failed or were left out.
+  std::map<size_t, GroupMembers> find_group_members() {
+    std::map<size_t, std::set<std::string>> keys;
+    std::set<std::pair<size_t, size_t>> merged;
+    for (const Member& member : snapshots_.members()) {
+      std::set<std::string>& group = keys[group_of(member)];
+      group.insert(member_key(member.source));
+      // A schedule's own group is complete even if it overlaps another.
+      if ((request_.group && !job_.schedule.empty()) || !merged.emplace(group_of(member), member.group).second)
+        continue;
+      const std::set<std::string>& left_out = snapshots_.left_out(member.group);
+      group.insert(left_out.begin(), left_out.end());
+    }
+    std::map<size_t, GroupMembers> groups;
+    for (const auto& [group, members] : keys) groups[group] = GroupMembers::of(members);
+    return groups;
+  }
+
   Task<Result<void>> upload_sources() {
     const auto in_group = [this](const Member& member) { return group_of(member) != 0 && member.status; };
-    std::map<int64_t, uint32_t> group_sizes;                   // by the snapshot's time
-    std::map<size_t, uint32_t> wanted_sizes;                   // by group, with its failed members
-    std::map<std::pair<size_t, int64_t>, uint32_t> own_sizes;  // by both
+    const std::map<size_t, GroupMembers> groups = find_group_members();
+    std::map<std::pair<size_t, int64_t>, uint32_t> present;  // by group and the snapshot's time
     for (const Member& member : snapshots_.members()) {
-      ++wanted_sizes[group_of(member)];
-      if (!in_group(member)) continue;
-      ++group_sizes[member.snapshot.created_unix_ns];
-      ++own_sizes[{group_of(member), member.snapshot.created_unix_ns}];
+      if (in_group(member)) ++present[{group_of(member), member.snapshot.created_unix_ns}];
     }
     for (Member& member : snapshots_.members()) {
       if (!member.status) {
@@ -142,20 +156,19 @@ class BackupJob {
         continue;
       }
       BackupInfo info;
-      const uint32_t together = in_group(member) ? group_sizes.at(member.snapshot.created_unix_ns) : 0;
-      // A schedule's own group is complete even if it overlaps another.
-      const uint32_t left_out = request_.group && !job_.schedule.empty() ? 0 : member.left_out;
+      const uint32_t together = present[{group_of(member), member.snapshot.created_unix_ns}];
       // Separate snapshots are stored as incomplete groups, so that no restore takes them for consistent.
-      const uint32_t apart =
-          wanted_sizes[group_of(member)] - own_sizes[{group_of(member), member.snapshot.created_unix_ns}];
-      const uint32_t group_size = in_group(member) ? together + apart + left_out : 0;
-      if (group_size >= (request_.group ? 1U : 2U)) info = {.group = job_.snapshot, .group_size = group_size};
+      const GroupMembers group = in_group(member) ? groups.at(group_of(member)) : GroupMembers();
+      if (group.size >= (request_.group ? 1U : 2U)) {
+        info = {.group = job_.snapshot, .group_size = group.size};
+        member.snapshot.labels[kGroupMembersLabel] = group.digest;
+      }
       const bool waits =
           (in_group(member) && !job_.schedule.empty()) || verifies() || retention_waits_for_repair(member);
       const size_t index = job_.items.size();
       co_await upload(member, info, waits ? Expiry::none : Expiry::all);
       if ((waits || retention_waits_for_repair(member)) && member.status) deferred_.push_back(index);
-      if (member.status && together < group_size) {
+      if (member.status && together < group.size) {
         std::string& message = job_.items.back().message;
         message.append(message.empty() ? "" : "; ")
             .append("not all volumes of its group have a snapshot of this instant");
@@ -241,6 +254,7 @@ class BackupJob {
     CO_TRY(require_clock_not_behind(state_.context.environment.wall));
     CO_TRY(const auto taken, co_await (*driver)->snapshot({member.source}, job_.snapshot, {}, run_.token()));
     member.snapshot = taken.at(0);
+    if (job_.automatic && job_.schedule.empty()) member.snapshot.labels[kAutomaticConfigurationLabel] = "true";
     BackupInfo info;
     co_await upload(member, info, job_.schedule.empty() ? Expiry::all : Expiry::none);
     if (member.status) job_.configuration_backup = info.id;

@@ -72,8 +72,7 @@ std::vector<JobRecord> ConfigurationWatch::take_due_jobs(const std::vector<remot
     JobRecord& job = jobs.emplace_back();
     job.request = {.remote = remote.settings.name, .what = BackupRequest()};
     job.automatic = true;
-    job.snapshot =
-        std::string(kSnapshotPrefix) + Id128::random(state_.context.environment.secrets).to_string().substr(0, 8);
+    job.snapshot = "changed-" + Id128::random(state_.context.environment.secrets).to_string().substr(0, 8);
   }
   return jobs;
 }

@@ -16,9 +16,6 @@ namespace cairn::backup {
 
 class ConfigurationWatch {
  public:
-  // Retention tells these backups from manual ones by their snapshots' names.
-  static constexpr std::string_view kSnapshotPrefix = "changed-";
-
   explicit ConfigurationWatch(ManagerState& state) : state_(state) {}
 
   // Updates ManagerState::outdated_configurations. Calls must not overlap.

@@ -176,6 +176,7 @@ void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::stri
   copy.url = url;
   copy.group = info.group;
   copy.group_size = info.group_size;
+  copy.group_digest = group_digest_of(info);
   copy.snapshot_unix_ns = info.snapshot.created_unix_ns;
   if (!moved || info.id.empty() || copy.damaged || !is_newest_backup_suspect(copy)) return;
   copy.damaged = true;
@@ -183,10 +184,11 @@ void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::stri
 }
 
 BackupInfo newest_backup_on_record(const CopyRecord& copy) {
-  BackupInfo info{.source = copy.source,
-                  .snapshot = {.created_unix_ns = copy.snapshot_unix_ns},
-                  .group = copy.group,
-                  .group_size = copy.group_size};
+  BackupInfo info{
+      .source = copy.source,
+      .snapshot = {.created_unix_ns = copy.snapshot_unix_ns, .labels = {{kGroupMembersLabel, copy.group_digest}}},
+      .group = copy.group,
+      .group_size = copy.group_size};
   info.id = copy.backup;
   return info;
 }

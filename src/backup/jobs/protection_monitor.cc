@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "backup/jobs/damage.h"
 #include "backup/jobs/group_census.h"
 #include "backup/schedules/calendar.h"
 
@@ -142,10 +143,7 @@ class IncompleteGroups {
       std::vector<BackupInfo> newest;
       for (const auto& [key, copy] : state.copies) {
         if (copy.group.empty() || copy.remote_id != remote.id || !copy.has_backup_at(remote.settings.url)) continue;
-        newest.push_back({.source = copy.source,
-                          .snapshot = {.created_unix_ns = copy.snapshot_unix_ns},
-                          .group = copy.group,
-                          .group_size = copy.group_size});
+        newest.push_back(newest_backup_on_record(copy));
         census.add(newest.back());
       }
       for (const BackupInfo& info : newest) {

@@ -109,7 +109,7 @@ class ManagerRecordFields {
   void one(CopyRecord& r) {
     all(r.remote_id, r.source, r.chain, r.base_snapshot, r.backup, r.url, r.snapshot_unix_ns, r.verified_unix_ns,
         r.pruned_unix_ns, r.prune_pending, r.damaged, r.distrust_pending, r.last_error, r.suspect_sequence, r.group,
-        r.group_size, r.verification_error, r.chain_replaced_unix_ns);
+        r.group_size, r.group_digest, r.verification_error, r.chain_replaced_unix_ns);
   }
 
   Codec& codec_;

@@ -119,6 +119,7 @@ struct CopyRecord {
   uint64_t suspect_sequence = 0;  // the chain's backups up to this one may be damaged; later ones reuse nothing
   std::string group{};            // of `backup`
   uint32_t group_size = 0;
+  std::string group_digest{};
   std::string verification_error{};    // of one that did not finish; stops retention until `backup` is verified
   int64_t chain_replaced_unix_ns = 0;  // when a chain last replaced another
 };

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "backup/jobs/backup_loss.h"
-#include "backup/jobs/configuration_watch.h"
 #include "backup/jobs/damage.h"
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
@@ -111,8 +110,8 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
   std::vector<std::pair<const CopyRecord*, std::vector<BackupInfo>>> chains_with_loss;
   GroupCensus intact;
   GroupCensus listed;
-  std::map<Id128, uint64_t> last_losses;                      // by volume
-  std::map<std::pair<int64_t, uint32_t>, BackupInfo> groups;  // one backup for each instant and size
+  std::map<Id128, uint64_t> last_losses;                         // by volume
+  std::map<std::pair<int64_t, std::string>, BackupInfo> groups;  // one backup for each instant and digest
   const auto lacks_members = [&](const auto& entry) { return listed.lacks_members(entry.second); };
   const std::vector<const CopyRecord*> copies = volume_copies_of_remote(run);
   for (const CopyRecord* copy : copies) {
@@ -128,7 +127,8 @@ Task<Result<GroupCensus>> read_group_census(JobRun& run, Repository& repository)
       last_losses[info.source.id] = std::max(last_losses[info.source.id], last_loss_of_backup(info));
       if (!may_be_damaged(*copy, info) && !is_copy_unconfirmed(run, *copy)) intact.add(info);
       if (info.schedule != run.job.schedule) continue;
-      if (selected && !info.group.empty()) groups.try_emplace({info.snapshot.created_unix_ns, info.group_size}, info);
+      if (selected && !info.group.empty())
+        groups.try_emplace({info.snapshot.created_unix_ns, group_digest_of(info)}, info);
     }
     if (std::ranges::adjacent_find(listing.backups, std::ranges::less(), &last_loss_of_backup) != listing.backups.end())
       chains_with_loss.emplace_back(copy, std::move(listing.backups));
@@ -224,6 +224,13 @@ std::vector<std::string> choose_expired_backups(JobRun& run, const Retention& ke
   return expired;
 }
 
+// After a change, its keep rules may be meant for other sources or another remote.
+bool follows_schedule(const JobRecord& job, const ScheduleRecord* record) {
+  const auto* request = job.as<BackupRequest>();
+  if (record == nullptr || request == nullptr || (record->schedule.paused && job.automatic)) return false;
+  return record->schedule.remote == job.request.remote && record->schedule.selection == request->selection;
+}
+
 }  // namespace
 
 Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Repository& repository, const CopyRecord& copy,
@@ -239,7 +246,7 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
   std::vector<BackupInfo>& own = listing.backups;
   std::erase_if(own, [&](const BackupInfo& info) {
     return info.schedule != schedule ||
-           (schedule.empty() && !info.snapshot.name.starts_with(ConfigurationWatch::kSnapshotPrefix));
+           (schedule.empty() && !info.snapshot.labels.contains(kAutomaticConfigurationLabel));
   });
   std::ranges::reverse(own);
   const bool grouped = std::ranges::any_of(own, [](const BackupInfo& info) { return !info.group.empty(); });
@@ -268,8 +275,9 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
         record->last_success_unix_ns != 0 ? record->last_success_unix_ns : record->active_since_unix_ns;
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > limit; });
   }
-  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || (!schedule.empty() && record == nullptr) ||
-                        run.state.restores_all() || is_date_uncertain(run.state.context.environment.wall) ||
+  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) ||
+                        (!schedule.empty() && !follows_schedule(run.job, record)) || run.state.restores_all() ||
+                        is_date_uncertain(run.state.context.environment.wall) ||
                         (grouped && retention.damage_count != run.state.damage_count);
   co_return choose_expired_backups(run, record != nullptr ? record->schedule.keep : kAutomaticConfigurations, own, copy,
                                    keep_all);

@@ -80,6 +80,28 @@ class GroupScheduleTest : public BackupManagerTest {
   Schedule grouped_ = schedule("far");
 };
 
+TEST_F(BackupManagerTest, ARunRemovesNothingAfterItsScheduleHasChanged) {
+  const Schedule before = schedule("far");
+  Schedule local = before, narrow = before, paused = before;
+  local.remote.clear();
+  narrow.selection = {.volumes = {"other"}};
+  paused.paused = true;
+  volumes_.add("other", "");
+  ASSERT_TRUE(call(&BackupManager::create_schedule, before));
+  loop_.run_for(seconds(210));
+  const std::string chain = protection().backup;
+  volumes_.delay = seconds(20);
+  for (Schedule changed : {local, narrow, paused}) {
+    const size_t kept = count_backups(chain);
+    loop_.run_for(seconds(100) - nanoseconds(wall_.unix_ns() % seconds(100).ns) + seconds(5));
+    changed.keep = {1, 0, 0, 0};
+    ASSERT_TRUE(call(&BackupManager::update_schedule, changed));
+    loop_.run_for(seconds(60));
+    EXPECT_EQ(count_backups(chain), kept + 1);
+    ASSERT_TRUE(call(&BackupManager::update_schedule, before));
+  }
+}
+
 TEST_F(GroupScheduleTest, APartialRunIsNotAmongTheLast) {
   create({2, 0, 0, 0});
   expect_a_partial_run_displaces_nothing(seconds(1));

@@ -97,7 +97,7 @@ TEST_F(BackupManagerTest, AChangedConfigurationIsBackedUpUnlessTheSchedulesArePa
   managers_[0] = BackupManager::create({environment_, client_, factory_, [] { return true; }});
   configuration_.kind = SourceKind::configuration;
   manager().start({{SourceKind::configuration, &configuration_}}, nullptr);
-  const std::string first = wait(submit(BackupRequest())).items.at(0).backup;
+  const std::string first = wait(submit(BackupRequest{.snapshot = "changed-by-hand"})).items.at(0).backup;
   ASSERT_TRUE(call(&BackupManager::create_schedule, Schedule{.name = "s", .remote = "far", .paused = true}));
   configuration_.items.at("configuration").text = "another remote";
   loop_.run_for(seconds(60));
@@ -107,6 +107,13 @@ TEST_F(BackupManagerTest, AChangedConfigurationIsBackedUpUnlessTheSchedulesArePa
   loop_.run_for(seconds(60));
   EXPECT_EQ(alarms(), "");
   EXPECT_EQ(count_backups(first), 2u);
+
+  // Only the automatic ones expire.
+  for (int change = 0; change < 40; ++change) {
+    configuration_.items.at("configuration").text = std::to_string(change);
+    loop_.run_for(seconds(60));
+  }
+  EXPECT_EQ(count_backups(first), 31u);
 }
 
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {

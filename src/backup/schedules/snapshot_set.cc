@@ -17,7 +17,10 @@ bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const
   return found != snapshot.labels.end() && found->second == value;
 }
 
+std::string member_key(const Source& source) { return source.id.is_zero() ? source.name : source.id.to_string(); }
+
 Task<void> SnapshotSet::select(Selection selection) {
+  std::vector<Source> unselected;
   for (const SourceKind kind : {SourceKind::volume, SourceKind::file_system}) {
     const auto& names = kind == SourceKind::volume ? selection.volumes : selection.file_systems;
     if (names.empty() && selection.labels.empty() && !selection.all) continue;
@@ -33,7 +36,7 @@ Task<void> SnapshotSet::select(Selection selection) {
       if (selects_source(selection, source)) {
         members_.push_back({.source = std::move(source)});
       } else if (kind == SourceKind::volume) {
-        unselected_.push_back(std::move(source));
+        unselected.push_back(std::move(source));
       }
     }
     for (const std::string& name : missing) {
@@ -42,32 +45,34 @@ Task<void> SnapshotSet::select(Selection selection) {
     }
   }
   labels_match_nothing_ = members_.empty() && !selection.labels.empty() && !selection.all;
-  find_groups();
+  find_groups(unselected);
 }
 
 // A restore takes each volume's newest backup, so every job must keep the groups of all schedules together.
-void SnapshotSet::find_groups() {
+void SnapshotSet::find_groups(const std::vector<Source>& unselected) {
   size_t number = 0;
   for (const auto& [name, record] : state_.schedules) {
     if (!record.schedule.group) continue;
     ++number;
     const Selection& grouped = record.schedule.selection;
     // A volume that the schedule names belongs to the group even if it no longer exists.
-    std::set<std::string> left_out(grouped.volumes.begin(), grouped.volumes.end());
-    for (const Source& source : unselected_) {
-      if (selects_source(grouped, source)) left_out.insert(source.name);
-    }
-    for (const Member& member : members_) {
-      if (member.source.kind == SourceKind::volume) left_out.erase(member.source.name);
+    std::set<std::string> missing(grouped.volumes.begin(), grouped.volumes.end());
+    std::set<std::string>& left_out = left_out_[number];
+    for (const Source& source : unselected) {
+      missing.erase(source.name);
+      if (selects_source(grouped, source)) left_out.insert(member_key(source));
     }
     std::set<size_t> overlapping;
     for (Member& member : members_) {
       if (member.source.kind != SourceKind::volume || !selects_source(grouped, member.source)) continue;
-      member.left_out = std::max(member.left_out, static_cast<uint32_t>(left_out.size()));
+      missing.erase(member.source.name);
       overlapping.insert(std::exchange(member.group, number));
     }
+    left_out.merge(missing);
+    overlapping.erase(0);
+    for (const size_t other : overlapping) left_out.merge(left_out_[other]);
     for (Member& member : members_) {
-      if (member.group != 0 && overlapping.contains(member.group)) member.group = number;
+      if (overlapping.contains(member.group)) member.group = number;
     }
   }
 }
@@ -159,33 +164,6 @@ Task<void> SnapshotSet::find(std::string name, std::string schedule) {
   });
 }
 
-bool SnapshotSet::share_a_group(const Source& first, const Source& second) const {
-  return std::ranges::any_of(state_.schedules, [&](const auto& entry) {
-    const Schedule& schedule = entry.second.schedule;
-    return schedule.group && selects_source(schedule.selection, first) && selects_source(schedule.selection, second);
-  });
-}
-
-Task<void> SnapshotSet::count_other_groups(std::string name) {
-  for (const Source& other : unselected_) {
-    if (!share_a_group(other, other)) continue;
-    co_await state_.loop.yield();
-    const auto all = co_await state_.drivers.at(SourceKind::volume)->snapshots(other, cancel_);
-    if (all.code() == Errc::not_found) continue;
-    for (Member& member : members_) {
-      if (member.group == 0 || !member.status) continue;
-      if (!all) {
-        member.status = all.error();
-        continue;
-      }
-      const auto is_same = [&](const Snapshot& snapshot) {
-        return snapshot.name == name && snapshot.created_unix_ns == member.snapshot.created_unix_ns;
-      };
-      if (std::ranges::any_of(*all, is_same) && !share_a_group(member.source, other)) ++member.left_out;
-    }
-  }
-}
-
 Task<Result<void>> SnapshotSet::prune(std::string schedule) {
   Result<void> first;
   for (const Member& member : members_) {
@@ -210,6 +188,8 @@ Task<Result<void>> SnapshotSet::prune_source(const Member& member, std::string s
 
   const ScheduleRecord* record = state_.find_schedule(schedule);
   if (record == nullptr || is_date_uncertain(state_.context.environment.wall)) co_return Result<void>();
+  // It may have changed since the run began.
+  if (!selects_source(record->schedule.selection, member.source)) co_return Result<void>();
   std::vector<bool> kept = apply_retention(record->schedule.keep, times);
   const std::vector<size_t> by_date = order_by_date(times, state_.now_unix_ns());
   times.clear();

@@ -1,6 +1,8 @@
 // SnapshotSet: the snapshots of one name for a selection. A source that fails does not stop the others.
 #pragma once
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,7 +20,6 @@ class SnapshotSet {
     Snapshot snapshot{};
     Result<void> status{};  // later steps skip a member that has failed
     size_t group = 0;       // the same for volumes that a schedule snapshots together; 0: none
-    uint32_t left_out = 0;  // volumes of its group that the selection lacks
   };
 
   SnapshotSet(ManagerState& state, CancelToken cancel) : state_(state), cancel_(cancel) {}
@@ -29,18 +30,17 @@ class SnapshotSet {
   Task<void> take(std::string name, ResourceLabels labels, bool group);
   // Uses existing snapshots. With a schedule, it drops the sources for which that has not taken one.
   Task<void> find(std::string name, std::string schedule);
-  // After find(). A snapshot that spans several groups makes them one, since its backups cannot tell them apart.
-  Task<void> count_other_groups(std::string name);
   // Applies the schedule's retention to the sources that have their new snapshot.
   Task<Result<void>> prune(std::string schedule);
 
   std::vector<Member>& members() { return members_; }
+  // The volumes of a group that the selection lacks, each as its member_key().
+  const std::set<std::string>& left_out(size_t group) { return left_out_[group]; }
   // The first failure, with the number of the others.
   Result<void> status() const;
 
  private:
-  void find_groups();
-  bool share_a_group(const Source& first, const Source& second) const;
+  void find_groups(const std::vector<Source>& unselected);
   Task<void> drop_late_volumes(std::string name, ResourceLabels labels);
   Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
   Task<Result<void>> prune_source(const Member& member, std::string schedule);
@@ -48,10 +48,12 @@ class SnapshotSet {
   ManagerState& state_;
   const CancelToken cancel_;
   std::vector<Member> members_;
-  std::vector<Source> unselected_;  // only volumes
+  std::map<size_t, std::set<std::string>> left_out_;  // by group
   bool labels_match_nothing_ = false;
 };
 
+// Its id, or its name if it does not exist.
+std::string member_key(const Source& source);
 bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const std::string& value);
 
 }  // namespace cairn::backup

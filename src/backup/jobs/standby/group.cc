@@ -26,7 +26,8 @@ std::string applied_instant_text(const JobRecord& job) {
 }
 
 // Each manifest costs a request, so this reads back only to a backup that was completed before the instant.
-Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository, std::string chain, int64_t unix_ns) {
+Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository, std::string chain, int64_t unix_ns,
+                                                         std::string& unreadable) {
   const auto is_older = [unix_ns](const BackupInfo& info) { return info.snapshot.created_unix_ns < unix_ns; };
   for (size_t count = 1;; count *= 4) {
     CO_TRY(BackupListing listing, co_await repository.list_readable(chain, count));
@@ -34,6 +35,7 @@ Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository,
     const bool far_enough =
         !backups.empty() && is_older(backups.front()) && backups.front().completed_unix_ns < unix_ns;
     if (!far_enough && backups.size() + listing.unreadable.size() >= count) continue;
+    if (!listing.unreadable.empty()) unreadable = listing.unreadable.front();
     std::erase_if(backups, is_older);
     drop_backups_with_tombstones(listing);
     co_return std::move(backups);
@@ -48,36 +50,44 @@ void drop_backups_with_tombstones(BackupListing& listing) {
 }
 
 Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSearch search) {
+  CompleteGroup found;
   std::vector<BackupInfo> own;
   for (const std::string& chain : search.own_chains) {
-    CO_TRY(const auto backups, co_await list_backups_since(repository, chain, search.since_unix_ns));
+    CO_TRY(const auto backups, co_await list_backups_since(repository, chain, search.since_unix_ns, found.unreadable));
     own.insert(own.end(), backups.begin(), backups.end());
   }
   std::ranges::sort(own, std::greater(), &restore_rank);
   GroupCensus census;
   for (const BackupInfo& info : own) census.add(info);
-  std::map<Id128, int64_t> last_snapshots;  // of the other volumes
-  for (const std::string& chain : search.other_chains) {
-    if (own.empty() || !census.lacks_members(own.front())) break;
-    CO_TRY(const auto backups, co_await list_backups_since(repository, chain, own.back().snapshot.created_unix_ns));
+  std::map<Id128, std::map<std::string, int64_t>> last_snapshots;  // by volume and group digest
+  for (const auto& [chain, volume] : search.other_chains) {
+    if (own.empty()) break;
+    if (!census.lacks_members(own.front()) && !census.members(own.front()).contains(volume)) continue;
+    CO_TRY(const auto backups,
+           co_await list_backups_since(repository, chain, own.back().snapshot.created_unix_ns, found.unreadable));
     for (const BackupInfo& info : backups) {
       if (!census.members(info).empty()) census.add(info);
-      last_snapshots[info.source.id] = std::max(last_snapshots[info.source.id], info.snapshot.created_unix_ns);
+      int64_t& last = last_snapshots[volume][group_digest_of(info)];
+      last = std::max(last, info.snapshot.created_unix_ns);
     }
   }
-  CompleteGroup found;
   for (const BackupInfo& info : own) {
-    if (!census.lacks_members(info)) {
-      found.backup = info;
-      found.peers = census.members(info);
-      found.peers.erase(info.source.id);
-      for (const Id128& peer : found.peers) {
-        if (last_snapshots[peer] == info.snapshot.created_unix_ns) found.settled_peers.insert(peer);
-      }
-      break;
+    if (census.lacks_members(info)) {
+      found.waiting_since_unix_ns = info.completed_unix_ns;
+      continue;
     }
-    found.waiting_since_unix_ns = info.completed_unix_ns;
+    found.backup = info;
+    found.peers = census.members(info);
+    found.peers.erase(info.source.id);
+    for (const Id128& peer : found.peers) {
+      for (const auto& [digest, unix_ns] : last_snapshots[peer]) {
+        if (digest != group_digest_of(info) && unix_ns > info.snapshot.created_unix_ns)
+          found.departed_peers.insert(peer);
+      }
+    }
+    break;
   }
+  if (found.waiting_since_unix_ns == 0) found.unreadable.clear();
   co_return found;
 }
 
@@ -115,8 +125,8 @@ Task<std::set<Id128>> find_removed_peers(ManagerState& state, const JobRecord& s
   co_return removed;
 }
 
-std::string describe_group_mismatch(const ManagerState& state, const JobRecord& standby,
-                                    const std::set<Id128>& available, const std::set<Id128>& removed_jobs) {
+std::string describe_group_mismatch(const ManagerState& state, const JobRecord& standby, const CompleteGroup& group,
+                                    const std::set<Id128>& removed_jobs) {
   constexpr size_t kNamed = 3;
   size_t count = 0;
   std::string text;
@@ -129,10 +139,14 @@ std::string describe_group_mismatch(const ManagerState& state, const JobRecord& 
       continue;
     }
     const int64_t ahead_ns = other.applied_instant.snapshot_unix_ns - standby.applied_instant.snapshot_unix_ns;
+    if (ahead_ns <= 0 && !other.publishing && group.departed_peers.contains(other.source.id)) {
+      if (++count <= kNamed) text += fmt::format(", {} would apply a later one", name);
+      continue;
+    }
     // Another remote may lack the backups that this one has.
     const bool is_stuck = prevents_restore(other.error) || other.findings.update_has_failed ||
                           other.request.remote != standby.request.remote;
-    const bool can_catch_up = ahead_ns < 0 && !other.publishing && !is_stuck && available.contains(other.source.id);
+    const bool can_catch_up = ahead_ns < 0 && !other.publishing && !is_stuck && group.peers.contains(other.source.id);
     if (ahead_ns == 0 || can_catch_up || ++count > kNamed) continue;
     text += fmt::format(", {} has backup {} ({} {})", name, other.applied,
                         format_duration(nanoseconds(std::abs(ahead_ns))), ahead_ns > 0 ? "newer" : "older");

@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/jobs/manager_state.h"
@@ -15,14 +16,15 @@ void drop_backups_with_tombstones(BackupListing& listing);
 
 struct GroupSearch {
   std::vector<std::string> own_chains{};
-  std::vector<std::string> other_chains{};  // of the same cluster's volumes, likely members first
-  int64_t since_unix_ns = 0;                // older snapshots are ignored
+  std::vector<std::pair<std::string, Id128>> other_chains{};  // with their volumes; likely members first
+  int64_t since_unix_ns = 0;                                  // older snapshots are ignored
 };
 
 struct CompleteGroup {
   std::optional<BackupInfo> backup{};  // the volume's newest one that is not part of an incomplete group
   std::set<Id128> peers{};             // the other volumes of its group
-  std::set<Id128> settled_peers{};     // those without a later backup
+  std::set<Id128> departed_peers{};    // those with a later backup outside the group
+  std::string unreadable{};            // the error of a manifest that may complete a newer group
   int64_t waiting_since_unix_ns = 0;   // when the first newer backup was completed, or 0
 };
 
@@ -35,9 +37,9 @@ bool is_standby_peer(const JobRecord& standby, const JobRecord& other);
 Task<std::set<Id128>> find_removed_peers(ManagerState& state, const JobRecord& standby);
 
 // Names the peers that cannot reach the standby's instant. Empty if there are none.
-// `available` has the volumes whose newest backup is known to be of that instant.
-std::string describe_group_mismatch(const ManagerState& state, const JobRecord& standby,
-                                    const std::set<Id128>& available, const std::set<Id128>& removed_jobs);
+// `group` is that of the standby's backup, or empty if the remote has not confirmed it.
+std::string describe_group_mismatch(const ManagerState& state, const JobRecord& standby, const CompleteGroup& group,
+                                    const std::set<Id128>& removed_jobs);
 
 // The standby's instant, and the differing ones of volumes that were promoted from its remote, whatever their groups.
 std::string describe_promoted_instants(const ManagerState& state, const JobRecord& standby);

@@ -95,9 +95,8 @@ TEST_F(StandbyGroupTest, APeerThatCannotCatchUpStopsTheFirstPromotion) {
 }
 
 TEST_F(StandbyGroupTest, APeerThatWouldPassTheInstantStopsTheFirstPromotion) {
-  wait(start_group("two"));
   wait(submit(BackupRequest{.selection = {.volumes = {"wal"}}}));
-  EXPECT_TRUE(promote(db_).error_message.contains("wal2 has backup"));
+  EXPECT_TRUE(promote(db_).error_message.contains("wal2 would apply a later one"));
 }
 
 TEST_F(StandbyGroupTest, VolumesOfAnotherGroupDoNotCompleteASnapshotThatSpansBoth) {

@@ -90,8 +90,7 @@ Result<void> check_promotion(JobRun& run, const StandbySearch& search, const Res
   const auto add = [&notes](const std::string& note) {
     if (!note.empty()) notes += (notes.empty() ? "" : "; ") + note;
   };
-  const std::set<Id128> available = last_update ? search.peers_at_applied_instant() : std::set<Id128>();
-  add(describe_group_mismatch(run.state, job, available, removed_peers));
+  add(describe_group_mismatch(run.state, job, last_update ? search.applied_group() : CompleteGroup(), removed_peers));
   add(describe_incomplete_group(job));
   add(describe_future_date(job, now_unix_ns));
   add(describe_removed_backup(job));

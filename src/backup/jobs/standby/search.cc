@@ -53,14 +53,16 @@ Task<Result<std::string>> StandbySearch::find_newest(CancelToken cancel) {
     CO_TRY(const BackupInfo info, co_await find_newest_snapshot(*repository, head, skipped_manifest_));
     if (!newest || restore_rank(info) > restore_rank(*newest)) newest = info;
   }
-  has_all_heads_ = true;
+  has_all_heads_ = unreadable_head_.empty();
   CO_TRY(note_removal(newest, tombstones[repo::chain_of(job_.applied)]));
   if (!newest) CO_TRY(check_readable());
   if (!newest) co_return Error(Errc::not_found, "the remote no longer has a backup of " + source_title(job_.source));
   for (const std::string& chain : chains) {
-    if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero()) search.other_chains.push_back(chain);
+    if (other_chains_.contains(chain) && !other_chains_.at(chain).is_zero())
+      search.other_chains.emplace_back(chain, other_chains_.at(chain));
   }
   CO_TRY(co_await search_group(*repository, *newest, std::move(search)));
+  if (unreadable_head_.empty()) unreadable_head_ = group_.unreadable;
   job_.findings.incomplete = group_.waiting_since_unix_ns != 0 ? searched_backup_ : "";
   // If the remote has never had the whole group, there is no consistent state to keep.
   if (!job_.group_peers.empty()) newest = group_.backup;
@@ -101,9 +103,8 @@ Task<Result<void>> StandbySearch::search_group(Repository& repository, BackupInf
   const bool is_early = searched_backup_ == newest.id && start < next_group_search_;
   // A promotion searches again, since a peer's backup may have been removed or completed.
   if (newest.group_size < 2 || (!job_.promoting && (was_complete || is_early))) co_return Result<void>();
-  std::ranges::partition(search.other_chains, [this](const std::string& chain) {
-    return job_.group_peers.contains(other_chains_.at(chain));
-  });
+  std::ranges::partition(search.other_chains,
+                         [this](const auto& chain) { return job_.group_peers.contains(chain.second); });
   // A standby that began with a part of a group learns its peers from an older backup.
   if (!job_.group_peers.empty() || !searched_backup_.empty())
     search.since_unix_ns = job_.applied_instant.snapshot_unix_ns;
@@ -128,9 +129,9 @@ void StandbySearch::update_warnings() {
   if (has_all_heads_ || !findings.applied_hides_later) findings.applied_hides_later = watch_.applied_hides_later();
 }
 
-std::set<Id128> StandbySearch::peers_at_applied_instant() const {
+CompleteGroup StandbySearch::applied_group() const {
   if (!group_.backup || group_.backup->snapshot.created_unix_ns != job_.applied_instant.snapshot_unix_ns) return {};
-  return group_.settled_peers;
+  return group_;
 }
 
 }  // namespace cairn::backup

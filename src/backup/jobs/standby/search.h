@@ -3,7 +3,6 @@
 
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -24,8 +23,8 @@ class StandbySearch {
   // Some findings depend on the applied backup, so this follows each update.
   void update_warnings();
 
-  // The other volumes whose newest backup is of that instant.
-  std::set<Id128> peers_at_applied_instant() const;
+  // Empty unless the last search found the group of that instant.
+  CompleteGroup applied_group() const;
   int64_t group_incomplete_since_unix_ns() const { return group_.waiting_since_unix_ns; }
   // The error of an earlier backup, whose snapshot may be newer.
   const std::string& skipped_manifest() const { return skipped_manifest_; }
