@@ -138,6 +138,7 @@ Task<Result<Job>> JobQueue::add_scheduled(JobRecord job) {
     if (old.schedule != job.schedule || !old.automatic || old.cancelling || old.state != JobState::queued) continue;
     old.request = job.request;
     old.snapshot = job.snapshot;
+    old.schedule_revision = job.schedule_revision;
     old.snapshot_epoch = job.snapshot_epoch;
     old.snapshot_error = job.snapshot_error;
     Job view = job_view(old);

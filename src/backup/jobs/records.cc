@@ -90,8 +90,8 @@ class ManagerRecordFields {
     valid_ = valid_ && s.interval_seconds > 0 && s.keep.last > 0;
   }
   void one(ScheduleRecord& r) {
-    all(r.schedule, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns, r.retries,
-        r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag);
+    all(r.schedule, r.revision, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns,
+        r.retries, r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag);
   }
   void one(BackupInstant& i) {
     all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss, i.root);
@@ -102,7 +102,7 @@ class ManagerRecordFields {
   void one(JobRecord& r) {
     all(r.id, r.request, r.schedule, r.state, r.progress, r.items, r.error, r.error_message, r.created_unix_ns,
         r.finished_unix_ns, r.number, r.attempts, r.automatic, r.cancelling, r.discarding, r.staged);
-    all(r.snapshot, r.snapshot_error, r.configuration_backup, r.snapshot_epoch);
+    all(r.snapshot, r.snapshot_error, r.configuration_backup, r.schedule_revision, r.snapshot_epoch);
     all(r.source, r.cluster, r.applied, r.applying, r.applied_instant, r.applying_instant, r.replace_all, r.promoting,
         r.publishing, r.removing, r.group_peers, r.findings, r.refusal);
   }

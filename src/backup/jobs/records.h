@@ -16,6 +16,7 @@ struct ScheduleRecord {
   const std::string& last_error() const { return snapshot_error.empty() ? backup_error : snapshot_error; }
 
   Schedule schedule{};
+  int64_t revision = 0;              // differs after each change, also from that of an earlier schedule with its name
   int64_t active_since_unix_ns = 0;  // when it was created, got its remote, or was resumed without one
   int64_t last_slot_unix_ns = 0;
   int64_t last_run_unix_ns = 0;
@@ -72,6 +73,7 @@ struct JobRecord : Job {
   std::string snapshot{};
   std::string snapshot_error{};  // of the slot that queued the job
   std::string configuration_backup{};
+  int64_t schedule_revision = 0;
   uint64_t snapshot_epoch = 0;  // of the cluster map, before the snapshots were taken
 
   // Of a restore.

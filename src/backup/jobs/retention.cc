@@ -224,13 +224,6 @@ std::vector<std::string> choose_expired_backups(JobRun& run, const Retention& ke
   return expired;
 }
 
-// After a change, its keep rules may be meant for other sources or another remote.
-bool follows_schedule(const JobRecord& job, const ScheduleRecord* record) {
-  const auto* request = job.as<BackupRequest>();
-  if (record == nullptr || request == nullptr || (record->schedule.paused && job.automatic)) return false;
-  return record->schedule.remote == job.request.remote && record->schedule.selection == request->selection;
-}
-
 }  // namespace
 
 Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Repository& repository, const CopyRecord& copy,
@@ -275,8 +268,9 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
         record->last_success_unix_ns != 0 ? record->last_success_unix_ns : record->active_since_unix_ns;
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > limit; });
   }
-  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) ||
-                        (!schedule.empty() && !follows_schedule(run.job, record)) || run.state.restores_all() ||
+  // The user may have paused it to save backups, or meant its new keep rules for other sources or another remote.
+  const bool has_changed = !schedule.empty() && (record == nullptr || record->revision != run.job.schedule_revision);
+  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || has_changed || run.state.restores_all() ||
                         is_date_uncertain(run.state.context.environment.wall) ||
                         (grouped && retention.damage_count != run.state.damage_count);
   co_return choose_expired_backups(run, record != nullptr ? record->schedule.keep : kAutomaticConfigurations, own, copy,

@@ -91,7 +91,7 @@ TEST_F(BackupManagerTest, ARunRemovesNothingAfterItsScheduleHasChanged) {
   loop_.run_for(seconds(210));
   const std::string chain = protection().backup;
   volumes_.delay = seconds(20);
-  for (Schedule changed : {local, narrow, paused}) {
+  for (Schedule changed : {local, narrow, paused, before}) {
     const size_t kept = count_backups(chain);
     loop_.run_for(seconds(100) - nanoseconds(wall_.unix_ns() % seconds(100).ns) + seconds(5));
     changed.keep = {1, 0, 0, 0};
@@ -100,6 +100,31 @@ TEST_F(BackupManagerTest, ARunRemovesNothingAfterItsScheduleHasChanged) {
     EXPECT_EQ(count_backups(chain), kept + 1);
     ASSERT_TRUE(call(&BackupManager::update_schedule, before));
   }
+}
+
+TEST_F(GroupScheduleTest, APauseDuringARunByHandKeepsAllBackups) {
+  create({1, 0, 0, 0});
+  const std::string first = run().items.at(0).backup;
+  volumes_.delay = seconds(10);
+  const Id128 second = call(&BackupManager::run_schedule, "s")->id;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, grouped_));
+  EXPECT_EQ(wait(second).state, JobState::done);
+  EXPECT_TRUE(exists(first));
+  run();
+  EXPECT_FALSE(exists(first));
+}
+
+TEST_F(GroupScheduleTest, AResumedRunCompletesAGroupThatHasLostAVolume) {
+  volumes_.add("x", "");
+  create({1, 0, 0, 0});
+  volumes_.delay = seconds(10);
+  const Id128 job = call(&BackupManager::run_schedule, "s")->id;
+  loop_.run_for(seconds(15));
+  volumes_.items.erase("x");
+  leader_ = 1;
+  loop_.run_for(seconds(5));
+  EXPECT_EQ(wait(job).state, JobState::done);
+  EXPECT_FALSE(alarms().contains("backup_group_incomplete"));
 }
 
 TEST_F(GroupScheduleTest, APartialRunIsNotAmongTheLast) {

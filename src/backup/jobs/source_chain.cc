@@ -123,7 +123,8 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
     if (other.chain == copy_.chain && other.sequence <= copy_.suspect_sequence) return false;
     const int64_t other_ns = other.snapshot.created_unix_ns;
     if (other_ns == wanted_ns && other.snapshot.name == info.snapshot.name)
-      return other.schedule == info.schedule || other.snapshot.identity != info.snapshot.identity;
+      return (other.schedule == info.schedule && is_same_group(other, info)) ||
+             other.snapshot.identity != info.snapshot.identity;
     return other.schedule == info.schedule && other_ns >= wanted_ns && other_ns <= state_.now_unix_ns();
   };
   const std::optional<BackupInfo>& head = chain_->head();
@@ -140,7 +141,7 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
 bool SourceChain::is_committed(const BackupInfo& info) const {
   const std::optional<BackupInfo>& head = chain_->head();
   if (!head || needs_fresh_upload(copy_) || head->schedule != info.schedule) return false;
-  if (head->snapshot.identity != info.snapshot.identity) return false;
+  if (head->snapshot.identity != info.snapshot.identity || !is_same_group(*head, info)) return false;
   // A user may back up an existing snapshot twice, and then expects two backups.
   const JobRecord& job = run_.job;
   return job.as<BackupRequest>()->snapshot.empty() ||

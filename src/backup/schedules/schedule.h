@@ -11,8 +11,6 @@ namespace cairn::backup {
 
 // The union of what its members select. It is evaluated at each run.
 struct Selection {
-  bool operator==(const Selection&) const = default;
-
   std::vector<std::string> volumes{};
   std::vector<std::string> file_systems{};
   ResourceLabels labels{};  // if not empty: the volumes and file systems that have all of these

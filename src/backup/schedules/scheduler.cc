@@ -89,6 +89,7 @@ Task<Result<void>> Scheduler::create(Schedule schedule) {
   const int64_t first_slot = co_await find_substitute_slot(state_, schedule);
   const bool needs_tag = co_await has_future_snapshots(state_, schedule);
   const ScheduleRecord record{.schedule = schedule,
+                              .revision = state_.now_unix_ns(),
                               .active_since_unix_ns = state_.now_unix_ns(),
                               .last_slot_unix_ns = first_slot,
                               .slot_epoch = state_.context.client.epoch(),
@@ -115,6 +116,7 @@ Task<Result<void>> Scheduler::update(Schedule schedule) {
     record->last_success_unix_ns = 0;
   }
   record->retries = 0;
+  ++record->revision;
   record->schedule = std::move(schedule);
   co_return co_await state_.store.save(*record);
 }
@@ -129,6 +131,7 @@ Task<Result<void>> Scheduler::remove(std::string name) {
 Task<Result<Job>> Scheduler::run_now(std::string name) {
   CO_TRY(const ScheduleRecord* const record, find(name));
   JobRecord job = job_of_schedule(record->schedule);
+  job.schedule_revision = record->revision;
   // The suffix keeps it from reusing an earlier snapshot of the same second.
   job.snapshot = scheduled_snapshot_name(name, state_.now_unix_ns(), random_name_tag(state_));
   co_return co_await queue_.add(std::move(job));
@@ -193,8 +196,10 @@ Task<void> Scheduler::run(Schedule schedule, int64_t slot_unix_ns) {
 }
 
 Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_unix_ns) {
-  CO_TRY(co_await state_.store.confirm());
   CO_TRY(ScheduleRecord * record, find(schedule.name));
+  const int64_t revision = record->revision;
+  CO_TRY(co_await state_.store.confirm());
+  CO_TRY(record, find(schedule.name));
   const uint32_t tag = record->name_tag + (slot_unix_ns < record->last_slot_unix_ns ? 1 : 0);
   const std::string name = scheduled_snapshot_name(schedule.name, slot_unix_ns, tag);
   const uint64_t epoch = record->last_slot_unix_ns == slot_unix_ns ? record->slot_epoch : state_.context.client.epoch();
@@ -210,6 +215,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
     JobRecord job = job_of_schedule(schedule);
     job.automatic = true;
     job.snapshot = name;
+    job.schedule_revision = revision;
     job.snapshot_epoch = epoch;
     if (!status) job.snapshot_error = job_error_text(status.error());
     CO_TRY(co_await queue_.add_scheduled(std::move(job)));
