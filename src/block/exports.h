@@ -72,6 +72,8 @@ class Exports {
   // keeps one has a view of that moment, and sees by the pointer whether there is another.
   virtual const Targets& targets() const = 0;
   virtual const Paths& paths() const = 0;
+  // False while targets and volumes may have changed without this gateway's knowledge.
+  virtual bool is_current() const = 0;
 
   // What has changed is told after it has.
   struct Listener {

@@ -28,6 +28,8 @@ class VolumeHost final : public Exports, public HostControl {
   // answer unavailable. Until a complete update is applied.
   void suspend();
   void bar();
+  // In a cluster, the manager can change volumes without this gateway from then on.
+  void set_lease_end(Time end) { lease_end_ = end; }
   // After suspend(): until no call is in flight on any volume, or the time has come.
   Task<void> drain(Time until);
 
@@ -43,6 +45,7 @@ class VolumeHost final : public Exports, public HostControl {
 
   const Targets& targets() const override { return targets_; }
   const Paths& paths() const override { return paths_; }
+  bool is_current() const override { return !suspended_ && context_.loop.now() < lease_end_; }
   void add(Listener& listener) override { listeners_.push_back(&listener); }
   void remove(Listener& listener) override { std::erase(listeners_, &listener); }
 
@@ -62,6 +65,7 @@ class VolumeHost final : public Exports, public HostControl {
   std::set<Id128> paused_;
   std::set<Id128> frozen_;
   bool suspended_ = false;
+  Time lease_end_ = Time::never();
   bool windows_changed_ = false;  // and the listeners have not been told
   Targets targets_;
   Paths paths_;

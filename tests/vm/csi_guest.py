@@ -7,6 +7,7 @@ import errno
 import json
 import mmap
 import os
+import pathlib
 import sys
 
 import kubelet
@@ -15,6 +16,7 @@ from initiator import Diary, ask_host, cairn, run, sh, size_of, until
 from kubelet import FOLDER, Attachment, live_paths
 
 DATA = os.urandom(MIB)
+SYSFS = pathlib.Path("/sys/class/nvme")
 BROKEN_MKFS = FOLDER / "bin/mkfs.ext4"
 
 
@@ -258,6 +260,31 @@ def a_volume_without_a_quorum_is_abnormal():
         until(lambda: "no fault" in condition_of(disk) and live_paths(disk.context) == 3, "all paths")
 
 
+def a_node_that_is_cut_off_does_not_shrink_a_disk():
+    def states():
+        return [one.read_text().strip() for one in SYSFS.glob("nvme*/nvme*c*n*/ana_state")]
+    other = Attachment(CONTROLLER, A, CONTROLLER.create("bystander", 8 * MIB), raw())
+    with Attachment(CONTROLLER, A, CONTROLLER.create("grown", 32 * MIB), raw()) as disk:
+        try:
+            with other:
+                until(lambda: live_paths(disk.context) == 3 and len(states()) == 6, "all paths")
+                ask_host("isolate 1")
+                until(lambda: "inaccessible" in states() and live_paths(disk.context) == 3, "a path without access")
+                disk.expand(64 * MIB)
+                for path in kubelet.paths(disk.context):
+                    (path / "rescan_controller").write_text("1")
+                    # A reset waits for the scan.
+                    (path / "reset_controller").write_text("1")
+                    assert size_of(disk.path) == 64 * MIB
+                write(disk.path, DATA, 60 * MIB)
+            with other:
+                write(other.path)
+        finally:
+            ask_host("reconnect 1")
+        until(lambda: len(states()) == 3 and "inaccessible" not in states(), "all paths show the volume")
+        assert size_of(disk.path) == 64 * MIB and read(disk.path, 60 * MIB) == DATA
+
+
 def xfs_is_thawed_only_after_an_interrupted_expansion():
     xfs = mounted(fs_type="xfs")
     with Attachment(CONTROLLER, A, CONTROLLER.create("frozen", 320 * MIB, xfs), xfs) as disk:
@@ -387,5 +414,5 @@ with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
          ext4_errors_are_reported_and_repaired, a_file_system_that_can_not_grow_is_staged,
          deleted_files_give_their_space_back, a_group_gets_all_files_only_of_an_unshared_volume,
          the_first_access_mode_does_not_decide, unstaging_flushes_the_mapped_writes_of_nfs,
-         a_volume_without_a_quorum_is_abnormal, xfs_is_thawed_only_after_an_interrupted_expansion,
-         nothing_is_left_mounted), sys.argv[1:])
+         a_volume_without_a_quorum_is_abnormal, a_node_that_is_cut_off_does_not_shrink_a_disk,
+         xfs_is_thawed_only_after_an_interrupted_expansion, nothing_is_left_mounted), sys.argv[1:])

@@ -22,6 +22,13 @@ class CsiTest(suite.unittest.TestCase):
     def cut(self, number):
         self.cluster.nodes[int(number)].kill()
 
+    def isolate(self, number):
+        self.cluster.wait_healthy()
+        self.cluster.cut(self.cluster.nodes[int(number)])
+
+    def reconnect(self, number):
+        self.cluster.reconnect(self.cluster.nodes[int(number)])
+
     def start(self, number):
         if not self.cluster.nodes[int(number)].alive():
             self.cluster.nodes[int(number)].start()

@@ -23,7 +23,8 @@ constexpr Duration kLeaveTimeout = seconds(1);
 
 Task<Result<void>> nothing_to_do() { co_return Result<void>{}; }
 
-Task<Result<void>> give_lease(LeasedClient* client, DataLease lease) {
+Task<Result<void>> give_lease(VolumeHost* host, LeasedClient* client, DataLease lease) {
+  host->set_lease_end(std::max(lease.until, lease.earlier_until));
   client->set_lease(lease);
   co_return Result<void>{};
 }
@@ -137,7 +138,7 @@ Task<void> ClusterGateway::check_reactors() {
 
 Task<void> ClusterGateway::publish_lease() {
   (void)co_await context_.reactors.on_each(
-      [lease = lease_](VolumeHost&, LeasedClient& client) { return give_lease(&client, lease); });
+      [lease = lease_](VolumeHost& host, LeasedClient& client) { return give_lease(&host, &client, lease); });
 }
 
 Task<void> ClusterGateway::watch() {

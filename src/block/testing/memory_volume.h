@@ -108,6 +108,8 @@ class MemoryExports final : public Exports {
     paths_ = std::move(paths);
     for (Exports::Listener* listener : listeners_) listener->paths_changed();
   }
+  bool is_current() const override { return is_current_; }
+  void set_current(bool is_current) { is_current_ = is_current; }
   const Targets& targets() const override { return targets_; }
   void add(Listener& listener) override { listeners_.push_back(&listener); }
   void remove(Listener& listener) override { std::erase(listeners_, &listener); }
@@ -117,6 +119,7 @@ class MemoryExports final : public Exports {
 
   Targets targets_;
   Paths paths_{Gateway{.number = 1}};
+  bool is_current_ = true;
   std::vector<Listener*> listeners_;
 };
 

@@ -198,6 +198,7 @@ Result<void> check_file_system_health(const std::string& device, const Mount& mo
   TRY(const FileSystemState state, read_file_system_state(device, mount.type, mount.point));
   if (state.has_errors) return damaged("has errors");
   TRY(const uint64_t bytes, disk_bytes(device));
+  if (bytes < state.bytes) return damaged("is larger than its disk");
   if (mount.read_only || bytes <= state.bytes + kMaxUnusableBytes) return {};
   return Error(Errc::io_error, fmt::format("the file system has only {} of the volume's {} bytes: unless it is being "
                                            "expanded, the driver's log says why",

@@ -8,6 +8,7 @@
 #include <set>
 #include <thread>
 
+#include "base/decimal.h"
 #include "base/log.h"
 #include "csi/common/text.h"
 #include "csi/node/disk.h"
@@ -210,14 +211,16 @@ Result<uint64_t> NvmeHost::await_size(const std::string& device, const Id128& vo
 }
 
 Result<void> NvmeHost::check_progress(const std::string& device, const Id128& volume) {
+  TRY(const uint64_t bytes, disk_bytes(device));
   bool has_live_path = false;
   DiskActivity activity;
   for (const NvmeController& path : own_paths()) {
     const std::optional<NvmeNamespace> found = path.namespace_of(volume);
     if (!found) continue;
-    // In any other state, I/O waits at the multipath disk, and no path counts it.
-    const std::string access = read_text(path.attribute(found->path + "/ana_state")).value_or("optimized");
-    has_live_path = has_live_path || (path.live && (access == "optimized" || access == "non-optimized"));
+    // The kernel also avoids a path of another size. I/O then waits at the multipath disk, and no path counts it.
+    const std::string sectors = read_text(path.attribute(found->path + "/size")).value_or("");
+    const bool has_size = parse_decimal<uint64_t>(sectors).value_or(0) * 512 == bytes;
+    has_live_path = has_live_path || (path.live && path.gives_access_to(*found) && has_size);
     activity.add(read_text(path.attribute(found->path + "/stat")).value_or(""),
                  read_text(path.attribute(found->path + "/inflight")).value_or(""));
   }
@@ -235,14 +238,19 @@ std::set<std::string> NvmeHost::devices() const {
   return found;
 }
 
-// A path that is down does not learn of a detach. Its disk stays, with its I/O waiting, and the kernel refuses the
-// volume's next attachment as a duplicate.
+// A path that is down, or whose gateway is cut off, does not learn of a detach. Its disk stays, with its I/O waiting,
+// and the kernel refuses the volume's next attachment as a duplicate.
 void NvmeHost::drop_outdated_paths(const std::string& subsystem) {
   const Paths paths = paths_to(subsystem);
-  const auto live = std::ranges::find_if(paths, &NvmeController::live);
+  const auto is_up = [](const NvmeController& path) {
+    const std::vector<NvmeNamespace> all = path.namespaces();
+    const auto is_accessible = [&path](const NvmeNamespace& one) { return path.gives_access_to(one); };
+    return path.live && (all.empty() || std::ranges::any_of(all, is_accessible));
+  };
+  const auto live = std::ranges::find_if(paths, is_up);
   if (live == paths.end()) return;
   for (const NvmeController& path : paths) {
-    if (path.live) continue;
+    if (is_up(path)) continue;
     std::vector<NvmeNamespace> only_there = path.namespaces();
     for (const NvmeNamespace& shared : live->namespaces()) std::erase(only_there, shared);
     if (only_there.empty()) continue;

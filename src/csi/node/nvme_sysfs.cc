@@ -60,6 +60,11 @@ std::optional<NvmeNamespace> NvmeController::namespace_of(const Id128& volume) c
   return std::nullopt;
 }
 
+bool NvmeController::gives_access_to(const NvmeNamespace& one) const {
+  const std::string state = read_text(attribute(one.path + "/ana_state")).value_or("optimized");
+  return state == "optimized" || state == "non-optimized";
+}
+
 std::vector<NvmeController> list_nvme_controllers() {
   std::vector<NvmeController> controllers;
   for (const std::string& name : nvme_entries("/sys/class/nvme")) {

@@ -39,6 +39,8 @@ struct NvmeController {
   // As of its last scan. A controller that is not live keeps them.
   std::vector<NvmeNamespace> namespaces() const;
   std::optional<NvmeNamespace> namespace_of(const Id128& volume) const;
+  // By its ANA state.
+  bool gives_access_to(const NvmeNamespace& one) const;
 };
 
 // Also those that other programs have connected.

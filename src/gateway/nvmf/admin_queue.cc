@@ -109,6 +109,8 @@ Answer AdminQueue::identify(const Command& command) {
       return answer_to(command, status::invalid_field);
     case IdentifyResult::How::no_such_namespace:
       return answer_to(command, status::invalid_namespace);
+    case IdentifyResult::How::outdated:
+      return answer_to(command, status::path_in_transition);
     case IdentifyResult::How::ok:
       break;
   }

@@ -166,6 +166,19 @@ TEST_F(AdminCommands, NamespacesThatChangeAreTold) {
             status::invalid_namespace.code());
 }
 
+TEST_F(AdminCommands, AnOutdatedGatewayRefusesScansAndRequestsOneLater) {
+  enable_events(*queues.admin, 1U << 8);
+  ask_for_event(*queues.admin);
+  rig.exports.set_current(false);
+  EXPECT_EQ(identify(0x01).status, 0);
+  EXPECT_EQ(identify(0x02).status, status::path_in_transition.code());
+  EXPECT_EQ(identify(0x00, 1).status, status::path_in_transition.code());
+  rig.exports.set_current(true);
+  EXPECT_EQ(next_event(*queues.admin), 0x040002U);
+  EXPECT_THAT(numbers(log_page(*queues.admin, 0x04, 4096).data), ElementsAre(1, 2));
+  EXPECT_EQ(identify(0x00, 1).status, 0);
+}
+
 TEST_F(AdminCommands, TheAnaChangeCountFollowsAttachments) {
   const auto count = [&] { return read_at<Le64>(log_page(*queues.admin, 0x0c, 4096).data, 0).get(); };
   const uint64_t before = count();

@@ -34,6 +34,7 @@ constexpr Duration kKeepAliveSlack = seconds(1);
 constexpr Duration kAcknowledgementPoll = milliseconds(50);
 // How long a host may take from a namespace's Identify to adding its path.
 constexpr Duration kNamespaceScanTime = seconds(5);
+constexpr Duration kRescanPoll = milliseconds(100);
 
 uint64_t capabilities(const Limits& limits) {
   return uint64_t{limits.queue_entries} - 1  // MQES
@@ -54,7 +55,8 @@ Controller::Controller(Server& server, Identity identity)
       silence_([](void* self) { static_cast<Controller*>(self)->on_silence(); }, this),
       acknowledgement_poll_([](void* self) { static_cast<Controller*>(self)->check_acknowledgement(); }, this),
       second_path_notice_(
-          [](void* self) { static_cast<Controller*>(self)->events_.raise(AsyncEvent::asymmetric_access); }, this) {
+          [](void* self) { static_cast<Controller*>(self)->events_.raise(AsyncEvent::asymmetric_access); }, this),
+      rescan_notice_([](void* self) { static_cast<Controller*>(self)->request_rescan(); }, this) {
   if (!is_discovery()) looked_at_ = server_.context_.exports.targets().at(identity_.target);
   visible_ = known_.visible_part(looked_at_);
   seen_ = namespaces();
@@ -67,6 +69,7 @@ Controller::~Controller() {
   server_.context_.loop.disarm(silence_);
   server_.context_.loop.disarm(acknowledgement_poll_);
   server_.context_.loop.disarm(second_path_notice_);
+  server_.context_.loop.disarm(rescan_notice_);
   end_io_queues();
   server_.controllers_.erase({identity_.id, identity_.target});
   server_.metrics_->controllers.add(-1);
@@ -99,6 +102,12 @@ IdentifyResult Controller::identify(const IdentifyRequest& request) {
   host_identifies_ = true;
   if (request.nsid != 0) scans_until_ = server_.context_.loop.now() + kNamespaceScanTime;
   const bool is_list = request.structure == kActiveNamespacesCns || request.structure == kActiveNamespacesOfSetCns;
+  // Linux gives a multipath disk the size that any path has last reported, which could shrink it under a file system.
+  // It ignores a scan that fails with a retryable status.
+  if ((is_list || request.nsid != 0) && !is_discovery() && !server_.context_.exports.is_current()) {
+    if (!rescan_notice_.armed()) server_.context_.loop.arm_in(rescan_notice_, kRescanPoll);
+    return {.how = IdentifyResult::How::outdated};
+  }
   const bool is_first_list = is_list && !std::exchange(has_listed_namespaces_, true);
   if (visible_ == nullptr || visible_->new_members.empty()) return nvmf::identify(view(), request);
   if (is_first_list && !io_queues_.empty() && (events_.enabled() & kNamespaceNoticesEnabled) != 0)
@@ -107,6 +116,12 @@ IdentifyResult Controller::identify(const IdentifyRequest& request) {
     if (is_list || nsid == request.nsid) hosts->informed.add(identity_.host.nqn);
   }
   return nvmf::identify(view(), request);
+}
+
+void Controller::request_rescan() {
+  if (!server_.context_.exports.is_current()) return server_.context_.loop.arm_in(rescan_notice_, kRescanPoll);
+  for (const auto& [nsid, seen] : seen_) changed_.insert(nsid);
+  events_.raise(AsyncEvent::namespaces);
 }
 
 // Linux resumes I/O while it compares identifiers. This list makes it remove the disks that it has under new numbers,

@@ -136,6 +136,7 @@ class Controller {
   void publish_failover_deadline();
   void check_acknowledgement();
   void on_silence();
+  void request_rescan();
   // Less one.
   uint32_t queue_count() const;
   Page log_page(uint8_t log, const Command& command);
@@ -170,6 +171,7 @@ class Controller {
   Timer acknowledgement_poll_;
   Time scans_until_{};  // the host may still be adding a namespace that it has identified
   Timer second_path_notice_;
+  Timer rescan_notice_;  // armed while the host is owed the scan that was refused
 };
 
 }  // namespace cairn::nvmf

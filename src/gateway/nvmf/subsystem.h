@@ -77,7 +77,7 @@ struct IdentifyRequest {
   uint16_t controller_id = 0;
 };
 struct IdentifyResult {
-  enum class How : uint8_t { ok, unknown_structure, no_such_namespace } how = How::ok;
+  enum class How : uint8_t { ok, unknown_structure, no_such_namespace, outdated } how = How::ok;
   Page page{};
 };
 IdentifyResult identify(const ControllerView& controller, const IdentifyRequest& request);
