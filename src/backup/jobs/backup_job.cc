@@ -166,7 +166,7 @@ class BackupJob {
       const bool waits =
           (in_group(member) && !job_.schedule.empty()) || verifies() || retention_waits_for_repair(member);
       const size_t index = job_.items.size();
-      co_await upload(member, info, waits ? Expiry::none : Expiry::all);
+      co_await upload(member, info, waits ? Expiry::none : Expiry::all, /*has_whole_group=*/together >= group.size);
       if ((waits || retention_waits_for_repair(member)) && member.status) deferred_.push_back(index);
       if (member.status && together < group.size) {
         std::string& message = job_.items.back().message;
@@ -222,7 +222,7 @@ class BackupJob {
   Task<Result<void>> expire_configuration() {
     if (job_.schedule.empty() || !state_.driver(SourceKind::configuration)) co_return Result<void>();
     if (!snapshots_.status() || !job_.snapshot_error.empty() || omits_backed_up_source_) co_return Result<void>();
-    run_.retention.has_all_kept_snapshots = true;
+    run_.retention.has_all_kept_snapshots = !run_.retention.has_skipped_removals;
     co_return co_await expire(snapshots_.members().size() - 1, Expiry::all);
   }
 
@@ -272,7 +272,7 @@ class BackupJob {
     if (shortest != UINT64_MAX) info.snapshot.labels[kIntervalLabel] = std::to_string(shortest);
   }
 
-  Task<void> upload(Member& member, BackupInfo& info, Expiry expiry) {
+  Task<void> upload(Member& member, BackupInfo& info, Expiry expiry, bool has_whole_group = false) {
     info.source = member.source;
     info.snapshot = member.snapshot;
     info.schedule = job_.schedule;
@@ -282,6 +282,7 @@ class BackupJob {
     label_interval(info);
     job_.progress.phase = "backing up " + source_title(member.source);
     SourceChain chain(run_, *repository_, member.source);
+    if (has_whole_group) chain.regroup();
     member.status = co_await chain.back_up(info, request_.full, expiry);
     report(member, info.id);
     if (member.status && may_precede_loss) job_.items.back().message = kUploadedAfterLossWarning;

@@ -34,11 +34,6 @@ inline std::string group_digest_of(const BackupInfo& info) {
   return label == info.snapshot.labels.end() ? "" : label->second;
 }
 
-// A group may have lost or gained a volume between two attempts of a job.
-inline bool is_same_group(const BackupInfo& first, const BackupInfo& second) {
-  return group_digest_of(first) == group_digest_of(second);
-}
-
 class GroupCensus {
  public:
   void add(const BackupInfo& info) {

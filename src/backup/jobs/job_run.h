@@ -23,6 +23,7 @@ struct RetentionState {
   uint64_t damage_count = 0;                      // ManagerState's, before the census
   std::map<std::string, int64_t> kept_snapshots;  // the names and times of the sources' backups that stay
   bool has_all_kept_snapshots = false;
+  bool has_skipped_removals = false;  // so `kept_snapshots` is incomplete
   bool has_listed_chains = false;
 };
 

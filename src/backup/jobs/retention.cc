@@ -226,6 +226,13 @@ std::vector<std::string> choose_expired_backups(JobRun& run, const Retention& ke
 
 }  // namespace
 
+bool is_retention_on_hold(const JobRun& run) {
+  if (run.state.restores_all()) return true;
+  // The user may have paused it to save backups, or meant its new keep rules for other sources or another remote.
+  const ScheduleRecord* record = run.state.find_schedule(run.job.schedule);
+  return !run.job.schedule.empty() && (record == nullptr || record->revision != run.job.schedule_revision);
+}
+
 Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Repository& repository, const CopyRecord& copy,
                                                             bool until_last_success) {
   const std::vector<std::string> none;
@@ -268,9 +275,7 @@ Task<Result<std::vector<std::string>>> find_expired_backups(JobRun& run, Reposit
         record->last_success_unix_ns != 0 ? record->last_success_unix_ns : record->active_since_unix_ns;
     std::erase_if(own, [&](const BackupInfo& info) { return info.completed_unix_ns > limit; });
   }
-  // The user may have paused it to save backups, or meant its new keep rules for other sources or another remote.
-  const bool has_changed = !schedule.empty() && (record == nullptr || record->revision != run.job.schedule_revision);
-  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || has_changed || run.state.restores_all() ||
+  const bool keep_all = hidden || is_copy_unconfirmed(run, copy) || is_retention_on_hold(run) ||
                         is_date_uncertain(run.state.context.environment.wall) ||
                         (grouped && retention.damage_count != run.state.damage_count);
   co_return choose_expired_backups(run, record != nullptr ? record->schedule.keep : kAutomaticConfigurations, own, copy,

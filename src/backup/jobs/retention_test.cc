@@ -114,6 +114,27 @@ TEST_F(GroupScheduleTest, APauseDuringARunByHandKeepsAllBackups) {
   EXPECT_FALSE(exists(first));
 }
 
+TEST_F(GroupScheduleTest, AChangeStopsARemovalThatHasBeenDecided) {
+  create({1, 0, 0, 0});
+  const std::string first = run().items.at(0).backup;
+  const repo::BackupId backup = *repo::BackupId::parse(first);
+  server_.options().latency_max = milliseconds(200);
+  int reads = 0;
+  on_request(remote::FakeServer::Operation::get, backup.manifest_name(), [&] { ++reads; });
+  // The change comes with each read of the manifest in turn, up to that of the removal.
+  for (int turn = 1;; ++turn) {
+    reads = 0;
+    const Id128 job = call(&BackupManager::run_schedule, "s")->id;
+    while (reads < turn && call(&BackupManager::job, job)->state < JobState::done) loop_.run_for(milliseconds(1));
+    if (reads < turn || server_.bucket("far").find(backup.tombstone_name()) != nullptr) break;
+    ASSERT_TRUE(call(&BackupManager::update_schedule, grouped_));
+    EXPECT_EQ(wait(job).state, JobState::done);
+    ASSERT_TRUE(exists(first)) << turn;
+  }
+  server_.set_fault_hook({});
+  EXPECT_FALSE(exists(first));
+}
+
 TEST_F(GroupScheduleTest, AResumedRunCompletesAGroupThatHasLostAVolume) {
   volumes_.add("x", "");
   create({1, 0, 0, 0});

@@ -123,7 +123,7 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
     if (other.chain == copy_.chain && other.sequence <= copy_.suspect_sequence) return false;
     const int64_t other_ns = other.snapshot.created_unix_ns;
     if (other_ns == wanted_ns && other.snapshot.name == info.snapshot.name)
-      return (other.schedule == info.schedule && is_same_group(other, info)) ||
+      return (other.schedule == info.schedule && has_group_of(other, info)) ||
              other.snapshot.identity != info.snapshot.identity;
     return other.schedule == info.schedule && other_ns >= wanted_ns && other_ns <= state_.now_unix_ns();
   };
@@ -138,10 +138,14 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
   co_return found;
 }
 
+bool SourceChain::has_group_of(const BackupInfo& earlier, const BackupInfo& info) const {
+  return !regroups_ || group_digest_of(earlier) == group_digest_of(info);
+}
+
 bool SourceChain::is_committed(const BackupInfo& info) const {
   const std::optional<BackupInfo>& head = chain_->head();
   if (!head || needs_fresh_upload(copy_) || head->schedule != info.schedule) return false;
-  if (head->snapshot.identity != info.snapshot.identity || !is_same_group(*head, info)) return false;
+  if (head->snapshot.identity != info.snapshot.identity || !has_group_of(*head, info)) return false;
   // A user may back up an existing snapshot twice, and then expects two backups.
   const JobRecord& job = run_.job;
   return job.as<BackupRequest>()->snapshot.empty() ||
@@ -246,14 +250,22 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
 
 Task<Result<void>> SourceChain::expire() {
   if (expiry_ == Expiry::none) co_return Result<void>();
+  const uint64_t damage_count = state_.damage_count;
   CO_TRY(const auto expired,
          co_await find_expired_backups(run_, repository_, copy_, expiry_ == Expiry::until_last_success));
   if (!expired.empty()) {
     copy_.prune_pending = true;
     CO_TRY(co_await state_.store.save(copy_));
-    auto removed = co_await chain_->remove(expired);
-    // By the remote's clock one is still locked. The next run tries again.
-    if (removed.code() == Errc::condition_failed) co_return Result<void>();
+    auto removed = co_await chain_->remove(expired, [&] {
+      const auto in_use = state_.backups_in_use();
+      return !is_retention_on_hold(run_) && state_.damage_count == damage_count &&
+             std::ranges::none_of(expired, [&](const std::string& id) { return in_use.contains(id); });
+    });
+    // Also if one is still locked by the remote's clock. The next run tries again.
+    if (removed.code() == Errc::condition_failed) {
+      run_.retention.has_skipped_removals = true;
+      co_return Result<void>();
+    }
     if (!removed) co_return removed;
   }
   const bool due = std::abs(state_.now_unix_ns() - copy_.pruned_unix_ns) >= (state_.tuning.prune_grace / 24).ns;
@@ -284,7 +296,7 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
   }
   copy_.prune_pending = true;
   CO_TRY(co_await state_.store.save(copy_));
-  auto removed = co_await chain_->remove({backup});
+  auto removed = co_await chain_->remove({backup}, [&] { return !state_.backups_in_use().contains(backup); });
   if (removed.code() == Errc::condition_failed || removed.code() == Errc::invalid_argument) {
     set_newest_backup(copy_, newest_backup_on_record(before), before.url);
     if (marked_damaged && copy_.distrust_pending == before.distrust_pending && copy_.last_error == before.last_error)

@@ -17,6 +17,9 @@ class SourceChain {
 
   SourceChain(JobRun& run, Repository& repository, const Source& source);
 
+  // A group may change between two attempts of a job. After this, an upload with other members is repeated.
+  void regroup() { regroups_ = true; }
+
   // Each locks, opens and closes the chain. An instance serves one call.
   //
   // Sets `info.id` once the backup is committed, even if the removal of older ones then fails.
@@ -30,6 +33,7 @@ class SourceChain {
   Task<Result<void>> open_and_run(const std::function<Task<Result<void>>()>& step);
   Task<Result<void>> upload_and_expire(BackupInfo& info, bool full);
   Task<Result<std::optional<BackupInfo>>> find_earlier_upload(const BackupInfo& info);
+  bool has_group_of(const BackupInfo& earlier, const BackupInfo& info) const;
   bool is_committed(const BackupInfo& info) const;
   Task<Result<Upload>> begin_upload(Snapshot snapshot, bool full);
   Task<Result<BackupInfo>> upload(BackupInfo info, bool full);
@@ -46,6 +50,7 @@ class SourceChain {
   FencedCell cell_;
   std::unique_ptr<Chain> chain_;
   Expiry expiry_ = Expiry::all;
+  bool regroups_ = false;
 };
 
 // Lets the remote hold only `base`, and removes the other snapshots that were taken for manual backups to it, unless a

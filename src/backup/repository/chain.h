@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -57,7 +58,8 @@ class Chain {
   virtual Task<Result<void>> distrust() = 0;
 
   // Idempotent. Errors: condition_failed, if one of them is still locked; then none is removed.
-  virtual Task<Result<void>> remove(std::vector<std::string> ids) = 0;
+  // It reads every manifest first, so it asks `is_wanted` before each step that it cannot undo. False: the same error.
+  virtual Task<Result<void>> remove(std::vector<std::string> ids, std::function<bool()> is_wanted = {}) = 0;
   // Deletes the packs that have been unreferenced for Tuning::prune_grace. Deletes nothing if a manifest is unreadable.
   virtual Task<Result<PruneResult>> prune() = 0;
 

@@ -32,7 +32,7 @@ class FencedChain final : public Chain {
   Task<Result<Upload>> begin(Snapshot snapshot, bool full) override;
   Task<Result<BackupInfo>> commit(BackupInfo info) override;
   Task<Result<void>> distrust() override;
-  Task<Result<void>> remove(std::vector<std::string> ids) override;
+  Task<Result<void>> remove(std::vector<std::string> ids, std::function<bool()> is_wanted) override;
   Task<Result<PruneResult>> prune() override;
   Task<void> close() override;
 
@@ -340,7 +340,7 @@ Task<Result<bool>> FencedChain::needs_tombstone(BackupId backup) {
                               backup.to_string(), hours));
 }
 
-Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
+Task<Result<void>> FencedChain::remove(std::vector<std::string> ids, std::function<bool()> is_wanted) {
   CO_TRY(check_idle());
   if (ids.empty()) co_return Result<void>();
   CO_TRY(co_await list_own_history());
@@ -360,6 +360,8 @@ Task<Result<void>> FencedChain::remove(std::vector<std::string> ids) {
     if (state_.pending_removals.size() >= kRemovalsPerStore) {
       co_return Error(Errc::no_space, "the remote is full; run `cairn backup prune` before you remove more backups");
     }
+    if (is_wanted && !is_wanted())
+      co_return Error(Errc::condition_failed, "a job has begun to use the backup; see cairn backup jobs");
     for (; next != sequences.end() && state_.pending_removals.size() < kRemovalsPerStore; ++next) {
       state_.pending_removals.push_back(*next);
       state_.removed.add(*next);

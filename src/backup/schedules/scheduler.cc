@@ -116,7 +116,9 @@ Task<Result<void>> Scheduler::update(Schedule schedule) {
     record->last_success_unix_ns = 0;
   }
   record->retries = 0;
-  ++record->revision;
+  // A tool that keeps applying the same settings must not stop retention.
+  const auto encoded = [](const Schedule& one) { return encode_manager_record(ScheduleRecord{.schedule = one}); };
+  if (schedule.paused || encoded(schedule) != encoded(old)) ++record->revision;
   record->schedule = std::move(schedule);
   co_return co_await state_.store.save(*record);
 }
