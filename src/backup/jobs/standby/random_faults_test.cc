@@ -1,4 +1,6 @@
 // The standbys of a group of two volumes, under seeded faults. Whatever they don't report must be right.
+#include <fmt/format.h>
+
 #include <cstdlib>
 #include <map>
 #include <ranges>
