@@ -303,7 +303,9 @@ std::vector<kv::Mutation> JobQueue::finish(JobRecord& job) {
 
 void JobQueue::update_schedule(const JobRecord& job, std::vector<kv::Mutation>& batch) {
   ScheduleRecord* record = state_.find_schedule(job.schedule);
-  if (record == nullptr || record->schedule.remote != job.request.remote || job.state == JobState::cancelled) return;
+  if (record == nullptr || record->schedule.remote != job.request.remote) return;
+  if (!job.automatic) record->has_manual_run = true;
+  if (job.state == JobState::cancelled) return batch.push_back(FencedStore::put(*record));
   (job.request.remote.empty() ? record->snapshot_error : record->backup_error) = job.error_message;
   if (!job.automatic) record->last_run_unix_ns = std::max(record->last_run_unix_ns, job.created_unix_ns);
   if (job.state == JobState::done) {

@@ -21,7 +21,8 @@ struct ScheduleRecord {
   int64_t last_slot_unix_ns = 0;
   int64_t last_run_unix_ns = 0;
   int64_t last_success_unix_ns = 0;
-  uint32_t retries = 0;  // of the last slot
+  uint32_t retries = 0;         // of the last slot
+  bool has_manual_run = false;  // since the last slot, whose snapshots are therefore outdated
   std::string snapshot_error{};
   std::string backup_error{};
   uint64_t slot_epoch = 0;  // of the cluster map, at the first attempt of the last slot

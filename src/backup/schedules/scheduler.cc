@@ -131,7 +131,8 @@ Task<Result<void>> Scheduler::remove(std::string name) {
 }
 
 Task<Result<Job>> Scheduler::run_now(std::string name) {
-  CO_TRY(const ScheduleRecord* const record, find(name));
+  CO_TRY(ScheduleRecord* const record, find(name));
+  record->has_manual_run = true;
   JobRecord job = job_of_schedule(record->schedule);
   job.schedule_revision = record->revision;
   // The suffix keeps it from reusing an earlier snapshot of the same second.
@@ -176,7 +177,7 @@ void Scheduler::tick() {
       const bool is_first = record.last_run_unix_ns == 0;
       scope_.spawn(&Scheduler::run, this, record.schedule, is_first ? std::max(slot, record.last_slot_unix_ns) : slot);
     } else if (is_retry_due(record)) {
-      scope_.spawn(&Scheduler::run, this, record.schedule, record.last_slot_unix_ns);
+      scope_.spawn(&Scheduler::run, this, record.schedule, record.has_manual_run ? now : record.last_slot_unix_ns);
     }
   }
 }
@@ -226,6 +227,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
   if (!state_.still_leads()) co_return FencedStore::not_leading();
 
   CO_TRY(record, find(schedule.name));
+  if (record->last_slot_unix_ns != slot_unix_ns) record->has_manual_run = false;
   record->retries = record->last_slot_unix_ns == slot_unix_ns ? record->retries + 1 : 0;
   record->last_slot_unix_ns = slot_unix_ns;
   record->slot_epoch = epoch;

@@ -52,7 +52,10 @@ TEST_F(BackupManagerTest, ARetryDoesNotDisplaceTheBackupOfALaterRun) {
   loop_.run_for(seconds(5));
   const std::string newest = wait(call(&BackupManager::run_schedule, "s")->id).items.at(0).backup;
   loop_.run_for(seconds(100));
-  EXPECT_EQ(loop_.run([&] { return repository_->list(newest.substr(0, 16), 0); }).value().backups.back().id, newest);
+  const auto backups = loop_.run([&] { return repository_->list(newest.substr(0, 16), 0); }).value().backups;
+  ASSERT_EQ(backups.size(), 2u);
+  EXPECT_EQ(backups[0].id, newest);
+  EXPECT_GT(backups[1].snapshot.created_unix_ns, backups[0].snapshot.created_unix_ns);
 }
 
 TEST_F(BackupManagerTest, ARetryAfterALossAndAManualBackupKeepsTheIntactBackup) {
@@ -114,6 +117,22 @@ TEST_F(BackupManagerTest, AChangedConfigurationIsBackedUpUnlessTheSchedulesArePa
     loop_.run_for(seconds(60));
   }
   EXPECT_EQ(count_backups(first), 31u);
+}
+
+TEST_F(BackupManagerTest, TheRetryOfAFailedRunByHandTakesANewSnapshot) {
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(10));
+  db().text = "two";
+  server_.options().reachable = false;
+  ASSERT_EQ(wait(call(&BackupManager::run_schedule, "s")->id).state, JobState::failed);
+  server_.options().reachable = true;
+  leader_ = 1;
+  loop_.run_for(seconds(400));
+  EXPECT_EQ(alarms(), "");
+  wait(submit(RestoreRequest{protection().backup, {.name = "copy"}}));
+  EXPECT_EQ(volumes_.items.at("copy").text, "two");
 }
 
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
