@@ -67,8 +67,7 @@ class BackupJob {
     return request_.group ? 1 : member.group;
   }
 
-  // A grouped volume fails, because a restore would combine its older backup with this run. A new source has none, and
-  // joins the next run.
+  // A source with a backup fails, because that would pass for this run's. A new source joins the next run.
   void check_sources_without_snapshot() {
     std::set<Id128> present;
     for (const Member& member : snapshots_.members()) present.insert(member.source.id);
@@ -77,11 +76,11 @@ class BackupJob {
       const auto copy = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
       if (copy == state_.copies.end() || copy->second.backup.empty()) continue;
       omits_backed_up_source_ = true;
-      if (group_of(member) == 0) continue;
-      member.status = Error(Errc::condition_failed,
-                            job_.snapshot_error.empty()
-                                ? "it lacks its group's snapshot " + job_.snapshot + "; back up the group again"
-                                : job_.snapshot_error);
+      if (group_of(member) == 0 && !job_.snapshot_error.empty()) continue;
+      member.status =
+          Error(Errc::condition_failed, job_.snapshot_error.empty() ? "it lacks the run's snapshot " + job_.snapshot +
+                                                                          "; run cairn schedule run " + job_.schedule
+                                                                    : job_.snapshot_error);
       snapshots_.members().push_back(std::move(member));
     }
   }
@@ -245,9 +244,9 @@ class BackupJob {
     if (!driver) co_return Result<void>();
     Member& member = snapshots_.members().emplace_back();
     member.source = {.kind = SourceKind::configuration, .name = "configuration"};
-    // The URL may have changed between two attempts.
+    // Since an earlier attempt, the URL may have changed, or a source may have got a backup that it must name.
     const CopyRecord* saved = state_.find_copy(run_.remote.id, job_.configuration_backup);
-    if (saved != nullptr && saved->has_backup_at(url_)) {
+    if (saved != nullptr && saved->has_backup_at(url_) && saved->snapshot_unix_ns >= last_upload_unix_ns_) {
       report(member, job_.configuration_backup);
       co_return Result<void>();
     }
@@ -284,6 +283,7 @@ class BackupJob {
     SourceChain chain(run_, *repository_, member.source);
     if (has_whole_group) chain.regroup();
     member.status = co_await chain.back_up(info, request_.full, expiry);
+    last_upload_unix_ns_ = std::max(last_upload_unix_ns_, info.completed_unix_ns);
     report(member, info.id);
     if (member.status && may_precede_loss) job_.items.back().message = kUploadedAfterLossWarning;
   }
@@ -354,6 +354,7 @@ class BackupJob {
   std::string url_;               // of the remote, when this attempt began
   std::unique_ptr<Repository> repository_;
   bool omits_backed_up_source_ = false;
+  int64_t last_upload_unix_ns_ = 0;  // also of backups that an earlier attempt has completed
 };
 
 }  // namespace

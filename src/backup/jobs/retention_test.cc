@@ -135,6 +135,42 @@ TEST_F(GroupScheduleTest, AChangeStopsARemovalThatHasBeenDecided) {
   EXPECT_FALSE(exists(first));
 }
 
+TEST_F(GroupScheduleTest, ARetryThatUploadsASourceSavesTheConfigurationAgain) {
+  add_configuration();
+  volumes_.add("wal", "log");
+  const std::string chain = wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1).backup.substr(0, 16);
+  bool is_cut = true;
+  server_.set_fault_hook([&](remote::FakeServer::Operation operation, const std::string& key) {
+    const bool refuses = is_cut && operation == remote::FakeServer::Operation::put && key.contains(chain);
+    return refuses ? remote::FakeServer::Fault::refuse : remote::FakeServer::Fault::none;
+  });
+  const Id128 id = submit(BackupRequest{.selection = {.all = true}});
+  loop_.run_for(seconds(5));
+  is_cut = false;
+  const Job job = wait(id);
+  server_.set_fault_hook({});
+  ASSERT_EQ(job.state, JobState::done);
+  const auto info_of = [&](size_t item) {
+    return loop_.run([&] { return repository_->open_backup(job.items.at(item).backup); }).value().info;
+  };
+  EXPECT_GE(info_of(2).snapshot.created_unix_ns, info_of(1).completed_unix_ns);
+}
+
+TEST_F(GroupScheduleTest, ASlotBehindAPartialRunByHandUploadsItsWholeGroup) {
+  create({5, 0, 0, 0});
+  volumes_.delay = seconds(10);
+  ASSERT_TRUE(call(&BackupManager::run_schedule, "s"));
+  const Id128 partial = call(&BackupManager::run_schedule, "s")->id;
+  grouped_.paused = false;
+  ASSERT_TRUE(call(&BackupManager::update_schedule, grouped_));
+  loop_.run_for(seconds(35));
+  ASSERT_TRUE(call(&BackupManager::cancel, partial));
+  const std::string later = wait(partial).items.at(0).backup;
+  const Job slot = wait(call(&BackupManager::jobs).value().at(0).id);
+  ASSERT_EQ(slot.state, JobState::done);
+  EXPECT_NE(slot.items.at(0).backup, later);
+}
+
 TEST_F(GroupScheduleTest, AResumedRunCompletesAGroupThatHasLostAVolume) {
   volumes_.add("x", "");
   create({1, 0, 0, 0});

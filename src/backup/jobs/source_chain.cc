@@ -125,6 +125,8 @@ Task<Result<std::optional<BackupInfo>>> SourceChain::find_earlier_upload(const B
     if (other_ns == wanted_ns && other.snapshot.name == info.snapshot.name)
       return (other.schedule == info.schedule && has_group_of(other, info)) ||
              other.snapshot.identity != info.snapshot.identity;
+    // The later run may have left its group incomplete.
+    if (regroups_ && !info.group.empty()) return false;
     return other.schedule == info.schedule && other_ns >= wanted_ns && other_ns <= state_.now_unix_ns();
   };
   const std::optional<BackupInfo>& head = chain_->head();

@@ -135,6 +135,25 @@ TEST_F(BackupManagerTest, TheRetryOfAFailedRunByHandTakesANewSnapshot) {
   EXPECT_EQ(volumes_.items.at("copy").text, "two");
 }
 
+TEST_F(BackupManagerTest, ARunWhoseSnapshotWasRemovedFailsAndIsRepeated) {
+  back_up();
+  db().text = "two";
+  volumes_.delay = seconds(10);
+  volumes_.add("a", "");
+  volumes_.add("b", "");
+  for (const char* volume : {"a", "b"}) submit(BackupRequest{.selection = {.volumes = {volume}}});
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  rare.selection = {.volumes = {"db"}};
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(2));
+  std::erase_if(db().snapshots, [](const Snapshot& snapshot) { return snapshot.name.starts_with("s-"); });
+  loop_.run_for(seconds(30));
+  EXPECT_EQ(alarms(), "backup_failed");
+  loop_.run_for(seconds(400));
+  EXPECT_EQ(alarms(), "");
+}
+
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   back_up();
   Schedule paused = schedule("far");
