@@ -145,7 +145,7 @@ TEST_F(GroupScheduleTest, ARetryThatUploadsASourceSavesTheConfigurationAgain) {
     return refuses ? remote::FakeServer::Fault::refuse : remote::FakeServer::Fault::none;
   });
   const Id128 id = submit(BackupRequest{.selection = {.all = true}});
-  loop_.run_for(seconds(5));
+  while (!call(&BackupManager::job, id)->progress.phase.starts_with("retrying")) loop_.run_for(milliseconds(100));
   is_cut = false;
   const Job job = wait(id);
   server_.set_fault_hook({});

@@ -45,6 +45,8 @@ struct TextDriver final : Driver {
     for (const Source& source : sources) {
       Item& item = items.at(source.name);
       if (item.broken) co_return Error(Errc::io_error, "its device has failed");
+      // The real configuration has no stored snapshots.
+      if (kind == SourceKind::configuration) item.snapshots.clear();
       if (std::ranges::count(item.snapshots, name, &Snapshot::name) == 0) {
         if (item.snapshots.size() >= max_snapshots) co_return Error(Errc::too_large);
         item.snapshots.push_back(
