@@ -256,7 +256,8 @@ class BackupJob {
     if (job_.automatic && job_.schedule.empty()) member.snapshot.labels[kAutomaticConfigurationLabel] = "true";
     BackupInfo info;
     co_await upload(member, info, job_.schedule.empty() ? Expiry::all : Expiry::none);
-    if (member.status) job_.configuration_backup = info.id;
+    // A source that has failed may get its backup in the next attempt, even with an earlier date.
+    job_.configuration_backup = snapshots_.status() ? info.id : "";
     co_return co_await run_.save();
   }
 

@@ -59,7 +59,12 @@ Result<void> validate_job_request(const JobRequest& request) {
 }
 
 void report_job_to_remote_check(ManagerState& state, const JobRecord& job, std::vector<kv::Mutation>& batch) {
-  if (job.request.remote.empty() || job.state == JobState::cancelled) return;
+  if (job.request.remote.empty()) return;
+  if (job.state == JobState::cancelled) {
+    // Its last manifest may have arrived without a response.
+    if (job.as<BackupRequest>() != nullptr) state.remote_checks[job.request.remote].requested = true;
+    return;
+  }
   RemoteCheck& check = state.remote_checks[job.request.remote];
   // A successful job may have removed the cause.
   if (job.state == JobState::failed || !check.error.empty()) check.requested = true;

@@ -139,9 +139,10 @@ TEST_F(GroupScheduleTest, ARetryThatUploadsASourceSavesTheConfigurationAgain) {
   add_configuration();
   volumes_.add("wal", "log");
   const std::string chain = wait(submit(BackupRequest{.selection = {.all = true}})).items.at(1).backup.substr(0, 16);
+  const std::string manifest = repo::BackupId{chain, 2}.manifest_name();
   bool is_cut = true;
   server_.set_fault_hook([&](remote::FakeServer::Operation operation, const std::string& key) {
-    const bool refuses = is_cut && operation == remote::FakeServer::Operation::put && key.contains(chain);
+    const bool refuses = is_cut && operation == remote::FakeServer::Operation::put && key.ends_with(manifest);
     return refuses ? remote::FakeServer::Fault::refuse : remote::FakeServer::Fault::none;
   });
   const Id128 id = submit(BackupRequest{.selection = {.all = true}});
@@ -150,10 +151,7 @@ TEST_F(GroupScheduleTest, ARetryThatUploadsASourceSavesTheConfigurationAgain) {
   const Job job = wait(id);
   server_.set_fault_hook({});
   ASSERT_EQ(job.state, JobState::done);
-  const auto info_of = [&](size_t item) {
-    return loop_.run([&] { return repository_->open_backup(job.items.at(item).backup); }).value().info;
-  };
-  EXPECT_GE(info_of(2).snapshot.created_unix_ns, info_of(1).completed_unix_ns);
+  EXPECT_EQ(count_backups(job.items.at(2).backup), 3u);
 }
 
 TEST_F(GroupScheduleTest, ASlotBehindAPartialRunByHandUploadsItsWholeGroup) {

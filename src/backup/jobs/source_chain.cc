@@ -109,6 +109,8 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
   if (copy_.chain != chain_->id()) copy_.suspect_sequence = 0;
   copy_.chain = chain_->id();
   copy_.base_snapshot = chain_->head() ? chain_->head()->snapshot.name : "";
+  // Opening the chain may have completed the backup of a job that was cancelled or has failed.
+  if (chain_->head() && chain_->head()->snapshot.created_unix_ns > copy_.snapshot_unix_ns) request_remote_check(run_);
   CO_TRY(co_await state_.store.save(copy_));
   co_return co_await step();
 }
