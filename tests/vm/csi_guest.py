@@ -2,6 +2,7 @@
 """What test_csi.py runs inside a guest, which is two nodes of Kubernetes at once: csi_guest.py [CHECK...]"""
 
 import concurrent.futures
+import contextlib
 import ctypes
 import errno
 import json
@@ -16,7 +17,6 @@ from initiator import Diary, ask_host, cairn, run, sh, size_of, until
 from kubelet import FOLDER, Attachment, live_paths
 
 DATA = os.urandom(MIB)
-SYSFS = pathlib.Path("/sys/class/nvme")
 BROKEN_MKFS = FOLDER / "bin/mkfs.ext4"
 
 
@@ -262,12 +262,17 @@ def a_volume_without_a_quorum_is_abnormal():
 
 def a_node_that_is_cut_off_does_not_shrink_a_disk():
     def states():
-        return [one.read_text().strip() for one in SYSFS.glob("nvme*/nvme*c*n*/ana_state")]
+        found = (one for path in kubelet.paths(disk.context) for one in path.glob("nvme*c*n*"))
+        device = disk.path.stat().st_rdev
+        number = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/nsid").read_text()
+        with contextlib.suppress(OSError):  # a path comes or goes
+            return [(one / "ana_state").read_text().strip() for one in found if (one / "nsid").read_text() == number]
+        return []
     other = Attachment(CONTROLLER, A, CONTROLLER.create("bystander", 8 * MIB), raw())
     with Attachment(CONTROLLER, A, CONTROLLER.create("grown", 32 * MIB), raw()) as disk:
         try:
             with other:
-                until(lambda: live_paths(disk.context) == 3 and len(states()) == 6, "all paths")
+                until(lambda: live_paths(disk.context) == 3 and len(states()) == 3, "all paths")
                 ask_host("isolate 1")
                 until(lambda: "inaccessible" in states() and live_paths(disk.context) == 3, "a path without access")
                 disk.expand(64 * MIB)
