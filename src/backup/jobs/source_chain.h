@@ -17,7 +17,7 @@ class SourceChain {
 
   SourceChain(JobRun& run, Repository& repository, const Source& source);
 
-  // A group may change between two attempts of a job. After this, an upload with other members is repeated.
+  // For a job that has its whole group: neither an upload with other members nor a later backup replaces this one.
   void regroup() { regroups_ = true; }
 
   // Each locks, opens and closes the chain. An instance serves one call.
