@@ -42,6 +42,21 @@ TEST_F(ReplicationTest, AResyncOverwritesNoTagsOrLocksFromElsewhere) {
   EXPECT_EQ(far.find("tagged")->tags.size(), 1U);
 }
 
+TEST_F(ReplicationTest, AFailedVersionThatWaitsForItsRetryIsNoNewWrite) {
+  replicate();
+  write("k", "x");
+  drain();
+  far.find("k")->tags["keep"] = "1";
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  ASSERT_EQ(status().failed, 1U);
+  server.options().reachable = false;
+  replicate({{.enabled = true}});
+  loop.run_for(seconds(30));
+  EXPECT_EQ(status().pending, 1U);
+  EXPECT_TRUE(status().scanning);
+}
+
 TEST_F(ReplicationTest, MoreEditsThanAreRememberedAreNoConflict) {
   replicate();
   write("k", "x");

@@ -43,8 +43,8 @@ Task<Result<void>> ReplicationService::count_marks(std::string prefix, uint64_t 
         if (status->failed++ < kListedFailures) status->failures.push_back({keys::key_at(item.key), mark.error});
         continue;
       }
-      // The mark's age does not tell for how long an existing version has had no copy.
-      if (!of_failed && mark.revision != 0) status->scanning = true;
+      // The mark's age does not tell for how long an existing or failed version has had no copy.
+      if (mark.revision != 0) status->scanning = true;
       if (status->pending++ == 0 || mark.unix_ns < status->oldest_pending_unix_ns)
         status->oldest_pending_unix_ns = mark.unix_ns;
       if (status->last_error.empty()) status->last_error = mark.error;
