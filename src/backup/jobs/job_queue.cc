@@ -309,6 +309,7 @@ std::vector<kv::Mutation> JobQueue::finish(JobRecord& job) {
 void JobQueue::update_schedule(const JobRecord& job, std::vector<kv::Mutation>& batch) {
   ScheduleRecord* record = state_.find_schedule(job.schedule);
   if (record == nullptr || record->schedule.remote != job.request.remote) return;
+  if (!record->has_had(job.schedule_revision)) return;
   if (!job.automatic) record->has_manual_run = true;
   if (job.state == JobState::cancelled) return batch.push_back(FencedStore::put(*record));
   (job.request.remote.empty() ? record->snapshot_error : record->backup_error) = job.error_message;

@@ -91,7 +91,7 @@ class ManagerRecordFields {
   }
   void one(ScheduleRecord& r) {
     all(r.schedule, r.revision, r.active_since_unix_ns, r.last_slot_unix_ns, r.last_run_unix_ns, r.last_success_unix_ns,
-        r.retries, r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag, r.has_manual_run);
+        r.retries, r.snapshot_error, r.backup_error, r.slot_epoch, r.name_tag, r.has_manual_run, r.first_revision);
   }
   void one(BackupInstant& i) {
     all(i.snapshot_unix_ns, i.completed_unix_ns, i.last_loss, i.uploaded_after_loss, i.root);

@@ -14,9 +14,12 @@ struct ScheduleRecord {
   static constexpr const char* kPrefix = "O/schedule/";
   std::string key() const { return kPrefix + schedule.name; }
   const std::string& last_error() const { return snapshot_error.empty() ? backup_error : snapshot_error; }
+  // False for the revisions of a removed schedule with the same name.
+  bool has_had(int64_t some_revision) const { return some_revision >= first_revision && some_revision <= revision; }
 
   Schedule schedule{};
-  int64_t revision = 0;              // differs after each change, also from that of an earlier schedule with its name
+  int64_t revision = 0;  // differs after each change, also from that of an earlier schedule with its name
+  int64_t first_revision = 0;
   int64_t active_since_unix_ns = 0;  // when it was created, got its remote, or was resumed without one
   int64_t last_slot_unix_ns = 0;
   int64_t last_run_unix_ns = 0;

@@ -88,9 +88,11 @@ Task<Result<void>> Scheduler::create(Schedule schedule) {
   CO_TRY(co_await check(schedule, schedule.selection));
   const int64_t first_slot = co_await find_substitute_slot(state_, schedule);
   const bool needs_tag = co_await has_future_snapshots(state_, schedule);
+  const int64_t now = state_.now_unix_ns();
   const ScheduleRecord record{.schedule = schedule,
-                              .revision = state_.now_unix_ns(),
-                              .active_since_unix_ns = state_.now_unix_ns(),
+                              .revision = now,
+                              .first_revision = now,
+                              .active_since_unix_ns = now,
                               .last_slot_unix_ns = first_slot,
                               .slot_epoch = state_.context.client.epoch(),
                               .name_tag = needs_tag ? random_name_tag(state_) : 0};
@@ -111,10 +113,9 @@ Task<Result<void>> Scheduler::update(Schedule schedule) {
   // Off-site copies have aged during the pause.
   const bool starts_anew = old.paused && !schedule.paused && schedule.remote.empty();
   if (starts_anew || old.remote != schedule.remote) record->active_since_unix_ns = state_.now_unix_ns();
-  if (old.remote != schedule.remote) {
-    record->backup_error.clear();
-    record->last_success_unix_ns = 0;
-  }
+  if (old.remote != schedule.remote) record->last_success_unix_ns = 0;
+  // With another remote, the failed run is repeated there.
+  if (schedule.remote.empty()) record->backup_error.clear();
   record->retries = 0;
   // A tool that keeps applying the same settings must not stop retention.
   const auto encoded = [](const Schedule& one) { return encode_manager_record(ScheduleRecord{.schedule = one}); };
@@ -213,7 +214,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
   Result<void> status = snapshots.status();
 
   CO_TRY(record, find(schedule.name));
-  if (record->schedule.remote != schedule.remote) co_return Error(Errc::cancelled);
+  if (record->schedule.remote != schedule.remote || !record->has_had(revision)) co_return Error(Errc::cancelled);
   if (!schedule.remote.empty()) {
     JobRecord job = job_of_schedule(schedule);
     job.automatic = true;
@@ -227,6 +228,7 @@ Task<Result<void>> Scheduler::run_slot(const Schedule& schedule, int64_t slot_un
   if (!state_.still_leads()) co_return FencedStore::not_leading();
 
   CO_TRY(record, find(schedule.name));
+  if (!record->has_had(revision)) co_return Error(Errc::cancelled);
   if (record->last_slot_unix_ns != slot_unix_ns) record->has_manual_run = false;
   record->retries = record->last_slot_unix_ns == slot_unix_ns ? record->retries + 1 : 0;
   record->last_slot_unix_ns = slot_unix_ns;

@@ -154,6 +154,35 @@ TEST_F(BackupManagerTest, ARunWhoseSnapshotWasRemovedFailsAndIsRepeated) {
   EXPECT_EQ(alarms(), "");
 }
 
+TEST_F(BackupManagerTest, ARunOfARemovedScheduleIsNoSuccessOfItsNamesake) {
+  Schedule paused = schedule("far");
+  paused.paused = true;
+  volumes_.delay = seconds(10);
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  const Id128 job = call(&BackupManager::run_schedule, "s")->id;
+  loop_.run_for(seconds(1));
+  ASSERT_TRUE(call(&BackupManager::remove_schedule, "s"));
+  ASSERT_TRUE(call(&BackupManager::create_schedule, paused));
+  EXPECT_EQ(wait(job).state, JobState::done);
+  EXPECT_EQ(call(&BackupManager::schedules).value().at(0).last_success_unix_ns, 0);
+}
+
+TEST_F(BackupManagerTest, AFailedRunStaysOnRecordWhenItsRemoteChanges) {
+  server_.options().reachable = false;
+  Schedule rare = schedule("far");
+  rare.interval_seconds = 100'000;
+  ASSERT_TRUE(call(&BackupManager::create_schedule, rare));
+  loop_.run_for(seconds(200));
+  Schedule moved = rare;
+  moved.remote = "other";
+  moved.paused = true;
+  for (const Schedule& changed : {moved, rare}) ASSERT_TRUE(call(&BackupManager::update_schedule, changed));
+  EXPECT_TRUE(alarms().contains("backup_failed"));
+  server_.options().reachable = true;
+  loop_.run_for(seconds(1000));
+  EXPECT_EQ(alarms(), "");
+}
+
 TEST_F(BackupManagerTest, APausedScheduleBecomesOverdue) {
   back_up();
   Schedule paused = schedule("far");
