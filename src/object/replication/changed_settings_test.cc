@@ -38,6 +38,38 @@ TEST_F(BacklogTest, CarriesTheLocksOfABucketThatGetsObjectLock) {
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(ReplicationTest, ASlowResyncAsksForEachVersionOnlyAFewTimes) {
+  constexpr uint64_t kVersions = 40;
+  replicate();
+  for (uint64_t i = 0; i < kVersions; ++i) write("k", "x");
+  drain();
+  loop.run_for(seconds(60));
+  server.options().latency_max = milliseconds(100);
+  const uint64_t before = server.calls(Operation::head);
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  EXPECT_LE(server.calls(Operation::head) - before, 5 * kVersions);
+  EXPECT_EQ(arrived("k").size(), kVersions);
+}
+
+TEST_F(ReplicationTest, ASlowRemoteLeavesBuffersForAnother) {
+  remote::FakeBucket& near = server.create_bucket("near");
+  near.enable_lock();
+  remote::Registry registry(world.client);
+  ASSERT_TRUE(run(&remote::Registry::create, &registry,
+                  remote::Remote{Id128{{2}}, remote::FakeServer::settings("near")}, client::CallContext{}));
+  ASSERT_TRUE(near.put("small", "x", {}, server.now_unix_s()));
+  replicate();
+  server.options().bytes_per_s = 1000;
+  for (const char* key : {"a", "b", "c"}) write(key, std::string(64 << 10, 'x'));
+  loop.run_for(seconds(5));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  ASSERT_TRUE(ask(&Replication::start_pull, "c", "near", PullLimits()));
+  loop.run_for(seconds(10));
+  EXPECT_TRUE(ask(&Replication::pull_of, "c").value().value().finished);
+  EXPECT_EQ(status().pending, 3U);
+}
+
 TEST_F(ReplicationTest, APullRepairsAVersionWhoseKeyWasReplaced) {
   MasterKeys& keys = store->directory().master_keys();
   ASSERT_TRUE(run(&MasterKeys::create, &keys, "named", CallContext{}));

@@ -55,12 +55,28 @@ Task<Result<ReplicationLink>> ReplicationContext::connect(BucketPtr bucket, std:
   co_return link;
 }
 
+BufferShare::BufferShare(ReplicationContext& context, const ReplicationLink& link)
+    : context_(context),
+      remote_bytes_(
+          context.remote_buffer_bytes.try_emplace(link.remote, context.core.loop, context.options.buffer_bytes)
+              .first->second) {}
+
+BufferShare::~BufferShare() {
+  context_.buffer_bytes.give(bytes_);
+  remote_bytes_.give(bytes_);
+}
+
 Task<Result<void>> BufferShare::take(uint64_t bytes) {
   ASSERT(bytes_ == 0);
   bytes = std::min(bytes, context_.options.buffer_bytes);
-  CO_TRY(co_await context_.buffer_bytes.take(bytes, context_.call().cancel));
-  bytes_ = bytes;
-  co_return Result<void>();
+  CO_TRY(co_await remote_bytes_.take(bytes, context_.call().cancel));
+  Result<void> taken = co_await context_.buffer_bytes.take(bytes, context_.call().cancel);
+  if (taken) {
+    bytes_ = bytes;
+  } else {
+    remote_bytes_.give(bytes);
+  }
+  co_return taken;
 }
 
 bool is_lasting_failure(const Error& error) {

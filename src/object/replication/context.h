@@ -1,6 +1,7 @@
 // What the parts of one reactor's replication share.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,6 +51,7 @@ struct ReplicationContext {
   ReplicationMetrics metrics;
   ReplicationOptions options{};
   Semaphore buffer_bytes{core.loop, 0};
+  std::map<std::string, Semaphore> remote_buffer_bytes{};                     // by remote
   mutable std::optional<std::pair<uint64_t, uint64_t>> last_loss_at_epoch{};  // it takes a walk over all groups
 
   CallContext call(Id128 bucket = {}) const { return {.cancel = core.background.token(), .bucket = bucket}; }
@@ -64,15 +66,16 @@ struct ReplicationContext {
 // A share of ReplicationOptions::buffer_bytes. A task has one at a time, so none waits while it holds another.
 class BufferShare {
  public:
-  explicit BufferShare(ReplicationContext& context) : context_(context) {}
+  BufferShare(ReplicationContext& context, const ReplicationLink& link);
   BufferShare(const BufferShare&) = delete;
   BufferShare& operator=(const BufferShare&) = delete;
-  ~BufferShare() { context_.buffer_bytes.give(bytes_); }
+  ~BufferShare();
 
   Task<Result<void>> take(uint64_t bytes);
 
  private:
   ReplicationContext& context_;
+  Semaphore& remote_bytes_;
   uint64_t bytes_ = 0;
 };
 

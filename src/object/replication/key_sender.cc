@@ -203,28 +203,6 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
   co_return Result<void>();
 }
 
-Task<Result<std::vector<const RemoteVersion*>>> KeySender::find_copies(const ObjectInfo* info) {
-  const std::string id = format_version(imported_sequence(*info));
-  const auto has_id = [&](const RemoteVersion& version) { return version.entry.version_id == id; };
-  const bool keeps_ids = std::ranges::any_of(listed_->versions, has_id);
-  // A client wrote it at the remote, and a pull brought it here.
-  const auto is_original = [&](const remote::ListEntry& entry) {
-    return keeps_ids ? unquoted_etag(entry.etag) == info->etag : fingerprint(entry) == info->replication.original;
-  };
-  std::vector<const RemoteVersion*> copies;
-  for (RemoteVersion& version : listed_->versions) {
-    if (version.entry.is_delete_marker || version.entry.size != info->size || (keeps_ids && !has_id(version))) continue;
-    CO_TRY(const bool is_present, co_await identify_if_present(&link_, key_, &version));
-    if (!is_present) continue;
-    if (version.origin ? version.origin->sequence == imported_sequence(*info) : is_original(version.entry))
-      copies.push_back(&version);
-  }
-  std::ranges::sort(copies, {}, [](const RemoteVersion* copy) {
-    return std::pair(copy->origin ? int64_t{copy->origin->edits} : -1, copy);
-  });
-  co_return copies;
-}
-
 Task<Result<void>> KeySender::raise_edits(const ObjectInfo* info, uint32_t edits) {
   if (edits <= info->replication.edits) co_return Result<void>();
   bool is_unchanged = false;
@@ -261,7 +239,7 @@ Task<Result<void>> KeySender::require_no_client_change(std::vector<const RemoteV
 }
 
 Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigin* origin) {
-  CO_TRY(auto copies, co_await find_copies(info));
+  CO_TRY(auto copies, co_await copies_.find(&link_, &*listed_, info));
   if (info->replication.needs_read_back) {
     // A client's edit in place is no corrupt copy.
     const Result<bool> compared = co_await detect_rewrites(&context_, &link_, &*listed_);
@@ -415,7 +393,7 @@ Task<Result<std::optional<ObjectInfo>>> KeySender::newest_replicated() {
 }
 
 Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
-  const Result<remote::ObjectInfo> current = co_await link_.client->head(key_, {}, link_.call.cancel);
+  const Result<remote::ObjectInfo> current = co_await head_remote_version(&link_, key_, "");
   if (!current && current.code() != Errc::not_found) co_return current.error();
   // The remote's marker may stand for one here that no scan has reached yet.
   if (!current && (newest->delete_marker || !newest->latest)) co_return Result<void>();
@@ -444,7 +422,7 @@ Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
   if (!info.delete_marker && info.replication.edits > 0) {
     // With its count, the new copy could outrank one that was edited elsewhere.
     CO_TRY(listed_, co_await list_remote_key(&link_, key_));
-    CO_TRY(const auto copies, co_await find_copies(&info));
+    CO_TRY(const auto copies, co_await copies_.find(&link_, &*listed_, &info));
     Result<void> checked;
     if (!copies.empty()) checked = co_await require_no_foreign_edit(&context_, &link_, &info, &copies.back()->entry);
     if (!checked) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "object/replication/context.h"
+#include "object/replication/copy_finder.h"
 #include "object/replication/marks.h"
 #include "object/replication/remote_versions.h"
 
@@ -24,8 +25,9 @@ struct StoredMark {
 class KeySender {
  public:
   // `link` has no client if the bucket has no rules. `group` has the marks.
-  KeySender(ReplicationContext& context, const ReplicationLink& link, engine::GroupId group, std::string key)
-      : context_(context), link_(link), group_(group), key_(std::move(key)) {}
+  KeySender(ReplicationContext& context, const ReplicationLink& link, CopyFinder& copies, engine::GroupId group,
+            std::string key)
+      : context_(context), link_(link), copies_(copies), group_(group), key_(std::move(key)) {}
 
   // After an error the mark is still there, and the key's later versions must wait.
   Task<Result<void>> process(const StoredMark* mark);
@@ -35,8 +37,6 @@ class KeySender {
   Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist);
   // With its parts, and perhaps with later edits than the record.
   Task<Result<ObjectInfo>> describe(const ObjectRecord* record);
-  // The one that a pull would take comes last.
-  Task<Result<std::vector<const RemoteVersion*>>> find_copies(const ObjectInfo* info);
   // Stores the count before a copy carries it, so that the copy is recognized as this bucket's.
   Task<Result<void>> raise_edits(const ObjectInfo* info, uint32_t edits);
   // These three return whether the remote needs no new copy.
@@ -59,6 +59,7 @@ class KeySender {
 
   ReplicationContext& context_;
   const ReplicationLink& link_;
+  CopyFinder& copies_;
   const engine::GroupId group_;
   const std::string key_;
   std::optional<RemoteKey> listed_;          // may lack the copies that this sender has made

@@ -171,13 +171,14 @@ Task<void> MarkQueue::send_key(BucketPtr bucket, std::string key, std::vector<St
 
 Task<void> MarkQueue::send_marks(BucketPtr bucket, std::string key, std::vector<StoredMark> marks) {
   LinkPtr link;
+  CopyFinder copies;
   std::optional<KeySender> sender;
   for (const StoredMark& mark : marks) {
     const Result<LinkPtr> renewed = co_await renew_link(bucket);
     if (!renewed) co_return co_await note_error(mark, renewed.error(), false);
     if (!context_.core.client.is_near(group_)) break;
     if (!sender || link != *renewed) {
-      sender.emplace(context_, **renewed, group_, key);
+      sender.emplace(context_, **renewed, copies, group_, key);
       link = *renewed;
     }
     const Result<void> done = co_await sender->process(&mark);

@@ -22,8 +22,8 @@ struct ReplicationOptions {
   Duration poll = seconds(4);
   // Longer than a request may take to land at a remote. S3 accepts a signature for 15 minutes.
   Duration recheck_delay = seconds(1000);
-  // For the bodies of all requests, and so the size of the largest. Only an object of over 10,000 such parts needs
-  // more.
+  // For the bodies of all requests to one remote, and so the size of the largest. Only an object of over 10,000 such
+  // parts needs more. All remotes together get twice as much, so that a slow one does not stall the others.
   uint64_t buffer_bytes = uint64_t{32} << 20;
 };
 

@@ -196,7 +196,7 @@ class PullStep {
         CO_TRY(co_await send_again(key->key, local->sequence));
       co_return Result<void>();
     }
-    const Result<remote::ObjectInfo> current = co_await link_.client->head(key->key, {}, link_.call.cancel);
+    const Result<remote::ObjectInfo> current = co_await head_remote_version(&link_, key->key, "");
     if (!current && current.code() != Errc::not_found && !is_lasting_failure(current.error()))
       co_return current.error();
     const auto is_current = [&](const RemoteVersion& listed) { return listed.entry.version_id == current->version_id; };

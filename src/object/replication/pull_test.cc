@@ -145,6 +145,18 @@ TEST_F(ReplicationTest, APullGoesOnAfterAVersionThatTheRemoteCannotDeliver) {
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(ReplicationTest, APullGoesOnAfterAKeyForWhichEveryRequestFails) {
+  replicate();
+  for (const char* key : {"corrupt", "intact"}) write(key, "x");
+  drain();
+  server.set_fault_hook([](Operation operation, const std::string& key) {
+    return operation != Operation::list && key == "corrupt" ? Fault::refuse : Fault::none;
+  });
+  const PullProgress progress = pull("c");
+  EXPECT_EQ(progress.versions, 1U);
+  EXPECT_TRUE(progress.first_failure.contains("can't deliver its metadata"));
+}
+
 TEST_F(ReplicationTest, AnUnreadableCopyDoesNotCountAsUnchanged) {
   using Server = remote::FakeServer;
   replicate();

@@ -73,7 +73,7 @@ Task<Result<void>> mark_keys_of_source(ReplicationContext* context, std::string 
 Task<Result<CopyComparison>> compare_with_copy(ReplicationContext* context, const ReplicationLink* link,
                                                ObjectName name, const remote::ListEntry* copy) {
   const uint64_t window = std::min(copy->size, context->options.buffer_bytes / 4);
-  BufferShare share(*context);
+  BufferShare share(*context, *link);
   CO_TRY(co_await share.take(window));
   for (remote::GetOptions range{.version_id = copy->version_id, .length = window};; range.offset += window) {
     CO_TRY(const remote::GetResult got, co_await read_remote_range(context, link, name.key, range));

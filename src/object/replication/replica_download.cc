@@ -54,7 +54,7 @@ class ReplicaDownload {
         version_(planned.version) {}
 
   Task<Result<void>> run() {
-    BufferShare share(context_);
+    BufferShare share(context_, link_);
     CO_TRY(co_await share.take(window_bytes()));
     CO_TRY(co_await fetch());
     CO_TRY(co_await read_attributes());

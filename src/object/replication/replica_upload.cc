@@ -48,7 +48,7 @@ class ReplicaUpload final : private RangeChooser {
     const std::vector<uint64_t> sizes = part_sizes();
     if (sizes.empty()) {
       options.headers.merge(identity);
-      BufferShare share(context_);
+      BufferShare share(context_, link_);
       CO_TRY(const std::string body, co_await read(&share, {0, info_.size}));
       CO_TRY(co_await require_mark());
       co_return co_await client_.put(info_.key, remote::Body(body), std::move(options), cancel_);
@@ -170,7 +170,7 @@ class ReplicaUpload final : private RangeChooser {
   }
 
   Task<Result<std::string>> send_part(remote::Upload upload, uint32_t number, ByteRange range) {
-    BufferShare share(context_);
+    BufferShare share(context_, link_);
     CO_TRY(const std::string body, co_await read(&share, range));
     co_return co_await client_.upload_part(std::move(upload), number, remote::Body(body), cancel_);
   }

@@ -81,7 +81,7 @@ Task<Result<void>> cover_empty_bucket(ReplicationContext* context, std::string b
 void ReplicationService::start(const ReplicationOptions& options, LocalGroups local_groups) {
   ASSERT(!worker_);
   context_.options = options;
-  context_.buffer_bytes.give(options.buffer_bytes);
+  context_.buffer_bytes.give(2 * options.buffer_bytes);
   worker_.emplace(context_, *this, std::move(local_groups));
 }
 
