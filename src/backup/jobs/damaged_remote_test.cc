@@ -29,6 +29,17 @@ class DamagedRemoteTest : public BackupManagerTest {
   static std::string manifest(const std::string& id) { return repo::BackupId::parse(id)->manifest_name(); }
   static std::string tombstone(const std::string& id) { return repo::BackupId::parse(id)->tombstone_name(); }
 
+  // As with corrupt metadata at MinIO, every request for these objects fails.
+  void break_packs() {
+    std::set<std::string> packs;
+    for (const std::string& key : bucket().keys()) {
+      if (key.contains("/packs/")) packs.insert(key);
+    }
+    server_.set_fault_hook([packs](Server::Operation /*operation*/, const std::string& key) {
+      return packs.contains(key) ? Server::Fault::refuse : Server::Fault::none;
+    });
+  }
+
   // It keeps two backups.
   void create_schedule(bool group = false) {
     Schedule paused = schedule("far");
@@ -256,6 +267,17 @@ TEST_F(DamagedRemoteTest, AnUnreadableDescriptorHidesNoDamage) {
   EXPECT_TRUE(protection().damaged);
   EXPECT_TRUE(restores(back_up()));
   EXPECT_TRUE(written_.contains(repo::kDescriptorName));
+}
+
+TEST_F(DamagedRemoteTest, APackThatCannotBeDeletedStopsNoPruning) {
+  const std::string first = back_up();
+  const std::string prefix = repo::packs_prefix(first.substr(0, 16));
+  const std::vector<std::string> stuck = bucket().keys(prefix);
+  break_packs();
+  const std::string second = wait(submit(BackupRequest{.selection = {.all = true}, .full = true})).items.at(0).backup;
+  for (const std::string& backup : {first, second}) wait(submit(PruneRequest{backup}));
+  EXPECT_EQ(prune_after_grace().state, JobState::done);
+  EXPECT_EQ(bucket().keys(prefix), stuck);
 }
 
 TEST_F(DamagedRemoteTest, ABackupRepairsTheDescriptor) {

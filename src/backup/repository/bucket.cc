@@ -180,6 +180,12 @@ Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions
   co_return std::move(result);
 }
 
+Task<Error> Bucket::diagnose(const remote::ListEntry& version, Error failure) {
+  if (failure.code() != Errc::unavailable || version.is_delete_marker) co_return failure;
+  auto read = co_await get(version.key, {.version_id = version.version_id, .length = 1});
+  co_return read.code() == Errc::io_error ? std::move(read).error() : std::move(failure);
+}
+
 Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
   const auto list = versioned_ ? &remote::S3Client::list_versions : &remote::S3Client::list;
   const bool lists_folders = !options.delimiter.empty();  // an object of any date can hide one
@@ -232,7 +238,7 @@ Task<Result<bool>> Bucket::remove(const StoredObject& object) {
       co_return std::move(removed).error().with_context(
           "cannot delete an unlocked version; allow s3:DeleteObjectVersion");
     }
-    if (!removed) co_return std::move(removed).error();
+    if (!removed) co_return co_await diagnose(version, std::move(removed).error());
   }
   co_return true;
 }
@@ -241,6 +247,7 @@ Task<Result<std::optional<remote::Retention>>> Bucket::retention_of(const remote
   auto found = co_await client_->get_retention(version.key, version.version_id, cancel_);
   if (found.code() == Errc::permission_denied)
     co_return std::move(found).error().with_context("object lock needs s3:GetObjectRetention");
+  if (!found) co_return co_await diagnose(version, std::move(found).error());
   co_return std::move(found);
 }
 

@@ -61,6 +61,7 @@ class Bucket {
   // Without versions if there is no such object.
   Task<Result<StoredObject>> find(std::string name);
   // Deletes all versions. False: one is still locked.
+  // Errors of these three: io_error, if the version can't be read either, although the server responds.
   Task<Result<bool>> remove(const StoredObject& object);
   // Makes the version's retention last until at least `needed_unix_s`, and returns its mode.
   Task<Result<remote::LockMode>> retain(const remote::ListEntry& version, int64_t needed_unix_s);
@@ -69,6 +70,8 @@ class Bucket {
  private:
   friend class VersionReader;
   Task<Result<remote::GetResult>> get(std::string name, remote::GetOptions options);
+  // For a failed request about the version. Returns io_error if a read shows damage, and otherwise `failure`.
+  Task<Error> diagnose(const remote::ListEntry& version, Error failure);
 
   Environment environment_;
   std::shared_ptr<remote::S3Client> client_;

@@ -274,6 +274,23 @@ TEST_F(BackupChain, ComplianceModeReusesNoPacksInGovernanceMode) {
   EXPECT_EQ(back_up(content).uploaded_bytes, 0U);
 }
 
+TEST_F(BackupChain, ALockedPackForWhichEveryRequestFailsIsNotReused) {
+  bucket_.enable_lock(30);
+  close_chain();
+  int reports = 0;
+  repository_ = must([&] { return open({.on_damage = [&](const std::string&, const Error&) { ++reports; }}); });
+  chain_ = must([&] { return repository_->open_chain(&cell_, {}); });
+  const Content content = random_content(30);
+  back_up(content);
+  const std::string data =
+      std::ranges::max(pack_names(), {}, [&](auto& name) { return bucket_.find(name)->body.size(); });
+  --bucket_.find(data)->modified_unix_s;  // The lock of the oldest is checked.
+  server_.set_fault_hook(
+      [data](Operation /*operation*/, const std::string& key) { return key == data ? Fault::refuse : Fault::none; });
+  EXPECT_TRUE(restores(back_up(content)));
+  EXPECT_EQ(reports, 1);
+}
+
 TEST_F(BackupChain, EveryReusedPackIsLockedInACopyOfTheBucket) {
   bucket_.enable_lock(30);
   restart();

@@ -186,9 +186,11 @@ Task<Result<bool>> FencedChain::can_reuse(const Trees& trees) {
   const std::optional<remote::Retention> wanted = bucket_.pack_retention();
   if (!complete || !wanted || wanted->mode != remote::LockMode::compliance) co_return complete;
   PackReader reader(bucket_, id(), state_.sequence);
-  CO_TRY(const bool weaker, co_await has_governance_packs(reader, trees.table));
-  if (weaker) LOG(info, "backup chain {} uploads all data again, to lock it in compliance mode", id());
-  co_return !weaker;
+  Result<bool> weaker = co_await has_governance_packs(reader, trees.table);
+  if (weaker.code() == Errc::corrupt) co_return false;
+  if (!weaker) co_return weaker;
+  if (*weaker) LOG(info, "backup chain {} uploads all data again, to lock it in compliance mode", id());
+  co_return !*weaker;
 }
 
 Task<Result<void>> FencedChain::publish_head() {

@@ -12,14 +12,23 @@
 #include "backup/repository/pack_table.h"
 #include "backup/repository/parallel.h"
 #include "base/bounded_clock.h"
+#include "base/log.h"
 
 namespace cairn::backup::repo {
 namespace {
 
 constexpr Duration kTombstoneLifetime = seconds(int64_t{7} * 86400);
 
+// False: it is locked, or so damaged that the server can't delete it. Neither must stop the pruning of others.
+Task<Result<bool>> try_delete(Bucket& bucket, const StoredObject& object) {
+  Result<bool> deleted = co_await bucket.remove(object);
+  if (deleted.code() != Errc::io_error) co_return deleted;
+  LOG(warn, "cannot delete an unused object; repair or delete it at the server: {}", deleted.error().message());
+  co_return false;
+}
+
 Task<Result<void>> delete_object(Bucket& bucket, const StoredObject& object, PruneResult& result) {
-  CO_TRY(const bool deleted, co_await bucket.remove(object));
+  CO_TRY(const bool deleted, co_await try_delete(bucket, object));
   if (deleted) {
     for (const remote::ListEntry& version : object.versions) result.deleted_bytes += version.size;
   } else {
@@ -135,7 +144,7 @@ class Pruner {
     if (!backup.removed_unix_ns) co_return Result<void>();
     bool deleted = false;
     if (*backup.removed_unix_ns <= earliest_unix_ns(bucket_.environment().wall) - tuning_.prune_grace.ns) {
-      CO_TRY(deleted, co_await bucket_.remove(history_.at(backup.sequence).manifest));
+      CO_TRY(deleted, co_await try_delete(bucket_, history_.at(backup.sequence).manifest));
     }
     if (deleted) backup.table.clear();
     result_.pending = result_.pending || !deleted;
@@ -246,9 +255,9 @@ Task<Result<void>> delete_whole_chain(Bucket& bucket, std::string chain) {
     }
   }
   if (!result.pending) co_return Result<void>();
-  co_return Error(
-      Errc::condition_failed,
-      fmt::format("objects of chain {} are still locked; repeat this when their retention has ended", chain));
+  co_return Error(Errc::condition_failed, fmt::format("objects of chain {} are still locked, or damaged as the node's "
+                                                      "log shows; repeat this when their retention has ended",
+                                                      chain));
 }
 
 }  // namespace cairn::backup::repo

@@ -189,8 +189,11 @@ class BackupChecks {
     const std::string& name = cluster_.any_of(keys);
     std::set<std::string> failing{name};
     if (name.contains("/packs/") && cluster_.rng.chance(1, 2)) failing.insert(backup::repo::kDescriptorName);
-    world_.server.set_fault_hook([failing](Remote::Operation operation, const std::string& key) {
-      return operation == Remote::Operation::get && failing.contains(key) ? Remote::Fault::refuse : Remote::Fault::none;
+    // With corrupt metadata, requests for its lock and its deletion fail too.
+    const std::string stuck = name.contains("/packs/") && cluster_.rng.chance(1, 2) ? name : "";
+    world_.server.set_fault_hook([failing, stuck](Remote::Operation operation, const std::string& key) {
+      const bool refuses = operation == Remote::Operation::get ? failing.contains(key) : !key.empty() && key == stuck;
+      return refuses ? Remote::Fault::refuse : Remote::Fault::none;
     });
     TRY(const Job verified, run_to_end(request(backup::VerifyRequest{newest.id})));
     cluster_.check.that(verified.error == Errc::ok || backup::is_damaged_object(verified.error),
