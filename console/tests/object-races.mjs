@@ -205,6 +205,28 @@ story("objects that change behind the page", (it) => {
     assert.equal(await read("stage", "a"), "third");
   });
 
+  it("drops a question whose response arrives after the user has moved on", async () => {
+    for (const bucket of ["left", "shown"]) {
+      await api("POST", "buckets", { name: bucket });
+      await put(bucket, "logs/a", bucket);
+    }
+    await open("left");
+    const { reached } = await hold((_, query) => query.get("bucket") === "left" && query.has("versioning"));
+    await button(page, "Delete logs/").click();
+    const release = await reached;
+    await open("shown");
+    await button(page, "Delete logs/").click();
+    const dialog = page.getByRole("dialog");
+    await dialog.waitFor();
+    const late = page.waitForEvent("requestfinished", (request) => request.url().includes("bucket=left"));
+    await release();
+    await late;
+    await dialog.getByLabel("Type “logs” to confirm").fill("logs");
+    await dialog.locator("footer button.primary").click();
+    await sees(page, "Deleted 1 object");
+    assert.deepEqual([await read("left", "logs/a"), await read("shown", "logs/a")], ["left", 404]);
+  });
+
   it("keeps the later versions of one that is locked, also across pages of the listing", async () => {
     await rig("request", "PUT", "held", null, { "x-amz-bucket-object-lock-enabled": "true" });
     const held = { "x-amz-object-lock-legal-hold": "ON", "x-amz-checksum-crc32": "AAAAAA==" };

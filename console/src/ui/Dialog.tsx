@@ -37,10 +37,25 @@ interface FormSpec {
   run: (values: Values, progress: Progress) => Promise<Outcome>;
 }
 
-const openForm = createStore<FormSpec | undefined>(undefined);
+const openForm = createStore<(FormSpec & { turn: number }) | undefined>(undefined);
+
+/** Changes with each question and each page. */
+let turn = 0;
+addEventListener("hashchange", () => (turn += 1));
 
 export function ask(form: FormSpec): void {
-  openForm.set(form);
+  turn += 1;
+  openForm.set({ ...form, turn });
+}
+
+/**
+ * For a question that needs a response first: call it before the request, and ask with its result. If the user has
+ * moved on meanwhile, the question is dropped, because it could pass for one about something else.
+ */
+export function reserveDialog(): typeof ask {
+  turn += 1;
+  const reserved = turn;
+  return (form) => void (turn === reserved && ask(form));
 }
 
 /** The sentences that a response of the admin API has for the user. */
@@ -186,5 +201,5 @@ export function Dialogs(): ReactNode {
   const form = useStore(openForm);
   // A form must not outlive the session in which it was opened.
   useEffect(() => () => openForm.set(undefined), []);
-  return form && <Modal key={form.title} form={form} />;
+  return form && <Modal key={form.turn} form={form} />;
 }

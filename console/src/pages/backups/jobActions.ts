@@ -4,7 +4,7 @@ import type { Backup, BackupJob, ProtectedSource } from "../../api/types";
 import { navigate } from "../../app/route";
 import { t } from "../../i18n";
 import { formatUnixNs } from "../../text/format";
-import { ask, type Outcome } from "../../ui/Dialog";
+import { ask, type Outcome, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
 import { poolField } from "../pools/rules";
 import { parsePairs, remoteField, selectionFields, selectionOf } from "./fields";
@@ -17,8 +17,9 @@ export async function startJob(path: string, body?: object): Promise<Outcome> {
 }
 
 export async function backUp(source?: ProtectedSource): Promise<void> {
+  const askHere = reserveDialog();
   const names = (kind: string): string[] => (source?.kind === kind ? [source.name] : []);
-  ask({
+  askHere({
     title: t("Back up now"),
     about: t("Every backup includes the cluster's configuration. Buckets need replication instead."),
     fields: [
@@ -45,10 +46,11 @@ export async function backUp(source?: ProtectedSource): Promise<void> {
 
 /** With a `path`, only that file or directory. */
 export async function restore(remote: string, backup: Backup, path?: string): Promise<void> {
+  const askHere = reserveDialog();
   const pool = await poolField("other");
   const isInto = (values: Values): boolean => values.flag("into");
   const isNew = (values: Values): boolean => !isInto(values);
-  ask({
+  askHere({
     title: t("Restore {name}", { name: path ?? backup.name }),
     about: t("This restores the state of {time}, and overwrites nothing.", {
       time: formatUnixNs(backup.snapshot_unix_ns),

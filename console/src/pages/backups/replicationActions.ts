@@ -3,14 +3,15 @@ import { refresh } from "../../api/queries";
 import type { BucketReplication } from "../../api/types";
 import { navigate } from "../../app/route";
 import { t } from "../../i18n";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 import { toast } from "../../ui/Toasts";
 import { remoteField } from "./fields";
 
 export const replicationPath = (bucket: string): string => url`/v1/buckets/${bucket}/replication`;
 
 export async function enable({ bucket, remote }: BucketReplication): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Set up replication"),
     about: t(
       "This turns versioning on and copies all objects, existing ones too. The remote's bucket needs versioning, and each bucket needs its own remote. The backup key does not encrypt replicas.",
@@ -64,7 +65,8 @@ export function resync(bucket: string): void {
 }
 
 export async function pull(status?: BucketReplication): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Pull from remote"),
     about: t("This copies the versions that the bucket lacks, including deleted ones. A missing bucket is created."),
     fields: [

@@ -2,7 +2,7 @@ import { post, remove, url } from "../../api/client";
 import { refresh } from "../../api/queries";
 import type { Schedule } from "../../api/types";
 import { t, type Text } from "../../i18n";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
 import { remoteOptions, selectionFields, selectionOf } from "./fields";
 import { startJob } from "./jobActions";
@@ -72,7 +72,8 @@ function bodyOf(values: Values, old?: Schedule): object {
 }
 
 export async function createSchedule(): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Create schedule"),
     about: t(
       "It runs at once, and then at each interval. It keeps the latest copies, and one for each recent hour, day and week.",
@@ -88,7 +89,8 @@ export async function createSchedule(): Promise<void> {
 }
 
 export async function editSchedule(schedule: Schedule): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Edit {name}", { name: schedule.name }),
     consequences: [t("If you keep fewer copies, the surplus snapshots and backups are deleted.")],
     fields: await fieldsOf(schedule),

@@ -2,14 +2,15 @@ import { post, remove, url } from "../../api/client";
 import type { BucketDetails } from "../../api/types";
 import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
-import { ask, warningsOf } from "../../ui/Dialog";
+import { ask, reserveDialog, warningsOf } from "../../ui/Dialog";
 import { USERS } from "../access/Users";
 import { poolField } from "../pools/rules";
 
 export const pathOf = (name: string): string => url`/v1/buckets/${name}`;
 
 export async function createBucket(): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Create bucket"),
     fields: [
       { name: "name", label: t("Name"), hint: t("3 to 63 lower-case letters, digits, dots and hyphens.") },
@@ -54,7 +55,8 @@ export function changeOwner(bucket: BucketDetails): void {
 }
 
 export async function changePool(bucket: BucketDetails): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Change pool"),
     about: t("The objects move in the background, and stay available."),
     fields: [await poolField("bucket", bucket.pool)],

@@ -3,7 +3,7 @@ import type { FileSystem } from "../../api/types";
 import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { formatBytes, formatUnixNs } from "../../text/format";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 import { askForQuota } from "../access/quota";
 import { poolField } from "../pools/rules";
 
@@ -12,7 +12,8 @@ function pathOf({ name }: FileSystem): string {
 }
 
 export async function createFileSystem(): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Create file system"),
     fields: [
       { name: "name", label: t("Name") },
@@ -33,10 +34,11 @@ export function setQuota(system: FileSystem): void {
 }
 
 export async function deleteFileSystem(shown: FileSystem): Promise<void> {
+  const askHere = reserveDialog();
   const system = await get<FileSystem>(pathOf(shown));
   const { name, usage } = system;
   const count = system.snapshots.length;
-  ask({
+  askHere({
     title: t("Delete file system {name}?", { name }),
     consequences: [
       system.available

@@ -4,7 +4,7 @@ import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { shell } from "../../text/addresses";
 import { Code } from "../../ui/Code";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec } from "../../ui/Field";
 import { inUseBy, TARGETS, VOLUMES } from "../volumes/actions";
 import { newChapSecret, newNvmeSecret } from "./secrets";
@@ -46,7 +46,8 @@ export function editTarget(target: Target): void {
 const current = (name: string): Promise<Target> => get(url`/v1/targets/${name}?brief=true`);
 
 export async function deleteTarget({ name }: Target): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Delete target {name}?", { name }),
     consequences: [
       t("Its hosts lose their disks at once, and their secrets are deleted. The volumes are kept."),
@@ -144,7 +145,8 @@ export function attach({ target, volume }: { target?: Target; volume?: Volume })
 }
 
 export async function detach(target: string, volume: Volume): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Detach {name} from {target}?", { name: volume.name, target }),
     consequences: [
       t("The hosts of this target lose the disk at once. Its data is kept."),

@@ -5,7 +5,7 @@ import { t } from "../../i18n";
 import { shell } from "../../text/addresses";
 import { exactBytes, formatBytes, formatTime } from "../../text/format";
 import { Code } from "../../ui/Code";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 
 export function addNode(health: Health): void {
   ask({
@@ -131,11 +131,12 @@ async function describeLosses(path: string): Promise<[losses: string, unverified
 }
 
 export async function removeNode(node: Node): Promise<void> {
+  const askHere = reserveDialog();
   const { name } = node;
   const path = url`/v1/nodes/${node.id}`;
   const isDead = node.state !== "up";
   const [losses, unverified, guests] = isDead ? await describeLosses(path) : ["", "", ""];
-  ask({
+  askHere({
     title: t("Remove node {name}?", { name }),
     consequences: isDead
       ? [
@@ -199,11 +200,12 @@ export function setClass(device: Device): void {
 }
 
 export async function removeDevice(device: Device): Promise<void> {
+  const askHere = reserveDialog();
   const name = device.path;
   const isLost = device.state === "missing" || device.state === "failed";
   const path = url`/v1/devices/${device.id}`;
   const [losses, unverified, guests] = isLost ? await describeLosses(path) : ["", "", ""];
-  ask({
+  askHere({
     title: t("Remove device {name}?", { name }),
     consequences: isLost
       ? [t("Everything on this device is given up."), ...[losses, unverified, guests].filter(Boolean)]

@@ -1,7 +1,7 @@
 import { s3, textOf } from "../../api/s3";
 import { t } from "../../i18n";
 import { formatBytes, formatTime } from "../../text/format";
-import { ask } from "../../ui/Dialog";
+import { ask, reserveDialog } from "../../ui/Dialog";
 import type { Entry } from "./listing";
 import { deleteUnchanged } from "./unchanged";
 import { putObject } from "./writing";
@@ -35,6 +35,7 @@ export function warnOfSuspension(versioning: string): string | false {
 }
 
 export async function deleteEntry(bucket: string, entry: Entry): Promise<void> {
+  const askHere = reserveDialog();
   const { key, version, bytes, modifiedMs } = entry;
   const size = formatBytes(bytes);
   const versioning = version ? "" : await versioningOf(bucket);
@@ -46,7 +47,7 @@ export async function deleteEntry(bucket: string, entry: Entry): Promise<void> {
     : versioning === "Enabled"
       ? t("The object is hidden. Its versions are kept, and you can restore it under “Show versions”.")
       : t("The object, with {size}, is destroyed. This can't be undone.", { size });
-  ask({
+  askHere({
     title: t("Delete {name}?", { name: key }),
     consequences: [consequence, warnOfSuspension(versioning)],
     submit: t("Delete"),
@@ -57,8 +58,8 @@ export async function deleteEntry(bucket: string, entry: Entry): Promise<void> {
   });
 }
 
-export function removeMarker(bucket: string, entry: Entry): void {
-  ask({
+export function removeMarker(bucket: string, entry: Entry, askHere = ask): void {
+  askHere({
     title: t("Remove the delete marker of {name}?", { name: entry.key }),
     about: t("If it is the latest version, the one before it becomes the object again."),
     submit: t("Remove"),

@@ -1,7 +1,7 @@
 import { messageOf } from "../../api/client";
 import { t } from "../../i18n";
 import { formatBytes } from "../../text/format";
-import { ask, type Progress } from "../../ui/Dialog";
+import { type Progress, reserveDialog } from "../../ui/Dialog";
 import { versioningOf, warnOfSuspension } from "./actions";
 import { type Entry, list, type Listing, RECURSIVE } from "./listing";
 import { deleteByName, deleteUnchanged } from "./unchanged";
@@ -89,13 +89,14 @@ export async function deleteSelected(
   versions: boolean,
   after: () => void,
 ): Promise<void> {
+  const askHere = reserveDialog();
   const folders = entries.filter((entry) => entry.kind === "folder");
   async function* batches(): AsyncGenerator<Batch> {
     yield { entries: entries.filter((entry) => entry.kind !== "folder"), remove: deleteUnchanged };
     for (const { key } of folders) yield* batchesOf({ bucket, folder: key, versions });
   }
   const names = entries.slice(0, MOST_NAMED).map((entry) => entry.key);
-  ask({
+  askHere({
     title: t("Delete {count} selected item?|Delete {count} selected items?", { count: entries.length }),
     consequences: [
       names.join(", ") + (entries.length > MOST_NAMED ? ", …" : ""),
@@ -114,10 +115,11 @@ export async function deleteSelected(
 }
 
 export async function deleteFolder(whole: WholeFolder): Promise<void> {
+  const askHere = reserveDialog();
   const { bucket, folder, versions } = whole;
   const { entries, next } = await list(bucket, folder, versions, undefined, undefined, RECURSIVE);
   const found = { count: entries.length, size: formatBytes(entries.reduce((sum, entry) => sum + entry.bytes, 0)) };
-  ask({
+  askHere({
     title: folder ? t("Delete {name}?", { name: folder }) : t("Delete everything in {name}?", { name: bucket }),
     consequences: [
       next

@@ -3,7 +3,7 @@ import { ApiError } from "../../api/client";
 import { s3, textOf } from "../../api/s3";
 import { t } from "../../i18n";
 import { formatBytes, formatTime, formatUse } from "../../text/format";
-import { ask, type Progress } from "../../ui/Dialog";
+import { type Progress, reserveDialog } from "../../ui/Dialog";
 import { removeMarker, versioningOf, warnOfSuspension } from "./actions";
 import { type Entry, find } from "./listing";
 import { changed, requireUnchanged } from "./unchanged";
@@ -21,7 +21,7 @@ async function tagsOf(query: Record<string, string>): Promise<Record<string, str
   const tags = [...(document?.querySelectorAll("Tag") ?? [])].map((tag) =>
     ["Key", "Value"].map((name) => encodeURIComponent(textOf(tag, name))).join("="),
   );
-  return { "x-amz-tagging": tags.join("&") };
+  return tags.length > 0 ? { "x-amz-tagging": tags.join("&") } : {};
 }
 
 /** `condition` is about the object that the copy replaces. */
@@ -58,7 +58,8 @@ async function copyVersion(
       ...headers,
       ...kept(METADATA),
       ...(caching && { "cache-control": caching }),
-      ...(stored["x-amz-tagging-count"] && (await tagsOf(source))),
+      // The response to HEAD hides the tags' count from a user who may not read them.
+      ...(await tagsOf(source)),
     },
     condition,
     beforeCompletion: () => requireUnchanged(bucket, entry),
@@ -82,7 +83,8 @@ async function consequencesOfCopy(bucket: string): Promise<string[] | undefined>
 }
 
 export async function restoreVersion(bucket: string, entry: Entry): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Make this version of {name} current?", { name: entry.key }),
     about: aboutCopy(entry),
     consequences: await consequencesOfCopy(bucket),
@@ -100,13 +102,14 @@ export async function restoreVersion(bucket: string, entry: Entry): Promise<void
  * done if another marker lies below.
  */
 export async function restoreDeleted(bucket: string, marker: Entry): Promise<void> {
+  const askHere = reserveDialog();
   const isOlder = (entry: Entry): boolean => entry.version !== marker.version;
   if (marker.version !== "null" && (await find(bucket, marker.key, true, isOlder))?.kind !== "marker") {
-    return removeMarker(bucket, marker);
+    return removeMarker(bucket, marker, askHere);
   }
   const last = await find(bucket, marker.key, true, (entry) => entry.kind === "object" && isOlder(entry));
   if (!last) throw new Error(t("There is no earlier version to restore."));
-  ask({
+  askHere({
     title: t("Restore {name}?", { name: marker.key }),
     about: aboutCopy(last),
     // If the marker has the version ID `null`, no object has it.

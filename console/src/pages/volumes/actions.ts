@@ -4,7 +4,7 @@ import type { Snapshot, Volume } from "../../api/types";
 import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { exactBytes, formatBytes, formatUnixNs } from "../../text/format";
-import { ask, type Outcome } from "../../ui/Dialog";
+import { ask, type Outcome, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
 import { poolField } from "../pools/rules";
 
@@ -51,7 +51,8 @@ async function create(values: Values, more: object): Promise<Outcome> {
 }
 
 export async function createVolume(): Promise<void> {
-  ask({
+  const askHere = reserveDialog();
+  askHere({
     title: t("Create volume"),
     fields: [
       { name: "name", label: t("Name") },
@@ -102,8 +103,9 @@ export function growVolume(volume: Volume): void {
 }
 
 export async function shrinkVolume(shown: Volume): Promise<void> {
+  const askHere = reserveDialog();
   const volume = await get<Volume>(pathOf(shown));
-  ask({
+  askHere({
     title: t("Shrink {name}?", { name: volume.name }),
     consequences: [t("All data beyond the new size is destroyed. Shrink its file system first."), inUseBy(volume)],
     fields: [{ name: "bytes", label: t("Size"), initial: exactBytes(volume.bytes) }],
@@ -161,9 +163,10 @@ export function limitVolume(volume: Volume): void {
 }
 
 export async function deleteVolume(shown: Volume): Promise<void> {
+  const askHere = reserveDialog();
   const volume = await get<Volume>(pathOf(shown));
   const { name, snapshots: count } = volume;
-  ask({
+  askHere({
     title: t("Delete volume {name}?", { name }),
     consequences: [
       t("All data on this volume of {size} is destroyed. This can't be undone.", { size: formatBytes(volume.bytes) }),
@@ -200,8 +203,9 @@ function volumeOf(snapshot: Snapshot): string {
 }
 
 export async function rollBack(snapshot: Snapshot): Promise<void> {
+  const askHere = reserveDialog();
   const volume = await get<Volume>(url`/v1/volumes/${volumeOf(snapshot)}`);
-  ask({
+  askHere({
     title: t("Roll {name} back to {snapshot}?", { name: volume.name, snapshot: snapshot.name }),
     consequences: [
       t("Everything written to the volume since {time} is destroyed. Unmount it on all hosts first.", {
