@@ -427,6 +427,12 @@ class CsiTest(suite.unittest.TestCase):
                                      volume_capabilities=[capability])
             self.assertEqual((response.HasField("confirmed"), bool(response.message)), (confirmed, not confirmed))
 
+    def test_a_reinstalled_node_among_the_endpoints_is_passed_over(self):
+        with nodes.Node() as fresh:
+            endpoints = [fresh.endpoint("admin"), self.node.endpoint("admin")]
+            with csi.Controller(self.folder, endpoints, self.token, name="reinstalled") as controller:
+                controller.delete(controller.create("past-a-stranger", MIB))
+
     def test_a_token_is_limited_to_its_scope_and_can_be_rotated(self):
         foreign = self.api.ok("POST", "/v1/volumes", {"name": "foreign", "bytes": MIB})
         token = csi.write_token(self.folder, self.node, "first")

@@ -3,6 +3,7 @@
 
 import contextlib
 import pathlib
+import sys
 import uuid
 
 import kubelet
@@ -43,6 +44,30 @@ def can_stage(attachment):
     return True
 
 
+def fill_pool(filler):
+    ask_host("fill full")
+    until(lambda: "full" in cairn("bucket list"), "the pool is full")
+    # Refused objects leave gaps, which would be enough for a few blocks.
+    for offset in ("0", "256M"):
+        sh(f"dd if=/dev/urandom of={filler.path} bs=16K seek={offset} oflag=direct,seek_bytes", False)
+
+
+def a_full_pool_hides_no_abort_and_freezes_nothing():
+    xfs = mounted(fs_type="xfs")
+    grown = Attachment(CONTROLLER, A, CONTROLLER.create("grown", 1024 * MIB, xfs), xfs).__enter__()
+    aborted = Attachment(CONTROLLER, A, CONTROLLER.create("aborted", 2048 * MIB)).__enter__()
+    filler = Attachment(CONTROLLER, B, CONTROLLER.create("filler", 512 * MIB, raw()), raw()).__enter__()
+    sh(f"touch {grown.path}/empty; sync")
+    assert not aborted.stats().volume_condition.abnormal
+    fill_pool(filler)
+    sh(f"cd {aborted.path} && mkdir $(seq 8) && sync .", False)
+    assert "Aborting journal" in sh("dmesg")
+    assert "aborted its journal" in aborted.stats().volume_condition.message
+    sh(f"cd {grown.path} && mkdir 1 2 3 && sync 1", False)
+    fails("No space left", grown.expand, 2048 * MIB)
+    sh(f"rm {grown.path}/empty")
+
+
 def the_journal_outlasts_a_full_pool():
     sh("echo 0 >/proc/sys/vm/dirty_writeback_centisecs")
     old = [Attachment(CONTROLLER, A, CONTROLLER.create(name, 2048 * MIB)).__enter__() for name in ("moved", "read")]
@@ -52,14 +77,10 @@ def the_journal_outlasts_a_full_pool():
         fenced.detach()
         until(lambda: disk_of(fenced) is None, "the fenced disk is gone")
     filler = Attachment(CONTROLLER, B, CONTROLLER.create("filler", 512 * MIB, raw()), raw()).__enter__()
-    ask_host("fill full")
-    until(lambda: "full" in cairn("bucket list"), "the pool is full")
+    fill_pool(filler)
 
     moved, reader = Attachment(CONTROLLER, B, old[0].volume), Attachment(CONTROLLER, B, old[1].volume, mounted(ROX))
     moved.attach()
-    # Refused objects leave gaps, which would be enough for the replay.
-    for offset in ("0", "256M"):
-        sh(f"dd if=/dev/urandom of={filler.path} bs=16K seek={offset} oflag=direct,seek_bytes", False)
     fails("UNAVAILABLE.*free space", moved.stage)
     ask_host("empty filler")
     until(lambda: can_stage(moved), "the journal is replayed")
@@ -77,4 +98,4 @@ def the_journal_outlasts_a_full_pool():
 
 kubelet.prepare_guest()
 with kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A, kubelet.node_service("b") as B:
-    run((the_journal_outlasts_a_full_pool,), [])
+    run((the_journal_outlasts_a_full_pool, a_full_pool_hides_no_abort_and_freezes_nothing), sys.argv[1:])

@@ -81,7 +81,11 @@ class CsiTest(suite.unittest.TestCase):
         self.run_guest([HERE / "csi_guest.py", *os.environ.get("CAIRN_CHECKS", "").split()])
 
     def test_in_a_full_pool(self):
-        self.run_guest([HERE / "csi_full_guest.py"], **{"device.size": "512MiB"})
+        self.run_guest([HERE / "csi_full_guest.py", "the_journal_outlasts_a_full_pool"], **{"device.size": "512MiB"})
+
+    def test_mounted_in_a_full_pool(self):
+        check = "a_full_pool_hides_no_abort_and_freezes_nothing"
+        self.run_guest([HERE / "csi_full_guest.py", check], **{"device.size": "512MiB"})
 
     def test_with_an_nvme_secret(self):
         self.run_guest([HERE / "csi_auth_guest.py"], guest.NEWER_KERNEL, **{"volumes.open_networks": ""})

@@ -55,17 +55,21 @@ Result<nlohmann::json> AdminConnection::call(const char* method, const std::stri
   TRY(request.bearer_token, read_secret(options_.token_file));
   const size_t first = preferred_;
   std::string problems;
+  Errc failure = Errc::unauthenticated;
   for (size_t attempt = 0; attempt < options_.endpoints.size(); ++attempt) {
     const size_t index = (first + attempt) % options_.endpoints.size();
     request.url = options_.endpoints[index] + path;
     Result<nlohmann::json> answer = send_to_node(request);
-    if (answer.code() != Errc::unavailable) {
+    // A reinstalled node does not know the token.
+    if (answer.code() != Errc::unavailable && answer.code() != Errc::unauthenticated) {
       preferred_ = index;
       return answer;
     }
+    // An unreachable endpoint may have carried out the request.
+    if (answer.code() == Errc::unavailable) failure = Errc::unavailable;
     problems += (problems.empty() ? "" : "; ") + answer.error().message();
   }
-  return Error(Errc::unavailable, "Cairn's admin API is unavailable: " + problems);
+  return Error(failure, failure == Errc::unavailable ? "Cairn's admin API is unavailable: " + problems : problems);
 }
 
 }  // namespace cairn::csi

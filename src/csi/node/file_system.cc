@@ -58,12 +58,13 @@ Error needs_manual_repair(std::string_view problem, const std::string& device) {
                                               problem, device)};
 }
 
-Result<bool> has_journal_entries(const std::string& device) {
-  constexpr std::string_view kField = "\nJournal start:";
+// Whether the superblock of ext4's journal has a value other than 0 in that field.
+Result<bool> journal_has(const std::string& device, std::string_view name) {
+  const std::string label = fmt::format("\nJournal {}:", name);
   TRY(const ToolResult result, try_tool({"env", "LC_ALL=C", "dumpe2fs", "-f", "-h", device}));
-  const size_t field = result.output.find(kField);
+  const size_t field = result.output.find(label);
   if (field == std::string::npos) return false;
-  const size_t value = result.output.find_first_not_of(' ', field + kField.size());
+  const size_t value = result.output.find_first_not_of(' ', field + label.size());
   return value != std::string::npos && result.output[value] != '0';
 }
 
@@ -125,7 +126,7 @@ Result<FileSystemState> read_xfs_state(const std::string& path) {
 }
 
 // Linux can fail to replay a log that holds two expansions. Freezing writes each one in place.
-Result<void> grow_xfs(const std::string& path, bool is_smaller) {
+Result<void> grow_xfs(const std::string& path, uint64_t old_bytes, bool is_smaller) {
   const Fd root(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root) return os_error("open " + path);
   // It tells the freeze of an interrupted attempt from that of a backup's hook.
@@ -136,6 +137,11 @@ Result<void> grow_xfs(const std::string& path, bool is_smaller) {
   // A full file system may refuse it, and must still grow.
   ::fsetxattr(root.get(), kMarker, "", 0, 0);
   Result<void> grown = is_smaller ? run_tool({"xfs_growfs", "-d", path}) : Result<void>();
+  if (!grown && read_xfs_state(path).value_or(FileSystemState()).bytes == old_bytes) {
+    // In a full pool, a freeze would wait for space, and block the deletions that could free it.
+    if (!was_interrupted) ::fremovexattr(root.get(), kMarker);
+    return grown;
+  }
   if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0) return os_error("thaw " + path);
   ::fremovexattr(root.get(), kMarker);
   return grown;
@@ -154,7 +160,7 @@ Result<void> recover_journal(const std::string& device, const std::string& type)
   TRY(const FileSystemState state, read_ext4_state(device));
   if (state.needs_recovery) return mount_and_release_ext4(device);
   // An unmount whose writes fail leaves this, and any mount would discard the entries.
-  TRY(const bool is_unfinished, has_journal_entries(device));
+  TRY(const bool is_unfinished, journal_has(device, "start"));
   if (is_unfinished)
     return needs_manual_repair("the file system's journal has changes that a mount would lose", device);
   return {};
@@ -179,7 +185,7 @@ Result<void> grow_file_system(const std::string& device, const std::string& type
   TRY(const uint64_t bytes, disk_bytes(device));
   TRY(const FileSystemState state, read_file_system_state(device, type, path));
   const bool is_smaller = bytes >= state.bytes + kMinGrowthBytes;
-  if (type == "xfs") return grow_xfs(path, is_smaller);
+  if (type == "xfs") return grow_xfs(path, state.bytes, is_smaller);
   if (!is_smaller) return {};
   return run_tool({"resize2fs", device});
 }
@@ -197,6 +203,11 @@ Result<void> check_file_system_health(const std::string& device, const Mount& mo
   if (!mount.read_only && mount.refuses_writes) return damaged("has become read-only");
   TRY(const FileSystemState state, read_file_system_state(device, mount.type, mount.point));
   if (state.has_errors) return damaged("has errors");
+  if (mount.type == "ext4" && !mount.read_only) {
+    // ext4 itself notices that only with its next change.
+    TRY(const bool has_aborted, journal_has(device, "errno"));
+    if (has_aborted) return damaged("has aborted its journal");
+  }
   TRY(const uint64_t bytes, disk_bytes(device));
   if (bytes < state.bytes) return damaged("is larger than its disk");
   if (mount.read_only || bytes <= state.bytes + kMaxUnusableBytes) return {};
