@@ -260,7 +260,9 @@ Task<Result<remote::LockMode>> Bucket::retain(const remote::ListEntry& version, 
   // Servers refuse to change the mode of a retention that is in force.
   if (current && current->until_unix_s >= server_unix_s()) wanted.mode = current->mode;
   auto extended = co_await client_->put_retention(version.key, version.version_id, wanted, cancel_);
-  if (!extended) co_return std::move(extended).error().with_context("cannot extend the object lock");
+  if (!extended)
+    co_return std::move(extended).error().with_context(
+        "cannot extend the object lock (if only this object keeps failing, back up with --full)");
   co_return wanted.mode;
 }
 

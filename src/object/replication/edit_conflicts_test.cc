@@ -48,13 +48,16 @@ TEST_F(ReplicationTest, AFailedVersionThatWaitsForItsRetryIsNoNewWrite) {
   drain();
   far.find("k")->tags["keep"] = "1";
   ASSERT_TRUE(ask(&Replication::resync, "b"));
-  drain();
-  ASSERT_EQ(status().failed, 1U);
-  server.options().reachable = false;
-  replicate({{.enabled = true}});
-  loop.run_for(seconds(30));
-  EXPECT_EQ(status().pending, 1U);
-  EXPECT_TRUE(status().scanning);
+  for (const bool edits : {false, true}) {
+    drain();
+    ASSERT_EQ(status().failed, 1U);
+    server.options().reachable = false;
+    edits ? edit("k", [](Attributes& attributes) { attributes.owner = "bob"; }) : replicate({{.enabled = true}});
+    loop.run_for(seconds(30));
+    EXPECT_EQ(status().pending, 1U);
+    EXPECT_TRUE(status().scanning);
+    server.options().reachable = true;
+  }
 }
 
 TEST_F(ReplicationTest, MoreEditsThanAreRememberedAreNoConflict) {

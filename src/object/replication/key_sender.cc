@@ -149,7 +149,8 @@ Task<Result<void>> KeySender::recheck(const StoredMark* mark, const ObjectRecord
     // As a pending version, it gets another attempt, and then the status that reports the error.
     const auto reopen = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* now) {
       if (now != nullptr && now->replication.state == ReplicationState::completed)
-        mark_pending(commit, ref.id, key_, *now, {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true});
+        mark_pending(commit, ref.id, key_, *now,
+                     {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true, .revision = 1});
     };
     CO_TRY(co_await context_.objects.edit_marks(link_.name(), key_, keys::sequence_of_mark(mark->stored.key), reopen,
                                                 link_.call));
@@ -211,6 +212,8 @@ Task<Result<void>> KeySender::raise_edits(const ObjectInfo* info, uint32_t edits
                    record->replication.state != ReplicationState::replica;
     if (!is_unchanged) return;
     record->replication.edits = edits;
+    // Its mark keeps the time since when it waits.
+    if (record->replication.state == ReplicationState::pending) return;
     mark_pending(commit, ref.id, key_, *record, {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true});
   };
   CO_TRY(co_await context_.objects.edit_marks(link_.name(), key_, info->sequence, edit, link_.call));
@@ -393,7 +396,7 @@ Task<Result<std::optional<ObjectInfo>>> KeySender::newest_replicated() {
 }
 
 Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
-  const Result<remote::ObjectInfo> current = co_await head_remote_version(&link_, key_, "");
+  const Result<remote::ObjectInfo> current = co_await link_.client->head(key_, {}, link_.call.cancel);
   if (!current && current.code() != Errc::not_found) co_return current.error();
   // The remote's marker may stand for one here that no scan has reached yet.
   if (!current && (newest->delete_marker || !newest->latest)) co_return Result<void>();

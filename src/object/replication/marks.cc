@@ -90,11 +90,11 @@ ReplicationState first_replication_state(const BucketConfig& config, std::string
 
 void mark_pending(Commit& commit, Id128 range, std::string_view key, ObjectRecord& record, ReplicationMark mark) {
   ASSERT(record.replication.state != ReplicationState::replica);
-  if (record.replication.state == ReplicationState::failed)
-    commit.erase(keys::replication_mark(keys::kFailedMarks, range, key, record.sequence));
+  const bool has_failed = record.replication.state == ReplicationState::failed;
+  if (has_failed) commit.erase(keys::replication_mark(keys::kFailedMarks, range, key, record.sequence));
   record.replication.state = ReplicationState::pending;
   // As a scan's mark, it makes the bucket count as partly covered, whatever its age.
-  if (record.replication.needs_read_back) mark.revision = std::max<uint64_t>(mark.revision, 1);
+  if (has_failed || record.replication.needs_read_back) mark.revision = std::max<uint64_t>(mark.revision, 1);
   commit.put(keys::replication_mark(keys::kPendingMarks, range, key, record.sequence), mark.encode());
 }
 

@@ -24,7 +24,7 @@ struct ReplicationMark {
   bool may_exist = false;  // at the remote, so the sender looks first
   std::string error{};     // of the last attempt
   // Of the configuration under which it failed; any other is a reason to retry. A pending mark has the number of the
-  // scan that set it, or 0.
+  // scan that set it, 1 if the version has failed or is in doubt, and otherwise 0.
   uint64_t revision = 0;
 
   std::string encode() const;

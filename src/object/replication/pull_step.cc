@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/printable.h"
 #include "object/keys.h"
+#include "object/replication/damaged_metadata.h"
 #include "object/replication/edit_conflicts.h"
 #include "object/replication/job_steps.h"
 #include "object/replication/later_writes.h"
@@ -123,16 +124,33 @@ class PullStep {
     }
   }
 
-  Task<Result<void>> pull_key(RemoteKey* key) {
-    if (key->truncated) note_failure(key->key, fmt::format("only its last {} versions are pulled", kMaxRemoteVersions));
+  // Leaves the versions that can be imported. A later pull can't undo an import, so none may depend on a version that
+  // is unreadable for now.
+  Task<Result<void>> identify_versions(RemoteKey* key) {
+    std::vector<RemoteVersion> usable;
+    bool lacks_later = false;
     for (RemoteVersion& version : key->versions) {
-      const Result<void> known = co_await identify(&link_, key->key, &version);
-      if (known) continue;
+      const Result<void> known = co_await identify_unless_damaged(&link_, key->key, &version);
+      if (known) {
+        // The unreadable one may be the copy that has undone a marker without an origin.
+        const bool has_cairn_id = parse_version(version.entry.version_id).value_or(kNullVersion) != kNullVersion;
+        if (!lacks_later || !version.entry.is_delete_marker || has_cairn_id) usable.push_back(std::move(version));
+        continue;
+      }
       if (known.code() != Errc::not_found && !is_lasting_failure(known.error())) co_return known;
       note_failure(key->key, describe_failure(known.error()));
+      lacks_later = true;
+      if (known.code() != Errc::corrupt) continue;
+      usable.clear();
+      break;
     }
-    std::erase_if(key->versions,
-                  [](const RemoteVersion& version) { return !version.identified && !version.entry.is_delete_marker; });
+    key->versions = std::move(usable);
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> pull_key(RemoteKey* key) {
+    if (key->truncated) note_failure(key->key, fmt::format("only its last {} versions are pulled", kMaxRemoteVersions));
+    CO_TRY(co_await identify_versions(key));
     reject_future_dates(*key);
     CO_TRY(const bool first_copies_match, co_await check_first_copies(key));
     const Result<bool> compared = co_await detect_rewrites(&context_, &link_, key);
@@ -196,7 +214,7 @@ class PullStep {
         CO_TRY(co_await send_again(key->key, local->sequence));
       co_return Result<void>();
     }
-    const Result<remote::ObjectInfo> current = co_await head_remote_version(&link_, key->key, "");
+    const Result<remote::ObjectInfo> current = co_await link_.client->head(key->key, {}, link_.call.cancel);
     if (!current && current.code() != Errc::not_found && !is_lasting_failure(current.error()))
       co_return current.error();
     const auto is_current = [&](const RemoteVersion& listed) { return listed.entry.version_id == current->version_id; };

@@ -157,6 +157,46 @@ TEST_F(ReplicationTest, APullGoesOnAfterAKeyForWhichEveryRequestFails) {
   EXPECT_TRUE(progress.first_failure.contains("can't deliver its metadata"));
 }
 
+TEST_F(ReplicationTest, APullWaitsForARemoteThatOnlyLists) {
+  replicate();
+  for (const char* key : {"a", "b"}) write(key, "x");
+  drain();
+  server.set_fault_hook([](Operation operation, const std::string&) {
+    return operation == Operation::head ? Fault::refuse : Fault::none;
+  });
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  ASSERT_TRUE(ask(&Replication::start_pull, "c", "far", PullLimits()));
+  loop.run_for(seconds(30));
+  server.set_fault_hook({});
+  loop.run_for(seconds(5));
+  EXPECT_EQ(contents("c"), contents("b"));
+}
+
+TEST_F(ReplicationTest, APullImportsNoMarkerThatAnUnreadableCopyHasUndone) {
+  replicate();
+  write("k", "x");
+  drain();
+  ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  ASSERT_EQ(arrived("k"), (Lines{"x", "marker", "x"}));
+  const auto versions = far.objects.at("k");
+  for (const bool is_missing : {false, true}) {
+    const std::string bucket = is_missing ? "missing" : "failing";
+    int heads = 0;
+    server.set_fault_hook([&](Operation operation, const std::string&) {
+      far.objects["k"] = versions;
+      if (operation != Operation::head || ++heads > (is_missing ? 1 : 10)) return Fault::none;
+      far.objects["k"].pop_back();
+      return is_missing ? Fault::none : Fault::refuse;
+    });
+    EXPECT_EQ(pull(bucket).failed, 1U);
+    server.set_fault_hook({});
+    EXPECT_EQ(pull(bucket).failed, 0U);
+    EXPECT_EQ(contents(bucket), contents("b"));
+  }
+}
+
 TEST_F(ReplicationTest, AnUnreadableCopyDoesNotCountAsUnchanged) {
   using Server = remote::FakeServer;
   replicate();

@@ -17,14 +17,6 @@
 namespace cairn::object {
 namespace {
 
-constexpr int kAttemptsToConfirmDamage = 10;
-
-Error undeliverable(std::string_view part, const Error& cause) {
-  return {Errc::corrupt,
-          fmt::format("the remote responds, but can't deliver its {}; try again, or write the object again: {}", part,
-                      cause.message())};
-}
-
 // None: `one` is corrupt.
 Task<Result<std::optional<bool>>> have_same_data(ReplicationContext* context, const ReplicationLink* link,
                                                  std::string key, const remote::ListEntry* one,
@@ -120,20 +112,10 @@ Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string
   }
 }
 
-Task<Result<remote::ObjectInfo>> head_remote_version(const ReplicationLink* link, std::string key,
-                                                     std::string version_id) {
-  for (int attempt = 1;; ++attempt) {
-    Result<remote::ObjectInfo> info = co_await link->client->head(key, {.version_id = version_id}, link->call.cancel);
-    if (info.code() != Errc::unavailable) co_return info;
-    const Result<int64_t> probe = co_await link->client->server_time_unix_s(link->call.cancel);
-    if (!probe) co_return info;
-    if (attempt == kAttemptsToConfirmDamage) co_return undeliverable("metadata", info.error());
-  }
-}
-
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version) {
   if (version->identified || version->entry.is_delete_marker) co_return Result<void>();
-  CO_TRY(const remote::ObjectInfo info, co_await head_remote_version(link, key, version->entry.version_id));
+  CO_TRY(const remote::ObjectInfo info,
+         co_await link->client->head(key, {.version_id = version->entry.version_id}, link->call.cancel));
   version->identified = true;
   if (const auto status = info.headers.find("x-amz-replication-status"); status != info.headers.end())
     version->is_unsent = status->second == "PENDING" || status->second == "FAILED";
@@ -164,13 +146,16 @@ Task<Result<const RemoteVersion*>> last_arrival(const ReplicationLink* link, Rem
 
 Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,
                                                   std::string key, remote::GetOptions range) {
+  constexpr int kAttempts = 10;
   for (int attempt = 1;; ++attempt) {
     Result<remote::GetResult> got = co_await link->client->get(key, range, link->call.cancel);
     if (got.code() != Errc::unavailable) co_return got;
-    const auto described = co_await head_remote_version(link, key, range.version_id);
-    if (described.code() == Errc::corrupt) co_return described.error();
+    const auto described = co_await link->client->head(key, {.version_id = range.version_id}, link->call.cancel);
     if (!described) co_return got;
-    if (attempt == kAttemptsToConfirmDamage) co_return undeliverable("data", got.error());
+    if (attempt == kAttempts)
+      co_return Error(Errc::corrupt,
+                      "the remote responds, but can't deliver its data; try again, or write the object again: " +
+                          got.error().message());
     CO_TRY(co_await context->core.loop.sleep(context->options.poll / 4, link->call.cancel));
   }
 }

@@ -45,10 +45,6 @@ uint64_t fingerprint(const remote::ListEntry& entry);
 
 enum class Listed : uint8_t { all, last_arrivals };
 Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string key, Listed listed = Listed::all);
-// An empty id means the current version. MinIO reports damaged metadata as a server error, which looks like an outage.
-// Errors: also corrupt, if that keeps happening while the server responds otherwise.
-Task<Result<remote::ObjectInfo>> head_remote_version(const ReplicationLink* link, std::string key,
-                                                     std::string version_id);
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version);
 // Returns false if the remote lacks the version. MinIO keeps listing one that most of its drives have lost.
 Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version);
