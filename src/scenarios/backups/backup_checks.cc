@@ -190,9 +190,10 @@ class BackupChecks {
     std::set<std::string> failing{name};
     if (name.contains("/packs/") && cluster_.rng.chance(1, 2)) failing.insert(backup::repo::kDescriptorName);
     // With corrupt metadata, requests for its lock and its deletion fail too.
-    const std::string stuck = name.contains("/packs/") && cluster_.rng.chance(1, 2) ? name : "";
-    world_.server.set_fault_hook([failing, stuck](Remote::Operation operation, const std::string& key) {
-      const bool refuses = operation == Remote::Operation::get ? failing.contains(key) : !key.empty() && key == stuck;
+    const bool fails_all = name.contains("/packs/") && cluster_.rng.chance(1, 2);
+    world_.server.set_fault_hook([failing, fails_all, name](Remote::Operation operation, const std::string& key) {
+      if (operation == Remote::Operation::list) return Remote::Fault::none;
+      const bool refuses = operation == Remote::Operation::get ? failing.contains(key) : fails_all && key == name;
       return refuses ? Remote::Fault::refuse : Remote::Fault::none;
     });
     TRY(const Job verified, run_to_end(request(backup::VerifyRequest{newest.id})));
