@@ -38,6 +38,20 @@ TEST_F(BacklogTest, CarriesTheLocksOfABucketThatGetsObjectLock) {
   EXPECT_EQ(contents("c"), contents("b"));
 }
 
+TEST_F(ReplicationTest, AScanIsUnfinishedWhileAnOldVersionWaitsWithAnEdit) {
+  replicate();
+  write("k", "x");
+  drain();
+  far.lose("k");
+  server.set_fault_hook([](Operation operation, const std::string&) {
+    return operation == Operation::put ? Fault::refuse : Fault::none;
+  });
+  edit("k", [](Attributes& attributes) { attributes.owner = "bob"; });
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  loop.run_for(seconds(30));
+  EXPECT_TRUE(status().scanning);
+}
+
 TEST_F(ReplicationTest, ASlowResyncAsksForEachVersionOnlyAFewTimes) {
   constexpr uint64_t kVersions = 40;
   replicate();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "object/replication/edit_history.h"
+#include "object/replication/remote_reads.h"
 #include "object/replication/remote_versions.h"
 #include "object/replication/version_origin.h"
 

@@ -10,6 +10,7 @@
 #include "object/replication/later_writes.h"
 #include "object/replication/nested_keys.h"
 #include "object/replication/read_back.h"
+#include "object/replication/remote_reads.h"
 #include "object/replication/replica_attributes.h"
 #include "object/replication/replica_upload.h"
 
@@ -75,6 +76,7 @@ Task<Result<void>> require_not_outranked(const ReplicationLink* link, RemoteKey*
   bool same_data = false;
   for (RemoteVersion& version : listed->versions) {
     const Result<void> known = co_await identify(link, listed->key, &version);
+    if (known.code() == Errc::corrupt) co_return known;
     if (!known && known.code() != Errc::not_found && !is_lasting_failure(known.error())) co_return known;
     const VersionId id = parse_version(version.entry.version_id).value_or(kNullVersion);
     const uint64_t sequence = version.origin ? version.origin->sequence : id;
@@ -396,7 +398,7 @@ Task<Result<std::optional<ObjectInfo>>> KeySender::newest_replicated() {
 }
 
 Task<Result<void>> KeySender::make_current(const ObjectInfo* newest) {
-  const Result<remote::ObjectInfo> current = co_await link_.client->head(key_, {}, link_.call.cancel);
+  const Result<remote::ObjectInfo> current = co_await head_remote_version(&link_, key_, "");
   if (!current && current.code() != Errc::not_found) co_return current.error();
   // The remote's marker may stand for one here that no scan has reached yet.
   if (!current && (newest->delete_marker || !newest->latest)) co_return Result<void>();
@@ -459,7 +461,7 @@ Task<Result<void>> KeySender::settle(uint64_t sequence, const ObjectRecord* seen
       commit.erase(key_in(keys::kFailedMarks));
       return;
     }
-    // A scan skips pending versions, and may have begun because the remote has a new URL or has lost this copy.
+    // A scan skips most pending versions, and may have begun because the remote has a new URL or has lost this copy.
     const ReplicationConfig& config = ref.config().replication;
     const bool is_outdated = state == ReplicationState::none
                                  ? replication_rule_for(ref.config(), key_, *record) != nullptr

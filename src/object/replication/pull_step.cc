@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "base/printable.h"
 #include "object/keys.h"
-#include "object/replication/damaged_metadata.h"
 #include "object/replication/edit_conflicts.h"
 #include "object/replication/job_steps.h"
 #include "object/replication/later_writes.h"
@@ -129,20 +128,29 @@ class PullStep {
   Task<Result<void>> identify_versions(RemoteKey* key) {
     std::vector<RemoteVersion> usable;
     bool lacks_later = false;
+    std::set<uint64_t> denied_sizes;
     for (RemoteVersion& version : key->versions) {
-      const Result<void> known = co_await identify_unless_damaged(&link_, key->key, &version);
+      const Result<void> known = co_await identify(&link_, key->key, &version);
       if (known) {
-        // The unreadable one may be the copy that has undone a marker without an origin.
+        // An unreadable one may be the copy that has undone a marker without an origin, or that has a version's edits.
         const bool has_cairn_id = parse_version(version.entry.version_id).value_or(kNullVersion) != kNullVersion;
-        if (!lacks_later || !version.entry.is_delete_marker || has_cairn_id) usable.push_back(std::move(version));
+        const bool in_doubt = version.entry.is_delete_marker ? lacks_later : denied_sizes.contains(version.entry.size);
+        if (has_cairn_id || !in_doubt) {
+          usable.push_back(std::move(version));
+        } else {
+          note_failure(key->key, "a later version that can't be read may supersede it");
+        }
         continue;
       }
       if (known.code() != Errc::not_found && !is_lasting_failure(known.error())) co_return known;
+      if (known.code() == Errc::corrupt) {
+        note_failure(key->key, "none of its versions is pulled: " + describe_failure(known.error()));
+        usable.clear();
+        break;
+      }
       note_failure(key->key, describe_failure(known.error()));
       lacks_later = true;
-      if (known.code() != Errc::corrupt) continue;
-      usable.clear();
-      break;
+      if (known.code() == Errc::permission_denied) denied_sizes.insert(version.entry.size);
     }
     key->versions = std::move(usable);
     co_return Result<void>();
@@ -334,7 +342,8 @@ class PullStep {
     const auto mark = [&](Commit& commit, const Buckets::Ref& ref, ObjectRecord* record) {
       if (record != nullptr && record->replication.state == ReplicationState::completed &&
           replication_rule_for(ref.config(), key, *record) != nullptr)
-        mark_pending(commit, ref.id, key, *record, {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true});
+        mark_pending(commit, ref.id, key, *record,
+                     {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true, .revision = 1});
     };
     co_return co_await context_.objects.edit_marks(link_.name(), key, sequence, mark, link_.call);
   }

@@ -147,14 +147,32 @@ TEST_F(ReplicationTest, APullGoesOnAfterAVersionThatTheRemoteCannotDeliver) {
 
 TEST_F(ReplicationTest, APullGoesOnAfterAKeyForWhichEveryRequestFails) {
   replicate();
-  for (const char* key : {"corrupt", "intact"}) write(key, "x");
+  for (int i = 0; i < 20; ++i) write(fmt::format("a{}", i), "x");
+  write("big", "x", {.user_metadata = {{"note", std::string(1500, 'n')}}});
+  write("intact", "x");
   drain();
   server.set_fault_hook([](Operation operation, const std::string& key) {
-    return operation != Operation::list && key == "corrupt" ? Fault::refuse : Fault::none;
+    const bool is_damaged = key.starts_with('a') || is_reserved_remote_key(key);
+    return operation != Operation::list && is_damaged ? Fault::refuse : Fault::none;
   });
   const PullProgress progress = pull("c");
   EXPECT_EQ(progress.versions, 1U);
+  EXPECT_EQ(progress.failed, 21U);
   EXPECT_TRUE(progress.first_failure.contains("can't deliver its metadata"));
+}
+
+TEST_F(ReplicationTest, ADamagedReplicaHoldsBackNoLaterVersion) {
+  replicate();
+  for (const char* key : {"k", "intact"}) write(key, "x");
+  drain();
+  server.set_fault_hook([&](Operation operation, const std::string& key) {
+    return operation == Operation::head && key == "k" && arrived("k").size() == 1 ? Fault::refuse : Fault::none;
+  });
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  write("k", "new");
+  drain();
+  EXPECT_EQ(arrived("k"), (Lines{"x", "new"}));
 }
 
 TEST_F(ReplicationTest, APullWaitsForARemoteThatOnlyLists) {
@@ -190,7 +208,7 @@ TEST_F(ReplicationTest, APullImportsNoMarkerThatAnUnreadableCopyHasUndone) {
       far.objects["k"].pop_back();
       return is_missing ? Fault::none : Fault::refuse;
     });
-    EXPECT_EQ(pull(bucket).failed, 1U);
+    EXPECT_GT(pull(bucket).failed, 0U);
     server.set_fault_hook({});
     EXPECT_EQ(pull(bucket).failed, 0U);
     EXPECT_EQ(contents(bucket), contents("b"));

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "object/keys.h"
 #include "object/replication/marks.h"
+#include "object/replication/remote_reads.h"
 
 namespace cairn::object {
 namespace {

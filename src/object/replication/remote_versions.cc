@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/sha256.h"
+#include "object/replication/remote_reads.h"
 
 namespace cairn::object {
 namespace {
@@ -114,8 +115,7 @@ Task<Result<RemoteKey>> list_remote_key(const ReplicationLink* link, std::string
 
 Task<Result<void>> identify(const ReplicationLink* link, std::string key, RemoteVersion* version) {
   if (version->identified || version->entry.is_delete_marker) co_return Result<void>();
-  CO_TRY(const remote::ObjectInfo info,
-         co_await link->client->head(key, {.version_id = version->entry.version_id}, link->call.cancel));
+  CO_TRY(const remote::ObjectInfo info, co_await head_remote_version(link, key, version->entry.version_id));
   version->identified = true;
   if (const auto status = info.headers.find("x-amz-replication-status"); status != info.headers.end())
     version->is_unsent = status->second == "PENDING" || status->second == "FAILED";
@@ -142,22 +142,6 @@ Task<Result<const RemoteVersion*>> last_arrival(const ReplicationLink* link, Rem
     if (is_present) co_return &version;
   }
   co_return nullptr;
-}
-
-Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,
-                                                  std::string key, remote::GetOptions range) {
-  constexpr int kAttempts = 10;
-  for (int attempt = 1;; ++attempt) {
-    Result<remote::GetResult> got = co_await link->client->get(key, range, link->call.cancel);
-    if (got.code() != Errc::unavailable) co_return got;
-    const auto described = co_await link->client->head(key, {.version_id = range.version_id}, link->call.cancel);
-    if (!described) co_return got;
-    if (attempt == kAttempts)
-      co_return Error(Errc::corrupt,
-                      "the remote responds, but can't deliver its data; try again, or write the object again: " +
-                          got.error().message());
-    CO_TRY(co_await context->core.loop.sleep(context->options.poll / 4, link->call.cancel));
-  }
 }
 
 Task<Result<bool>> detect_rewrites(ReplicationContext* context, const ReplicationLink* link, RemoteKey* key) {

@@ -50,10 +50,6 @@ Task<Result<void>> identify(const ReplicationLink* link, std::string key, Remote
 Task<Result<bool>> identify_if_present(const ReplicationLink* link, std::string key, RemoteVersion* version);
 // Identified. Null if the remote has none of the listed versions.
 Task<Result<const RemoteVersion*>> last_arrival(const ReplicationLink* link, RemoteKey* key);
-// MinIO breaks off the transfer of corrupt data, which looks like an outage. Errors: also corrupt, if that keeps
-// happening while the server responds otherwise.
-Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,
-                                                  std::string key, remote::GetOptions range);
 // Clients such as s3fs keep the metadata when they change an object. An identified copy whose data differs from the
 // first with the same origin loses that origin. Returns whether all copies could be compared.
 // Errors: corrupt, after the other comparisons, since an unreadable later copy may be a newer write.

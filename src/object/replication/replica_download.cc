@@ -13,6 +13,7 @@
 #include "base/hex.h"
 #include "base/printable.h"
 #include "mem/copy.h"
+#include "object/replication/remote_reads.h"
 
 namespace cairn::object {
 namespace {

@@ -25,7 +25,9 @@ Task<void> mark_scanned_key(ScanPage* page, size_t first) {
     if (record != nullptr && record->replication.state == ReplicationState::replica)
       commit.put(keys::space_prefix(keys::kHasReplicas, ref.id), "");
     const ReplicationRule* const rule = record != nullptr ? replication_rule_for(ref.config(), key, *record) : nullptr;
-    if (rule == nullptr || record->replication.state == ReplicationState::pending) return;
+    if (rule == nullptr) return;
+    // Unless it waits with an edit, its mark is as old as it is.
+    if (record->replication.state == ReplicationState::pending && record->replication.edits == 0) return;
     // Also a completed one, whose copy may be at an earlier remote.
     if (ref.config().replication.scans_all || rule->existing_objects == true)
       mark_pending(
