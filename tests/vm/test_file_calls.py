@@ -5,6 +5,7 @@ import os
 import pathlib
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -55,6 +56,19 @@ class InGuest(syscalls.MountTest):
         for kind in (ACCESS_ACL, DEFAULT_ACL):
             os.removexattr(mount / "d", kind)
         self.assertEqual(os.listxattr(top / "d"), [])
+
+    def test_an_open_directory_sees_another_mounts_acl(self):
+        top, other = self.mount(), self.mount()
+        (other / "d").mkdir()
+        directory = os.open(top / "d", os.O_RDONLY)
+        self.addCleanup(os.close, directory)
+        # The pause outlasts the kernel's attributes, but not their lease.
+        for user, pause in ((1, 0), (2, 0), (3, 2), (4, 0)):
+            time.sleep(pause)
+            os.setxattr(other / "d", ACCESS_ACL, acl(0o750, {user: 5}))
+            if user == 2:
+                os.stat(directory)
+            self.assertEqual(os.getxattr(directory, ACCESS_ACL), acl(0o750, {user: 5}), user)
 
     def test_nfs4_sets_acls(self):
         self.fs("allow", self.name, "127.0.0.0/8", "--no-root-squash")

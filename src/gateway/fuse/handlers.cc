@@ -225,11 +225,13 @@ void Handlers::answer(fuse_req_t request, const file::Reply& reply, Answer kind,
 }
 
 Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room) {
-  if (const auto* one = std::get_if<file::op::GetXattr>(&operation); one != nullptr && file::is_acl_name(one->name))
-    kernel_.note_acl(id);
+  const auto* one = std::get_if<file::op::GetXattr>(&operation);
+  const bool is_acl = one != nullptr && file::is_acl_name(one->name);
+  if (is_acl) kernel_.note_acl(id);
   unbuffered_.note_xattr_request(thread_of(request));
   RequestWait wait(requests_, request);
   const file::Reply reply = co_await inodes_.call(request_for(request, id, std::move(operation)), wait.context());
+  if (is_acl) kernel_.limit_acl_to_lease(id);
   if (!reply.ok()) co_return fail(request, reply.status);
   if (room == 0) {
     ::fuse_reply_xattr(request, reply.data.size());

@@ -123,6 +123,13 @@ void KernelCache::forget_acl(uint64_t inode) {
   (void)notifier_.expire_attributes(inode);
 }
 
+// The kernel does not keep an ACL that is invalidated while it is being fetched.
+void KernelCache::limit_acl_to_lease(uint64_t inode) {
+  if (keeps_attributes(inode)) return;
+  pages_.note_notification(inode);
+  (void)notifier_.expire_attributes(inode);
+}
+
 void KernelCache::forget(uint64_t inode) {
   if (const auto found = files_.find(inode); found != files_.end()) found->second = {};
 }
@@ -156,15 +163,20 @@ Task<void> KernelCache::leave_old_name(uint64_t inode, Name name, pid_t caller) 
   (void)co_await awaited->wait(timeout.token());
 }
 
+bool KernelCache::keeps_attributes(uint64_t inode) const {
+  const auto found = files_.find(inode);
+  return found != files_.end() && loop_.now() <= found->second.attributes_since + kLifetime;
+}
+
 // False: the kernel has no such inode, and may be about to make it from a reply.
 bool KernelCache::expire_attributes(uint64_t inode) {
   const auto found = files_.find(inode);
-  if (found == files_.end()) return true;
-  Time& since = found->second.attributes_since;
-  if (since + kLifetime < loop_.now()) return true;
+  const Time since = found != files_.end() ? found->second.attributes_since : Time();
+  // An ACL has no timeout.
+  if (!keeps_attributes(inode) && !may_have_acl(inode)) return true;
   pages_.note_notification(inode);
   if (!notifier_.expire_attributes(inode) && loop_.now() < since + kWakeTime) return false;
-  since = {};
+  if (found != files_.end()) found->second.attributes_since = {};
   return true;
 }
 

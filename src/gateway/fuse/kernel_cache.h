@@ -45,6 +45,9 @@ class KernelCache final : public file::LeaseHolder::Listener {
   void note_acl(uint64_t inode) { with_acl_.insert(inode); }
   bool may_have_acl(uint64_t inode) const { return with_acl_.contains(inode); }
   void forget_acl(uint64_t inode);
+  // Before a reply with an ACL. Linux 6.1 serves getxattr from its copy without asking for the attributes, so it may
+  // keep one only while their lease covers it.
+  void limit_acl_to_lease(uint64_t inode);
   // The kernel has evicted the inode, so a recall has nothing to wait for.
   void forget(uint64_t inode);
   DirectoryNames& directories() { return directories_; }
@@ -72,6 +75,7 @@ class KernelCache final : public file::LeaseHolder::Listener {
   // The kernel moves a name with its timeout.
   void note_rename(const Name& from, const Name& to, bool is_exchange);
   void forget_expired();
+  bool keeps_attributes(uint64_t inode) const;
   bool expire_attributes(uint64_t inode);
   Task<void> release_attributes(uint64_t inode, bool is_recall, CancelToken cancel);
   Task<void> release_pages(uint64_t inode, CancelToken cancel);
