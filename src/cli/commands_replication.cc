@@ -56,10 +56,11 @@ std::string render_replication_status(const json& status, const Style& style) {
   std::string out = labelled("bucket", text_of(status, "bucket"));
   if (is_set(status, "configured")) {
     out += labelled("remote", text_of(status, "remote"));
-    out +=
-        labelled("covers", is_set(status, "covers_all") ? "all objects"
-                                                        : "some objects: its rules have filters, or leave out existing "
-                                                          "objects, SSE-KMS objects or replicas from another cluster");
+    out += labelled("covers",
+                    is_set(status, "covers_all")
+                        ? "all objects"
+                        : "some objects: its rules have filters, or leave out existing "
+                          "objects, SSE-KMS objects or replicas from another cluster; or the audit has an error");
     out += labelled("versions", replication_backlog_text(status));
   } else {
     const std::string allowed = text_of(status, "allowed_remote");
@@ -132,6 +133,8 @@ AdminClient::Answer follow_replication(Session& session, const std::string& path
     if (next) status = *std::move(next);
   }
   if (number_of(pulls ? part_of(status, "pull") : status, "failed") > 0) session.exit = Exit::error;
+  // With nothing pending or failed, an error is that of the audit.
+  if (!pulls && !text_of(status, "last_error").empty()) session.exit = Exit::error;
   if (pulls && pull_found_nothing(part_of(status, "pull"))) session.exit = Exit::error;
   return status;
 }
@@ -168,7 +171,8 @@ struct ReplicationCommand {
     return *this;
   }
   ReplicationCommand with_wait() const {
-    app->add_flag("--wait", request->wait, "show the progress until nothing is pending; exit 1 if versions failed");
+    app->add_flag("--wait", request->wait,
+                  "show the progress until nothing is pending; exit 1 if versions failed or the audit has an error");
     return *this;
   }
 };

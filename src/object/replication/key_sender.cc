@@ -154,8 +154,8 @@ Task<Result<void>> KeySender::recheck(const StoredMark* mark, const ObjectRecord
         mark_pending(commit, ref.id, key_, *now,
                      {.unix_ns = context_.core.wall.unix_ns(), .may_exist = true, .revision = 1});
     };
-    CO_TRY(co_await context_.objects.edit_marks(link_.name(), key_, keys::sequence_of_mark(mark->stored.key), reopen,
-                                                link_.call));
+    const uint64_t sequence = record == nullptr && newest ? newest->sequence : keys::sequence_of_mark(mark->stored.key);
+    CO_TRY(co_await context_.objects.edit_marks(link_.name(), key_, sequence, reopen, link_.call));
   }
   std::optional<ReplicationMark> next;
   if (needs_recheck_ && checked) next = ReplicationMark{.unix_ns = context_.core.wall.unix_ns()};

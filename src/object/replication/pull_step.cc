@@ -172,8 +172,13 @@ class PullStep {
     std::vector<PlannedImport> plan = plan_imports(key->versions);
     add_later_copies(dropped, plan);
     CO_TRY(co_await match_own_markers(key->key, &plan));
-    CO_TRY(const bool placed_all, co_await place_originals(&context_, &link_, key->key, &plan));
-    if (!placed_all) note_ambiguity(key->key);
+    const Result<bool> placed_all = co_await place_originals(&context_, &link_, key->key, &plan);
+    if (!placed_all && !is_lasting_failure(placed_all.error())) co_return placed_all.error();
+    if (!placed_all) {
+      note_failure(key->key, "none of its versions is pulled: " + describe_failure(placed_all.error()));
+      co_return Result<void>();
+    }
+    if (!*placed_all) note_ambiguity(key->key);
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);

@@ -147,7 +147,7 @@ TEST_F(ReplicationTest, APullGoesOnAfterAVersionThatTheRemoteCannotDeliver) {
 
 TEST_F(ReplicationTest, APullGoesOnAfterAKeyForWhichEveryRequestFails) {
   replicate();
-  for (int i = 0; i < 20; ++i) write(fmt::format("a{}", i), "x");
+  for (int i = 0; i < 1001; ++i) ASSERT_TRUE(far.put(fmt::format("a{}", i), "", {}, server.now_unix_s()));
   write("big", "x", {.user_metadata = {{"note", std::string(1500, 'n')}}});
   write("intact", "x");
   drain();
@@ -157,7 +157,7 @@ TEST_F(ReplicationTest, APullGoesOnAfterAKeyForWhichEveryRequestFails) {
   });
   const PullProgress progress = pull("c");
   EXPECT_EQ(progress.versions, 1U);
-  EXPECT_EQ(progress.failed, 21U);
+  EXPECT_EQ(progress.failed, 1002U);
   EXPECT_TRUE(progress.first_failure.contains("can't deliver its metadata"));
 }
 
@@ -177,7 +177,7 @@ TEST_F(ReplicationTest, ADamagedReplicaHoldsBackNoLaterVersion) {
 
 TEST_F(ReplicationTest, APullWaitsForARemoteThatOnlyLists) {
   replicate();
-  for (const char* key : {"a", "b"}) write(key, "x");
+  write("only", "x");
   drain();
   server.set_fault_hook([](Operation operation, const std::string&) {
     return operation == Operation::head ? Fault::refuse : Fault::none;
@@ -192,7 +192,7 @@ TEST_F(ReplicationTest, APullWaitsForARemoteThatOnlyLists) {
 
 TEST_F(ReplicationTest, APullImportsNoMarkerThatAnUnreadableCopyHasUndone) {
   replicate();
-  write("k", "x");
+  for (const char* key : {"k", "other"}) write(key, "x");
   drain();
   ASSERT_TRUE(far.remove("k", {}, server.now_unix_s()));
   ASSERT_TRUE(ask(&Replication::resync, "b"));
@@ -202,9 +202,9 @@ TEST_F(ReplicationTest, APullImportsNoMarkerThatAnUnreadableCopyHasUndone) {
   for (const bool is_missing : {false, true}) {
     const std::string bucket = is_missing ? "missing" : "failing";
     int heads = 0;
-    server.set_fault_hook([&](Operation operation, const std::string&) {
+    server.set_fault_hook([&](Operation operation, const std::string& key) {
       far.objects["k"] = versions;
-      if (operation != Operation::head || ++heads > (is_missing ? 1 : 10)) return Fault::none;
+      if (operation != Operation::head || key != "k" || ++heads > (is_missing ? 1 : 10)) return Fault::none;
       far.objects["k"].pop_back();
       return is_missing ? Fault::none : Fault::refuse;
     });

@@ -10,7 +10,8 @@ namespace cairn::object {
 namespace {
 
 constexpr int kAttemptsToConfirmDamage = 10;
-constexpr size_t kProbedKeys = 8;
+constexpr size_t kFirstPageProbes = 8;
+constexpr int kProbedPages = 16;
 
 Error undeliverable(std::string_view part, const Error& cause) {
   return {Errc::corrupt,
@@ -18,35 +19,41 @@ Error undeliverable(std::string_view part, const Error& cause) {
                       cause.message())};
 }
 
-Task<bool> responds_for(const ReplicationLink* link, std::string key) {
-  const auto info = co_await link->client->head(std::move(key), {}, link->call.cancel);
+Task<bool> responds_for(const ReplicationLink* link, const remote::ListEntry* version) {
+  const auto info = co_await link->client->head(version->key, {.version_id = version->version_id}, link->call.cancel);
   co_return info || is_lasting_failure(info.error());
 }
 
-// MinIO still lists objects when it has too few drives to read any. A listing suffices only if it shows no other key.
-// `readable` is the key that was found so last time.
-Task<bool> serves_other_keys(const ReplicationLink* link, std::string key, std::string* readable) {
-  if (!readable->empty()) co_return co_await responds_for(link, *readable);
-  auto page = co_await link->client->list({}, link->call.cancel);
-  if (!page) co_return false;
-  std::vector<remote::ListEntry>& others = page->entries;
-  std::erase_if(others, [&](const remote::ListEntry& entry) { return entry.key == key || entry.key.empty(); });
-  // Spread over the page from its end, because neighbours may share the damage.
-  const size_t probes = std::min(others.size(), kProbedKeys);
-  for (size_t i = 0; i < probes; ++i) {
-    const std::string& other = others[others.size() - 1 - i * others.size() / probes].key;
-    if (!co_await responds_for(link, other)) continue;
-    *readable = other;
-    co_return true;
+// It takes a read, because MinIO still lists objects when it has too few drives to read any. `readable` keeps the
+// version that was found.
+Task<bool> serves_other_keys(const ReplicationLink* link, std::string key, remote::ListEntry* readable) {
+  if (!readable->key.empty()) co_return co_await responds_for(link, readable);
+  remote::ListOptions options;
+  for (int pages = 0; pages < kProbedPages; ++pages) {
+    auto page = co_await link->client->list_versions(options, link->call.cancel);
+    if (!page) co_return false;
+    std::vector<remote::ListEntry>& others = page->entries;
+    std::erase_if(others,
+                  [&](const auto& entry) { return entry.key == key || entry.key.empty() || entry.is_delete_marker; });
+    // Spread over the page from its end, because neighbours may share the damage.
+    const size_t probes = std::min(others.size(), pages == 0 ? kFirstPageProbes : 1);
+    for (size_t i = 0; i < probes; ++i) {
+      remote::ListEntry& other = others[others.size() - 1 - i * others.size() / probes];
+      if (!co_await responds_for(link, &other)) continue;
+      *readable = std::move(other);
+      co_return true;
+    }
+    if (page->cursor.empty()) break;
+    options.cursor = std::move(page->cursor);
   }
-  co_return others.empty();
+  co_return false;
 }
 
 }  // namespace
 
 Task<Result<remote::ObjectInfo>> head_remote_version(const ReplicationLink* link, std::string key,
                                                      std::string version_id) {
-  std::string readable;
+  remote::ListEntry readable;
   for (int attempt = 1;; ++attempt) {
     Result<remote::ObjectInfo> info = co_await link->client->head(key, {.version_id = version_id}, link->call.cancel);
     if (info.code() != Errc::unavailable) co_return info;
