@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """The CLI's filters, labels, repeatable commands, copies and figures, against a node."""
 
+import http.server
 import json
 import pathlib
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import nfs, suite  # noqa: E402
@@ -65,6 +67,23 @@ class Requests(suite.NodeTest):
         for command in ("status", "config", "checkpoint"):
             self.text(f"{command} --node {node_id}")
             self.text(f"{command} --node nowhere", 4)
+
+    def test_a_wait_fails_with_the_audit(self):
+        """A stand-in reports it, because a node's first audit takes 15 minutes."""
+        status = {"bucket": "b", "configured": True, "pending": 0, "failed": 0, "scanning": False}
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.send_response_only(200)
+                self.end_headers()
+                self.wfile.write(json.dumps(status).encode())
+
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        for error, exit_code in ((None, 0), ("the remote has lost objects", 1)):
+            status["last_error"] = error
+            self.text(f"--endpoint http://127.0.0.1:{server.server_port} replication status b --wait", exit_code)
 
 
 if __name__ == "__main__":
