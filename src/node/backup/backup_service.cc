@@ -9,6 +9,7 @@
 #include "backup/files/file_backup.h"
 #include "backup/volumes/volume_backup.h"
 #include "node/cluster/agent.h"
+#include "node/machine/shared_arena.h"
 #include "node/volumes/volume_keeper.h"
 #include "reactor/background_thread.h"
 #include "reactor/offload_start.h"
@@ -36,16 +37,18 @@ class BackgroundExecutor final : public backup::Executor {
   }
 
  private:
-  void prepare_thread() const {
+  void prepare_thread() {
     thread_local bool prepared = false;  // cairn-allow(global): it describes the thread itself
     if (std::exchange(prepared, true)) return;
     // The thread has inherited the CPUs of reactor 0, which may be pinned.
     (void)sched_setaffinity(0, sizeof cpus_, &cpus_);
     make_background_thread();
+    arena_.add_this_thread();
   }
 
   const NodeContext& node_;
   cpu_set_t cpus_{};
+  SharedArena arena_;
   std::optional<OffloadPool> pool_;
 };
 
