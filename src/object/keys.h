@@ -100,6 +100,7 @@ inline constexpr std::string_view kVersionConversions = "m/o";
 inline constexpr std::string_view kFinishedPulls = "m/p";
 inline constexpr std::string_view kHasReplicas = "m/i";
 inline constexpr std::string_view kReplicaAudits = "m/a";
+inline constexpr std::string_view kLostReplicas = "m/l";
 // The prefix of the next five, so that one scan tells whether a group has work for replication.
 inline constexpr std::string_view kReplicationWork = "y";
 inline constexpr std::string_view kFailedMarks = "yf";

@@ -78,13 +78,14 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
   std::string message =
       "its existing objects were still being sent at the time of the backup, so some may be missing; check the bucket, "
       "then cancel the job";
-  if (replicated && !replica.scanning && !replica.failed_key.empty()) {
+  if (replicated && !replica.failed_key.empty() && (!replica.scanning || replica.earlier_urls.empty())) {
     message = fmt::format(
         "some versions had failed to replicate at the time of the backup, such as one of '{}'; check the bucket, then "
         "cancel the job",
         replica.failed_key);
     if (replica.failed_key == SavedReplica::kLostAtRemote)
       message = "its remote had lost objects at the time of the backup; check the bucket, then cancel the job";
+    if (replica.scanning) message += "; other versions were still being sent";
     if (!replica.earlier_urls.empty())
       message += fmt::format("; what was replicated before its move can be pulled from {}",
                              fmt::join(replica.earlier_urls, " and "));

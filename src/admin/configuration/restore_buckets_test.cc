@@ -144,8 +144,8 @@ TEST_F(ClusterRestoreTest, ARuleAndItsRemoteArePrerequisitesOfAPull) {
     if (damage == "a//b")
       old_.settings = make_configuration_driver(old_.environment, old_.context);  // no move is known
     object::Commit commit;
-    const std::string audit = object::keys::space_prefix(object::keys::kHasReplicas, id);
-    damage == "had lost objects" ? commit.put(audit, "lost") : commit.erase(audit);
+    const std::string audit = object::keys::space_prefix(object::keys::kLostReplicas, id);
+    damage == "had lost objects" ? commit.put(audit, "") : commit.erase(audit);
     for (uint64_t revision = 0; revision < 8; ++revision) {
       const std::string key = object::keys::replication_mark(object::keys::kFailedMarks, id, "a//b", revision + 1);
       damage == "a//b" ? commit.put(key, object::ReplicationMark{.revision = revision}.encode()) : commit.erase(key);

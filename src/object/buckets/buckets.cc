@@ -176,8 +176,8 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     decide.erase(keys::config(ref.id));
     decide.erase(keys::space_prefix(keys::kBucketConversions, ref.id));
     decide.erase(keys::space_prefix(keys::kRepairMarks, ref.id));
-    for (const std::string_view tag :
-         {keys::kReplicationScans, keys::kPulls, keys::kFinishedPulls, keys::kHasReplicas, keys::kReplicaAudits})
+    for (const std::string_view tag : {keys::kReplicationScans, keys::kPulls, keys::kFinishedPulls, keys::kHasReplicas,
+                                       keys::kReplicaAudits, keys::kLostReplicas})
       decide.erase(keys::space_prefix(tag, ref.id));
     freeze.end_with(decide);
     GarbageRecord garbage;

@@ -150,7 +150,7 @@ Task<Result<void>> audit_replicas(ReplicationContext* context, std::string name)
   // A scan erases both records. One that is running may not have reached the missing key yet.
   commit.require_absent(Guard::record, keys::space_prefix(keys::kReplicationScans, bucket->id));
   commit.put(key, job.encode());
-  if (missing && *missing) commit.put(keys::space_prefix(keys::kHasReplicas, bucket->id), "lost");
+  if (missing && *missing) commit.put(keys::space_prefix(keys::kLostReplicas, bucket->id), "");
   CO_TRY(co_await commit.run(core.client, group, mem::Purpose::internal, core.background_call().deadline));
   co_return Result<void>();
 }

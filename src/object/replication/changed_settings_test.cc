@@ -52,6 +52,15 @@ TEST_F(ReplicationTest, AScanIsUnfinishedWhileAnOldVersionWaitsWithAnEdit) {
   EXPECT_TRUE(status().scanning);
 }
 
+TEST_F(ReplicationTest, ABacklogThatIsNotReadToItsEndMayHideAScan) {
+  replicate();
+  drain();
+  server.options().reachable = false;
+  for (int i = 0; i < 12'000; ++i) write(fmt::format("{}", i), "");
+  EXPECT_TRUE(status().truncated);
+  EXPECT_TRUE(status().scanning);
+}
+
 TEST_F(ReplicationTest, ASlowResyncAsksForEachVersionOnlyAFewTimes) {
   constexpr uint64_t kVersions = 40;
   replicate();

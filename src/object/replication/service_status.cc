@@ -73,7 +73,6 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
     out.scanned = scan->progress.versions;
     out.last_error = scan->progress.obstacle;
   }
-  bool remote_has_lost = false;
   for (Id128 id = ref.id; !id.is_zero();) {
     for (const std::string_view tag : {keys::kPendingMarks, keys::kFailedMarks})
       CO_TRY(co_await count_marks(keys::space_prefix(tag, id), ref.state->config_revision, &out, context));
@@ -81,7 +80,6 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
            co_await core_.client.kv_get(core_.client.group_of_key(id), keys::space_prefix(keys::kHasReplicas, id),
                                         core_.call(context)));
     if (has_replicas) out.covers_all = false;
-    if (has_replicas && !has_replicas->empty()) remote_has_lost = true;
     CO_TRY(const StoredRange range, co_await read_linked_range(core_, ref.id, id, core_.call(context)));
     id = range.record.range.next;
   }
@@ -91,7 +89,15 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
     out.covers_all = false;
     if (out.last_error.empty()) out.last_error = "the replicas can't be checked: " + audit->progress.obstacle;
   }
-  if (remote_has_lost) out.last_error = kRemoteLossError;
+  CO_TRY(const auto lost,
+         co_await core_.client.kv_get(core_.client.group_of_key(ref.id),
+                                      keys::space_prefix(keys::kLostReplicas, ref.id), core_.call(context)));
+  if (lost) {
+    out.covers_all = false;
+    out.last_error = kRemoteLossError;
+  }
+  // The marks that were not read may be a scan's.
+  out.scanning |= out.truncated;
   if (out.last_error.empty() && !out.failures.empty()) out.last_error = out.failures.front().error;
   co_return out;
 }

@@ -195,7 +195,14 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
                      failing->failures.front().error),
          "remove the cause, then: cairn replication retry " + failing->bucket);
   }
-  if (lag_ns < kWorryingLag.ns) {
+  // Its oldest version may be among those that were not read.
+  const auto backlog = std::ranges::find_if(statuses, [](const auto& one) { return one.truncated && one.pending > 0; });
+  if (lag_ns < kWorryingLag.ns && backlog != statuses.end()) {
+    warn("replication_delayed",
+         fmt::format("at least {} versions of bucket {} wait for remote {}", backlog->pending, backlog->bucket,
+                     backlog->remote),
+         "check the remote and its rate limit; see: cairn replication status " + backlog->bucket);
+  } else if (lag_ns < kWorryingLag.ns) {
     alarms->clear("replication_delayed");
   } else {
     warn("replication_delayed",
