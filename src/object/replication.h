@@ -68,7 +68,7 @@ struct ReplicationStatus {
   int64_t oldest_pending_unix_ns = 0;          // 0: nothing is pending
   std::string last_error{};                    // why pending versions wait; else why one has failed; else empty
   std::vector<ReplicationFailure> failures{};  // the first few
-  bool scanning = false;                       // existing or failed versions are still being marked or sent
+  bool scanning = false;                       // a scan runs, or pending versions may be older than they seem
   uint64_t scanned = 0;
   std::optional<PullProgress> pull{};
 };

@@ -147,7 +147,7 @@ Task<Result<void>> audit_replicas(ReplicationContext* context, std::string name)
   job.progress.obstacle = missing ? "" : describe_failure(missing.error());
   Commit commit;
   commit.require_present(Guard::bucket, keys::bucket_state(bucket->id));
-  // A scan erases both records. One that is running may not have reached the missing key yet.
+  // A scan erases these records. One that is running may not have reached the missing key yet.
   commit.require_absent(Guard::record, keys::space_prefix(keys::kReplicationScans, bucket->id));
   commit.put(key, job.encode());
   if (missing && *missing) commit.put(keys::space_prefix(keys::kLostReplicas, bucket->id), "");

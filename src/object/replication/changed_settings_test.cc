@@ -56,9 +56,14 @@ TEST_F(ReplicationTest, ABacklogThatIsNotReadToItsEndMayHideAScan) {
   replicate();
   drain();
   server.options().reachable = false;
-  for (int i = 0; i < 12'000; ++i) write(fmt::format("{}", i), "");
+  for (int i = 0; i < 12'000; ++i) write(fmt::format("{}/../k", i), "");
   EXPECT_TRUE(status().truncated);
   EXPECT_TRUE(status().scanning);
+  // Such keys all fail, which must end a wait.
+  server.options().reachable = true;
+  loop.run_for(seconds(120));
+  EXPECT_TRUE(status().truncated);
+  EXPECT_FALSE(status().scanning);
 }
 
 TEST_F(ReplicationTest, ASlowResyncAsksForEachVersionOnlyAFewTimes) {

@@ -124,7 +124,7 @@ class PullStep {
   }
 
   // Leaves the versions that can be imported. A later pull can't undo an import, so none may depend on a version that
-  // is unreadable for now.
+  // may become readable again.
   Task<Result<void>> identify_versions(RemoteKey* key) {
     std::vector<RemoteVersion> usable;
     bool lacks_later = false;

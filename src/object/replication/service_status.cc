@@ -96,8 +96,8 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
     out.covers_all = false;
     out.last_error = kRemoteLossError;
   }
-  // The marks that were not read may be a scan's.
-  out.scanning |= out.truncated;
+  // The pending marks that were not read may be a scan's.
+  out.scanning |= out.truncated && out.pending > 0;
   if (out.last_error.empty() && !out.failures.empty()) out.last_error = out.failures.front().error;
   co_return out;
 }
