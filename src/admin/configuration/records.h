@@ -108,7 +108,7 @@ struct SavedReplica {
   std::string url{};
   std::vector<std::string> earlier_urls{};  // that may have versions which `url` still lacks
   int64_t scanned_unix_ns = 0;              // by then, all of those were marked as pending; 0: not yet
-  bool scanning = false;                    // existing versions were still being sent
+  bool scanning = false;                    // see object::ReplicationStatus
   bool has_versions = false;                // that the rules cover; false if that is unknown
   std::string failed_key{};                 // of a version that could not be sent, or kLostAtRemote
 

@@ -76,8 +76,8 @@ Result<void> check_saved_replica(RestoreRun& run, BucketPull& pull, Id128 id, bo
   }
   if (replica.earlier_urls.empty() && !replica.scanning && replica.failed_key.empty()) return {};
   std::string message =
-      "its existing objects were still being sent at the time of the backup, so some may be missing; check the bucket, "
-      "then cancel the job";
+      "its existing objects, or a backlog of versions, were still being sent at the time of the backup, so some may be "
+      "missing; check the bucket, then cancel the job";
   if (replicated && !replica.failed_key.empty() && (!replica.scanning || replica.earlier_urls.empty())) {
     message = fmt::format(
         "some versions had failed to replicate at the time of the backup, such as one of '{}'; check the bucket, then "

@@ -22,6 +22,49 @@ class BacklogTest : public ReplicationTest {
   }
 };
 
+// A pull of one object, which takes 200 seconds.
+class SlowPullTest : public ReplicationTest {
+ public:
+  void begin_pull() {
+    const std::string body(2000, 'x');
+    ASSERT_TRUE(far.put("k", body, {}, server.now_unix_s()));
+    far.find("k")->etag = etag_of(body);
+    server.options().bytes_per_s = 10;
+    ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
+    loop.run_for(seconds(100));
+    ASSERT_FALSE(status().pull.value().finished);
+    // It applies only to new requests.
+    server.options().bytes_per_s = 0;
+  }
+};
+
+TEST_F(SlowPullTest, EndsWhenItIsCancelled) {
+  begin_pull();
+  ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
+  loop.run_for(seconds(300));
+  EXPECT_EQ(contents("b"), Lines());
+  EXPECT_EQ(pull("b").versions, 1U);
+}
+
+TEST_F(SlowPullTest, DoesNotDelayTheNextOne) {
+  begin_pull();
+  ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
+  EXPECT_EQ(pull("b").versions, 1U);
+}
+
+TEST_F(SlowPullTest, ContinuesWithTheRemotesNewSettings) {
+  begin_pull();
+  remote::Registry registry(world.client);
+  remote::Remote changed = run(&remote::Registry::get, &registry, "far", client::CallContext{}).value();
+  changed.settings.rate_limit_bytes_per_s = 1 << 30;
+  ASSERT_TRUE(run(&remote::Registry::update, &registry, changed, client::CallContext{}));
+  loop.run_for(seconds(4));
+  const PullProgress progress = status().pull.value();
+  EXPECT_TRUE(progress.finished) << progress.obstacle;
+  EXPECT_EQ(progress.versions, 1U);
+  EXPECT_EQ(progress.failed, 0U);
+}
+
 TEST_F(BacklogTest, EndsWithTheRules) {
   begin_backlog();
   ASSERT_TRUE(ask(&Replication::allow, "b", ""));
@@ -59,6 +102,8 @@ TEST_F(ReplicationTest, ABacklogThatIsNotReadToItsEndMayHideAScan) {
   for (int i = 0; i < 12'000; ++i) write(fmt::format("{}/../k", i), "");
   EXPECT_TRUE(status().truncated);
   EXPECT_TRUE(status().scanning);
+  loop.run_for(seconds(20));
+  EXPECT_EQ(std::ranges::count(alarms.list(), "replication_delayed", &Alarm::code), 1);
   // Such keys all fail, which must end a wait.
   server.options().reachable = true;
   loop.run_for(seconds(120));

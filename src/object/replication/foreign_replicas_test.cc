@@ -117,20 +117,23 @@ TEST_F(ForeignReplicasTest, ARemoteThatMovesDuringItsCheckIsRefused) {
 }
 
 TEST_F(ForeignReplicasTest, ACancelledPullVouchesForNoNewUrl) {
-  for (int i = 0; i < 20; ++i) {
+  for (int i = 0; i < 10; ++i) {
     ASSERT_TRUE(far.put(fmt::format("b/{}", i), "abc", {}, server.now_unix_s()));
     far.find(fmt::format("b/{}", i))->etag = "900150983cd24fb0d6963f7d28e17f72";
   }
-  server.options().bytes_per_s = 1;
+  // The downloads end after the cancellation, but before the step notices it.
+  server.options().bytes_per_s = 6;
+  server.counters() = {};
   ASSERT_TRUE(ask(&Replication::start_pull, "b", "far", PullLimits()));
-  loop.run_for(seconds(2));
+  for (int i = 0; i < 200 && server.calls(Operation::get) == 0; ++i) loop.run_for(milliseconds(10));
+  ASSERT_EQ(wait(&Store::head, ObjectName("0")).code(), Errc::not_found);
   ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
   move_remote("far/new");
   replicate({{.enabled = true, .existing_objects = true}});
   loop.run_for(seconds(30));
   server.options().bytes_per_s = 0;
   drain();
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(arrived(fmt::format("new/{}", i)), Lines{"abc"});
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(arrived(fmt::format("new/{}", i)), Lines{"abc"});
 }
 
 TEST_F(ForeignReplicasTest, APullCountsOnlyForTheUrlThatItRead) {

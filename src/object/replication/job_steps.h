@@ -10,6 +10,6 @@ namespace cairn::object {
 // Marks the existing versions that the rules ask for.
 Task<Result<void>> scan_step(ReplicationContext* context, Id128 bucket, ReplicationJob* job);
 // Copies the remote's versions that the bucket lacks.
-Task<Result<void>> pull_step(ReplicationContext* context, Id128 bucket, ReplicationJob* job);
+Task<Result<void>> pull_step(ReplicationContext* context, CallContext call, ReplicationJob* job);
 
 }  // namespace cairn::object

@@ -34,6 +34,11 @@ TEST_F(ReplicationTest, AnEmptiedRemoteIsReportedUntilAResync) {
   far.lose("k");
   EXPECT_TRUE(reported());
   EXPECT_TRUE(status().last_error.contains("resync"));
+  const auto incoming = std::make_shared<ImportedVersion>(ImportedVersion{
+      .sequence = static_cast<uint64_t>(world.wall.unix_ns()), .modified_unix_ns = world.wall.unix_ns()});
+  ASSERT_TRUE(must_put("incoming", "2", {.imported = incoming}));
+  ASSERT_EQ(state_of("incoming"), State::replica);
+  EXPECT_TRUE(status().last_error.contains("resync"));
   ASSERT_TRUE(ask(&Replication::resync, "b"));
   drain();
   EXPECT_FALSE(reported());

@@ -13,6 +13,7 @@
 #include "object/keys.h"
 #include "object/replication/audit.h"
 #include "object/replication/job_steps.h"
+#include "object/replication/pull_watch.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
@@ -104,7 +105,14 @@ Task<Result<void>> ReplicationWorker::run_job(engine::GroupId group, std::string
     CO_TRY(const auto stored, co_await core_.client.kv_get(group, key, core_.background_call()));
     if (!stored) break;
     CO_TRY(ReplicationJob job, ReplicationJob::decode(*stored));
-    const Result<void> stepped = co_await (pulls ? &pull_step : &scan_step)(&context_, bucket, &job);
+    Result<void> stepped;
+    if (pulls) {
+      const Result<bool> completed = co_await watched_pull_step(&context_, bucket, *stored, &job);
+      if (completed && !*completed) continue;
+      if (!completed) stepped = completed.error();
+    } else {
+      stepped = co_await scan_step(&context_, bucket, &job);
+    }
     if (context_.call().cancel.cancelled()) break;
     job.progress.obstacle = stepped ? "" : describe_failure(stepped.error());
     if (const std::string bytes = job.encode(); bytes != *stored) {
