@@ -3,6 +3,7 @@ import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { queryClient } from "./api/queries";
 import { App } from "./app/App";
+import { guardDoubleClicks } from "./app/doubleClicks";
 import { resumeSession } from "./app/session";
 import "./styles/base.css";
 import "./styles/shell.css";
@@ -10,6 +11,7 @@ import "./styles/controls.css";
 import "./styles/content.css";
 import "./styles/diagrams.css";
 
+guardDoubleClicks();
 void resumeSession();
 // A login link that is pasted into an open tab changes only the fragment.
 addEventListener("hashchange", () => {

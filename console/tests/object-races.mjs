@@ -205,6 +205,45 @@ story("objects that change behind the page", (it) => {
     assert.equal(await read("stage", "a"), "third");
   });
 
+  it("sends no file while a cancelled one may still replace its object", async () => {
+    await api("POST", "buckets", { name: "cancelled" });
+    await put("cancelled", "a", "old");
+    await open("cancelled");
+    const replaceAndCancel = async (text, matches) => {
+      await upload(page, [file("a", text)], "An object of this name exists");
+      const { reached } = await hold(matches);
+      await button(page, "Replace cancelled/a").click();
+      const release = await reached;
+      await button(page, "Cancel cancelled/a").click();
+      return release;
+    };
+    await replaceAndCancel("x".repeat(300_000), (_, query) => query.has("partNumber"));
+    const release = await replaceAndCancel("wrong", (method) => method === "PUT");
+    assert.equal(await read("cancelled", "a"), "old");
+    await upload(page, [file("a", "right")], "Waiting");
+    await release();
+    await sees(page, "cancelled/a was uploaded before it could be cancelled");
+    await button(page.locator(".toasts"), "Close").click();
+    await button(page, "Replace cancelled/a").click();
+    await sees(page, "1 of 1 uploaded");
+    await closeUploads(page);
+    assert.equal(await read("cancelled", "a"), "right");
+  });
+
+  it("replaces only one object by a double click", async () => {
+    const keys = [..."abcdefgh"];
+    await api("POST", "buckets", { name: "clicked" });
+    for (const key of keys) await put("clicked", key, "old");
+    await open("clicked");
+    const files = keys.map((key) => file(key, "new"));
+    await upload(page, files, "Replace all 8");
+    await button(page, "Replace clicked/a").dblclick({ delay: 50 });
+    await sees(page, "1 of 8 uploaded");
+    await button(page, "Replace all 7 in clicked").waitFor();
+    await closeUploads(page);
+    assert.deepEqual([await read("clicked", "a"), await read("clicked", "b")], ["new", "old"]);
+  });
+
   it("drops a question whose response arrives after the user has moved on", async () => {
     for (const bucket of ["left", "shown"]) {
       await api("POST", "buckets", { name: bucket });

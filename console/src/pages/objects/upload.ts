@@ -1,10 +1,13 @@
 // The queue of uploads. It outlives the page of the folder, so that a user can go on browsing.
 // Of several files for one object, the one chosen last wins: only one is sent at a time, and only the last one waits.
+// An aborted request may still take effect, so one that replaces an object is never aborted.
 import { ApiError, messageOf } from "../../api/client";
 import { queryClient } from "../../api/queries";
 import { s3 } from "../../api/s3";
 import { login } from "../../app/session";
 import { createStore } from "../../app/store";
+import { t } from "../../i18n";
+import { toast } from "../../ui/Toasts";
 import { checksumOf, encryptionOf, putInParts, putObject } from "./writing";
 
 export interface Upload {
@@ -20,12 +23,15 @@ export interface Upload {
 }
 
 const PART_BYTES = 16 * 2 ** 20;
+/** A larger replacement is a multipart upload, which can be cancelled until its completion. */
+const DIRECT_REPLACEMENT_BYTES = 256 * 2 ** 10;
 /** A browser has six connections to a host, and the page needs some. */
 const AT_ONCE = 2;
 
 export const uploads = createStore<Upload[]>([]);
 let lastId = 0;
-const sending = new Set<Promise<unknown>>();
+/** By path. It includes cancelled uploads until they have ended. */
+const sending = new Map<string, Promise<unknown>>();
 
 export const isRunning = (upload: Upload): boolean => upload.state === "waiting" || upload.state === "sending";
 
@@ -62,29 +68,33 @@ async function send(upload: Upload): Promise<Upload["state"]> {
   // The condition decides; asking first only saves sending the file.
   if (!replaces && (await exists())) return "exists";
   const condition: Record<string, string> = replaces ? {} : { "If-None-Match": "*" };
-  if (file.size > PART_BYTES) {
+  if (file.size > (replaces ? DIRECT_REPLACEMENT_BYTES : PART_BYTES)) {
     await sendInParts(upload, condition);
   } else {
     const onProgress = (sentBytes: number): void => update(id, { sentBytes });
-    await putObject(bucket, key, file, { headers: condition, signal: abort.signal, onProgress });
+    await putObject(bucket, key, file, { headers: condition, ...(!replaces && { signal: abort.signal }), onProgress });
   }
   return "done";
 }
 
 async function work(): Promise<void> {
-  const busy = uploads.get().flatMap((upload) => (upload.state === "sending" ? [pathOf(upload)] : []));
-  const next = uploads.get().find((upload) => upload.state === "waiting" && !busy.includes(pathOf(upload)));
-  if (!next || busy.length >= AT_ONCE) return;
+  const next = uploads.get().find((upload) => upload.state === "waiting" && !sending.has(pathOf(upload)));
+  if (!next || sending.size >= AT_ONCE) return;
+  const user = login.get();
   update(next.id, { state: "sending", sentBytes: 0 });
   const sent = send(next);
-  sending.add(sent);
+  sending.set(pathOf(next), sent);
   try {
-    update(next.id, { state: await sent });
+    const state = await sent;
+    update(next.id, { state });
+    if (state === "done" && next.abort.signal.aborted && login.get() === user) {
+      toast(t("{path} was uploaded before it could be cancelled.", { path: pathOf(next) }), "bad");
+    }
   } catch (error) {
     const isTaken = error instanceof ApiError && error.status === 412;
     update(next.id, { state: isTaken ? "exists" : "failed", error: messageOf(error) });
   }
-  sending.delete(sent);
+  sending.delete(pathOf(next));
   dropSuperseded();
   void queryClient.invalidateQueries({ queryKey: ["objects", next.bucket] });
   void work();
@@ -131,7 +141,7 @@ export function dismiss(dismissed: Upload[]): void {
 /** Before a logout: removing the parts of a cancelled upload needs the session. */
 export async function cancelUploads(): Promise<void> {
   dismiss(uploads.get());
-  await Promise.race([Promise.allSettled(sending), new Promise((resolve) => setTimeout(resolve, 10_000))]);
+  await Promise.race([Promise.allSettled(sending.values()), new Promise((resolve) => setTimeout(resolve, 10_000))]);
 }
 
 addEventListener("beforeunload", (event) => {

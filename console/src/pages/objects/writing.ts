@@ -87,7 +87,9 @@ export async function putInParts(bucket: string, key: string, upload: Multipart)
     }
     await upload.beforeCompletion?.();
     const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
-    await s3({ method: "POST", query, body, headers: upload.condition, signal });
+    // An aborted completion could take effect unnoticed.
+    signal.throwIfAborted();
+    await s3({ method: "POST", query, body, headers: upload.condition });
   } catch (error) {
     // Parts count against quotas.
     await s3({ method: "DELETE", query }).catch(() => undefined);
