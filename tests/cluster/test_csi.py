@@ -81,6 +81,9 @@ class CsiTest(suite.unittest.TestCase):
         clone = controller.create("clone", MIB, pool="scratch", snapshot=controller.snapshot("s", lost).snapshot_id)
         self.assertFalse(may_format(clone))
         self.assertTrue(may_format(unused))
+        # Now it looks like one that was written before the driver got it.
+        api.ok("POST", f"/v1/volumes/{lost.split('/')[1]}/update", {"labels": {"csi/loss-at-first-use": None}})
+        self.assertEqual([may_format(lost), may_format(lost)], [False, False])
         for volume in shared:
             controller.delete(volume)
         self.assertEqual(api.ok("GET", "/v1/file-systems")["file_systems"], [])

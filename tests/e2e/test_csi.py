@@ -233,6 +233,18 @@ class CsiTest(suite.unittest.TestCase):
         for path in ("volumes/k8s-saved", "volumes/k8s-snap_saved", "file-systems/k8s-saved-files"):
             self.assertEqual(self.api.call("GET", f"/v1/{path}").status, 404)
 
+    def test_another_controllers_deletion_takes_no_ready_snapshot_along(self):
+        volume = self.csi.create("raced", MIB, mounted(RWX))
+        # The other controller has found no snapshots, and is about to delete it.
+        self.api.ok("POST", "/v1/file-systems/k8s-raced/update", {"labels": {"csi/deleting": "true"}})
+        with self.refused("ABORTED.*being deleted"):
+            self.csi.snapshot("raced", volume)
+        with self.refused("FAILED_PRECONDITION.*has the snapshot"):
+            self.csi.delete(volume)
+        self.csi.call("DeleteSnapshot", snapshot_id=self.csi.snapshot("raced", volume).snapshot_id)
+        self.csi.delete(volume)
+        self.assertEqual(self.api.call("GET", "/v1/file-systems/k8s-raced").status, 404)
+
     def test_a_repetition_completes_a_clone_that_was_not_yet_grown(self):
         source = self.csi.create("small", MIB)
         clone = self.csi.create("grown", 2 * MIB, volume=source)

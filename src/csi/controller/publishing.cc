@@ -33,10 +33,16 @@ Result<void> require_no_wider_export(const Resource& file_system, const NodeHand
   return {};
 }
 
+// The value of kFirstUseLabel. A volume that the driver did not create may have been written before any loss.
+std::string loss_at_first_use(const Resource& volume, const VolumeContent& content) {
+  if (volume.labels.contains(kFirstUseLabel)) return volume.label(kFirstUseLabel);
+  const bool is_new = volume.labels.contains(kUnusedLabel) || volume.labels.contains(kSourceLabel);
+  return std::to_string(is_new ? content.last_loss : 0);
+}
+
 bool is_unwritten(const Resource& volume, const VolumeContent& content) {
   if (!content.mapped_bytes) return volume.labels.contains(kUnusedLabel);
-  const std::string first_use = volume.label(kFirstUseLabel);
-  return *content.mapped_bytes == 0 && (first_use.empty() || first_use == std::to_string(content.last_loss));
+  return *content.mapped_bytes == 0 && loss_at_first_use(volume, content) == std::to_string(content.last_loss);
 }
 
 }  // namespace
@@ -108,7 +114,7 @@ Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, cons
   TRY(cluster_.attach(name, volume.handle, context.namespace_id, exclusive));
   // No node uses the volume before this call succeeds.
   if (is_first_use)
-    TRY(cluster_.set_labels(volume.handle, {{kUnusedLabel, ""}, {kFirstUseLabel, std::to_string(content.last_loss)}}));
+    TRY(cluster_.set_labels(volume.handle, {{kUnusedLabel, ""}, {kFirstUseLabel, loss_at_first_use(volume, content)}}));
   return context;
 }
 

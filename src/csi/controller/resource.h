@@ -22,6 +22,9 @@ inline constexpr const char* kBytesLabel = "csi/bytes";
 inline constexpr const char* kUnusedLabel = "csi/unused";
 // The pool's `last_loss` when it, or its source, was first attached. After a later loss, it may only look unwritten.
 inline constexpr const char* kFirstUseLabel = "csi/loss-at-first-use";
+// Set on a file system before the last check for snapshots, and read after taking one. So of two controllers that
+// delete it and snapshot it at once, at least one fails.
+inline constexpr const char* kDeletingLabel = "csi/deleting";
 
 struct FileSnapshot {
   std::string name{};

@@ -65,6 +65,9 @@ Result<v1::Snapshot> ControllerService::take_snapshot(const v1::CreateSnapshotRe
   if (source.handle.protocol == Protocol::nfs) {
     const SnapshotHandle snapshot{source.handle, name_of_file_snapshot(request.name())};
     TRY(const Resource file_system, cluster_.create_file_snapshot(snapshot));
+    if (file_system.labels.contains(kDeletingLabel))
+      return Error(Errc::busy, fmt::format("file system '{}' is being deleted; if it is not, remove its label {}",
+                                           source.handle.name, kDeletingLabel));
     taken = snapshots_in(file_system, snapshot.name);
   } else {
     labels[kNameLabel] = request.name();

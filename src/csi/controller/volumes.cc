@@ -43,6 +43,21 @@ Result<void> check_deletable(const Resource& volume) {
   return {};
 }
 
+Result<void> announce_deletion(ClusterApi& cluster, const Resource& file_system) {
+  Result<void> deletable = check_deletable(file_system);
+  if (deletable) {
+    // A file system without room for the label must still be deleted.
+    Result<void> marked = cluster.set_labels(file_system.handle, {{kDeletingLabel, "true"}});
+    if (!marked && marked.code() != Errc::no_space && marked.code() != Errc::invalid_argument) return marked;
+    TRY(const Resource current, cluster.find(file_system.handle));
+    deletable = check_deletable(current);
+  } else if (!file_system.labels.contains(kDeletingLabel)) {
+    return deletable;
+  }
+  if (!deletable) TRY(cluster.set_labels(file_system.handle, {{kDeletingLabel, ""}}));
+  return deletable;
+}
+
 }  // namespace
 
 // A valid request to create a volume.
@@ -198,7 +213,10 @@ Result<v1::Empty> ControllerService::delete_volume(const v1::DeleteVolumeRequest
     return v1::Empty();
   }
   if (!volume) return volume.error();
-  TRY(check_deletable(*volume));
+  const Result<void> deletable =
+      volume->handle.protocol == Protocol::nfs ? announce_deletion(cluster_, *volume) : check_deletable(*volume);
+  if (deletable.code() == Errc::not_found) return v1::Empty();
+  TRY(deletable);
   TRY(cluster_.remove(volume->handle));
   return v1::Empty();
 }
