@@ -46,6 +46,30 @@ TEST_F(SlowPullTest, EndsWhenItIsCancelled) {
   EXPECT_EQ(pull("b").versions, 1U);
 }
 
+TEST_F(ReplicationTest, ACancelledPullLeavesNoParts) {
+  const auto uploads = [&] {
+    return run(&Store::list_uploads, store.get(), "c", ObjectStore::UploadQuery{}, CallContext{})
+        .value()
+        .uploads.size();
+  };
+  replicate();
+  const std::string upload = wait(&Store::create_upload, "k", ObjectStore::UploadOptions{}).value();
+  const auto part = wait(&Store::put_part, "k", upload, 1U).value();
+  ASSERT_TRUE(run(&write_all, &world.pool, part.get(), pattern(3 << 20, 2), size_t{1} << 20));
+  ASSERT_TRUE(run(&Writer::commit, part.get(), Writer::Commit{.etag = "e"}));
+  ASSERT_TRUE(wait(&Store::complete_upload, "k", upload,
+                   ObjectStore::Completion{.parts = {{.number = 1, .etag = "e"}}, .etag = "e-1"}));
+  drain();
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  server.options().bytes_per_s = 100'000;
+  ASSERT_TRUE(ask(&Replication::start_pull, "c", "far", PullLimits()));
+  loop.run_for(seconds(15));
+  ASSERT_EQ(uploads(), 1U);
+  ASSERT_TRUE(ask(&Replication::cancel_pull, "c"));
+  loop.run_for(seconds(3));
+  EXPECT_EQ(uploads(), 0U);
+}
+
 TEST_F(SlowPullTest, DoesNotDelayTheNextOne) {
   begin_pull();
   ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));

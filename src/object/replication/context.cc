@@ -57,6 +57,7 @@ Task<Result<ReplicationLink>> ReplicationContext::connect(BucketPtr bucket, std:
 
 BufferShare::BufferShare(ReplicationContext& context, const ReplicationLink& link)
     : context_(context),
+      cancel_(link.call.cancel),
       remote_bytes_(
           context.remote_buffer_bytes.try_emplace(link.remote, context.core.loop, context.options.buffer_bytes)
               .first->second) {}
@@ -69,8 +70,8 @@ BufferShare::~BufferShare() {
 Task<Result<void>> BufferShare::take(uint64_t bytes) {
   ASSERT(bytes_ == 0);
   bytes = std::min(bytes, context_.options.buffer_bytes);
-  CO_TRY(co_await remote_bytes_.take(bytes, context_.call().cancel));
-  Result<void> taken = co_await context_.buffer_bytes.take(bytes, context_.call().cancel);
+  CO_TRY(co_await remote_bytes_.take(bytes, cancel_));
+  Result<void> taken = co_await context_.buffer_bytes.take(bytes, cancel_);
   if (taken) {
     bytes_ = bytes;
   } else {

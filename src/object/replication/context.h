@@ -75,6 +75,7 @@ class BufferShare {
 
  private:
   ReplicationContext& context_;
+  CancelToken cancel_;
   Semaphore& remote_bytes_;
   uint64_t bytes_ = 0;
 };

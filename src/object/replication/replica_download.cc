@@ -65,7 +65,8 @@ class ReplicaDownload {
     options.policy_headers.emplace().emplace(kPullUploadHeader, "");
     CO_TRY(const std::string upload, co_await store_.create_upload(link_.name(), key_, std::move(options), link_.call));
     Result<void> stored = co_await store_parts(upload);
-    if (!stored) (void)co_await store_.abort_upload(link_.name(), key_, upload, link_.call);
+    // Not with the link's call, which may be cancelled.
+    if (!stored) (void)co_await store_.abort_upload(link_.name(), key_, upload, context_.call(link_.bucket->id));
     co_return stored;
   }
 
