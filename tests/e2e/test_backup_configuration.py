@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import s3, smb, suite  # noqa: E402
+from cairntest import nfs, s3, smb, suite  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.node import Node  # noqa: E402
@@ -423,6 +423,42 @@ class RestoreOfEverything(unittest.TestCase):
         with smb.Client(new.node, "home", "bob") as bob, self.assertRaisesRegex(smb.SmbError, "ACCESS_DENIED"):
             bob.open("diary", smb.READ)
         self.assertNotIn(smb.add_user(new.node, "carol")["uid"], uids)
+
+    @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
+    def test_a_share_gives_nobody_more_access(self):
+        def top_mode(api, **change):
+            with nfs.Client(api.node.endpoint("nfs"), 0, 0) as client:
+                top = client.mount("/drop")
+                if change:
+                    client.setattr(top, **change)
+                return client.getattr(top).mode
+
+        def grants(api):
+            share = api.ok("GET", "/v1/shares/drop")
+            return share["users"], share["groups"]
+
+        old = self.old
+        smb.add_user(old.node, "bob")
+        for command in ("group create staff", "group add-user staff bob", "fs create drop",
+                        "share create drop --fs drop", "share allow drop --group staff",
+                        "share allow drop bob --read-only", "fs allow drop 127.0.0.1/32 --no-root-squash"):
+            answer(old.node, *command.split())
+        mode, saved = top_mode(old, mode=0o1777), grants(old)
+        new = self.replace(old)
+        answer(new.node, "user", "create", "bob")
+        self.restore(new)
+        self.assertEqual(top_mode(new), mode)
+        self.assertEqual(grants(new), ([], []))
+
+        new.ok("DELETE", "/v1/users/bob")
+        self.assertEqual(self.restore(new)["share", "drop"], "skipped")
+        self.assertEqual(grants(new), ([], []))
+        answer(new.node, "share", "allow", "drop", "--group", "staff")
+        with self.assertRaisesRegex(AssertionError, "this share grants access"):
+            self.restore(new)
+        new.ok("DELETE", "/v1/shares/drop")
+        self.assertEqual(self.restore(new)["share", "drop"], "done")
+        self.assertEqual((grants(new), top_mode(new)), (saved, mode))
 
 
 if __name__ == "__main__":

@@ -31,12 +31,13 @@ Task<Result<Outcome>> restore_schedule(RestoreRun& run, const std::string& name,
   if (manager == nullptr) co_return Error(Errc::unsupported, "this node runs no schedules");
   CO_TRY(SavedSchedule saved, decode_saved<SavedSchedule>(record));
   CO_TRY(const auto all, co_await manager->schedules(run.services.call()));
-  if (std::ranges::any_of(all, [&](const auto& status) { return status.schedule.name == name; }))
-    co_return Outcome::exists();
   saved.schedule.name = name;
   for (const SavedSchedule::Label& label : saved.labels) saved.schedule.selection.labels[label.name] = label.value;
   const bool was_paused = std::exchange(saved.schedule.paused, true);
-  if (!run.is_dry()) CO_TRY(co_await manager->create_schedule(saved.schedule, run.services.call()));
+  const auto current = std::ranges::find_if(all, [&](const auto& status) { return status.schedule.name == name; });
+  if (current != all.end() && current->schedule != saved.schedule) co_return Outcome::exists();
+  if (current == all.end() && !run.is_dry())
+    CO_TRY(co_await manager->create_schedule(saved.schedule, run.services.call()));
   co_return Outcome{was_paused ? "paused, as it was" : fmt::format("paused until 'cairn schedule resume {}'", name)};
 }
 

@@ -55,6 +55,30 @@ Task<Result<Outcome>> restore_domain(RestoreRun& run, smb::Domain saved) {
   co_return Outcome();
 }
 
+// A user's own grant overrides those of its groups, so without it a group may give the user more.
+bool exceeds_missing_grant(const smb::GroupGrant& group, const smb::Share& share, const smb::Share& saved) {
+  return std::ranges::any_of(saved.grants, [&](const smb::Grant& grant) {
+    return grant.role < group.role && std::ranges::count(share.grants, grant.user, &smb::Grant::user) == 0;
+  });
+}
+
+size_t count_missing_grants(const smb::Share& share, const smb::Share& saved) {
+  const auto missing_from = [](const auto& all) {
+    return [&all](const auto& grant) { return std::ranges::count(all, grant) == 0; };
+  };
+  return std::ranges::count_if(saved.grants, missing_from(share.grants)) +
+         std::ranges::count_if(saved.groups, missing_from(share.groups));
+}
+
+Outcome outcome_of_share(size_t missing_grants, bool existed) {
+  if (missing_grants == 0) return {};
+  const std::string lack = fmt::format(
+      "without {} of its users and groups; once they are restored, remove the share and restore again, or see 'cairn "
+      "share allow'",
+      missing_grants);
+  return existed ? Outcome::skip("it already exists, " + lack) : Outcome{lack};
+}
+
 Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, smb::Share share) {
   const auto local = run.local_ids.find({backup::SourceKind::file_system, share.file_system_id});
   if (local == run.local_ids.end())
@@ -66,38 +90,41 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
   smb::Server& server = *run.services.node.smb();
   // With shares, the port may belong to this node's own Samba.
   if (before.shares.empty()) CO_TRY(co_await server.check());
-  if (run.is_dry()) co_return Outcome();
-  size_t dropped = 0;
+  size_t missing = current ? count_missing_grants(**current, share) : 0;
+  if (run.is_dry()) co_return outcome_of_share(missing, current.has_value());
   const auto add = [&](smb::Shares& all) -> Result<void> {
     if (all.shares.empty()) {
       TRY(all.ctdb_port, server.choose_ctdb_port());
     }
     smb::Share added = share;
-    dropped = std::erase_if(added.grants, [&](const smb::Grant& grant) {
+    std::erase_if(added.grants, [&](const smb::Grant& grant) {
       const smb::Account* then = saved.find_account(grant.user);
       const smb::Account* now = all.find_account(grant.user);
       return then == nullptr || now == nullptr || then->user_id != now->user_id;
     });
-    dropped += std::erase_if(added.groups,
-                             [&](const smb::GroupGrant& grant) { return run.missing_rights.contains(grant.group); });
+    std::erase_if(added.groups, [&](const smb::GroupGrant& grant) {
+      return run.missing_rights.contains(grant.group) || exceeds_missing_grant(grant, added, share);
+    });
+    missing = count_missing_grants(added, share);
     return all.add_share(std::move(added));
   };
   if (!current) {
     // The backup of the files may be older than the share.
     CO_TRY(co_await share_catalog(run).choose_posix_acls(share, share.posix_acls));
-    CO_TRY(co_await share_catalog(run).prepare_top_directory(share));
+    CO_TRY(co_await share_catalog(run).prepare_top_directory(share, /*keeps_mode=*/true));
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
-  co_return Outcome{dropped == 0 ? "" : fmt::format("without {} of its users; see 'cairn share allow'", dropped)};
+  co_return outcome_of_share(missing, current.has_value());
 }
 
 // Any other role counts as wider.
 bool is_within_share(const smb::Share& share, const smb::Share& saved) {
+  const auto is_within = [&](const smb::GroupGrant& grant) {
+    return std::ranges::count(saved.groups, grant) > 0 && !exceeds_missing_grant(grant, share, saved);
+  };
   return share.name == saved.name && (share.encrypted || !saved.encrypted) && (share.smb_only || !saved.smb_only) &&
-         (!share.posix_acls || saved.posix_acls) &&
-         std::ranges::all_of(
-             share.groups, [&](const smb::GroupGrant& grant) { return std::ranges::count(saved.groups, grant) > 0; }) &&
+         (!share.posix_acls || saved.posix_acls) && std::ranges::all_of(share.groups, is_within) &&
          std::ranges::all_of(share.grants,
                              [&](const smb::Grant& grant) { return std::ranges::count(saved.grants, grant) > 0; });
 }

@@ -15,6 +15,8 @@ struct Selection {
   std::vector<std::string> file_systems{};
   ResourceLabels labels{};  // if not empty: the volumes and file systems that have all of these
   bool all = false;
+
+  bool operator==(const Selection&) const = default;
 };
 
 // Keeps the `last` newest, and the newest of each of the latest hours, days and weeks that have one.
@@ -23,6 +25,8 @@ struct Retention {
   uint32_t hourly = 24;
   uint32_t daily = 7;
   uint32_t weekly = 4;
+
+  bool operator==(const Retention&) const = default;
 };
 
 struct Schedule {
@@ -34,6 +38,8 @@ struct Schedule {
   std::string remote{};                  // empty: only snapshots
   uint64_t verify_interval_seconds = 0;  // 0: never
   bool paused = false;
+
+  bool operator==(const Schedule&) const = default;
 };
 
 // A time of 0 means never.

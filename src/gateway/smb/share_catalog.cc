@@ -182,7 +182,7 @@ Task<Result<bool>> ShareCatalog::choose_posix_acls(const Share& share, std::opti
                               share.file_system, kAclXattr));
 }
 
-Task<Result<void>> ShareCatalog::prepare_top_directory(const Share& share) {
+Task<Result<void>> ShareCatalog::prepare_top_directory(const Share& share, bool keeps_mode) {
   const Id128 file_system = share.file_system_id;
   CO_TRY(const Shares all, co_await read_head());
   if (std::ranges::count(all.shares, file_system, &Share::file_system_id) > 0) co_return Result<void>();
@@ -191,7 +191,7 @@ Task<Result<void>> ShareCatalog::prepare_top_directory(const Share& share) {
   const file::Reply top = co_await call(file_system, file::op::GetAttributes());
   CO_TRY(outcome_of(top));
   // Programs save by replacing a file, which the sticky bit of a new file system allows only to its owner.
-  if (top.file.after->mode == (file::kSticky | 0777))
+  if (!keeps_mode && top.file.after->mode == (file::kSticky | 0777))
     CO_TRY(outcome_of(co_await call(file_system, file::op::SetAttributes{{.mode = 0777}})));
   if (share.posix_acls) co_return Result<void>();
   co_return outcome_of(co_await call(file_system, file::op::SetXattr{kAclXattr, top_directory_acl()}));

@@ -28,8 +28,9 @@ class ShareCatalog {
 
   // Share::posix_acls for a new share. Errors: condition_failed, if it can't have what is `wanted`.
   Task<Result<bool>> choose_posix_acls(const Share& share, std::optional<bool> wanted);
-  // For a file system's first share: removes the sticky bit, and sets the Windows ACL that new files inherit, if any.
-  Task<Result<void>> prepare_top_directory(const Share& share);
+  // For a file system's first share: removes the sticky bit, unless `keeps_mode`, and sets the Windows ACL that new
+  // files inherit, if any.
+  Task<Result<void>> prepare_top_directory(const Share& share, bool keeps_mode = false);
   // After its shares have changed: the file system refuses other writers if they are SMB only.
   Task<Result<void>> apply_profile(Id128 file_system);
 
