@@ -91,7 +91,8 @@ Result<void> serve_node(const Arguments& arguments) {
   NvmeHost nvme(clock, {arguments.driver_name, node.name, arguments.nvme_secret_file, interval});
   NetworkMounts network_mounts(nvme, arguments.driver_name + "/" + node.name);
   return serve(arguments,
-               node_methods({arguments.driver_name, node, nvme, network_mounts, arguments.socket + ".state"}), [&] {
+               node_methods({arguments.driver_name, node, nvme, network_mounts, clock, arguments.socket + ".state"}),
+               [&] {
                  network_mounts.update();
                  nvme.maintain_paths();
                });

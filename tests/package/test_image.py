@@ -109,7 +109,7 @@ class Image(unittest.TestCase):
             return self.podman("run", "--rm", "--network=none", f"--entrypoint={program}", IMAGE, *arguments, **options)
 
         self.assertRegex(run("cairn-csi", "--version").stdout, r"^cairn-csi \d")
-        for tool in ("mount", "blkid", "modprobe", "mkfs.ext4", "mkfs.xfs", "xfs_growfs"):
+        for tool in ("mount", "blkid", "blkdiscard", "modprobe", "mkfs.ext4", "mkfs.xfs", "xfs_growfs"):
             run(tool, "-V")
         self.assertIn("Usage: resize2fs", run("resize2fs", check=False).stdout)
 

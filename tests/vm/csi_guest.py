@@ -155,6 +155,18 @@ def only_its_own_unfinished_format_is_overwritten():
     fails("FAILED_PRECONDITION.*may hold data", disk.stage)
     disk.unstage()
 
+    failed = Attachment(CONTROLLER, B, CONTROLLER.create("failed", 32 * MIB))
+    failed.attach()
+    BROKEN_MKFS.write_text('#!/bin/sh\nrm "$0"\nfor device; do :; done\nseq 99999 >"$device"\nexit 1\n')
+    BROKEN_MKFS.chmod(0o755)
+    fails("INTERNAL: mkfs.ext4 exited with 1", failed.stage)
+    failed.detach()
+    with failed:
+        write(failed.path / "data")
+
+    # As if the driver had been killed along with mkfs.
+    no_discard = BROKEN_MKFS.with_name("blkdiscard")
+    no_discard.symlink_to("/bin/false")
     interrupted = Attachment(CONTROLLER, B, CONTROLLER.create("interrupted", 32 * MIB))
     interrupted.attach()
     BROKEN_MKFS.write_text('#!/bin/sh\nfor device; do :; done\necho half >"$device"\necho killed >&2\nexit 1\n')
@@ -183,6 +195,7 @@ def only_its_own_unfinished_format_is_overwritten():
     fails("INTERNAL: mkfs.xfs exited with 1", unfinished.stage)
     with unfinished:
         write(unfinished.path / "data")
+    no_discard.unlink()
 
 
 def a_volume_that_loses_its_superblock_is_not_formatted_again():

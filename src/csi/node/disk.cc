@@ -88,8 +88,14 @@ Result<void> format_disk(const std::string& device, const std::string& type, con
   if (!(std::ofstream(order.marker) << order.attachment << std::flush)) return os_error("create " + order.marker);
   LOG(info, "creating {} on {}", type, device);
   // The volume is empty, so discarding it would only take time. Large extent counts would need Linux 5.19.
-  if (type == "xfs") return run_tool({"mkfs.xfs", "-q", "-f", "-K", "-i", "nrext64=0", device});
-  return run_tool({"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", device});
+  Result<void> formatted = type == "xfs" ? run_tool({"mkfs.xfs", "-q", "-f", "-K", "-i", "nrext64=0", device})
+                                         : run_tool({"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", device});
+  // What a failed mkfs leaves may pass for a file system, and the next attachment would take it for data.
+  if (!formatted) {
+    if (const Result<void> discarded = run_tool({"blkdiscard", "-f", device}); !discarded)
+      LOG(warn, "{} keeps what mkfs has written: {}", device, discarded.error().message());
+  }
+  return formatted;
 }
 
 }  // namespace

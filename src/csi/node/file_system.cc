@@ -15,8 +15,10 @@
 #include "base/log.h"
 #include "base/printable.h"
 #include "base/units.h"
+#include "csi/common/text.h"
 #include "csi/node/disk.h"
 #include "csi/node/system.h"
+#include "csi/node/xfs_log.h"
 
 namespace cairn::csi {
 namespace {
@@ -30,6 +32,7 @@ struct FileSystemState {
   uint64_t bytes = 0;
   bool has_errors = false;
   bool needs_recovery = false;  // ext4 only
+  uint64_t log_bytes = 0;       // XFS only
 };
 
 // A mounted ext4 keeps its superblock in the device's page cache, so this is current.
@@ -88,7 +91,8 @@ struct XfsGeometry {
   uint32_t block_bytes;
   std::array<uint32_t, 2> before_groups;
   uint32_t groups;
-  std::array<uint32_t, 4> before_blocks;
+  uint32_t log_blocks;
+  std::array<uint32_t, 3> before_blocks;
   uint64_t data_blocks;
   std::array<uint32_t, 18> before_sick;
   uint32_t sick;
@@ -122,7 +126,14 @@ Result<FileSystemState> read_xfs_state(const std::string& path) {
   if (!root || ::ioctl(root.get(), _IOR('X', 126, XfsGeometry), &geometry) != 0)
     return os_error("read the geometry of " + path);
   return FileSystemState{.bytes = geometry.data_blocks * geometry.block_bytes,
-                         .has_errors = geometry.sick != 0 || has_sick_group(root, geometry.groups)};
+                         .has_errors = geometry.sick != 0 || has_sick_group(root, geometry.groups),
+                         .log_bytes = uint64_t{geometry.log_blocks} * geometry.block_bytes};
+}
+
+DiskActivity read_xfs_log_activity(const std::string& device, uint64_t log_bytes) {
+  const std::string log = fmt::format("/sys/fs/xfs/{}/log/", device.substr(device.rfind('/') + 1));
+  const std::string head = read_text(log + "log_head_lsn").value_or("");
+  return xfs_log_activity(head, read_text(log + "log_tail_lsn").value_or(""), log_bytes);
 }
 
 // Linux can fail to replay a log that holds two expansions. Freezing writes each one in place.
@@ -190,7 +201,8 @@ Result<void> grow_file_system(const std::string& device, const std::string& type
   return run_tool({"resize2fs", device});
 }
 
-Result<void> check_file_system_health(const std::string& device, const Mount& mount) {
+Result<void> check_file_system_health(const std::string& device, const Mount& mount, StallDetector& log_stalls,
+                                      Time now) {
   const auto damaged = [](std::string_view how) {
     return Error(
         Errc::io_error,
@@ -208,6 +220,8 @@ Result<void> check_file_system_health(const std::string& device, const Mount& mo
     TRY(const bool has_aborted, journal_has(device, "errno"));
     if (has_aborted) return damaged("has aborted its journal");
   }
+  if (mount.type == "xfs" && log_stalls.is_stalled(device, read_xfs_log_activity(device, state.log_bytes), now))
+    return Error(Errc::io_error, "the file system's log is full, so changes wait: free space in the volume's pool");
   TRY(const uint64_t bytes, disk_bytes(device));
   if (bytes < state.bytes) return damaged("is larger than its disk");
   if (mount.read_only || bytes <= state.bytes + kMaxUnusableBytes) return {};

@@ -5,6 +5,7 @@
 
 #include "base/status.h"
 #include "csi/node/mount_table.h"
+#include "csi/node/stall_detector.h"
 
 namespace cairn::csi {
 
@@ -15,6 +16,7 @@ Result<void> repair_file_system(const std::string& device, const std::string& ty
 // To the size of the disk, unless it has that. It must be mounted writable at `path`.
 Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path);
 // The error is the volume's condition. `mount` must be a writable one, if there is any.
-Result<void> check_file_system_health(const std::string& device, const Mount& mount);
+Result<void> check_file_system_health(const std::string& device, const Mount& mount, StallDetector& log_stalls,
+                                      Time now);
 
 }  // namespace cairn::csi

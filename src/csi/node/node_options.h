@@ -14,6 +14,7 @@ struct NodeOptions {
   NodeHandle node{};
   NvmeHost& nvme;                 // outlives the service
   NetworkMounts& network_mounts;  // the same
+  const Clock& clock;             // the same
   std::string state_directory{};  // outlasts a reboot
 };
 

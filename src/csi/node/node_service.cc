@@ -128,7 +128,8 @@ Result<v1::NodeGetVolumeStatsResponse> NodeService::volume_stats(const v1::NodeG
   if (health && !found.device.empty()) health = options_.nvme.check_progress(found.device, volume.id);
   if (health && !guard) return guard.error();
   if (health && volume.protocol == Protocol::nvme && !found.mount.is_nvme_file())
-    health = check_file_system_health(found.device, prefer_writable(table, found.mount));
+    health =
+        check_file_system_health(found.device, prefer_writable(table, found.mount), log_stalls_, options_.clock.now());
   // The kubelet discards the condition of a response without a usage.
   if (response.usage().empty()) add_usage(response, v1::VolumeUsage::BYTES, 0, 0, 0);
   response.mutable_volume_condition()->set_abnormal(!health);

@@ -15,6 +15,7 @@
 #include "csi/common/key_locks.h"
 #include "csi/common/publish_context.h"
 #include "csi/node/node_options.h"
+#include "csi/node/stall_detector.h"
 #include "csi/node/volume_mount.h"
 #include "csi/rpc/messages.h"
 
@@ -48,6 +49,7 @@ class NodeService {
 
   const NodeOptions options_;
   KeyLocks locks_;
+  StallDetector log_stalls_;
 };
 
 }  // namespace cairn::csi
