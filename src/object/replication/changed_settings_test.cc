@@ -70,6 +70,26 @@ TEST_F(ReplicationTest, ACancelledPullLeavesNoParts) {
   EXPECT_EQ(uploads(), 0U);
 }
 
+TEST_F(ReplicationTest, APullRenewsAMarkerThatExpiresBeforeItsObjectArrives) {
+  replicate();
+  write("k", std::string(2000, 'x'));
+  hide("k");
+  drain();
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  server.options().bytes_per_s = 100;
+  ASSERT_TRUE(ask(&Replication::start_pull, "c", "far", PullLimits()));
+  loop.run_for(seconds(10));
+  const auto versions = [&] {
+    return run(&Store::list_versions, store.get(), "c", ListQuery{}, CallContext{}).value().objects;
+  };
+  ASSERT_EQ(versions().size(), 1U);
+  ASSERT_TRUE(run(&Store::remove, store.get(), "c", ObjectName("k", versions().front().version),
+                  WriteConditions{.by_lifecycle = true}, CallContext{}));
+  loop.run_for(seconds(20));
+  ASSERT_EQ(versions().size(), 2U);
+  EXPECT_TRUE(versions().front().delete_marker);
+}
+
 TEST_F(SlowPullTest, DoesNotDelayTheNextOne) {
   begin_pull();
   ASSERT_TRUE(ask(&Replication::cancel_pull, "b"));
