@@ -460,6 +460,27 @@ class RestoreOfEverything(unittest.TestCase):
         self.assertEqual(self.restore(new)["share", "drop"], "done")
         self.assertEqual((grants(new), top_mode(new)), (saved, mode))
 
+    @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
+    def test_taken_names_and_uids_open_no_files(self):
+        old = self.old
+        uid = smb.add_user(old.node, "alice")["uid"]
+        for command in ("fs create win", "share create data --fs win --user alice --profile smb-only"):
+            answer(old.node, *command.split())
+        new = self.replace(old)
+        for command in ("fs create other", "share create data --fs other", "user create alice"):
+            answer(new.node, *command.split())
+        self.assertEqual(smb.add_user(new.node, "bob")["uid"], uid)
+        with self.assertRaisesRegex(AssertionError, "(?s)(?=.*has its uid)(?=.*SMB-only share is not restored)"):
+            self.restore(new)
+        self.assertEqual(new.ok("GET", "/v1/file-systems/win")["exports"], [])
+
+        new.ok("DELETE", "/v1/shares/data")
+        new.ok("DELETE", "/v1/users/alice")
+        smb.set_password(new.node, "bob", smb.PASSWORD, "--uid", "1234")
+        self.assertEqual(self.restore(new)["share", "data"], "done")
+        restored = new.ok("GET", "/v1/file-systems/win")
+        self.assertTrue(restored["smb_only"] and restored["exports"])
+
 
 if __name__ == "__main__":
     suite.main()

@@ -106,7 +106,14 @@ Task<Result<Outcome>> restore_key_versions(RestoreRun& run, const std::string& k
                                            const std::string& record) {
   CO_TRY(auto merged, object::MasterKey::decode(current));
   CO_TRY(const auto saved, object::MasterKey::decode(record));
-  if (merged.versions.front().id != saved.versions.front().id) co_return Outcome::exists();
+  if (merged.versions.front().id != saved.versions.front().id) {
+    const auto was_allowed = [&saved](uint64_t group) { return std::ranges::count(saved.groups, group) > 0; };
+    if (saved.groups.empty() || (!merged.groups.empty() && std::ranges::all_of(merged.groups, was_allowed)))
+      co_return Outcome::exists();
+    co_return Error(Errc::condition_failed,
+                    "another key has this name, and lets more users read the objects that are pulled; restrict it to "
+                    "the saved key's groups with 'cairn kms restrict', or cancel the job");
+  }
   Outcome outcome;
   if (merged.take_versions(saved)) {
     CO_TRY(co_await replace_key_record(run, key, current, merged.encode()));
@@ -145,7 +152,7 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     if (user.id == saved.id) co_return Outcome{"it keeps the settings that it has now"};
     co_return Outcome::skip("another user has this name; restored policies that mention the name apply to that user");
   }
-  if (run.checkpoint.accounts_restored) co_return Outcome::skip("it was removed after this job had restored it");
+  if (run.checkpoint.accounts_restored || run.has_restored(accounts.kind, name)) co_return Outcome::revoked();
   if (const auto lacking = run.incomplete_providers.find(saved.catalog_id); lacking != run.incomplete_providers.end()) {
     co_return Error(
         Errc::condition_failed,
@@ -226,6 +233,7 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
   auto sections = kAccountSections;
   std::ranges::rotate(sections, sections.begin() + 1);
   bool complete = true;
+  std::vector<std::pair<std::string_view, std::string_view>> restored;  // kinds and names
   for (const AccountSection& accounts : sections) {
     for (const auto& [name, record] : run.archive[accounts.section]) {
       Result<Outcome> outcome = co_await restore_account(run, accounts, name, record);
@@ -236,6 +244,7 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
       // All further items would wait for the system group too.
       if (is_transient(outcome.code())) co_return outcome.error();
       if (!outcome || outcome->skipped) CO_TRY(note_missing_account(run, accounts, name, record));
+      if (outcome && !outcome->skipped) restored.emplace_back(accounts.kind, name);
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
@@ -248,6 +257,9 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
   client::Client& client = run.services.client;
   co_await client.await_copies(client.system_group(), run.services.clock.now(), run.services.cancel);
   if (complete && run.missing_users.empty() && run.missing_rights.empty()) run.checkpoint.accounts_restored = true;
+  if (!run.checkpoint.accounts_restored) {
+    for (const auto& [kind, name] : restored) run.set_restored(kind, name);
+  }
   co_return co_await run.store_checkpoint();
 }
 

@@ -18,7 +18,10 @@ Task<Result<Outcome>> restore_remote(RestoreRun& run, const std::string& name, c
   saved.settings.name = name;
   remote::Registry registry(run.services.client);
   const auto current = co_await registry.get(name, run.services.call());
-  if (current && current->settings.url == saved.settings.url) co_return Outcome();
+  if (current && current->settings.url == saved.settings.url) {
+    if (saved.sealing_key.empty() || current->sealing_key == saved.sealing_key) co_return Outcome();
+    co_return Outcome::skip("it already exists, but does not have the saved backup key");
+  }
   if (current) co_return Outcome::skip(fmt::format("it already exists, and is used instead of {}", saved.settings.url));
   if (current.code() != Errc::not_found) co_return current.error();
   const remote::Remote remote{Id128::random(run.services.rng), saved.settings, saved.sealing_key, saved.created_unix_s};

@@ -41,6 +41,8 @@ Task<Result<Outcome>> add_exports(RestoreRun& run, const std::string& name, cons
       co_return Outcome::skip("an earlier restore has added them, so missing ones such as " + rule.network +
                               " count as revoked; see 'cairn fs allow'");
     if (run.is_dry()) continue;
+    if (run.smb_only.contains(id) && !current.config.smb_only)
+      co_return Error(Errc::condition_failed, "its SMB-only share is not restored, so NFS clients could write to it");
     const file::op::SetExport change{.network = rule.network,
                                      .read_only = rule.read_only,
                                      .root_squash = rule.root_squash,

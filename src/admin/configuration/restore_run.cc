@@ -1,10 +1,25 @@
 #include "admin/configuration/restore_run.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "admin/configuration/records.h"
+#include "base/siphash.h"
 
 namespace cairn::admin::configuration {
+namespace {
+
+// A checkpoint has at most 1 MiB.
+constexpr size_t kMaxRememberedItems = 32'768;
+
+uint64_t hash_of_item(std::string_view kind, std::string_view name) {
+  return std::bit_cast<std::array<uint64_t, 2>>(siphash(Id128(), fmt::format("{}/{}", kind, name))).front();
+}
+
+}  // namespace
 
 std::string RestoreRun::mapped_pool(const std::string& pool) const {
   return job.request.pools.contains(pool) ? job.request.pools.at(pool) : "";
@@ -21,6 +36,21 @@ Task<Result<void>> RestoreRun::load_checkpoint() {
 Task<Result<void>> RestoreRun::store_checkpoint() {
   if (last_store_ && !is_dry()) last_store_ = co_await job.checkpoint->store(encode_saved(checkpoint));
   co_return last_store_;
+}
+
+bool RestoreRun::has_restored(std::string_view kind, std::string_view name) const {
+  return std::ranges::binary_search(checkpoint.restored, hash_of_item(kind, name));
+}
+
+void RestoreRun::set_restored(std::string_view kind, std::string_view name, bool restored) {
+  std::vector<uint64_t>& all = checkpoint.restored;
+  const uint64_t hash = hash_of_item(kind, name);
+  const auto at = std::ranges::lower_bound(all, hash);
+  if (at != all.end() && *at == hash) {
+    if (!restored) all.erase(at);
+  } else if (restored && all.size() < kMaxRememberedItems) {
+    all.insert(at, hash);
+  }
 }
 
 Result<void> RestoreRun::may_continue() const {

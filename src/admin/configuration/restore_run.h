@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "admin/configuration/archive.h"
 #include "admin/configuration/backup_choice.h"
@@ -48,6 +49,9 @@ class RestoreRun {
 
   Task<Result<void>> load_checkpoint();
   Task<Result<void>> store_checkpoint();
+  // About Checkpoint::restored. `name` must tell the item from all others of its kind.
+  bool has_restored(std::string_view kind, std::string_view name) const;
+  void set_restored(std::string_view kind, std::string_view name, bool restored = true);
   // An error: the job was cancelled or has lost its leadership, and the attempt must end.
   Result<void> may_continue() const;
   // Reports the item, yields, and returns may_continue().
@@ -67,6 +71,7 @@ class RestoreRun {
   std::map<identity::Id, std::string> missing_rights;
   std::map<identity::Id, std::string> incomplete_providers;  // each with its first missing user or group
   std::map<SourceKey, Id128> local_ids;                      // of the saved sources that are here; zero if only planned
+  std::set<Id128> smb_only;  // the local file systems whose saved shares let only SMB clients write
   std::vector<BucketPull> pulls;
   std::map<SourceKey, backup::JobItem> copies;  // the sources that are reported as restored
   const uint64_t first_epoch = services.client.epoch();

@@ -34,9 +34,24 @@ Task<Result<void>> change_shares(const RestoreRun& run, std::function<Result<voi
 }
 
 Result<Outcome> add_smb_account(const RestoreRun& run, smb::Shares& all, const smb::Account& saved) {
+  const auto other = std::ranges::find(all.accounts, saved.uid, &smb::Account::uid);
+  if (other != all.accounts.end() && other->user != saved.user) {
+    return Error(Errc::already_exists,
+                 fmt::format("user '{0}' has its uid {1}, and so owns its restored files; give it another with 'cairn "
+                             "user password {0} --uid N'",
+                             other->user, saved.uid));
+  }
   if (run.missing_users.contains(saved.user)) return Outcome::skip("its user is not restored");
-  if (const smb::Account* current = all.find_account(saved.user))
+  if (const smb::Account* current = all.find_account(saved.user)) {
+    if (current->uid != saved.uid) {
+      return Error(
+          Errc::condition_failed,
+          fmt::format("it has the uid {0}, but its restored files have {1}; run 'cairn user password {2} --uid "
+                      "{1}', or cancel the job",
+                      current->uid, saved.uid, saved.user));
+    }
     return current->fields() == saved.fields() ? Outcome() : Outcome::exists();
+  }
   smb::Account checked = saved;
   TRY(all.set_uid(checked, saved.uid));
   const uint32_t next_uid = all.next_uid;
@@ -48,6 +63,12 @@ Result<Outcome> add_smb_account(const RestoreRun& run, smb::Shares& all, const s
 
 Task<Result<Outcome>> restore_domain(RestoreRun& run, smb::Domain saved) {
   CO_TRY(const smb::Shares current, co_await share_catalog(run).read_head());
+  if (current.domain && (current.domain->dns_name != saved.dns_name || current.domain->first_id != saved.first_id)) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("the restored files belong to users of {} with ids from {}, but SMB is in {} with ids "
+                                "from {}; run 'cairn domain leave' and restore again, or cancel the job",
+                                saved.dns_name, saved.first_id, current.domain->dns_name, current.domain->first_id));
+  }
   if (current.domain)
     co_return current.domain->without_passwords() == saved.without_passwords() ? Outcome() : Outcome::exists();
   saved.is_restored = true;
@@ -79,14 +100,20 @@ Outcome outcome_of_share(size_t missing_grants, bool existed) {
   return existed ? Outcome::skip("it already exists, " + lack) : Outcome{lack};
 }
 
+// A file system that is restored again needs its shares again.
+std::string checkpoint_name(const smb::Share& share) { return share.file_system_id.to_string() + share.name; }
+
 Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, smb::Share share) {
   const auto local = run.local_ids.find({backup::SourceKind::file_system, share.file_system_id});
   if (local == run.local_ids.end())
     co_return Outcome::skip(fmt::format("its file system '{}' is not restored; {}", share.file_system, kByHandAdvice));
   share.file_system_id = local->second;
+  if (share.smb_only) run.smb_only.insert(share.file_system_id);
   CO_TRY(smb::Shares before, co_await share_catalog(run).read());
   const auto current = before.find_share(share.name);
-  if (current && (*current)->file_system_id != share.file_system_id) co_return Outcome::exists();
+  if (current && (*current)->file_system_id != share.file_system_id)
+    co_return Outcome::skip("a share of another file system has this name; remove that, and restore again");
+  if (!current && run.has_restored("share", checkpoint_name(share))) co_return Outcome::revoked();
   smb::Server& server = *run.services.node.smb();
   // With shares, the port may belong to this node's own Samba.
   if (before.shares.empty()) CO_TRY(co_await server.check());
@@ -115,6 +142,7 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
+  run.set_restored("share", checkpoint_name(share), missing == 0);
   co_return outcome_of_share(missing, current.has_value());
 }
 
@@ -141,6 +169,7 @@ Task<Result<void>> report_wider_shares(RestoreRun& run, std::vector<smb::Share> 
       return old.file_system_id == saved_ids.at(share.file_system_id) && is_within_share(share, old);
     };
     if (!saved_ids.contains(share.file_system_id) || std::ranges::any_of(saved, covers)) continue;
+    run.set_restored("share", checkpoint_name(share), false);
     run.report.add({"access", share.name}, Error(Errc::condition_failed,
                                                  "this share grants access that the saved configuration does not; "
                                                  "remove it and restore again, or cancel the job"));
@@ -191,7 +220,8 @@ Task<Result<void>> restore_shares(RestoreRun& run) {
   // A single node notices its first share only through this call.
   if (!run.is_dry()) co_await run.services.node.smb()->refresh();
   CO_TRY(run.may_continue());
-  co_return co_await report_wider_shares(run, saved.shares);
+  CO_TRY(co_await report_wider_shares(run, saved.shares));
+  co_return co_await run.store_checkpoint();
 }
 
 }  // namespace cairn::admin::configuration

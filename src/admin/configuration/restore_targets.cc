@@ -44,7 +44,9 @@ Task<Result<Outcome>> restore_target(RestoreRun& run, const std::string& name, c
     co_return Error(Errc::condition_failed,
                     "its access list allows more than the saved one, so no volume is attached; restrict it and restore "
                     "again, or use 'cairn target attach' and cancel the job");
+  if (!current && run.has_restored("target", name)) co_return Outcome::revoked();
   if (!current && !run.is_dry()) CO_TRY(co_await manager.restore_target(saved, run.services.call()));
+  run.set_restored("target", name);
 
   size_t missing = 0;
   Result<void> first_failure;
@@ -99,6 +101,7 @@ Result<void> report_added_attachments(RestoreRun& run) {
 
 Task<Result<void>> restore_targets(RestoreRun& run) {
   CO_TRY(co_await run.restore_each(Section::target, "target", &restore_target));
+  CO_TRY(co_await run.store_checkpoint());
   CO_TRY(run.services.node.volumes().known());
   co_return report_added_attachments(run);
 }

@@ -93,6 +93,33 @@ TEST_F(ClusterRestoreTest, AResumedJobKeepsItsBackupsAndRevivesNoRevokedKey) {
   EXPECT_EQ(new_.state("backup", "newer"), "skipped");
 }
 
+TEST_F(ClusterRestoreTest, AResumedJobRevivesNothingAlsoAfterSkippingAUser) {
+  old_.post("/v1/users", {{"name", "bob"}});
+  old_.post("/v1/targets", {{"name", "lab"}});
+  old_.back_up();
+  new_.post("/v1/users", {{"name", "bob"}});
+  ASSERT_TRUE(new_.restore());
+  ASSERT_TRUE(new_.objects(&object::Store::remove_access_key, "ALICEKEY"));
+  new_.remove("/v1/targets/lab");
+  new_.remove("/v1/users/bob");
+  ASSERT_TRUE(new_.resume());
+  EXPECT_FALSE(new_.records().contains("K/ALICEKEY"));
+  EXPECT_EQ(new_.state("target", "lab"), "skipped");
+  EXPECT_FALSE(new_.catalog().targets.contains("lab"));
+  EXPECT_EQ(new_.records().at("U/bob"), old_.records().at("U/bob"));
+}
+
+TEST_F(ClusterRestoreTest, AnotherKeyOfTheSameNameMustNotAllowMore) {
+  const nlohmann::json restriction{{"name", "vault"}, {"groups", nlohmann::json::array({"staff"})}};
+  old_.post("/v1/groups", {{"name", "staff"}});
+  old_.post("/v1/kms/restrict", restriction);
+  old_.back_up();
+  new_.post("/v1/kms/keys", {{"name", "vault"}});
+  EXPECT_FALSE(new_.restore({.configuration_only = true}));
+  new_.post("/v1/kms/restrict", restriction);
+  EXPECT_TRUE(new_.resume({.configuration_only = true}));
+}
+
 TEST_F(ClusterRestoreTest, UsesTheStateAtTheChosenTime) {
   const int64_t before = old_.world.wall.unix_ns();
   old_.fill("a", 'x');

@@ -47,6 +47,11 @@ struct TestSite {
         world.loop.run(&Api::handle, &api, Request{"POST", path, "", "Bearer token", body.dump(), false});
     EXPECT_LT(response.status, 300) << path << ": " << response.body;
   }
+  void remove(const std::string& path) {
+    const Response response =
+        world.loop.run(&Api::handle, &api, Request{"DELETE", path, "", "Bearer token", "", false});
+    EXPECT_LT(response.status, 300) << path << ": " << response.body;
+  }
   template <typename Method, typename... Arguments>
   auto objects(Method method, Arguments... arguments) {
     return world.loop.run(method, &store, std::move(arguments)..., object::CallContext());
