@@ -73,6 +73,7 @@ TEST_F(ReplicationTest, ACancelledPullLeavesNoParts) {
 TEST_F(ReplicationTest, APullRenewsAMarkerThatExpiresBeforeItsObjectArrives) {
   replicate();
   write("k", std::string(2000, 'x'));
+  write("k", "y");
   hide("k");
   drain();
   ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
@@ -82,9 +83,11 @@ TEST_F(ReplicationTest, APullRenewsAMarkerThatExpiresBeforeItsObjectArrives) {
   const auto versions = [&] {
     return run(&Store::list_versions, store.get(), "c", ListQuery{}, CallContext{}).value().objects;
   };
-  ASSERT_EQ(versions().size(), 1U);
-  ASSERT_TRUE(run(&Store::remove, store.get(), "c", ObjectName("k", versions().front().version),
-                  WriteConditions{.by_lifecycle = true}, CallContext{}));
+  ASSERT_EQ(versions().size(), 2U);
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_TRUE(run(&Store::remove, store.get(), "c", ObjectName("k", versions().back().version),
+                    WriteConditions{.by_lifecycle = true}, CallContext{}));
+  }
   loop.run_for(seconds(20));
   ASSERT_EQ(versions().size(), 2U);
   EXPECT_TRUE(versions().front().delete_marker);

@@ -4,7 +4,6 @@
 #include <memory>
 #include <ranges>
 #include <set>
-#include <span>
 #include <utility>
 #include <vector>
 
@@ -180,7 +179,6 @@ class PullStep {
       co_return Result<void>();
     }
     if (!*placed_all) note_ambiguity(key->key);
-    bool has_data = false;
     // The newest first, so that clients never see an older one as current.
     for (PlannedImport& planned : plan) {
       if (planned.ambiguous && compared_all) note_ambiguity(key->key);
@@ -193,8 +191,7 @@ class PullStep {
       planned.edited_later = report_late_edits(key->key, planned, dropped) || posted_later;
       const Result<void> pulled = co_await pull_version(key->key, &planned);
       if (pulled) {
-        if (!planned.entry->is_delete_marker && !std::exchange(has_data, true))
-          CO_TRY(co_await renew_markers(key->key, {plan.data(), &planned}));
+        if (!planned.entry->is_delete_marker) CO_TRY(co_await renew_marker(key->key, plan.data()));
         // Also for a known version, since the pull may have stopped just after its import.
         if (&planned == plan.data() && !planned.entry->is_delete_marker)
           CO_TRY(co_await lift_above_expiry(&context_, &link_, key->key, planned.version.sequence));
@@ -218,14 +215,11 @@ class PullStep {
     co_return Result<void>();
   }
 
-  // A lifecycle rule may have removed a delete marker while no version was below it.
-  Task<Result<void>> renew_markers(std::string key, std::span<const PlannedImport> newer) {
-    for (const PlannedImport& planned : newer) {
-      if (!planned.entry->is_delete_marker) continue;
-      const Result<void> pulled = co_await pull_version(key, &planned);
-      if (!pulled && !is_lasting_failure(pulled.error())) co_return pulled;
-    }
-    co_return Result<void>();
+  // After each import below it: a lifecycle rule may have removed the marker while it was the key's only version.
+  Task<Result<void>> renew_marker(std::string key, const PlannedImport* newest) {
+    if (!newest->entry->is_delete_marker) co_return Result<void>();
+    const Result<void> pulled = co_await pull_version(std::move(key), newest);
+    co_return pulled || is_lasting_failure(pulled.error()) ? Result<void>() : pulled;
   }
 
   // The bucket's sender may have uploaded an older version between the listing and the import. It looks for an import
