@@ -470,8 +470,9 @@ class RestoreOfEverything(unittest.TestCase):
         for command in ("fs create other", "share create data --fs other", "user create alice"):
             answer(new.node, *command.split())
         self.assertEqual(smb.add_user(new.node, "bob")["uid"], uid)
-        with self.assertRaisesRegex(AssertionError, "(?s)(?=.*has its uid)(?=.*SMB-only share is not restored)"):
-            self.restore(new)
+        for options in ({"dry_run": True}, {}):
+            with self.assertRaisesRegex(AssertionError, "(?s)(?=.*has its uid)(?=.*SMB-only share is not restored)"):
+                self.restore(new, **options)
         self.assertEqual(new.ok("GET", "/v1/file-systems/win")["exports"], [])
 
         new.ok("DELETE", "/v1/shares/data")

@@ -22,9 +22,8 @@ struct StagedCopy {
 
 struct Checkpoint {
   Id128 cluster{};
-  int64_t completed_unix_ns = 0;  // see BackupLimits
-  // From then on, a missing key or token has been revoked, and must not come back.
-  bool accounts_restored = false;
+  int64_t completed_unix_ns = 0;   // see BackupLimits
+  bool accounts_restored = false;  // no user or group is missing, and no account has failed
   std::vector<StagedCopy> staged{};
   bool pulling = false;         // pulls that the job has started may be running
   std::vector<Id128> pulled{};  // buckets whose pull has passed its checks

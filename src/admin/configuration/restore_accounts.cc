@@ -144,6 +144,7 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   if (current && saved.catalog_id != 0) {
     CO_TRY(const AccountIdentity existing, identify_account(accounts.section, *current));
     if (existing.catalog_id == saved.catalog_id) co_return Outcome{"it keeps the settings that it has now"};
+    if (accounts.section == Section::user_group) CO_TRY(co_await check_saved_gid(run, record));
     co_return Outcome::skip(fmt::format("another {} has this name; remove that, and restore again", accounts.kind));
   }
   if (current) {
@@ -152,7 +153,8 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
     if (user.id == saved.id) co_return Outcome{"it keeps the settings that it has now"};
     co_return Outcome::skip("another user has this name; restored policies that mention the name apply to that user");
   }
-  if (run.checkpoint.accounts_restored || run.has_restored(accounts.kind, name)) co_return Outcome::revoked();
+  if (run.has_restored(accounts.kind, name) || (run.checkpoint.accounts_restored && !run.remembers_all()))
+    co_return Outcome::revoked();
   if (const auto lacking = run.incomplete_providers.find(saved.catalog_id); lacking != run.incomplete_providers.end()) {
     co_return Error(
         Errc::condition_failed,
@@ -175,6 +177,9 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   }
   if (accounts.section == Section::user_group) CO_TRY(co_await check_saved_gid(run, record));
   if (run.is_dry()) co_return Outcome();
+  // The objects that were pulled with another key of its name have become unreadable.
+  if (accounts.section == Section::encryption_key && !std::exchange(run.checkpoint.pulled, {}).empty())
+    CO_TRY(co_await run.store_checkpoint());
   if (accounts.section == Section::user) batch.mutations.push_back({object::kMentionsStateKey, std::nullopt});
   if (saved.catalog_id != 0)
     batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});
@@ -233,7 +238,6 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
   auto sections = kAccountSections;
   std::ranges::rotate(sections, sections.begin() + 1);
   bool complete = true;
-  std::vector<std::pair<std::string_view, std::string_view>> restored;  // kinds and names
   for (const AccountSection& accounts : sections) {
     for (const auto& [name, record] : run.archive[accounts.section]) {
       Result<Outcome> outcome = co_await restore_account(run, accounts, name, record);
@@ -242,9 +246,12 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
         if (!locked_out) outcome = locked_out.error();
       }
       // All further items would wait for the system group too.
-      if (is_transient(outcome.code())) co_return outcome.error();
+      if (is_transient(outcome.code())) {
+        (void)co_await run.store_checkpoint();
+        co_return outcome.error();
+      }
       if (!outcome || outcome->skipped) CO_TRY(note_missing_account(run, accounts, name, record));
-      if (outcome && !outcome->skipped) restored.emplace_back(accounts.kind, name);
+      if (outcome && !outcome->skipped) run.set_restored(accounts.kind, name);
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
@@ -257,9 +264,6 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
   client::Client& client = run.services.client;
   co_await client.await_copies(client.system_group(), run.services.clock.now(), run.services.cancel);
   if (complete && run.missing_users.empty() && run.missing_rights.empty()) run.checkpoint.accounts_restored = true;
-  if (!run.checkpoint.accounts_restored) {
-    for (const auto& [kind, name] : restored) run.set_restored(kind, name);
-  }
   co_return co_await run.store_checkpoint();
 }
 

@@ -41,8 +41,6 @@ Task<Result<Outcome>> add_exports(RestoreRun& run, const std::string& name, cons
       co_return Outcome::skip("an earlier restore has added them, so missing ones such as " + rule.network +
                               " count as revoked; see 'cairn fs allow'");
     if (run.is_dry()) continue;
-    if (run.smb_only.contains(id) && !current.config.smb_only)
-      co_return Error(Errc::condition_failed, "its SMB-only share is not restored, so NFS clients could write to it");
     const file::op::SetExport change{.network = rule.network,
                                      .read_only = rule.read_only,
                                      .root_squash = rule.root_squash,
@@ -106,6 +104,18 @@ Task<Result<void>> check_export_access(RestoreRun& run, const std::string& name,
                                                       wider));
 }
 
+Task<Result<void>> check_smb_only(RestoreRun& run, const std::string& name, const SavedSource& saved, Id128 id) {
+  if (!run.unshared.contains(saved.id)) co_return Result<void>();
+  if (!id.is_zero()) {
+    file::Catalog catalog(*run.services.files);
+    CO_TRY(const file::FileSystem current, co_await catalog.find(name, run.services.call()));
+    if (current.config.smb_only) co_return Result<void>();
+  }
+  co_return Error(Errc::condition_failed,
+                  "its SMB-only share is not restored, so any export would let NFS clients write; none is added; to "
+                  "accept that, cancel the job");
+}
+
 }  // namespace
 
 Task<Result<void>> restore_exports(RestoreRun& run) {
@@ -118,6 +128,10 @@ Task<Result<void>> restore_exports(RestoreRun& run) {
     if (local == run.local_ids.end()) continue;
     if (const Result<void> checked = co_await check_export_access(run, name, saved, local->second); !checked)
       CO_TRY(co_await run.finish({"access", name}, checked.error()));
+    if (const Result<void> checked = co_await check_smb_only(run, name, saved, local->second); !checked) {
+      CO_TRY(co_await run.finish({"exports", name}, checked.error()));
+      continue;
+    }
     if (local->second == saved.id) continue;
     Result<Outcome> outcome = co_await add_exports(run, name, saved, local->second);
     CO_TRY(co_await run.finish({"exports", name}, std::move(outcome)));

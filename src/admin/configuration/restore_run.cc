@@ -42,13 +42,15 @@ bool RestoreRun::has_restored(std::string_view kind, std::string_view name) cons
   return std::ranges::binary_search(checkpoint.restored, hash_of_item(kind, name));
 }
 
+bool RestoreRun::remembers_all() const { return checkpoint.restored.size() < kMaxRememberedItems; }
+
 void RestoreRun::set_restored(std::string_view kind, std::string_view name, bool restored) {
   std::vector<uint64_t>& all = checkpoint.restored;
   const uint64_t hash = hash_of_item(kind, name);
   const auto at = std::ranges::lower_bound(all, hash);
   if (at != all.end() && *at == hash) {
     if (!restored) all.erase(at);
-  } else if (restored && all.size() < kMaxRememberedItems) {
+  } else if (restored && remembers_all()) {
     all.insert(at, hash);
   }
 }

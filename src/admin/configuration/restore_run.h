@@ -51,6 +51,7 @@ class RestoreRun {
   Task<Result<void>> store_checkpoint();
   // About Checkpoint::restored. `name` must tell the item from all others of its kind.
   bool has_restored(std::string_view kind, std::string_view name) const;
+  bool remembers_all() const;
   void set_restored(std::string_view kind, std::string_view name, bool restored = true);
   // An error: the job was cancelled or has lost its leadership, and the attempt must end.
   Result<void> may_continue() const;
@@ -71,7 +72,7 @@ class RestoreRun {
   std::map<identity::Id, std::string> missing_rights;
   std::map<identity::Id, std::string> incomplete_providers;  // each with its first missing user or group
   std::map<SourceKey, Id128> local_ids;                      // of the saved sources that are here; zero if only planned
-  std::set<Id128> smb_only;  // the local file systems whose saved shares let only SMB clients write
+  std::set<Id128> unshared;  // the saved ids of SMB-only file systems that got none of their shares
   std::vector<BucketPull> pulls;
   std::map<SourceKey, backup::JobItem> copies;  // the sources that are reported as restored
   const uint64_t first_epoch = services.client.epoch();

@@ -108,7 +108,6 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
   if (local == run.local_ids.end())
     co_return Outcome::skip(fmt::format("its file system '{}' is not restored; {}", share.file_system, kByHandAdvice));
   share.file_system_id = local->second;
-  if (share.smb_only) run.smb_only.insert(share.file_system_id);
   CO_TRY(smb::Shares before, co_await share_catalog(run).read());
   const auto current = before.find_share(share.name);
   if (current && (*current)->file_system_id != share.file_system_id)
@@ -117,7 +116,9 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
   smb::Server& server = *run.services.node.smb();
   // With shares, the port may belong to this node's own Samba.
   if (before.shares.empty()) CO_TRY(co_await server.check());
-  size_t missing = current ? count_missing_grants(**current, share) : 0;
+  // What a complete share lacks later has been revoked.
+  size_t missing =
+      current && !run.has_restored("share", checkpoint_name(share)) ? count_missing_grants(**current, share) : 0;
   if (run.is_dry()) co_return outcome_of_share(missing, current.has_value());
   const auto add = [&](smb::Shares& all) -> Result<void> {
     if (all.shares.empty()) {
@@ -142,7 +143,7 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
-  run.set_restored("share", checkpoint_name(share), missing == 0);
+  if (missing == 0) run.set_restored("share", checkpoint_name(share));
   co_return outcome_of_share(missing, current.has_value());
 }
 
@@ -214,7 +215,11 @@ Task<Result<void>> restore_shares(RestoreRun& run) {
   if (run.archive[Section::smb].empty()) co_return co_await report_wider_shares(run, {});
   CO_TRY(const smb::Shares saved, saved_shares(run));
   for (const smb::Share& share : saved.shares) {
+    if (share.smb_only) run.unshared.insert(share.file_system_id);
+  }
+  for (const smb::Share& share : saved.shares) {
     Result<Outcome> outcome = co_await restore_share(run, saved, share);
+    if (outcome && !outcome->skipped) run.unshared.erase(share.file_system_id);
     if (!co_await run.finish({"share", share.name}, std::move(outcome))) break;
   }
   // A single node notices its first share only through this call.

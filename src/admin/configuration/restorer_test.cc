@@ -109,6 +109,15 @@ TEST_F(ClusterRestoreTest, AResumedJobRevivesNothingAlsoAfterSkippingAUser) {
   EXPECT_EQ(new_.records().at("U/bob"), old_.records().at("U/bob"));
 }
 
+TEST_F(ClusterRestoreTest, ATokenIsRestoredOnceItsNameIsFree) {
+  new_.post("/v1/tokens", {{"name", "ci"}, {"role", "viewer"}});
+  ASSERT_TRUE(new_.restore());
+  EXPECT_EQ(new_.state("token", "ci"), "skipped");
+  new_.remove("/v1/tokens/ci");
+  ASSERT_TRUE(new_.resume());
+  EXPECT_EQ(new_.state("token", "ci"), "done");
+}
+
 TEST_F(ClusterRestoreTest, AnotherKeyOfTheSameNameMustNotAllowMore) {
   const nlohmann::json restriction{{"name", "vault"}, {"groups", nlohmann::json::array({"staff"})}};
   old_.post("/v1/groups", {{"name", "staff"}});
