@@ -26,7 +26,7 @@ story("objects that change behind the page", (it) => {
     await page.locator(".selection input:enabled").waitFor();
   }
 
-  /** Holds back the next S3 request that `matches`. `reached` resolves to the function that lets it go on. */
+  /** Holds back the next S3 request that `matches`. `reached` resolves to the function that lets it go on, or fails it. */
   async function hold(matches) {
     let isHeld = false;
     let onReached;
@@ -36,7 +36,7 @@ story("objects that change behind the page", (it) => {
         return route.fallback();
       }
       isHeld = true;
-      onReached(() => route.continue());
+      onReached((status) => (status ? route.fulfill({ status }) : route.continue()));
     });
     return { reached };
   }
@@ -112,7 +112,7 @@ story("objects that change behind the page", (it) => {
     await deleteWhileSuspended("raced");
     await refused("Restore report", async () => {
       const { reached } = await hold((method) => method === "PUT" || method === "DELETE");
-      void reached.then((release) => put("raced", "report", "new").then(release));
+      void reached.then((release) => put("raced", "report", "new").then(() => release()));
     });
     assert.equal(await read("raced", "report"), "new");
   });
@@ -228,6 +228,11 @@ story("objects that change behind the page", (it) => {
     await sees(page, "1 of 1 uploaded");
     await closeUploads(page);
     assert.equal(await read("cancelled", "a"), "right");
+
+    const fail = await replaceAndCancel("unknown", (method) => method === "PUT");
+    await fail(504);
+    await sees(page, "cancelled/a may have been uploaded");
+    await button(page.locator(".toasts"), "Close").click();
   });
 
   it("replaces only one object by a double click", async () => {

@@ -9,6 +9,8 @@ export interface S3Request {
   body?: Blob | string;
   headers?: Record<string, string>;
   signal?: AbortSignal;
+  /** Called just before the request is sent. It then ignores the signal, because it could take effect unnoticed. */
+  onCommit?: () => void;
   onProgress?: (sentBytes: number) => void;
 }
 
@@ -50,7 +52,7 @@ function responseOf(method: string, request: XMLHttpRequest): S3Response | ApiEr
 }
 
 /** Not by fetch(), which tells nothing about the progress of an upload. */
-export function s3({ method, query, body, headers, signal, onProgress }: S3Request): Promise<S3Response> {
+export function s3({ method, query, body, headers, signal, onCommit, onProgress }: S3Request): Promise<S3Response> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = new XMLHttpRequest();
@@ -66,7 +68,8 @@ export function s3({ method, query, body, headers, signal, onProgress }: S3Reque
       if (response instanceof ApiError) reject(response);
       else resolve(response);
     };
-    signal?.addEventListener("abort", abort);
+    if (onCommit) onCommit();
+    else signal?.addEventListener("abort", abort);
     request.send(body);
   });
 }

@@ -8,6 +8,8 @@ export const objects = {
   "Browse objects": "浏览对象",
   "Bucket or folder": "存储桶或文件夹",
   "Cancel all": "全部取消",
+  "{path} may have been uploaded before it could be cancelled. Check it.":
+    "{path} 可能在取消生效前已上传完成，请检查。",
   "{path} was uploaded before it could be cancelled.": "{path} 在取消生效前已上传完成。",
   "Change owner": "更改所有者",
   "Change pool": "更改存储池",

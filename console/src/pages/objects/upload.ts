@@ -6,7 +6,7 @@ import { queryClient } from "../../api/queries";
 import { s3 } from "../../api/s3";
 import { login } from "../../app/session";
 import { createStore } from "../../app/store";
-import { t } from "../../i18n";
+import { t, type Text } from "../../i18n";
 import { toast } from "../../ui/Toasts";
 import { checksumOf, encryptionOf, putInParts, putObject } from "./writing";
 
@@ -48,13 +48,18 @@ function update(id: number, change: Partial<Upload>): void {
   uploads.set(uploads.get().map((one) => (one.id === id ? { ...one, ...change } : one)));
 }
 
-async function sendInParts({ id, bucket, key, file, abort }: Upload, condition: Record<string, string>): Promise<void> {
+async function sendInParts(
+  { id, bucket, key, file, abort }: Upload,
+  condition: Record<string, string>,
+  onCommit: () => void,
+): Promise<void> {
   await putInParts(bucket, key, {
     bytes: file.size,
     leastPartBytes: PART_BYTES,
     headers: { "Content-Type": file.type || "application/octet-stream", ...(await encryptionOf(bucket)) },
     condition,
     signal: abort.signal,
+    onCommit,
     part: async (start, end) => {
       const body = file.slice(start, end);
       return { body, headers: await checksumOf(body), onProgress: (sent) => update(id, { sentBytes: start + sent }) };
@@ -62,17 +67,22 @@ async function sendInParts({ id, bucket, key, file, abort }: Upload, condition: 
   });
 }
 
-async function send(upload: Upload): Promise<Upload["state"]> {
+async function send(upload: Upload, onCommit: () => void): Promise<Upload["state"]> {
   const { id, bucket, key, file, replaces, abort } = upload;
   const exists = (): Promise<boolean> => s3({ method: "HEAD", query: { bucket, key } }).then(Boolean, () => false);
   // The condition decides; asking first only saves sending the file.
   if (!replaces && (await exists())) return "exists";
   const condition: Record<string, string> = replaces ? {} : { "If-None-Match": "*" };
   if (file.size > (replaces ? DIRECT_REPLACEMENT_BYTES : PART_BYTES)) {
-    await sendInParts(upload, condition);
+    await sendInParts(upload, condition, onCommit);
   } else {
     const onProgress = (sentBytes: number): void => update(id, { sentBytes });
-    await putObject(bucket, key, file, { headers: condition, ...(!replaces && { signal: abort.signal }), onProgress });
+    await putObject(bucket, key, file, {
+      headers: condition,
+      signal: abort.signal,
+      onProgress,
+      ...(replaces && { onCommit }),
+    });
   }
   return "done";
 }
@@ -82,17 +92,20 @@ async function work(): Promise<void> {
   if (!next || sending.size >= AT_ONCE) return;
   const user = login.get();
   update(next.id, { state: "sending", sentBytes: 0 });
-  const sent = send(next);
+  let isCommitted = false;
+  const warnIfCancelled = (text: Text): void => {
+    if (isCommitted && next.abort.signal.aborted && login.get() === user) toast(t(text, { path: pathOf(next) }), "bad");
+  };
+  const sent = send(next, () => (isCommitted = true));
   sending.set(pathOf(next), sent);
   try {
-    const state = await sent;
-    update(next.id, { state });
-    if (state === "done" && next.abort.signal.aborted && login.get() === user) {
-      toast(t("{path} was uploaded before it could be cancelled.", { path: pathOf(next) }), "bad");
-    }
+    update(next.id, { state: await sent });
+    warnIfCancelled("{path} was uploaded before it could be cancelled.");
   } catch (error) {
     const isTaken = error instanceof ApiError && error.status === 412;
     update(next.id, { state: isTaken ? "exists" : "failed", error: messageOf(error) });
+    const isRefused = error instanceof ApiError && error.status >= 400 && error.status < 500;
+    if (!isRefused) warnIfCancelled("{path} may have been uploaded before it could be cancelled. Check it.");
   }
   sending.delete(pathOf(next));
   dropSuperseded();

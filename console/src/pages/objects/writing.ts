@@ -69,6 +69,8 @@ interface Multipart {
   /** Runs after the last part. If it throws, the upload is aborted. */
   beforeCompletion?: () => Promise<void>;
   signal: AbortSignal;
+  /** From then on, the signal has no effect. */
+  onCommit?: () => void;
   part: (start: number, end: number) => Partial<S3Request> | Promise<Partial<S3Request>>;
 }
 
@@ -87,9 +89,7 @@ export async function putInParts(bucket: string, key: string, upload: Multipart)
     }
     await upload.beforeCompletion?.();
     const body = `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`;
-    // An aborted completion could take effect unnoticed.
-    signal.throwIfAborted();
-    await s3({ method: "POST", query, body, headers: upload.condition });
+    await s3({ method: "POST", query, body, headers: upload.condition, signal, onCommit: () => upload.onCommit?.() });
   } catch (error) {
     // Parts count against quotas.
     await s3({ method: "DELETE", query }).catch(() => undefined);
