@@ -198,6 +198,33 @@ def only_its_own_unfinished_format_is_overwritten():
     no_discard.unlink()
 
 
+def a_format_never_reaches_the_next_volume():
+    used = Attachment(CONTROLLER, B, CONTROLLER.create("used", 32 * MIB))
+    with used:
+        write(used.path / "data")
+    fresh = Attachment(CONTROLLER, B, CONTROLLER.create("fresh", 32 * MIB))
+    fresh.attach()
+    started = FOLDER / "mkfs-started"
+    BROKEN_MKFS.write_text(f'#!/bin/sh\nrm "$0"\nfor device; do :; done\necho "$device" >{started}\n'
+                           f'while [ -e {started} ]; do sleep 0.2; done\nexec mkfs.ext4 -F "$@"\n')
+    BROKEN_MKFS.chmod(0o755)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        staging = pool.submit(fails, "mkfs.ext4", fresh.stage)
+        device = until(lambda: started.exists() and started.read_text().strip(), "mkfs starts")
+        try:
+            fresh.detach()
+            until(lambda: not os.path.exists(device), "the disk is gone")
+            used.attach()
+            used.stage()
+            used.unstage()
+        finally:
+            started.unlink()
+        staging.result()
+    with used:
+        assert read(used.path / "data") == DATA
+    fresh.unstage()
+
+
 def a_volume_that_loses_its_superblock_is_not_formatted_again():
     disk = Attachment(CONTROLLER, A, CONTROLLER.create("beheaded", 32 * MIB))
     disk.attach()
@@ -428,6 +455,7 @@ with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
     run((a_volume_moves_while_a_storage_node_dies, a_snapshot_is_restored_beside_its_source,
          a_raw_volume_is_expanded_and_protected, only_its_own_unfinished_format_is_overwritten,
          a_volume_that_loses_its_superblock_is_not_formatted_again, unstaging_flushes_what_another_mount_holds,
+         a_format_never_reaches_the_next_volume,
          a_volume_gets_a_number_that_the_session_has_seen, a_file_system_is_shared_and_fenced,
          ext4_errors_are_reported_and_repaired, a_file_system_that_can_not_grow_is_staged,
          deleted_files_give_their_space_back, a_group_gets_all_files_only_of_an_unshared_volume,

@@ -1,5 +1,6 @@
 #include "csi/node/nvme_host.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/stat.h>
 
@@ -86,7 +87,7 @@ Result<std::string> NvmeHost::choose_secret(const PublishContext& context, const
                "secret, drain and uncordon the node");
 }
 
-Result<std::string> NvmeHost::open_volume(const PublishContext& context, const Id128& volume) {
+Result<OpenDisk> NvmeHost::open_volume(const PublishContext& context, const Id128& volume) {
   TRY(check_nvme_kernel());
   TRY(connect(context));
   Sighting seen = await_volume(context, volume);
@@ -94,7 +95,11 @@ Result<std::string> NvmeHost::open_volume(const PublishContext& context, const I
     renew_sessions(seen.lacking);
     seen = await_volume(context, volume);
   }
-  if (!seen.device.empty()) return seen.device;
+  if (!seen.device.empty()) {
+    OpenDisk disk{seen.device, Fd(::open(seen.device.c_str(), O_RDONLY | O_CLOEXEC))};
+    // Again, because only now the name can't pass to another disk.
+    if (disk.file && is_device_of(disk.device, volume)) return disk;
+  }
   return Error(Errc::unavailable,
                fmt::format("the volume does not appear as namespace {} of {}: 'cairn target show' tells "
                            "whether it is attached, and whether this node is connected",

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fd.h"
 #include "base/time.h"
 #include "csi/common/publish_context.h"
 #include "csi/node/nvme_fabrics.h"
@@ -20,6 +21,12 @@
 #include "csi/node/stall_detector.h"
 
 namespace cairn::csi {
+
+// The kernel gives the name of a detached disk to the next one, but not while it is open.
+struct OpenDisk {
+  std::string device;
+  Fd file;
+};
 
 class NvmeHost {
  public:
@@ -32,7 +39,7 @@ class NvmeHost {
   NvmeHost(const Clock& clock, Options options) : clock_(clock), options_(std::move(options)) {}
 
   // Connects to the gateways that are not yet paths, and returns the volume's device. One path is enough.
-  Result<std::string> open_volume(const PublishContext& context, const Id128& volume);
+  Result<OpenDisk> open_volume(const PublishContext& context, const Id128& volume);
   // Returns the size once it is at least `bytes`.
   Result<uint64_t> await_size(const std::string& device, const Id128& volume, uint64_t bytes);
   // Whether I/O makes progress. It notices a stall by comparing with earlier calls. Errors: unavailable.

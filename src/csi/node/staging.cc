@@ -80,7 +80,8 @@ Result<void> NodeService::stage(const VolumeHandle& volume, const std::string& s
                                 const PublishContext& context) {
   if (::mkdir(staging.c_str(), 0750) != 0 && errno != EEXIST) return os_error("create " + staging);
   if (volume.protocol == Protocol::nfs) return mount_nfs(context.servers.front(), volume.name, staging, capability);
-  TRY(const std::string device, options_.nvme.open_volume(context, volume.id));
+  TRY(const OpenDisk disk, options_.nvme.open_volume(context, volume.id));
+  const std::string& device = disk.device;
   if (capability.raw) return bind_mount(device, raw_staging_path(staging), true, false);
   // Namespace IDs are reused, which bounds the number of records.
   const FormatOrder order{.type = capability.fs_type,
