@@ -235,6 +235,18 @@ story("objects that change behind the page", (it) => {
     await button(page.locator(".toasts"), "Close").click();
   });
 
+  it("shows the error of a dialog that Escape has tried to close", async () => {
+    const { reached } = await hold((method) => method === "DELETE");
+    await button(page, "Delete a").click();
+    const dialog = page.getByRole("dialog");
+    await dialog.locator("footer button.primary").click();
+    const fail = await reached;
+    for (let presses = 0; presses < 3; ++presses) await page.keyboard.press("Escape");
+    await fail(503);
+    await dialog.getByRole("alert").waitFor();
+    await button(dialog, "Cancel").click();
+  });
+
   it("replaces only one object by a double click", async () => {
     const keys = [..."abcdefgh"];
     await api("POST", "buckets", { name: "clicked" });

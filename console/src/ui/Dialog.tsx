@@ -167,12 +167,17 @@ function Modal({ form }: { form: FormSpec }): ReactNode {
     toast(result.done);
     close();
   };
+  const onClose = (): void => {
+    // Browsers let a second Escape close it, which would hide the result.
+    if (busy.current && !isDone.current) dialog.current?.showModal();
+    else if (openForm.get() === form) openForm.set(undefined);
+  };
   return (
     <dialog
       ref={dialog}
       aria-labelledby={titleId}
       className={form.fields?.some((field) => field.kind === "document") || outcome?.details ? "wide" : undefined}
-      onClose={() => openForm.get() === form && openForm.set(undefined)}
+      onClose={onClose}
       onCancel={(event) => busy.current && event.preventDefault()}
     >
       <h2 id={titleId}>{outcome?.done ?? form.title}</h2>

@@ -23,8 +23,8 @@ export interface Upload {
 }
 
 const PART_BYTES = 16 * 2 ** 20;
-/** A larger replacement is a multipart upload, which can be cancelled until its completion. */
-const DIRECT_REPLACEMENT_BYTES = 256 * 2 ** 10;
+/** Such a file is never aborted. A larger replacement is sent in parts, and can be cancelled until its completion. */
+const QUICK_BYTES = 256 * 2 ** 10;
 /** A browser has six connections to a host, and the page needs some. */
 const AT_ONCE = 2;
 
@@ -73,15 +73,16 @@ async function send(upload: Upload, onCommit: () => void): Promise<Upload["state
   // The condition decides; asking first only saves sending the file.
   if (!replaces && (await exists())) return "exists";
   const condition: Record<string, string> = replaces ? {} : { "If-None-Match": "*" };
-  if (file.size > (replaces ? DIRECT_REPLACEMENT_BYTES : PART_BYTES)) {
+  if (file.size > (replaces ? QUICK_BYTES : PART_BYTES)) {
     await sendInParts(upload, condition, onCommit);
   } else {
     const onProgress = (sentBytes: number): void => update(id, { sentBytes });
+    const isQuick = file.size <= QUICK_BYTES;
     await putObject(bucket, key, file, {
       headers: condition,
       signal: abort.signal,
       onProgress,
-      ...(replaces && { onCommit }),
+      ...(isQuick && { onCommit }),
     });
   }
   return "done";
