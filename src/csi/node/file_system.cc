@@ -66,6 +66,8 @@ Result<bool> journal_has(const std::string& device, std::string_view name) {
   const std::string label = fmt::format("\nJournal {}:", name);
   TRY(const ToolResult result, try_tool({"env", "LC_ALL=C", "dumpe2fs", "-f", "-h", device}));
   const size_t field = result.output.find(label);
+  if (field == std::string::npos && result.exit_code != 0)
+    return Error(Errc::unavailable, fmt::format("dumpe2fs can't read the journal of {}: {}", device, result.errors));
   if (field == std::string::npos) return false;
   const size_t value = result.output.find_first_not_of(' ', field + label.size());
   return value != std::string::npos && result.output[value] != '0';
