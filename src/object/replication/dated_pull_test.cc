@@ -186,6 +186,17 @@ TEST_F(ReplicationTest, ACancelledPullKeepsItsDates) {
   EXPECT_TRUE(ask(&Replication::configure, "b", rules));
 }
 
+TEST_F(ReplicationTest, AnEmptyPullHidesNoEarlierOneWithALaterDate) {
+  const PullLimits dated{.before_unix_ns = world.wall.unix_ns()};
+  replicate();
+  write("k", "later");
+  drain();
+  EXPECT_EQ(pull("c").versions, 1U);
+  far.lose("k");
+  EXPECT_EQ(pull("c").versions, 0U);
+  EXPECT_EQ(ask(&Replication::start_pull, "c", "far", dated).code(), Errc::condition_failed);
+}
+
 TEST_F(ReplicationTest, OnlyACompletePullCatchesUpWithTheRemote) {
   server.create_bucket("other").enable_lock();
   remote::Registry registry(world.client);

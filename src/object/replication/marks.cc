@@ -43,11 +43,18 @@ std::string ReplicationJob::encode() const {
   message.set_loss_epoch(loss_epoch);
   for (const std::string& path : remotes_ahead) message.add_remotes_ahead(path);
   message.set_remote_path(remote_path);
+  if (earlier) {
+    message.set_has_earlier(true);
+    message.set_earlier_before_unix_ns(earlier->before_unix_ns);
+    message.set_earlier_as_of_unix_ns(earlier->as_of_unix_ns);
+  }
   return seal(RecordType::replication_job, message);
 }
 
 Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
   TRY(const auto in, unseal<proto::ReplicationJob>(RecordType::replication_job, "replication job", bytes));
+  std::optional<PullLimits> earlier;
+  if (in.has_earlier()) earlier = {in.earlier_before_unix_ns(), in.earlier_as_of_unix_ns()};
   return ReplicationJob{in.bucket_name(),
                         in.started_unix_ns(),
                         in.key(),
@@ -65,7 +72,8 @@ Result<ReplicationJob> ReplicationJob::decode(std::string_view bytes) {
                         in.cursor(),
                         in.loss_epoch(),
                         std::vector<std::string>(in.remotes_ahead().begin(), in.remotes_ahead().end()),
-                        in.remote_path()};
+                        in.remote_path(),
+                        earlier};
 }
 
 const ReplicationRule* replication_rule_for(const BucketConfig& config, std::string_view key,

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,7 +43,8 @@ struct ReplicationJob {
   uint64_t loss_epoch = 0;  // ReplicationContext::last_loss() when a pull began
   // The paths whose later versions an earlier pull of the bucket had left out, when this one began.
   std::vector<std::string> remotes_ahead{};
-  std::string remote_path{};  // the bucket and prefix that a pull reads
+  std::string remote_path{};            // the bucket and prefix that a pull reads
+  std::optional<PullLimits> earlier{};  // the latest dates of the bucket's earlier pulls that may have added versions
 
   std::string encode() const;
   static Result<ReplicationJob> decode(std::string_view bytes);

@@ -20,6 +20,17 @@ bool reaches_beyond(const PullLimits& used, const PullLimits& wanted) {
   return exceeds(used.before_unix_ns, wanted.before_unix_ns) || exceeds(used.as_of_unix_ns, wanted.as_of_unix_ns);
 }
 
+// The latest dates up to which this pull or an earlier one may have added versions.
+std::optional<PullLimits> dates_reached(const std::optional<ReplicationJob>& pull) {
+  if (!pull) return std::nullopt;
+  // An unfinished one's count proves nothing: a step that is in flight may go on importing after a cancellation.
+  if (pull->progress.finished && pull->progress.versions + pull->progress.failed == 0) return pull->earlier;
+  const PullLimits& own = pull->progress.limits;
+  const PullLimits earlier = pull->earlier.value_or(own);
+  const auto later = [](int64_t a, int64_t b) { return a == 0 || b == 0 ? 0 : std::max(a, b); };
+  return PullLimits{later(own.before_unix_ns, earlier.before_unix_ns), later(own.as_of_unix_ns, earlier.as_of_unix_ns)};
+}
+
 // A pull with a date leaves its remote ahead of the bucket, until one without a date has fetched every version.
 std::vector<std::string> remotes_ahead_after(const std::optional<ReplicationJob>& pull) {
   if (!pull) return {};
@@ -331,10 +342,10 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   CO_TRY(const auto last, co_await last_pull(ref.id, context));
   remote::Registry registry(core_.client);
   CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
-  // Its count of versions proves nothing: a step that is in flight goes on importing after a cancellation.
-  if (last && !last->progress.finished && reaches_beyond(last->progress.limits, limits))
+  const std::optional<PullLimits> reached = dates_reached(last);
+  if (reached && reaches_beyond(*reached, limits))
     co_return Error(Errc::condition_failed,
-                    "an unfinished pull may have added versions after that date; "
+                    "an earlier pull may have added versions after that date; "
                     "save and verify what only this bucket has, then remove the bucket, and restore again");
   if (!first.objects.empty() && ref.config().replication.allowed_remote != remote &&
       (!last || last->progress.remote != remote || last->remote_path != path_of_remote(remotes, remote))) {
@@ -359,7 +370,8 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
                                  .started_unix_ns = core_.wall.unix_ns(),
                                  .progress = {.remote = remote, .limits = limits},
                                  .remotes_ahead = remotes_ahead_after(last),
-                                 .remote_path = path_of_remote(remotes, remote)}
+                                 .remote_path = path_of_remote(remotes, remote),
+                                 .earlier = reached}
                       .encode());
   commit.erase(keys::space_prefix(keys::kFinishedPulls, ref.id));
   CO_TRY(const auto blocked, co_await commit.run_repeatable(core_, ref.group, mem::Purpose::client, context.deadline));
