@@ -399,6 +399,28 @@ class RestoreOfEverything(unittest.TestCase):
                 status = new.ok("GET", path)
                 self.assertEqual((status["configured"], status["remote"]), (True, "fresh"))
 
+    def test_objects_are_pulled_again_after_their_key_was_replaced(self):
+        old = self.old
+        self.add_remote(old, "replicas")
+        self.far.ok("POST", "/v1/kms/keys", {"name": "k"})
+        old.ok("POST", "/v1/buckets", {"name": "photos"})
+        for command in ("kms create k", "group create staff", "replication enable photos --remote replicas"):
+            answer(old.node, *command.split())
+        old.node.s3().put("photos", "a", b"secret", {"x-amz-server-side-encryption": "aws:kms",
+                                                     "x-amz-server-side-encryption-aws-kms-key-id": "k"})
+        answer(old.node, "replication", "status", "photos", "--wait")
+        restriction = {"name": "k", "groups": ["staff"]}
+        old.ok("POST", "/v1/kms/restrict", restriction)
+        new = self.replace(old)
+        answer(new.node, "kms", "create", "k")
+        with self.assertRaisesRegex(AssertionError, "another key has this name"):
+            self.restore(new)
+        new.ok("DELETE", "/v1/kms/keys/k")
+        answer(new.node, "kms", "create", "k")
+        new.ok("POST", "/v1/kms/restrict", restriction)
+        self.restore(new)
+        eventually(lambda: new.node.s3().request("GET", "photos", "a").body == b"secret", "it is readable")
+
     @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
     def test_an_smb_acl_still_means_the_same_user(self):
         old = self.old

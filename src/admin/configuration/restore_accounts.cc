@@ -177,9 +177,6 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
   }
   if (accounts.section == Section::user_group) CO_TRY(co_await check_saved_gid(run, record));
   if (run.is_dry()) co_return Outcome();
-  // The objects that were pulled with another key of its name have become unreadable.
-  if (accounts.section == Section::encryption_key && !std::exchange(run.checkpoint.pulled, {}).empty())
-    CO_TRY(co_await run.store_checkpoint());
   if (accounts.section == Section::user) batch.mutations.push_back({object::kMentionsStateKey, std::nullopt});
   if (saved.catalog_id != 0)
     batch.mutations.push_back({identity::kCatalogRevisionKey, identity::new_revision(run.services.rng)});
@@ -187,6 +184,7 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
   if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was created at the same time");
   CO_TRY(std::move(stored));
+  run.set_restored(accounts.kind, name);
   co_return Outcome();
 }
 
@@ -211,6 +209,18 @@ Task<Result<void>> check_still_locked_out(RestoreRun& run, const std::string& re
                          (*user)->name)
            : std::string("it was disabled, and its provider would create it anew; remove what has taken its name, or "
                          "that of its group or policy"));
+}
+
+// Pulled objects become unreadable if their key is removed or replaced, so the job must pull them again.
+Task<Result<void>> note_encryption_key(RestoreRun& run, AccountSection accounts, std::string name) {
+  client::Client& client = run.services.client;
+  CO_TRY(const auto record,
+         co_await client.kv_get(client.system_group(), std::string(accounts.prefix) + name, run.services.call()));
+  const auto key = object::MasterKey::decode(record.value_or(""));
+  const std::string identity = fmt::format("{} {}", key ? key->versions.front().id : 0, name);
+  if (!run.has_restored("key id", identity)) run.checkpoint.pulled.clear();
+  run.set_restored("key id", identity);
+  co_return Result<void>();
 }
 
 // Notes an account that is not restored, for those that depend on it.
@@ -250,8 +260,9 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
         (void)co_await run.store_checkpoint();
         co_return outcome.error();
       }
+      if (accounts.section == Section::encryption_key) CO_TRY(co_await note_encryption_key(run, accounts, name));
       if (!outcome || outcome->skipped) CO_TRY(note_missing_account(run, accounts, name, record));
-      if (outcome && !outcome->skipped) run.set_restored(accounts.kind, name);
+      if (outcome && !outcome->skipped) run.set_found(accounts.kind, name);
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }

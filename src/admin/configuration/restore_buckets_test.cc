@@ -31,6 +31,19 @@ TEST_F(ClusterRestoreTest, ABucketGetsNoRemoteThatServesAnotherHere) {
   EXPECT_EQ(new_.state("bucket", "docs"), "failed");
 }
 
+TEST_F(ClusterRestoreTest, ARemoteFromAnEarlierRestoreMustHaveTheSavedUrl) {
+  remote::Registry remotes(old_.world.client);
+  remote::Remote far{Id128{{9}}, remote::FakeServer::settings("far/old"), "", 1000};
+  far = old_.world.loop.run([&] { return remotes.create(far, {}); }).value();
+  old_.back_up();
+  ASSERT_TRUE(new_.restore({.configuration_only = true}));
+  far.settings.url = remote::FakeServer::settings("far/new").url;
+  ASSERT_TRUE(old_.world.loop.run([&] { return remotes.update(far, {}); }));
+  old_.back_up();
+  EXPECT_FALSE(new_.restore());
+  EXPECT_EQ(new_.state("remote", "far"), "failed");
+}
+
 TEST_F(ClusterRestoreTest, AnUnavailableBucketKeepsItsSavedSettings) {
   client::MemoryClient& client = old_.world.client;
   std::string name = "photos";

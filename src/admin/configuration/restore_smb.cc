@@ -112,7 +112,11 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
   const auto current = before.find_share(share.name);
   if (current && (*current)->file_system_id != share.file_system_id)
     co_return Outcome::skip("a share of another file system has this name; remove that, and restore again");
-  if (!current && run.has_restored("share", checkpoint_name(share))) co_return Outcome::revoked();
+  if (!current && run.has_restored("share", checkpoint_name(share))) {
+    // Its removal has opened the file system on purpose.
+    run.unshared.erase(local->first.second);
+    co_return Outcome::revoked();
+  }
   smb::Server& server = *run.services.node.smb();
   // With shares, the port may belong to this node's own Samba.
   if (before.shares.empty()) CO_TRY(co_await server.check());
@@ -143,7 +147,8 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
-  if (missing == 0) run.set_restored("share", checkpoint_name(share));
+  if (missing == 0)
+    current ? run.set_found("share", checkpoint_name(share)) : run.set_restored("share", checkpoint_name(share));
   co_return outcome_of_share(missing, current.has_value());
 }
 
