@@ -33,6 +33,10 @@ struct PullLimits {
   int64_t as_of_unix_ns = 0;   // all that reached the remote later
 
   bool operator==(const PullLimits&) const = default;
+  bool reaches_beyond(const PullLimits& wanted) const {
+    const auto exceeds = [](int64_t date, int64_t limit) { return limit != 0 && (date == 0 || date > limit); };
+    return exceeds(before_unix_ns, wanted.before_unix_ns) || exceeds(as_of_unix_ns, wanted.as_of_unix_ns);
+  }
 };
 
 struct PullProgress {
@@ -47,6 +51,8 @@ struct PullProgress {
   uint64_t ambiguous = 0;  // keys whose current version is uncertain, because their versions arrived out of order
   std::string first_ambiguous{};
   bool precedes_loss = false;  // the cluster has lost data since it finished
+  int64_t started_unix_ns = 0;
+  std::optional<PullLimits> reached{};  // the latest dates up to which it or an earlier one may have added versions
 };
 
 struct ReplicationFailure {

@@ -28,12 +28,13 @@ struct Checkpoint {
   bool pulling = false;         // pulls that the job has started may be running
   std::vector<Id128> pulled{};  // buckets whose pull has passed its checks
   bool had_unreadable = false;  // when the job chose its backups
-  // Sorted hashes of the accounts, targets and shares that it has restored. One that is missing has been revoked.
+  // Sorted hashes of the accounts, targets, shares and pulls that it has restored. A missing one has been revoked.
   std::vector<uint64_t> restored{};
+  uint64_t key_ids = 0;  // the sum of the ids of the encryption keys with saved names, which are hashes
 
   auto fields(this auto& self) {
     return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged, self.pulling,
-                    self.pulled, self.had_unreadable, self.restored);
+                    self.pulled, self.had_unreadable, self.restored, self.key_ids);
   }
 };
 

@@ -16,7 +16,9 @@ struct Outcome {
   bool routine = false;  // a long report may omit the message
 
   static Outcome skip(std::string reason) { return {std::move(reason), true}; }
-  static Outcome revoked() { return skip("it was removed during this job; only a new one brings it back"); }
+  static Outcome revoked() {
+    return skip("it was removed during this job; a restore with --configuration-only brings it back");
+  }
   static Outcome exists() { return skip("it already exists, and is left as it is"); }
 };
 

@@ -184,7 +184,6 @@ Task<Result<Outcome>> restore_account(RestoreRun& run, AccountSection accounts, 
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::client, run.services.call());
   if (stored.code() == Errc::condition_failed) co_return Error(Errc::busy, "it was created at the same time");
   CO_TRY(std::move(stored));
-  run.set_restored(accounts.kind, name);
   co_return Outcome();
 }
 
@@ -212,14 +211,15 @@ Task<Result<void>> check_still_locked_out(RestoreRun& run, const std::string& re
 }
 
 // Pulled objects become unreadable if their key is removed or replaced, so the job must pull them again.
-Task<Result<void>> note_encryption_key(RestoreRun& run, AccountSection accounts, std::string name) {
+Task<Result<void>> note_encryption_keys(RestoreRun& run, AccountSection accounts) {
   client::Client& client = run.services.client;
-  CO_TRY(const auto record,
-         co_await client.kv_get(client.system_group(), std::string(accounts.prefix) + name, run.services.call()));
-  const auto key = object::MasterKey::decode(record.value_or(""));
-  const std::string identity = fmt::format("{} {}", key ? key->versions.front().id : 0, name);
-  if (!run.has_restored("key id", identity)) run.checkpoint.pulled.clear();
-  run.set_restored("key id", identity);
+  uint64_t sum = 0;
+  for (const auto& [name, saved] : run.archive[accounts.section]) {
+    CO_TRY(const auto record,
+           co_await client.kv_get(client.system_group(), std::string(accounts.prefix) + name, run.services.call()));
+    if (const auto key = object::MasterKey::decode(record.value_or(""))) sum += key->versions.front().id;
+  }
+  if (std::exchange(run.checkpoint.key_ids, sum) != sum) run.checkpoint.pulled.clear();
   co_return Result<void>();
 }
 
@@ -260,12 +260,14 @@ Task<Result<void>> restore_accounts(RestoreRun& run) {
         (void)co_await run.store_checkpoint();
         co_return outcome.error();
       }
-      if (accounts.section == Section::encryption_key) CO_TRY(co_await note_encryption_key(run, accounts, name));
       if (!outcome || outcome->skipped) CO_TRY(note_missing_account(run, accounts, name, record));
-      if (outcome && !outcome->skipped) run.set_found(accounts.kind, name);
+      // One that differs may be from after the job's date, and must then be removed to be restored.
+      if (outcome && !outcome->skipped && (outcome->message.empty() || !run.has_date_limit()))
+        run.set_restored(accounts.kind, name);
       complete = complete && outcome.has_value();
       CO_TRY(co_await run.finish({accounts.kind, name.empty() ? "(SSE-S3)" : name}, outcome));
     }
+    if (accounts.section == Section::encryption_key) CO_TRY(co_await note_encryption_keys(run, accounts));
     // Every gateway must know the groups before it can meet their members, and the providers before the job ends.
     if ((accounts.section == Section::user_group || accounts.section == Section::identity_provider) &&
         !run.archive[accounts.section].empty())

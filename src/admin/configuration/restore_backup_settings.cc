@@ -8,10 +8,19 @@
 #include "admin/configuration/records.h"
 #include "admin/configuration/restore_run.h"
 #include "backup/backup_manager.h"
+#include "base/siphash.h"
 #include "remote/registry.h"
 
 namespace cairn::admin::configuration {
 namespace {
+
+// Its second half is a hash, which shows that a restore has chosen the URL, and not an administrator.
+Id128 id_of_restored(Id128 random, std::string_view url) {
+  constexpr size_t kHalf = sizeof(Id128) / 2;
+  std::fill_n(random.bytes.begin() + kHalf, kHalf, 0);
+  std::copy_n(siphash(random, url).begin(), kHalf, random.bytes.begin() + kHalf);
+  return random;
+}
 
 Task<Result<Outcome>> restore_remote(RestoreRun& run, const std::string& name, const std::string& record) {
   CO_TRY(SavedRemote saved, decode_saved<SavedRemote>(record));
@@ -19,25 +28,23 @@ Task<Result<Outcome>> restore_remote(RestoreRun& run, const std::string& name, c
   remote::Registry registry(run.services.client);
   const auto current = co_await registry.get(name, run.services.call());
   if (current && current->settings.url == saved.settings.url) {
-    run.set_restored("remote", name);
     if (saved.sealing_key.empty() || current->sealing_key == saved.sealing_key) co_return Outcome();
     co_return Outcome::skip("it already exists, but does not have the saved backup key");
   }
-  // A restore keeps the time of its creation, so this is the same remote as of another date.
-  if (current && current->created_unix_s == saved.created_unix_s && !run.has_restored("remote", name) &&
+  if (current && current->id == id_of_restored(current->id, current->settings.url) &&
       !run.job.request.configuration_only) {
-    co_return Error(Errc::condition_failed,
-                    fmt::format("it has the URL {}, but had {} at this backup, so pulls from it may be outdated; "
-                                "restore into an empty cluster, or check the buckets and cancel the job",
-                                current->settings.url, saved.settings.url));
+    co_return Error(
+        Errc::condition_failed,
+        fmt::format(
+            "an earlier restore gave it the URL {}, but it had {} at this backup, so pulls from it may be outdated; "
+            "restore into an empty cluster, or check the buckets and cancel the job",
+            current->settings.url, saved.settings.url));
   }
   if (current) co_return Outcome::skip(fmt::format("it already exists, and is used instead of {}", saved.settings.url));
   if (current.code() != Errc::not_found) co_return current.error();
-  const remote::Remote remote{Id128::random(run.services.rng), saved.settings, saved.sealing_key, saved.created_unix_s};
+  const remote::Remote remote{id_of_restored(Id128::random(run.services.rng), saved.settings.url), saved.settings,
+                              saved.sealing_key, saved.created_unix_s};
   if (!run.is_dry()) CO_TRY(co_await registry.create(remote, run.services.call()));
-  run.set_restored("remote", name);
-  // An earlier attempt may have pulled from another URL.
-  run.checkpoint.pulled.clear();
   co_return Outcome();
 }
 

@@ -216,12 +216,6 @@ Task<Result<Outcome>> restore_bucket(RestoreRun& run, const std::string& name, c
   co_return done;
 }
 
-bool pulled_beyond(const object::PullProgress& progress, const object::PullLimits& limits) {
-  const auto exceeds = [](int64_t used, int64_t limit) { return limit != 0 && (used == 0 || used > limit); };
-  return progress.versions > 0 && (exceeds(progress.limits.before_unix_ns, limits.before_unix_ns) ||
-                                   exceeds(progress.limits.as_of_unix_ns, limits.as_of_unix_ns));
-}
-
 class PullWatch {
  public:
   PullWatch(RestoreRun& run, BucketPull& pull) : run_(run), pull_(pull), last_progress_(run.services.clock.now()) {}
@@ -230,20 +224,19 @@ class PullWatch {
   Task<Result<std::optional<Outcome>>> poll(Duration timeout) {
     const bool wanted = !run_.job.request.configuration_only;
     const Outcome unwanted = Outcome::skip("only the configuration is restored");
-    if (run_.is_dry()) co_return wanted ? Outcome{"from remote " + pull_.remote + known_gaps()} : unwanted;
+    const Outcome planned = wanted ? Outcome{"from remote " + pull_.remote + known_gaps()} : unwanted;
     object::Replication* const replication = run_.services.objects.replication();
+    if (run_.is_dry() && (pull_.id.is_zero() || replication == nullptr)) co_return planned;
     if (replication == nullptr) co_return Error(Errc::unsupported, "this node can't replicate buckets");
     CO_TRY(const auto progress, co_await replication->pull_of(pull_.bucket, call()));
+    if (wanted && progress) CO_TRY(check_dates(*progress));
+    if (run_.is_dry()) co_return planned;
     pull_.running = progress && !progress->finished;
     const bool first = !std::exchange(polled_, true);
-    const object::PullLimits limits{run_.job.request.before_unix_ns, run_.job.as_of_unix_ns};
-    if (wanted && progress && pulled_beyond(*progress, limits))
-      co_return Error(Errc::condition_failed,
-                      "the bucket has been pulled up to a later date; save and verify what only it has, remove it, and "
-                      "restore again");
+    const object::PullLimits limits = dates();
     // Another pull would bring back the versions and delete markers that users have removed since.
     if (wanted && progress && progress->finished && !progress->precedes_loss &&
-        std::ranges::count(run_.checkpoint.pulled, pull_.id) > 0) {
+        std::ranges::count(run_.checkpoint.pulled, pull_.id) > 0 && run_.has_restored("pull", name_of(*progress))) {
       pull_.lifecycle.clear();
       co_return co_await describe_earlier_pull(*progress);
     }
@@ -283,6 +276,7 @@ class PullWatch {
     if (!wanted) co_return unwanted;
     if (run_.checkpoint.pulled.size() < kMaxRememberedPulls) {
       run_.checkpoint.pulled.push_back(pull_.id);
+      run_.set_restored("pull", name_of(*progress));
       CO_TRY(co_await run_.store_checkpoint());
     }
     co_return Outcome{
@@ -294,12 +288,25 @@ class PullWatch {
   Task<Result<void>> recheck() {
     if (run_.is_dry() || run_.job.request.configuration_only) co_return Result<void>();
     CO_TRY(const auto progress, co_await run_.services.objects.replication()->pull_of(pull_.bucket, call()));
+    if (progress) CO_TRY(check_dates(*progress));
     if (progress && progress->finished && !progress->precedes_loss) co_return Result<void>();
     co_return Error(Errc::io_error, "the cluster has lost data since they were pulled; restore again to replace it");
   }
 
  private:
   object::CallContext call() const { return run_.services.object_call(pull_.id); }
+  object::PullLimits dates() const { return {run_.job.request.before_unix_ns, run_.job.as_of_unix_ns}; }
+  // The job has checked only its own pull, not one that was started by hand since.
+  std::string name_of(const object::PullProgress& progress) const {
+    return fmt::format("{} {}", pull_.id.to_string(), progress.started_unix_ns);
+  }
+
+  Result<void> check_dates(const object::PullProgress& progress) const {
+    if (!progress.reached || !progress.reached->reaches_beyond(dates())) return {};
+    return Error(Errc::condition_failed,
+                 "the bucket has been pulled up to a later date; save and verify what only it has, remove it, and "
+                 "restore again");
+  }
 
   Task<Result<std::optional<Outcome>>> describe_earlier_pull(object::PullProgress progress) {
     CO_TRY(const SampleComparison sample, co_await compare_with_sample(run_.services, pull_.bucket, pull_.id,

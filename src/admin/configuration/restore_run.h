@@ -53,10 +53,6 @@ class RestoreRun {
   bool has_restored(std::string_view kind, std::string_view name) const;
   bool remembers_all() const;
   void set_restored(std::string_view kind, std::string_view name, bool restored = true);
-  // For an item that existed. With a date it may be from a later one, and must be removed to be restored.
-  void set_found(std::string_view kind, std::string_view name) {
-    if (!has_date_limit()) set_restored(kind, name);
-  }
   // An error: the job was cancelled or has lost its leadership, and the attempt must end.
   Result<void> may_continue() const;
   // Reports the item, yields, and returns may_continue().

@@ -147,8 +147,7 @@ Task<Result<Outcome>> restore_share(RestoreRun& run, const smb::Shares& saved, s
     CO_TRY(co_await change_shares(run, add));
   }
   CO_TRY(co_await share_catalog(run).apply_profile(share.file_system_id));
-  if (missing == 0)
-    current ? run.set_found("share", checkpoint_name(share)) : run.set_restored("share", checkpoint_name(share));
+  if (missing == 0) run.set_restored("share", checkpoint_name(share));
   co_return outcome_of_share(missing, current.has_value());
 }
 

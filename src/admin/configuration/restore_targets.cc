@@ -46,7 +46,7 @@ Task<Result<Outcome>> restore_target(RestoreRun& run, const std::string& name, c
                     "again, or use 'cairn target attach' and cancel the job");
   if (!current && run.has_restored("target", name)) co_return Outcome::revoked();
   if (!current && !run.is_dry()) CO_TRY(co_await manager.restore_target(saved, run.services.call()));
-  current ? run.set_found("target", name) : run.set_restored("target", name);
+  run.set_restored("target", name);
 
   size_t missing = 0;
   Result<void> first_failure;

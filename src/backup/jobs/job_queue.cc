@@ -20,6 +20,22 @@ constexpr size_t kJobHistory = 100;
 constexpr int kJobRetries = 50;
 constexpr int kJobCleanupRetries = 4;
 constexpr std::array kJobTypes = {"backup", "restore", "restore_all", "verify", "prune"};
+
+// Two would fill the same buckets, perhaps up to different dates.
+Result<void> check_only_cluster_restore(const ManagerState& state, const JobRecord& job) {
+  const auto restores_all = [](const JobRecord& one) {
+    const auto* request = one.as<ClusterRestoreRequest>();
+    return request != nullptr && !request->dry_run;
+  };
+  for (const auto& [id, other] : state.jobs) {
+    if (!restores_all(job) || !restores_all(other) || other.finished() || other.cancelling) continue;
+    return Error(Errc::condition_failed,
+                 fmt::format("another restore of everything is running; run 'cairn backup wait {0}' or 'cairn backup "
+                             "cancel {0}' first",
+                             id.to_string()));
+  }
+  return {};
+}
 static_assert(kJobTypes.size() == std::variant_size_v<decltype(JobRequest::what)>);
 
 bool job_may_retry(Errc code) {
@@ -118,11 +134,14 @@ Task<Result<Job>> JobQueue::submit(JobRequest request) {
   }
   if (job.restores()) {
     const std::string wanted = encode_manager_record(request);
+    JobRecord* resumable = nullptr;
     for (auto& [id, old] : state_.jobs) {
       if (old.cancelling || old.discarding || encode_manager_record(old.request) != wanted) continue;
       if (!old.finished()) co_return job_view(old);
-      if (old.staged) co_return co_await start(old);
+      if (old.staged && resumable == nullptr) resumable = &old;
     }
+    CO_TRY(check_only_cluster_restore(state_, job));
+    if (resumable != nullptr) co_return co_await start(*resumable);
   }
   co_return co_await add(std::move(job));
 }

@@ -181,6 +181,8 @@ TEST_F(GroupScheduleTest, NothingExpiresDuringARestoreOfEverything) {
   create({1, 0, 0, 0});
   const Job first = run();
   const Id128 restore = submit(ClusterRestoreRequest());
+  const JobRequest second{.remote = "far", .what = ClusterRestoreRequest{.before_unix_ns = 1}};
+  EXPECT_EQ(call(&BackupManager::submit, second).code(), Errc::condition_failed);
   for (const bool kept : {true, false}) {
     run();
     for (const JobItem& item : first.items) EXPECT_EQ(exists(item.backup), kept) << item.name;

@@ -15,11 +15,6 @@
 namespace cairn::object {
 namespace {
 
-bool reaches_beyond(const PullLimits& used, const PullLimits& wanted) {
-  const auto exceeds = [](int64_t date, int64_t limit) { return limit != 0 && (date == 0 || date > limit); };
-  return exceeds(used.before_unix_ns, wanted.before_unix_ns) || exceeds(used.as_of_unix_ns, wanted.as_of_unix_ns);
-}
-
 // The latest dates up to which this pull or an earlier one may have added versions.
 std::optional<PullLimits> dates_reached(const std::optional<ReplicationJob>& pull) {
   if (!pull) return std::nullopt;
@@ -343,7 +338,7 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   remote::Registry registry(core_.client);
   CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
   const std::optional<PullLimits> reached = dates_reached(last);
-  if (reached && reaches_beyond(*reached, limits))
+  if (reached && reached->reaches_beyond(limits))
     co_return Error(Errc::condition_failed,
                     "an earlier pull may have added versions after that date; "
                     "save and verify what only this bucket has, then remove the bucket, and restore again");
@@ -391,6 +386,8 @@ Task<Result<std::optional<PullProgress>>> ReplicationService::pull_of(std::strin
     CO_TRY(auto job, co_await read_job(tag, ref.id, context));
     if (!job || (tag == keys::kFinishedPulls && !job->progress.finished)) continue;
     job->progress.precedes_loss = job->progress.finished && job->loss_epoch < context_.last_loss();
+    job->progress.started_unix_ns = job->started_unix_ns;
+    job->progress.reached = dates_reached(job);
     co_return std::optional(job->progress);
   }
   co_return std::optional<PullProgress>();
