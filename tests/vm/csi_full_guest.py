@@ -2,6 +2,7 @@
 """What test_csi.py runs inside a guest, on a cluster whose pool becomes full."""
 
 import contextlib
+import os
 import pathlib
 import sys
 import uuid
@@ -68,6 +69,34 @@ def a_full_pool_hides_no_abort_and_freezes_nothing():
     sh(f"rm {grown.path}/empty")
 
 
+def ext4_grows_only_when_its_pool_has_room():
+    online, offline = (Attachment(CONTROLLER, A, CONTROLLER.create(name, 1024 * MIB)).__enter__() for name in "ab")
+    for disk in (online, offline):
+        write_durably(disk.path)
+    offline.__exit__(None)
+    CONTROLLER.expand(offline.volume, 40960 * MIB)
+    filler = Attachment(CONTROLLER, B, CONTROLLER.create("filler", 512 * MIB, raw()), raw()).__enter__()
+    fill_pool(filler)
+    for _ in range(2):
+        fails("free space in its pool|has errors", online.expand, 40960 * MIB)
+    offline.attach()
+    with contextlib.suppress(CsiError):  # Mounting writes too.
+        offline.stage()
+    ask_host("empty filler")
+
+    def has_grown(disk):
+        # Other writes in the full pool may have left errors, which only a new mount repairs.
+        disk.unstage()
+        with contextlib.suppress(CsiError):
+            disk.stage()
+            return os.statvfs(disk.staging).f_blocks * 4096 > 30000 * MIB
+        return False
+    online.unpublish()
+    for disk in (online, offline):
+        until(lambda: has_grown(disk), "it grows")
+        assert is_intact(disk.publish()) and not disk.stats().volume_condition.abnormal
+
+
 def the_journal_outlasts_a_full_pool():
     sh("echo 0 >/proc/sys/vm/dirty_writeback_centisecs")
     old = [Attachment(CONTROLLER, A, CONTROLLER.create(name, 2048 * MIB)).__enter__() for name in ("moved", "read")]
@@ -98,4 +127,5 @@ def the_journal_outlasts_a_full_pool():
 
 kubelet.prepare_guest()
 with kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A, kubelet.node_service("b") as B:
-    run((the_journal_outlasts_a_full_pool, a_full_pool_hides_no_abort_and_freezes_nothing), sys.argv[1:])
+    run((the_journal_outlasts_a_full_pool, a_full_pool_hides_no_abort_and_freezes_nothing,
+         ext4_grows_only_when_its_pool_has_room), sys.argv[1:])

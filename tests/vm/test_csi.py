@@ -87,6 +87,10 @@ class CsiTest(suite.unittest.TestCase):
         check = "a_full_pool_hides_no_abort_and_freezes_nothing"
         self.run_guest([HERE / "csi_full_guest.py", check], **{"device.size": "512MiB"})
 
+    def test_expanded_in_a_full_pool(self):
+        check = "ext4_grows_only_when_its_pool_has_room"
+        self.run_guest([HERE / "csi_full_guest.py", check], **{"device.size": "512MiB"})
+
     def test_with_an_nvme_secret(self):
         self.run_guest([HERE / "csi_auth_guest.py"], guest.NEWER_KERNEL, **{"volumes.open_networks": ""})
 

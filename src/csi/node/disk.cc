@@ -2,14 +2,19 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <linux/fs.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <utility>
 
 #include "base/fd.h"
@@ -115,6 +120,24 @@ Result<bool> is_disk_read_only(const std::string& device) {
 Result<void> set_disk_read_only(const std::string& device, bool read_only) {
   int flag = read_only ? 1 : 0;
   return control_disk(device, BLKROSET, &flag);
+}
+
+Result<void> check_disk_has_room(const std::string& device, uint64_t offset) {
+  constexpr uint64_t kAlignment = 64 * kKiB;  // the largest page
+  TRY(const uint64_t size, disk_bytes(device));
+  offset = (offset + kAlignment - 1) / kAlignment * kAlignment;
+  // Direct, because ext4 would take an error of the disk's page cache for its own.
+  const Fd disk(::open(device.c_str(), O_WRONLY | O_DIRECT | O_CLOEXEC));
+  // A kernel may forbid writes to a mounted disk.
+  if (!disk || offset + kAlignment > size) return {};
+  const size_t bytes = std::min(kMiB, (size - offset) / kAlignment * kAlignment);
+  const std::unique_ptr<void, decltype(&std::free)> filler(std::aligned_alloc(kAlignment, bytes), &std::free);
+  std::memset(filler.get(), 0xff, bytes);
+  const bool written = std::cmp_equal(::pwrite(disk.get(), filler.get(), bytes, static_cast<off_t>(offset)), bytes);
+  std::array<uint64_t, 2> range{offset, bytes};
+  ::ioctl(disk.get(), BLKDISCARD, range.data());
+  if (written) return {};
+  return Error(Errc::no_space, "the volume refuses writes: free space in its pool, or see 'cairn health'");
 }
 
 Result<std::string> ensure_file_system(const std::string& device, const FormatOrder& order) {

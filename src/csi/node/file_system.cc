@@ -82,6 +82,7 @@ Result<void> mount_and_release_ext4(const std::string& device) {
   if (::fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0) return {};
   // No tool can erase the journal while a container has it mounted, or while the disk is read-only.
   if (errno == EBUSY || errno == EROFS) return {};
+  if (errno == EUCLEAN) return needs_manual_repair("the kernel finds the file system corrupt", device);
   return Error(Errc::unavailable,
                os_error("replay the journal").message() +
                    "; if the volume's pool is full, free space, and don't run e2fsck before, which would lose files; "
@@ -199,8 +200,15 @@ Result<void> grow_file_system(const std::string& device, const std::string& type
   TRY(const FileSystemState state, read_file_system_state(device, type, path));
   const bool is_smaller = bytes >= state.bytes + kMinGrowthBytes;
   if (type == "xfs") return grow_xfs(path, state.bytes, is_smaller);
+  // After a failed expansion, the cached superblock may have a size that the disk lacks.
+  if (state.has_errors)
+    return Error(Errc::io_error, "the file system has errors: stop all the volume's pods, so that it is repaired");
   if (!is_smaller) return {};
-  return run_tool({"resize2fs", device});
+  // If its journal aborts meanwhile, ext4 writes the new size without the new groups.
+  TRY(check_disk_has_room(device, state.bytes));
+  Result<void> grown = run_tool({"resize2fs", device});
+  if (grown || !read_ext4_state(device).value_or(FileSystemState()).has_errors) return grown;
+  return Error(Errc::corrupt, "the expansion has left errors in the file system: " + grown.error().message());
 }
 
 Result<void> check_file_system_health(const std::string& device, const Mount& mount, StallDetector& log_stalls,

@@ -14,6 +14,7 @@ Result<void> recover_journal(const std::string& device, const std::string& type)
 // Before it is mounted. Makes only the repairs that are safe unattended. Errors: condition_failed, if errors remain.
 Result<void> repair_file_system(const std::string& device, const std::string& type);
 // To the size of the disk, unless it has that. It must be mounted writable at `path`.
+// Errors: corrupt, if the attempt has damaged it.
 Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path);
 // The error is the volume's condition. `mount` must be a writable one, if there is any.
 Result<void> check_file_system_health(const std::string& device, const Mount& mount, StallDetector& log_stalls,

@@ -27,9 +27,11 @@ bool is_staged_as(const Mount& mount, const Capability& capability) {
 }
 
 // A pod is better off with a small file system than with none. The volume's condition reports it.
-void try_to_grow(const std::string& device, const std::string& type, const std::string& path) {
-  if (const Result<void> grown = grow_file_system(device, type, path); !grown)
-    LOG(warn, "can't grow the file system on {}: {}", device, grown.error().message());
+Result<void> try_to_grow(const std::string& device, const std::string& type, const std::string& path) {
+  Result<void> grown = grow_file_system(device, type, path);
+  if (grown || grown.code() == Errc::corrupt) return grown;
+  LOG(warn, "can't grow the file system on {}: {}", device, grown.error().message());
+  return {};
 }
 
 // Unmounting writes nothing back while another mount namespace or process holds the file system. With NFS, dirty pages
@@ -67,7 +69,7 @@ Result<v1::Empty> NodeService::stage_volume(const v1::NodeStageVolumeRequest& re
       return Error(Errc::already_exists, fmt::format("the volume is staged at {} with another capability", staging));
     // The first attempt may have ended between mounting and growing.
     if (!found.device.empty() && !capability.raw && !found.mount.read_only)
-      try_to_grow(found.device, found.mount.type, staging);
+      TRY(try_to_grow(found.device, found.mount.type, staging));
     return v1::Empty();
   }
   if (found.state == VolumeMount::State::fenced) TRY(unmount_volume(found.mount.point, volume));
@@ -95,8 +97,9 @@ Result<void> NodeService::stage(const VolumeHandle& volume, const std::string& s
   if (!capability.read_only) TRY(repair_file_system(device, type));
   TRY(mount_disk(device, type, staging, capability));
   // A clone may be larger than its source, and the volume may have grown while it was not staged.
-  if (!capability.read_only) try_to_grow(device, type, staging);
-  return {};
+  Result<void> usable = capability.read_only ? Result<void>() : try_to_grow(device, type, staging);
+  if (!usable) TRY(unmount(staging));
+  return usable;
 }
 
 Result<v1::Empty> NodeService::unstage_volume(const v1::NodeUnstageVolumeRequest& request) {
