@@ -30,7 +30,7 @@ struct Checkpoint {
   bool had_unreadable = false;  // when the job chose its backups
   // Sorted hashes of the accounts, targets, shares and pulls that it has restored. A missing one has been revoked.
   std::vector<uint64_t> restored{};
-  uint64_t key_ids = 0;  // the sum of the ids of the encryption keys with saved names, which are hashes
+  std::vector<uint64_t> key_ids{};  // sorted; of all versions of the encryption keys with saved names
 
   auto fields(this auto& self) {
     return std::tie(self.cluster, self.completed_unix_ns, self.accounts_restored, self.staged, self.pulling,

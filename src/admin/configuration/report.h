@@ -17,7 +17,7 @@ struct Outcome {
 
   static Outcome skip(std::string reason) { return {std::move(reason), true}; }
   static Outcome revoked() {
-    return skip("it was removed during this job; a restore with --configuration-only brings it back");
+    return skip("it was removed during this job; the same command with --configuration-only brings it back");
   }
   static Outcome exists() { return skip("it already exists, and is left as it is"); }
 };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "admin/configuration/records.h"
@@ -13,6 +14,8 @@
 
 namespace cairn::admin::configuration {
 namespace {
+
+constexpr size_t kMaxRememberedKeyIds = 16'384;
 
 struct AccountIdentity {
   std::string name{};
@@ -210,16 +213,21 @@ Task<Result<void>> check_still_locked_out(RestoreRun& run, const std::string& re
                          "that of its group or policy"));
 }
 
-// Pulled objects become unreadable if their key is removed or replaced, so the job must pull them again.
+// Pulled objects become unreadable if a version of their key is gone, so the job must pull them again.
 Task<Result<void>> note_encryption_keys(RestoreRun& run, AccountSection accounts) {
   client::Client& client = run.services.client;
-  uint64_t sum = 0;
+  std::set<uint64_t> ids;
   for (const auto& [name, saved] : run.archive[accounts.section]) {
     CO_TRY(const auto record,
            co_await client.kv_get(client.system_group(), std::string(accounts.prefix) + name, run.services.call()));
-    if (const auto key = object::MasterKey::decode(record.value_or(""))) sum += key->versions.front().id;
+    const auto key = object::MasterKey::decode(record.value_or(""));
+    if (!key) continue;
+    for (const object::KeyVersion& version : key->versions) ids.insert(version.id);
   }
-  if (std::exchange(run.checkpoint.key_ids, sum) != sum) run.checkpoint.pulled.clear();
+  std::vector<uint64_t>& known = run.checkpoint.key_ids;
+  const bool fits = ids.size() <= kMaxRememberedKeyIds;
+  if (!fits || !std::ranges::includes(ids, known)) run.checkpoint.pulled.clear();
+  if (fits) known.assign(ids.begin(), ids.end());
   co_return Result<void>();
 }
 
