@@ -139,6 +139,27 @@ AdminClient::Answer follow_replication(Session& session, const std::string& path
   return status;
 }
 
+// A request for a pull that is running only joins it, and that one may have passed keys that have changed since.
+std::expected<void, Failure> await_running_pull(Session& session, const std::string& path,
+                                                const ReplicationRequest& request) {
+  const AdminClient::Answer status = session.client.get(path);
+  // The pull creates a missing bucket.
+  if (!status && status.error().exit == Exit::not_found) return {};
+  if (!status) return std::unexpected(status.error());
+  const json& pull = part_of(*status, "pull");
+  if (pull.empty() || is_set(pull, "finished") || text_of(pull, "remote") != text_of(request.body, "remote")) return {};
+  if (!request.wait) {
+    fmt::print(stderr, "this pull is already running, and may miss what has reached the remote since it began\n");
+    return {};
+  }
+  if (!session.json) fmt::print(stderr, "a pull is already running; another follows it, for what it has missed\n");
+  const Exit before = session.exit;
+  const AdminClient::Answer ended = follow_replication(session, path, true, *status);
+  session.exit = before;
+  if (!ended) return std::unexpected(ended.error());
+  return {};
+}
+
 std::expected<std::string, Failure> send_replication_request(Session& session, const ReplicationRequest& request) {
   if (session.asks && request.question != nullptr) {
     const auto agreed = confirm(fmt::format("Bucket {} {} Continue?", printable(request.bucket), request.question));
@@ -146,6 +167,9 @@ std::expected<std::string, Failure> send_replication_request(Session& session, c
   }
   const std::string path = fmt::format("/v1/buckets/{}/replication", percent_encode(request.bucket));
   using Method = ReplicationRequest::Method;
+  if (request.method == Method::post && request.route == "/pull") {
+    if (const auto idle = await_running_pull(session, path, request); !idle) return std::unexpected(idle.error());
+  }
   AdminClient::Answer answer = request.method == Method::get ? session.client.get(path)
                                : request.method == Method::post
                                    ? session.client.post(path + request.route, request.body)

@@ -17,6 +17,7 @@ from botocore.exceptions import ClientError
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import minio, node as nodes, suite, tenants  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
 BUCKET = "photos"
@@ -222,6 +223,17 @@ class ToAnyServer:
                          [b"there", b"here", b"before"])
         self.assertEqual(client.get_object_tagging(Bucket="photos-new", Key="tagged")["TagSet"], tags)
         self.assertEqual(client.get_object_legal_hold(Bucket="photos-new", Key="held")["LegalHold"]["Status"], "ON")
+
+    def test_a_pull_gets_what_a_running_one_has_missed(self):
+        self.far.put("copy", "a", b"old")
+        self.far.put("copy", "z", bytes(MIB))
+        api = AdminApi(self.node)
+        api.ok("POST", "/v1/remotes/far/update", {"rate_limit_bytes_per_second": 200_000})
+        self.command("pull", "--remote", "far", "--no-wait")
+        eventually(lambda: self.near.request("GET", BUCKET, "a").status == 200, "the pull has passed the key")
+        self.far.put("copy", "a", b"new")
+        self.command("pull", "--remote", "far")
+        self.assertEqual(self.near.get(BUCKET, "a").body, b"new")
 
     def test_a_remote_in_use_keeps_its_place(self):
         self.enable()
