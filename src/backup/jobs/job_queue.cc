@@ -20,6 +20,7 @@ constexpr size_t kJobHistory = 100;
 constexpr int kJobRetries = 50;
 constexpr int kJobCleanupRetries = 4;
 constexpr std::array kJobTypes = {"backup", "restore", "restore_all", "verify", "prune"};
+static_assert(kJobTypes.size() == std::variant_size_v<decltype(JobRequest::what)>);
 
 // Two would fill the same buckets, perhaps up to different dates.
 Result<void> check_only_cluster_restore(const ManagerState& state, const JobRecord& job) {
@@ -36,7 +37,6 @@ Result<void> check_only_cluster_restore(const ManagerState& state, const JobReco
   }
   return {};
 }
-static_assert(kJobTypes.size() == std::variant_size_v<decltype(JobRequest::what)>);
 
 bool job_may_retry(Errc code) {
   return code == Errc::unavailable || code == Errc::timed_out || code == Errc::busy || code == Errc::closed ||
