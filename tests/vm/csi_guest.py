@@ -9,6 +9,7 @@ import json
 import mmap
 import os
 import pathlib
+import subprocess
 import sys
 
 import kubelet
@@ -342,6 +343,28 @@ def xfs_is_thawed_only_after_an_interrupted_expansion():
         assert "Invalid argument" in sh(f"fsfreeze -u {disk.path}", check=False) and not os.listxattr(disk.path)
 
 
+def nothing_is_written_while_ext4_is_expanded_by_another_process():
+    with Attachment(CONTROLLER, A, CONTROLLER.create("overlapped", 64 * MIB)) as disk:
+        device = device_of(disk.path)
+
+        def sectors_written():
+            return [path.read_text().split()[6] for path in sorted(pathlib.Path("/sys/block").glob("nvme*/stat"))]
+        CONTROLLER.expand(disk.volume, 512 * MIB)
+        until(lambda: size_of(device) == 512 * MIB, "the disk has grown")
+        # The freeze holds resize2fs in the kernel.
+        sh(f"fsfreeze -f {disk.path}")
+        with subprocess.Popen(["resize2fs", device]) as other:
+            try:
+                until(lambda: "mnt_want_write" in pathlib.Path(f"/proc/{other.pid}/stack").read_text(), "it waits")
+                before = sectors_written()
+                fails("ABORTED: .*already being expanded", disk.expand, 512 * MIB)
+                assert sectors_written() == before
+            finally:
+                sh(f"fsfreeze -u {disk.path}")
+        disk.expand(512 * MIB)
+        assert other.returncode == 0 and total_bytes(disk) > 400 * MIB
+
+
 def a_volume_gets_a_number_that_the_session_has_seen():
     """As it does after 1,024 volumes."""
     first, second, busy = (CONTROLLER.create(name, 32 * MIB) for name in ("first", "second", "busy"))
@@ -461,4 +484,5 @@ with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
          deleted_files_give_their_space_back, a_group_gets_all_files_only_of_an_unshared_volume,
          the_first_access_mode_does_not_decide, unstaging_flushes_the_mapped_writes_of_nfs,
          a_volume_without_a_quorum_is_abnormal, a_node_that_is_cut_off_does_not_shrink_a_disk,
-         xfs_is_thawed_only_after_an_interrupted_expansion, nothing_is_left_mounted), sys.argv[1:])
+         xfs_is_thawed_only_after_an_interrupted_expansion,
+         nothing_is_written_while_ext4_is_expanded_by_another_process, nothing_is_left_mounted), sys.argv[1:])

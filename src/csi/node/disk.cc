@@ -125,6 +125,8 @@ Result<void> set_disk_read_only(const std::string& device, bool read_only) {
 Result<void> check_disk_has_room(const std::string& device, uint64_t offset) {
   constexpr uint64_t kAlignment = 64 * kKiB;  // the largest page
   TRY(const uint64_t size, disk_bytes(device));
+  // At the end, which an expansion that someone starts right now reaches last.
+  offset = std::max(offset, size - std::min(size, kMiB));
   offset = (offset + kAlignment - 1) / kAlignment * kAlignment;
   // Direct, because ext4 would take an error of the disk's page cache for its own.
   const Fd disk(::open(device.c_str(), O_WRONLY | O_DIRECT | O_CLOEXEC));

@@ -12,7 +12,7 @@ Result<uint64_t> disk_bytes(const std::string& device);
 // A read-only mount of a device file does not prevent writes, so this is set on the device itself.
 Result<bool> is_disk_read_only(const std::string& device);
 Result<void> set_disk_read_only(const std::string& device, bool read_only);
-// Overwrites unused space from `offset` on, and discards it again. Errors: no_space, if the volume's pool is full.
+// Overwrites unused space beyond `offset`, and discards it again. Errors: no_space, if the volume's pool is full.
 Result<void> check_disk_has_room(const std::string& device, uint64_t offset);
 
 struct FormatOrder {

@@ -161,6 +161,16 @@ Result<void> grow_xfs(const std::string& path, uint64_t old_bytes, bool is_small
   return grown;
 }
 
+// The kernel finishes an expansion even after resize2fs was killed.
+Result<void> check_no_ext4_expansion(const std::string& path) {
+  const Fd root(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!root) return os_error("open " + path);
+  // EXT4_IOC_GROUP_EXTEND takes the expansion's lock before it finds that it has no argument.
+  if (::ioctl(root.get(), _IOW('f', 7, uint64_t), nullptr) != 0 && errno == EBUSY)
+    return Error(Errc::busy, "the file system is already being expanded");
+  return {};
+}
+
 Result<FileSystemState> read_file_system_state(const std::string& device, const std::string& type,
                                                const std::string& path) {
   return type == "xfs" ? read_xfs_state(path) : read_ext4_state(device);
@@ -196,6 +206,8 @@ Result<void> repair_file_system(const std::string& device, const std::string& ty
 }
 
 Result<void> grow_file_system(const std::string& device, const std::string& type, const std::string& path) {
+  // Before its size is read, because the space beyond that size is overwritten below.
+  if (type == "ext4") TRY(check_no_ext4_expansion(path));
   TRY(const uint64_t bytes, disk_bytes(device));
   TRY(const FileSystemState state, read_file_system_state(device, type, path));
   const bool is_smaller = bytes >= state.bytes + kMinGrowthBytes;
