@@ -23,6 +23,13 @@ story("settings of buckets, and many objects", (it) => {
     }
   });
 
+  it("restores a version that is larger than its listed size", async () => {
+    await go(page, "objects", "swift");
+    await sees(page.locator("h1"), "swift");
+    await page.getByLabel("Show versions").check();
+    await perform(page, "Make current manifest", {}, "A copy of");
+  });
+
   it("names the object that a lock protects", async () => {
     await go(page, "objects", "locked");
     await sees(page.locator("h1"), "locked");

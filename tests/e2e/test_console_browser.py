@@ -12,7 +12,7 @@ import unittest
 import boto3
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import browser, cluster, nfs, suite, tenants  # noqa: E402
+from cairntest import browser, cluster, nfs, suite, swift, tenants  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.shape import ONE_DEVICE  # noqa: E402
@@ -69,7 +69,7 @@ class Browser(unittest.TestCase):
 
 class BucketSettings(unittest.TestCase):
     def test_each_setting_and_many_objects(self):
-        node = self.enterContext(nodes.Node())
+        node = self.enterContext(nodes.Node("2GiB"))
         s3 = boto3.client("s3", "us-east-1", endpoint_url=node.url, aws_access_key_id=node.access_key,
                           aws_secret_access_key=node.secret_key)
         # The large one is restored in parts.
@@ -89,8 +89,18 @@ class BucketSettings(unittest.TestCase):
         s3.put_bucket_policy(Bucket="encrypted", Policy=json.dumps({"Statement": {
             "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::encrypted/*",
             "Condition": {"StringNotEquals": {"s3:x-amz-server-side-encryption": "aws:kms"}}}}))
+        s3.create_bucket(Bucket="swift")
+        s3.put_bucket_versioning(Bucket="swift", VersioningConfiguration={"Status": "Enabled"})
+        segment = earlier["locked"] + b"tail"
+        s3.put_object(Bucket="swift", Key="segments/1", Body=segment)
+        token = swift.authenticate(node, "admin", node.access_key, node.secret_key).headers["X-Auth-Token"]
+        swift.Client(node, "admin", token).ok("PUT", "swift/manifest", {"X-Object-Manifest": "swift/segments/"},
+                                              earlier["locked"])
+        s3.put_object(Bucket="swift", Key="manifest", Body=b"second")
 
         browser.run("bucket-settings", [node])
+
+        self.assertTrue(s3.get_object(Bucket="swift", Key="manifest")["Body"].read() == segment)
 
         def keys(bucket):
             return [one["Key"] for one in s3.list_objects_v2(Bucket=bucket)["Contents"]]

@@ -31,7 +31,7 @@ async function copyVersion(
   progress: Progress,
   condition: Record<string, string> = {},
 ): Promise<void> {
-  const { key, version = "null", bytes } = entry;
+  const { key, version = "null" } = entry;
   const source = { bucket, key, versionId: version };
   const { headers: stored } = await s3({ method: "HEAD", query: source });
   const kept = (names: RegExp): Record<string, string> =>
@@ -42,7 +42,8 @@ async function copyVersion(
     ...(!stored[KMS_KEY] && (await encryptionOf(bucket))),
   };
   await requireUnchanged(bucket, entry);
-  // A Swift manifest or symlink is listed with another ETag than it is read with.
+  // A Swift manifest or symlink is listed with another size and ETag than it is read with.
+  const bytes = Number(stored["content-length"] ?? 0);
   const sameSource = { "x-amz-copy-source-if-match": stored["etag"] ?? entry.etag };
   const query = { bucket, key, "source-version": version };
   if (bytes <= PART_BYTES) {
