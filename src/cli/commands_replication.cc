@@ -148,6 +148,8 @@ std::expected<void, Failure> await_running_pull(Session& session, const std::str
   if (!status) return std::unexpected(status.error());
   const json& pull = part_of(*status, "pull");
   if (pull.empty() || is_set(pull, "finished") || text_of(pull, "remote") != text_of(request.body, "remote")) return {};
+  // The node then refuses the request. Following that pull would undo a restore to an earlier date.
+  if (is_set(pull, "dated")) return {};
   if (!request.wait) {
     fmt::print(stderr, "this pull is already running, and may miss what has reached the remote since it began\n");
     return {};

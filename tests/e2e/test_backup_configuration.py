@@ -399,6 +399,16 @@ class RestoreOfEverything(unittest.TestCase):
                 status = new.ok("GET", path)
                 self.assertEqual((status["configured"], status["remote"]), (True, "fresh"))
 
+    @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for a pull")
+    def test_no_pull_follows_that_of_a_restore_to_a_date(self):
+        new, path = self.replace_after_replicating("cat", body=bytes(8 << 20)), "/v1/buckets/photos/replication"
+        self.restore(new, configuration_only=True)
+        new.ok("POST", "/v1/remotes/replicas/update", {"rate_limit_bytes_per_second": 200_000})
+        new.ok("POST", "/v1/remotes/backups/restore", {"before_unix_ns": time.time_ns()})
+        eventually(lambda: new.ok("GET", path)["pull"], "the pull starts")
+        self.assertIn("another remote or date",
+                      new.node.cli("replication", "pull", "photos", "--remote", "replicas").stderr)
+
     def test_objects_are_pulled_again_after_their_key_was_replaced(self):
         old = self.old
         self.add_remote(old, "replicas")

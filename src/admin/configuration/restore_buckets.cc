@@ -289,7 +289,10 @@ class PullWatch {
     if (run_.is_dry() || run_.job.request.configuration_only) co_return Result<void>();
     CO_TRY(const auto progress, co_await run_.services.objects.replication()->pull_of(pull_.bucket, call()));
     if (progress) CO_TRY(check_dates(*progress));
-    if (progress && progress->finished && !progress->precedes_loss) co_return Result<void>();
+    if (!progress || !progress->finished)
+      co_return Error(Errc::condition_failed,
+                      "another pull was started since this job's, and has not finished; restore again to check them");
+    if (!progress->precedes_loss) co_return Result<void>();
     co_return Error(Errc::io_error, "the cluster has lost data since they were pulled; restore again to replace it");
   }
 

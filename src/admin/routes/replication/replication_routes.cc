@@ -24,6 +24,7 @@ json bucket_replication_json(const object::ReplicationStatus& status) {
             {"failed", progress->failed},
             {"first_failure", progress->first_failure},
             {"finished", progress->finished},
+            {"dated", progress->limits != object::PullLimits()},
             {"obstacle", progress->obstacle},
             {"ambiguous", progress->ambiguous},
             {"first_ambiguous", progress->first_ambiguous}};
