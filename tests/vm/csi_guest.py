@@ -9,6 +9,7 @@ import json
 import mmap
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -343,6 +344,47 @@ def xfs_is_thawed_only_after_an_interrupted_expansion():
         assert "Invalid argument" in sh(f"fsfreeze -u {disk.path}", check=False) and not os.listxattr(disk.path)
 
 
+def xfs_gets_the_backup_superblocks_that_an_expansion_has_missed():
+    xfs = mounted(fs_type="xfs")
+    with Attachment(CONTROLLER, A, CONTROLLER.create("outdated", 320 * MIB, xfs), xfs) as disk:
+        device = device_of(disk.path)
+        old, last = read(device, 80 * MIB)[:4096], 7 * 80 * MIB
+        disk.expand(640 * MIB)
+        sh(f"blockdev --flushbufs {device}")
+        new = read(device, last)[:512]
+        assert old.startswith(b"XFSB") and new.startswith(b"XFSB") and not disk.stats().volume_condition.abnormal
+        write(device, old[:512], last)
+        assert "unfinished" in disk.stats().volume_condition.message
+        disk.stage()
+        sh(f"blockdev --flushbufs {device}")
+        assert read(device, last)[8:16] == new[8:16] and not disk.stats().volume_condition.abnormal
+
+
+def a_fence_ends_the_freeze_of_an_expansion():
+    xfs, paused, tool = mounted(fs_type="xfs"), FOLDER / "paused", BROKEN_MKFS.with_name("xfs_growfs")
+    script = f'{shutil.which(tool.name)} "$@"; sync; touch "{paused}"; while [ -e "{paused}" ]; do sleep 1; done'
+    tool.write_text(f"#!/bin/sh\n{script}\n")
+    tool.chmod(0o755)
+    disk = Attachment(CONTROLLER, B, CONTROLLER.create("cut-short", 320 * MIB, xfs), xfs).__enter__()
+    write(disk.path / "data")
+    name = os.path.basename(device_of(disk.path))
+    pool = concurrent.futures.ThreadPoolExecutor()
+    expansion = pool.submit(disk.expand, 640 * MIB)
+    until(paused.exists, "it has grown")
+    tool.unlink()
+    disk.detach()
+    until(lambda: not os.path.exists(f"/dev/{name}"), "the disk is gone")
+    paused.unlink()
+    assert isinstance(expansion.exception(120), CsiError)
+    disk.unpublish()
+    disk.unstage()
+    disk.attach()
+    with contextlib.suppress(CsiError):  # Linux 6.1 may fail its first replay of an expansion.
+        disk.stage()
+    with disk:
+        assert read(disk.path / "data") == DATA and not disk.stats().volume_condition.abnormal
+
+
 def nothing_is_written_while_ext4_is_expanded_by_another_process():
     with Attachment(CONTROLLER, A, CONTROLLER.create("overlapped", 64 * MIB)) as disk:
         device = device_of(disk.path)
@@ -362,7 +404,7 @@ def nothing_is_written_while_ext4_is_expanded_by_another_process():
             finally:
                 sh(f"fsfreeze -u {disk.path}")
         disk.expand(512 * MIB)
-        assert other.returncode == 0 and total_bytes(disk) > 400 * MIB
+        assert other.returncode == 0 and total_bytes(disk) > 400 * MIB and os.statvfs(disk.path).f_bsize == 4096
 
 
 def a_volume_gets_a_number_that_the_session_has_seen():
@@ -485,4 +527,5 @@ with (kubelet.controller() as CONTROLLER, kubelet.node_service("a") as A,
          the_first_access_mode_does_not_decide, unstaging_flushes_the_mapped_writes_of_nfs,
          a_volume_without_a_quorum_is_abnormal, a_node_that_is_cut_off_does_not_shrink_a_disk,
          xfs_is_thawed_only_after_an_interrupted_expansion,
+         xfs_gets_the_backup_superblocks_that_an_expansion_has_missed, a_fence_ends_the_freeze_of_an_expansion,
          nothing_is_written_while_ext4_is_expanded_by_another_process, nothing_is_left_mounted), sys.argv[1:])

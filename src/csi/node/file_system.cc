@@ -18,6 +18,7 @@
 #include "csi/common/text.h"
 #include "csi/node/disk.h"
 #include "csi/node/system.h"
+#include "csi/node/xfs.h"
 #include "csi/node/xfs_log.h"
 
 namespace cairn::csi {
@@ -89,76 +90,10 @@ Result<void> mount_and_release_ext4(const std::string& device) {
                    "otherwise see the node's kernel log");
 }
 
-// The kernel's struct xfs_fsop_geom, which its exported headers lack.
-struct XfsGeometry {
-  uint32_t block_bytes;
-  std::array<uint32_t, 2> before_groups;
-  uint32_t groups;
-  uint32_t log_blocks;
-  std::array<uint32_t, 3> before_blocks;
-  uint64_t data_blocks;
-  std::array<uint32_t, 18> before_sick;
-  uint32_t sick;
-  std::array<uint32_t, 35> rest;
-};
-static_assert(sizeof(XfsGeometry) == 256);
-
-// The kernel's struct xfs_ag_geometry.
-struct XfsGroupGeometry {
-  uint32_t number;
-  std::array<uint32_t, 4> before_sick;
-  uint32_t sick;
-  std::array<uint32_t, 26> rest;
-};
-static_assert(sizeof(XfsGroupGeometry) == 128);
-
-bool has_sick_group(const Fd& root, uint32_t groups) {
-  for (uint32_t number = 0; number < groups; ++number) {
-    XfsGroupGeometry group{};
-    group.number = number;
-    // The call reads the group's headers, and fails if they are corrupt.
-    const bool known = ::ioctl(root.get(), _IOWR('X', 61, XfsGroupGeometry), &group) == 0;
-    if (known ? group.sick != 0 : errno == EUCLEAN || errno == EBADMSG) return true;
-  }
-  return false;
-}
-
-Result<FileSystemState> read_xfs_state(const std::string& path) {
-  XfsGeometry geometry{};
-  const Fd root(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!root || ::ioctl(root.get(), _IOR('X', 126, XfsGeometry), &geometry) != 0)
-    return os_error("read the geometry of " + path);
-  return FileSystemState{.bytes = geometry.data_blocks * geometry.block_bytes,
-                         .has_errors = geometry.sick != 0 || has_sick_group(root, geometry.groups),
-                         .log_bytes = uint64_t{geometry.log_blocks} * geometry.block_bytes};
-}
-
 DiskActivity read_xfs_log_activity(const std::string& device, uint64_t log_bytes) {
   const std::string log = fmt::format("/sys/fs/xfs/{}/log/", device.substr(device.rfind('/') + 1));
   const std::string head = read_text(log + "log_head_lsn").value_or("");
   return xfs_log_activity(head, read_text(log + "log_tail_lsn").value_or(""), log_bytes);
-}
-
-// Linux can fail to replay a log that holds two expansions. Freezing writes each one in place.
-Result<void> grow_xfs(const std::string& path, uint64_t old_bytes, bool is_smaller) {
-  const Fd root(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!root) return os_error("open " + path);
-  // It tells the freeze of an interrupted attempt from that of a backup's hook.
-  constexpr const char* kMarker = "trusted.cairn.growing";
-  const bool was_interrupted = ::fgetxattr(root.get(), kMarker, nullptr, 0) >= 0;
-  if (!is_smaller && !was_interrupted) return {};
-  if (was_interrupted) ::ioctl(root.get(), FITHAW, 0);
-  // A full file system may refuse it, and must still grow.
-  ::fsetxattr(root.get(), kMarker, "", 0, 0);
-  Result<void> grown = is_smaller ? run_tool({"xfs_growfs", "-d", path}) : Result<void>();
-  if (!grown && read_xfs_state(path).value_or(FileSystemState()).bytes == old_bytes) {
-    // In a full pool, a freeze would wait for space, and block the deletions that could free it.
-    if (!was_interrupted) ::fremovexattr(root.get(), kMarker);
-    return grown;
-  }
-  if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0) return os_error("thaw " + path);
-  ::fremovexattr(root.get(), kMarker);
-  return grown;
 }
 
 // The kernel finishes an expansion even after resize2fs was killed.
@@ -173,7 +108,9 @@ Result<void> check_no_ext4_expansion(const std::string& path) {
 
 Result<FileSystemState> read_file_system_state(const std::string& device, const std::string& type,
                                                const std::string& path) {
-  return type == "xfs" ? read_xfs_state(path) : read_ext4_state(device);
+  if (type != "xfs") return read_ext4_state(device);
+  TRY(const XfsState state, read_xfs_state(path));
+  return FileSystemState{.bytes = state.bytes, .has_errors = state.has_errors, .log_bytes = state.log_bytes};
 }
 
 }  // namespace
@@ -211,7 +148,7 @@ Result<void> grow_file_system(const std::string& device, const std::string& type
   TRY(const uint64_t bytes, disk_bytes(device));
   TRY(const FileSystemState state, read_file_system_state(device, type, path));
   const bool is_smaller = bytes >= state.bytes + kMinGrowthBytes;
-  if (type == "xfs") return grow_xfs(path, state.bytes, is_smaller);
+  if (type == "xfs") return grow_xfs(device, path, is_smaller);
   // After a failed expansion, the cached superblock may have a size that the disk lacks.
   if (state.has_errors)
     return Error(Errc::io_error, "the file system has errors: stop all the volume's pods, so that it is repaired");
@@ -246,6 +183,13 @@ Result<void> check_file_system_health(const std::string& device, const Mount& mo
     return Error(Errc::io_error, "the file system's log is full, so changes wait: free space in the volume's pool");
   TRY(const uint64_t bytes, disk_bytes(device));
   if (bytes < state.bytes) return damaged("is larger than its disk");
+  if (mount.type == "xfs" && !mount.read_only) {
+    TRY(const bool is_unfinished, is_xfs_expansion_unfinished(device, mount.point));
+    if (is_unfinished)
+      return Error(Errc::io_error,
+                   "the file system's expansion is unfinished, so xfs_repair would lose files: if that lasts, free "
+                   "space in its pool, and stop all the volume's pods, so that it is mounted anew");
+  }
   if (mount.read_only || bytes <= state.bytes + kMaxUnusableBytes) return {};
   return Error(Errc::io_error, fmt::format("the file system has only {} of the volume's {} bytes: unless it is being "
                                            "expanded, the driver's log says why",

@@ -1,0 +1,23 @@
+// The state and the expansion of an XFS file system that is mounted at `path`.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/status.h"
+
+namespace cairn::csi {
+
+struct XfsState {
+  uint64_t bytes = 0;
+  uint64_t log_bytes = 0;
+  bool has_errors = false;
+};
+
+Result<XfsState> read_xfs_state(const std::string& path);
+// Reads only the backup superblock that an expansion writes last.
+Result<bool> is_xfs_expansion_unfinished(const std::string& device, const std::string& path);
+// Also finishes an interrupted expansion. `is_smaller`: than its disk.
+Result<void> grow_xfs(const std::string& device, const std::string& path, bool is_smaller);
+
+}  // namespace cairn::csi
