@@ -73,12 +73,14 @@ def ext4_grows_only_when_its_pool_has_room():
     online, offline = (Attachment(CONTROLLER, A, CONTROLLER.create(name, 1024 * MIB)).__enter__() for name in "ab")
     for disk in (online, offline):
         write_durably(disk.path)
+    # A failed background write would leave a journal that needs a manual repair, whatever the expansion does.
+    sh(f"mount -o remount,noinit_itable {online.staging} && fsfreeze -f {online.path} && fsfreeze -u {online.path}")
     offline.__exit__(None)
     CONTROLLER.expand(offline.volume, 40960 * MIB)
     filler = Attachment(CONTROLLER, B, CONTROLLER.create("filler", 512 * MIB, raw()), raw()).__enter__()
     fill_pool(filler)
     for _ in range(2):
-        fails("free space in its pool|has errors", online.expand, 40960 * MIB)
+        fails("free space in its pool", online.expand, 40960 * MIB)
     offline.attach()
     with contextlib.suppress(CsiError):  # Mounting writes too.
         offline.stage()
