@@ -7,6 +7,8 @@
 #include <cstdio>
 #include <functional>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -15,6 +17,7 @@
 #include "base/usage_error.h"
 #include "csi/common/names.h"
 #include "csi/common/text.h"
+#include "csi/node/xfs.h"
 #include "csi/rpc/grpc_server.h"
 #include "csi/rpc/methods.h"
 #include "csi/settings.h"
@@ -90,9 +93,12 @@ Result<void> serve_node(const Arguments& arguments) {
   const SystemClock clock;
   NvmeHost nvme(clock, {arguments.driver_name, node.name, arguments.nvme_secret_file, interval});
   NetworkMounts network_mounts(nvme, arguments.driver_name + "/" + node.name);
+  bool has_started = false;
   return serve(arguments,
                node_methods({arguments.driver_name, node, nvme, network_mounts, clock, arguments.socket + ".state"}),
                [&] {
+                 // Here, so that the thread inherits the signal mask.
+                 if (!std::exchange(has_started, true)) std::thread(thaw_interrupted_xfs_expansions).detach();
                  network_mounts.update();
                  nvme.maintain_paths();
                });

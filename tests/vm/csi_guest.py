@@ -342,6 +342,14 @@ def xfs_is_thawed_only_after_an_interrupted_expansion():
         sh(f"fsfreeze -f {disk.path}")
         disk.stage()
         assert "Invalid argument" in sh(f"fsfreeze -u {disk.path}", check=False) and not os.listxattr(disk.path)
+        os.setxattr(disk.path, "trusted.cairn.growing", b"")
+        sh(f"fsfreeze -f {disk.path}")
+        timeout = pathlib.Path("/sys/fs/xfs", device_of(disk.path)[5:], "error/metadata/EIO/retry_timeout_seconds")
+        timeout.write_text("10")
+        A.crash_and_restart()
+        concurrent.futures.ThreadPoolExecutor().submit(write, disk.path / "data").result(120)
+        disk.stage()
+        assert timeout.read_text() == "-1\n"
 
 
 def xfs_gets_the_backup_superblocks_that_an_expansion_has_missed():
@@ -386,7 +394,7 @@ def a_fence_ends_the_freeze_of_an_expansion():
 
 
 def nothing_is_written_while_ext4_is_expanded_by_another_process():
-    with Attachment(CONTROLLER, A, CONTROLLER.create("overlapped", 64 * MIB)) as disk:
+    with Attachment(CONTROLLER, A, CONTROLLER.create("overlapped", 256 * MIB)) as disk:
         device = device_of(disk.path)
 
         def sectors_written():

@@ -95,8 +95,9 @@ Result<void> format_disk(const std::string& device, const std::string& type, con
   LOG(info, "creating {} on {}", type, device);
   // The volume is empty, so discarding it would only take time. Large extent counts would need Linux 5.19.
   std::vector<std::string> ext4{"mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", device};
-  // With its default for small disks, 1 KiB, ext4 can't grow beyond 1 TiB. Tiny ones need that default for a journal.
-  if (disk_bytes(device).value_or(0) >= 32 * kMiB) ext4.insert(ext4.begin() + 1, "-b4096");
+  // With its default for small disks, 1 KiB, ext4 can't grow beyond 1 TiB. Below two groups, it would have no
+  // backup superblock.
+  if (disk_bytes(device).value_or(0) >= 256 * kMiB) ext4.insert(ext4.begin() + 1, "-b4096");
   Result<void> formatted =
       type == "xfs" ? run_tool({"mkfs.xfs", "-q", "-f", "-K", "-i", "nrext64=0", device}) : run_tool(ext4);
   // What a failed mkfs leaves may pass for a file system, and the next attachment would take it for data.

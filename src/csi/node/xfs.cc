@@ -15,10 +15,14 @@
 
 #include "base/fd.h"
 #include "csi/common/text.h"
+#include "csi/node/mount_table.h"
 #include "csi/node/system.h"
 
 namespace cairn::csi {
 namespace {
+
+// It tells the freeze of an interrupted expansion from that of a backup's hook.
+constexpr const char* kGrowingMarker = "trusted.cairn.growing";
 
 // The kernel's struct xfs_fsop_geom, which its exported headers lack.
 struct XfsGeometry {
@@ -111,32 +115,38 @@ Result<void> freeze_and_thaw(const std::string& device, const Fd& root) {
   for (const char* error : {"EIO", "default"}) {
     const std::string setting = fmt::format("/sys/fs/xfs/{}/error/metadata/{}/retry_timeout_seconds",
                                             device.substr(device.rfind('/') + 1), error);
-    timeouts[setting] = read_text(setting).value_or("-1");
+    // An interrupted attempt leaves its own value.
+    const std::string before = read_text(setting).value_or(kRetrySeconds);
+    timeouts[setting] = before == kRetrySeconds ? "-1" : before;
     std::ofstream(setting) << kRetrySeconds;
   }
   Result<void> thawed;
-  if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0) thawed = os_error("thaw " + device);
+  if (::ioctl(root.get(), FIFREEZE, 0) == 0 && ::ioctl(root.get(), FITHAW, 0) != 0 && errno != EINVAL)
+    thawed = os_error("thaw " + device);
   for (const auto& [setting, seconds] : timeouts) std::ofstream(setting) << seconds;
   return thawed;
 }
 
+bool thaw_if_interrupted(const Fd& root) {
+  if (::fgetxattr(root.get(), kGrowingMarker, nullptr, 0) < 0) return false;
+  ::ioctl(root.get(), FITHAW, 0);
+  return true;
+}
+
 Result<void> expand(const std::string& device, const std::string& path, const Fd& root, bool is_smaller) {
-  // It tells the freeze of an interrupted attempt from that of a backup's hook.
-  constexpr const char* kMarker = "trusted.cairn.growing";
-  const bool was_interrupted = ::fgetxattr(root.get(), kMarker, nullptr, 0) >= 0;
+  const bool was_interrupted = thaw_if_interrupted(root);
   if (!is_smaller && !was_interrupted) return {};
-  if (was_interrupted) ::ioctl(root.get(), FITHAW, 0);
   TRY(const XfsGeometry old, read_geometry(root));
   // A full file system may refuse it, and must still grow.
-  ::fsetxattr(root.get(), kMarker, "", 0, 0);
+  ::fsetxattr(root.get(), kGrowingMarker, "", 0, 0);
   Result<void> grown = is_smaller ? run_tool({"xfs_growfs", "-d", path}) : Result<void>();
   if (!grown && read_geometry(root).value_or(old).data_blocks == old.data_blocks) {
     // In a full pool, a freeze would wait for space, and block the deletions that could free it.
-    if (!was_interrupted) ::fremovexattr(root.get(), kMarker);
+    if (!was_interrupted) ::fremovexattr(root.get(), kGrowingMarker);
     return grown;
   }
   TRY(freeze_and_thaw(device, root));
-  ::fremovexattr(root.get(), kMarker);
+  ::fremovexattr(root.get(), kGrowingMarker);
   return grown;
 }
 
@@ -161,6 +171,15 @@ Result<void> grow_xfs(const std::string& device, const std::string& path, bool i
   const Result<void> grown = expand(device, path, root, is_smaller);
   const Result<void> updated = update_backup_superblocks(device, root);
   return grown ? updated : grown;
+}
+
+void thaw_interrupted_xfs_expansions() {
+  const Result<MountTable> table = MountTable::read();
+  if (!table) return;
+  for (const Mount& mount : table->all()) {
+    if (mount.type != "xfs" || !mount.source.starts_with("/dev/nvme")) continue;
+    if (const Result<Fd> root = open_root(mount.point)) thaw_if_interrupted(*root);
+  }
 }
 
 }  // namespace cairn::csi

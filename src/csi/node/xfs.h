@@ -19,5 +19,7 @@ Result<XfsState> read_xfs_state(const std::string& path);
 Result<bool> is_xfs_expansion_unfinished(const std::string& device, const std::string& path);
 // Also finishes an interrupted expansion. `is_smaller`: than its disk.
 Result<void> grow_xfs(const std::string& device, const std::string& path, bool is_smaller);
+// For the driver's start: the kubelet may never repeat such an expansion. It can wait for a volume that is down.
+void thaw_interrupted_xfs_expansions();
 
 }  // namespace cairn::csi
