@@ -8,7 +8,6 @@
 #include <functional>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -93,12 +92,12 @@ Result<void> serve_node(const Arguments& arguments) {
   const SystemClock clock;
   NvmeHost nvme(clock, {arguments.driver_name, node.name, arguments.nvme_secret_file, interval});
   NetworkMounts network_mounts(nvme, arguments.driver_name + "/" + node.name);
-  bool has_started = false;
+  std::jthread thawing;
   return serve(arguments,
                node_methods({arguments.driver_name, node, nvme, network_mounts, clock, arguments.socket + ".state"}),
                [&] {
                  // Here, so that the thread inherits the signal mask.
-                 if (!std::exchange(has_started, true)) std::thread(thaw_interrupted_xfs_expansions).detach();
+                 if (!thawing.joinable()) thawing = std::jthread(thaw_interrupted_xfs_expansions);
                  network_mounts.update();
                  nvme.maintain_paths();
                });
