@@ -23,7 +23,7 @@ PEER = "no history, no console"
 # Paths, and the pause after each response. Each tab polls the health.
 POLLS = (("health", 1), ("health", 1), ("cluster/status", 30), ("history?range=live", 2), ("history?range=hour", 20),
          ("history?range=day", 120), ("history?range=month", 600),
-         ("activity/busiest-volumes", 2), ("activity/busiest-buckets", 2), ("volumes/bench/latency", 2))
+         ("activity/busiest-volumes", 2), ("activity/busiest-buckets", 2), ("volumes/bench0/latency", 2))
 TURNS_PER_RUN, REST_SECONDS = 4, 30
 
 
@@ -31,11 +31,12 @@ TURNS_PER_RUN, REST_SECONDS = 4, 30
 def open_console(cairn: Cairn) -> Iterator[None]:
     api = AdminApi(cairn.cluster.nodes[0])
     closed = threading.Event()
-    statuses = set()
+    failures = set()
 
     def poll(path: str, pause: float) -> None:
         while not closed.is_set():
-            statuses.add(api.send("GET", f"/v1/{path}").status)
+            if (status := api.send("GET", f"/v1/{path}").status) != 200:
+                failures.add(f"{status} for {path}")
             closed.wait(pause)
     threads = [threading.Thread(target=poll, args=one) for one in POLLS]
     for thread in threads:
@@ -46,8 +47,8 @@ def open_console(cairn: Cairn) -> Iterator[None]:
         closed.set()
         for thread in threads:
             thread.join()
-    if statuses != {200}:
-        raise SystemExit(f"bench: the console's requests got {statuses}")
+    if failures:
+        raise SystemExit(f"bench: the console's requests got {', '.join(sorted(failures))}")
 
 
 def exact_cpu_seconds(cairn: Cairn) -> float:
