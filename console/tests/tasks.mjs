@@ -246,7 +246,8 @@ story("an administrator's tasks", (it) => {
   it("says why a volume is slow", async () => {
     await api("POST", "buckets", { name: "backups" });
     await api("POST", "volumes/postgres/limit", { iops: 2000 });
-    await api("POST", "volumes/staging/limit", { iops: 100 });
+    // Low enough to be most of the latency on hard disks too.
+    await api("POST", "volumes/staging/limit", { iops: 20 });
     await rig("load_volume", "postgres", "write", 2);
     await rig("load_volume", "postgres", "read", 1);
     await rig("load_volume", "staging", "write", 4);
