@@ -73,7 +73,7 @@ class CsiTest(suite.unittest.TestCase):
         hidden = eventually(lambda: next((one for one in used if "mapped_bytes" not in stored(one)), None), "an outage")
         self.assertNotIn("mayFormat", controller.publish(hidden, "b@192.0.2.2"))
 
-        first.answer("node", "remove", dead.id, "--dead", "--yes")
+        eventually(lambda: first.cli("node", "remove", dead.id, "--dead", "--yes").returncode == 0, "the removal")
         lost = eventually(lambda: next((one for one in used if one != hidden and stored(one).get("mapped_bytes") == 0),
                                        None), "a lost volume")
         first.answer("volume", "accept-loss", lost.split("/")[1], "--yes")
