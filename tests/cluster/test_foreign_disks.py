@@ -182,7 +182,8 @@ class ClientSignatures(unittest.TestCase):
         body = (bytes(offset % (4 * KIB)) + magic).ljust(4 * KIB, b"x") * 1024
         s3.create_bucket("data")
         for _ in range(100):
-            s3.put("data", "key", body)
+            # Replaced objects stay readable for a while, and may fill the disk.
+            eventually(lambda: s3.put("data", "key", body, statuses=(200, 507)).status == 200, "space is freed")
             node.answer("checkpoint")
             if "promise" in suite.run(["wipefs", "--no-act", disk]).stdout:
                 break
