@@ -290,6 +290,16 @@ class Volumes(VolumeTest):
         self.assertIn("qemu-utils and qemu-block-extra", done.stderr)
 
 
+def without_placement(value):
+    """A cluster splits groups and moves leaders at any time."""
+    if isinstance(value, list):
+        return [without_placement(item) for item in value]
+    if isinstance(value, dict):
+        return {key: without_placement(item) for key, item in value.items()
+                if key not in ("groups", "preferred_node", "preferred_gateway")}
+    return value
+
+
 class Restart(VolumeTest):
     def test_a_restart_keeps_everything(self):
         self.cairn("volume", "create", "vm", "1GiB")
@@ -299,7 +309,7 @@ class Restart(VolumeTest):
         self.cairn("target", "admit", "other", "nqn.2014-08.org.nvmexpress:uuid:1", "--new-secret")
 
         def everything():
-            return [self.json(kind, "list") for kind in ("volume", "snapshot", "target")]
+            return [without_placement(self.json(kind, "list")) for kind in ("volume", "snapshot", "target")]
 
         before = everything()
         self.node.restart()
