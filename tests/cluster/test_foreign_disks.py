@@ -174,23 +174,27 @@ class ForeignDisks(unittest.TestCase):
 
 
 class ClientSignatures(unittest.TestCase):
-    def test_client_data_at_the_end_does_not_keep_a_header_from_being_restored(self):
+    def node_that_ends_with(self, body):
+        """None if the disk fills first, or its end goes to something else."""
         # At this size, the signature is in a whole region of the allocator, which avoids a partial one.
         node = self.enterContext(coded.Disks(1, 258))
-        disk, s3 = node.disks[0], node.s3()
-        offset, magic = SIGNATURES["promise_fasttrack_raid_member"]
-        body = (bytes(offset % (4 * KIB)) + magic).ljust(4 * KIB, b"x") * 1024
+        s3 = node.s3()
         s3.create_bucket("data")
         for _ in range(100):
-            # Replaced objects stay readable for a while, and may fill the disk.
-            eventually(lambda: s3.put("data", "key", body, statuses=(200, 507)).status == 200, "space is freed")
-            node.answer("checkpoint")
-            if "promise" in suite.run(["wipefs", "--no-act", disk]).stdout:
+            if s3.put("data", "key", body, statuses=(200, 507)).status == 507:
                 break
-        else:
-            self.fail("no object was stored at the end of the disk")
+            node.answer("checkpoint")
+            if "promise" in suite.run(["wipefs", "--no-act", node.disks[0]]).stdout:
+                return node
         node.stop()
-        overwrite(disk, 0, bytes(MIB))
+        return None
+
+    def test_client_data_at_the_end_does_not_keep_a_header_from_being_restored(self):
+        offset, magic = SIGNATURES["promise_fasttrack_raid_member"]
+        body = (bytes(offset % (4 * KIB)) + magic).ljust(4 * KIB, b"x") * 1024
+        node = eventually(lambda: self.node_that_ends_with(body), "an object is stored at the end of a disk")
+        node.stop()
+        overwrite(node.disks[0], 0, bytes(MIB))
         self.assertEqual(node.start().s3().get("data", "key").body, body)
 
 
