@@ -218,11 +218,14 @@ Health health_of(const Survey& survey) {
   // A slow node may stay demoted for good.
   const bool has_slow =
       std::ranges::any_of(health.problems, [](const Problem& one) { return one.code.ends_with("_slow"); });
-  const bool at_rest = std::ranges::all_of(groups, [&](const GroupCondition& group) {
+  const auto is_stable = [&](const GroupCondition& group) {
     const ReplicaCondition& preferred = group.replicas.front();
     return group.stable && (has_slow || preferred.in_maintenance || group.leader == preferred.node) &&
            std::ranges::none_of(group.replicas, &ReplicaCondition::leaving);
-  });
+  };
+  // A node that has just joined is suspect until its first response, and replicas move to it after that.
+  const bool has_suspect = std::ranges::count(health.nodes, NodeState::suspect, &NodeSummary::state) > 0;
+  const bool at_rest = !has_suspect && std::ranges::all_of(groups, is_stable);
   // Without etcd the controller does nothing, so there is nothing to wait for. But one slow response is no outage.
   const bool etcd_stays_down = etcd_down && survey.etcd.failed_for >= seconds(10);
   const bool idle =

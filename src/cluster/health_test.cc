@@ -49,6 +49,17 @@ TEST(Health, IsNotSettledUntilTheMapHasTheWidthsOfVolumes) {
   }
 }
 
+TEST(Health, IsNotSettledWhileANewNodeHasYetToRespond) {
+  ModelCluster model = cluster_of(3);
+  model.add_node();
+  Survey survey = model.survey();
+  NodeObservation& joined = survey.nodes.at(survey.map.nodes.back().id);
+  joined = {.state = NodeState::suspect};
+  EXPECT_FALSE(health_of(survey).settled);
+  joined = {.state = NodeState::down, .silent_for = seconds(20)};
+  EXPECT_TRUE(health_of(survey).settled);
+}
+
 TEST(Health, AvailableSpaceIsWhatFitsAfterReplication) {
   ModelCluster model = cluster_of(3);
   model.group_bytes = 0;
