@@ -29,18 +29,21 @@ class FullDevice(suite.NodeTest):
     needs_process = True
 
     def fill(self, prefix, size):
-        """Puts until the device refuses; the digests of what was taken."""
-        taken, count = {}, 0
-        while True:
+        """Puts until every shard refuses, since one fills up before the other; the digests of what was taken."""
+        taken, count, refused_in_a_row = {}, 0, 0
+        while refused_in_a_row < 24:
             data = payload.make(f"{prefix} {count}", size)
             reply = self.s3.request("PUT", self.bucket, f"{prefix}{count:05}", body=data)
             if reply.status != 200:
                 self.assertIn(reply.status, (503, 507), reply)
                 self.assertIn(reply.code, FULL_CODES, reply)
-                return taken
-            taken[f"{prefix}{count:05}"] = hashlib.sha256(data).hexdigest()
+                refused_in_a_row += 1
+            else:
+                taken[f"{prefix}{count:05}"] = hashlib.sha256(data).hexdigest()
+                refused_in_a_row = 0
             count += 1
-            self.assertLess(count * size, 2 << 30, "a device of 512 MiB took 2 GiB")
+            self.assertLess(len(taken) * size, 2 << 30, "a device of 512 MiB took 2 GiB")
+        return taken
 
     def assert_readable(self, objects):
         for key, digest in objects.items():
