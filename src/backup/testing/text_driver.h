@@ -13,6 +13,7 @@
 #include "backup/driver.h"
 #include "backup/files/format.h"
 #include "backup/volumes/volume_format.h"
+#include "base/units.h"
 
 namespace cairn::backup {
 
