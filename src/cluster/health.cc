@@ -225,17 +225,15 @@ Health health_of(const Survey& survey) {
   };
   // A node that has just joined is suspect until its first response, and replicas move to it after that.
   const bool has_suspect = std::ranges::count(health.nodes, NodeState::suspect, &NodeSummary::state) > 0;
-  const bool at_rest = !has_suspect && std::ranges::all_of(groups, is_stable);
-  // Without etcd the controller does nothing, so there is nothing to wait for. But one slow response is no outage.
-  const bool etcd_stays_down = etcd_down && survey.etcd.failed_for >= seconds(10);
-  const bool idle =
-      survey.map.is_cluster()
-          ? etcd_stays_down || (at_rest && !next.map && (etcd_down || etcd_matches(survey.map, survey.etcd.members)))
-          : (!health.is_redundant || (at_rest && !next.map)) && !single_node_has_work(survey, groups);
-  // Between two steps of a move, all replicas are in sync.
+  const bool at_rest = !has_suspect && std::ranges::all_of(groups, is_stable) && !next.map;
+  const bool idle = health.is_cluster ? at_rest && (etcd_down || etcd_matches(survey.map, survey.etcd.members))
+                                      : (!health.is_redundant || at_rest) && !single_node_has_work(survey, groups);
+  // Between two steps of a move, all replicas are in sync. Without etcd, the move stays there.
   if (health.is_cluster && !idle && has_voters_to_spread(survey.map, groups, next.without_place))
     health.healthy = false;
-  health.settled = health.healthy && idle && !audits && (etcd_stays_down || !map_lacks_widths(survey));
+  // Without etcd the controller does nothing, so there is nothing to wait for. But one slow response is no outage.
+  const bool etcd_stays_down = etcd_down && survey.etcd.failed_for >= seconds(10);
+  health.settled = health.healthy && !audits && (etcd_stays_down || (idle && !map_lacks_widths(survey)));
   return health;
 }
 

@@ -316,6 +316,25 @@ TEST(Health, IsNotHealthyUntilMirrorsAreSpreadOverNewNodes) {
   EXPECT_TRUE(health_of(model.survey()).healthy);
 }
 
+TEST(Health, IsNotHealthyIfEtcdFailsAtAnyStepOfSpreadingMirrors) {
+  ModelCluster model = mirrored_node();
+  model.copies_locally = true;
+  set_cluster_replicas(model.map, 3);
+  model.add_node();
+  model.add_node();
+  const auto without_etcd = [&] {
+    Survey survey = model.survey();
+    survey.etcd = {.problem = "no leader", .failed_for = seconds(60)};
+    return health_of(survey);
+  };
+  EXPECT_FALSE(without_etcd().healthy);
+  for (int step = 0; step < 200 && model.step(); ++step) {
+    const Health health = without_etcd();
+    EXPECT_TRUE(!health.healthy || health.pools.front().tolerance.failures == 1) << "step " << step;
+  }
+  EXPECT_TRUE(without_etcd().settled);
+}
+
 TEST(Health, TellsALackOfWorkingDevicesFromALackOfRoom) {
   ModelCluster model = mirrored_node();
   model.failed[model.add_device(0)] = seconds(5);

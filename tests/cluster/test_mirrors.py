@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Replicas across the disks of one node, for objects, volumes and files."""
 
+import os
 import pathlib
+import signal
 import sys
 import unittest
 
@@ -90,6 +92,33 @@ class Mirrors(unittest.TestCase):
         eventually(lambda: cluster.nodes[1].cli("volume", "list").returncode == 0, "another node manages the volumes")
         self.check(cluster.nodes[1])
         first.start()
+
+    def test_health_fails_while_a_hung_etcd_keeps_the_replicas_on_the_first_node(self):
+        first = self.enterContext(coded.Disks(3))
+        first.answer("pool", "set", "default", "--replicas", "3", "--failure-domain", "device")
+        coded.settle(first)
+        first.s3().create_bucket("data")
+        # So little that the copies in flight end during the outage.
+        coded.Objects("data").add(first.s3(), "", 4)
+        cluster = Cluster(1, "1GiB", first=first)
+        self.addCleanup(lambda: [node.close() for node in cluster.nodes[1:]])
+        cluster.start()
+        first.answer("cluster", "rebuild-rate", "1MiB/s")
+        cluster.add()
+        third = cluster.add()
+        etcd = first.etcd_pids()[0]
+        os.kill(etcd, signal.SIGSTOP)
+        try:
+            health.wait_for(third, "etcd_unavailable")
+            # After 10 s, health no longer waits for the moves that need etcd.
+            waited = third.cli("health", "--wait", "25s")
+            self.assertEqual(coded.tolerance(third, "default"), 0)
+            self.assertEqual(waited.returncode, 1, waited.stdout)
+        finally:
+            os.kill(etcd, signal.SIGCONT)
+        first.answer("cluster", "rebuild-rate", "auto")
+        cluster.wait_healthy()
+        self.assertEqual(coded.tolerance(third, "default"), 1)
 
 
 if __name__ == "__main__":
