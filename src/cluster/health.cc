@@ -14,6 +14,7 @@
 #include "cluster/planner/planner.h"
 #include "cluster/planner/split_planner.h"
 #include "cluster/sets/set_problems.h"
+#include "cluster/tolerance.h"
 #include "control/balance.h"
 #include "control/pools.h"
 
@@ -66,26 +67,7 @@ bool waits_for_nodes(const control::ClusterMap& map, engine::GroupId id, const G
          std::ranges::none_of(group.replicas, &ReplicaCondition::misplaced);
 }
 
-// Whether a group has more voters in a failure domain than its rule allows, and can spread them.
-bool has_voters_to_spread(const control::ClusterMap& map, const std::vector<GroupCondition>& groups,
-                          const std::set<uint32_t>& without_place) {
-  const control::Topology topology(map);
-  for (engine::GroupId id; id.value < groups.size(); ++id) {
-    const GroupCondition& group = groups[id.value];
-    if (group.position || group.wanted == 1 || without_place.contains(id.value)) continue;
-    if (group.unplaced > 0 && waits_for_nodes(map, id, group)) continue;
-    Exclusion taken(topology, id);
-    for (const ReplicaCondition& replica : group.replicas) {
-      if (!replica.votes) continue;
-      if (!taken.allows_domain_of(replica.slot.device)) return true;
-      taken.add_domain_of(replica.slot);
-    }
-  }
-  return false;
-}
-
-// A failed or missing device can take no replica, like a draining one.
-std::vector<std::string> advice_for_working_devices(const Survey& survey) {
+std::set<Id128> working_devices(const Survey& survey) {
   std::set<Id128> working;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report) continue;
@@ -93,6 +75,44 @@ std::vector<std::string> advice_for_working_devices(const Survey& survey) {
       if (shard.problem.empty()) working.insert(shard.place.device);
     }
   }
+  return working;
+}
+
+bool voters_share_domain(const control::Topology& topology, engine::GroupId id, const GroupCondition& group) {
+  Exclusion taken(topology, id);
+  for (const ReplicaCondition& replica : group.replicas) {
+    if (!replica.votes) continue;
+    if (!taken.allows_domain_of(replica.slot.device)) return true;
+    taken.add_domain_of(replica.slot);
+  }
+  return false;
+}
+
+// Whether a group has more voters in a failure domain than its rule allows, and either can spread them or may be kept
+// from that by a failure.
+bool has_voters_to_spread(const Survey& survey, const std::vector<GroupCondition>& groups,
+                          const std::set<uint32_t>& without_place, bool idle) {
+  const control::ClusterMap& map = survey.map;
+  const std::set<Id128> working = working_devices(survey);
+  const bool has_failure = std::ranges::any_of(map.devices, [&](const control::DeviceEntry& device) {
+    return !device.draining && !working.contains(device.id);
+  });
+  const control::Topology topology(map);
+  for (engine::GroupId id; id.value < groups.size(); ++id) {
+    const GroupCondition& group = groups[id.value];
+    if (group.position || group.wanted == 1) continue;
+    if (!has_failure && (idle || without_place.contains(id.value))) continue;
+    if (group.unplaced > 0 && waits_for_nodes(map, id, group)) continue;
+    const auto is_crowded = [&](const GroupCondition& one) { return voters_share_domain(topology, id, one); };
+    const std::vector<GroupCondition> sides = sides_of_voter_swap(map, id, group);
+    if (sides.empty() ? is_crowded(group) : std::ranges::any_of(sides, is_crowded)) return true;
+  }
+  return false;
+}
+
+// A failed or missing device can take no replica, like a draining one.
+std::vector<std::string> advice_for_working_devices(const Survey& survey) {
+  const std::set<Id128> working = working_devices(survey);
   control::ClusterMap map = survey.map;
   for (control::DeviceEntry& device : map.devices) {
     if (survey.nodes.at(device.node).report && !working.contains(device.id)) device.draining = true;
@@ -229,8 +249,7 @@ Health health_of(const Survey& survey) {
   const bool idle = health.is_cluster ? at_rest && (etcd_down || etcd_matches(survey.map, survey.etcd.members))
                                       : (!health.is_redundant || at_rest) && !single_node_has_work(survey, groups);
   // Between two steps of a move, all replicas are in sync. Without etcd, the move stays there.
-  if (health.is_cluster && !idle && has_voters_to_spread(survey.map, groups, next.without_place))
-    health.healthy = false;
+  if (health.is_cluster && has_voters_to_spread(survey, groups, next.without_place, idle)) health.healthy = false;
   // Without etcd the controller does nothing, so there is nothing to wait for. But one slow response is no outage.
   const bool etcd_stays_down = etcd_down && survey.etcd.failed_for >= seconds(10);
   health.settled = health.healthy && !audits && (etcd_stays_down || (idle && !map_lacks_widths(survey)));

@@ -335,6 +335,28 @@ TEST(Health, IsNotHealthyIfEtcdFailsAtAnyStepOfSpreadingMirrors) {
   EXPECT_TRUE(without_etcd().settled);
 }
 
+TEST(Health, IsNotHealthyIfANewNodeOrItsDeviceFailsBeforeMirrorsAreSpread) {
+  for (const bool is_node : {true, false}) {
+    ModelCluster model = mirrored_node();
+    model.copies_locally = true;
+    set_cluster_replicas(model.map, 3);
+    model.add_node();
+    model.settle();
+    EXPECT_TRUE(health_of(model.survey()).settled);
+    model.add_node();
+    (is_node ? model.down[ModelCluster::node_id(2)] : model.failed[model.map.devices.back().id]) = seconds(20);
+    model.settle();
+    Survey survey = model.survey();
+    EXPECT_FALSE(health_of(survey).healthy) << is_node;
+    survey.etcd = {.problem = "no leader", .failed_for = seconds(60)};
+    EXPECT_FALSE(health_of(survey).healthy) << is_node;
+    model.down.clear();
+    model.failed.clear();
+    model.settle();
+    EXPECT_TRUE(health_of(model.survey()).settled) << is_node;
+  }
+}
+
 TEST(Health, TellsALackOfWorkingDevicesFromALackOfRoom) {
   ModelCluster model = mirrored_node();
   model.failed[model.add_device(0)] = seconds(5);

@@ -90,6 +90,10 @@ TEST_F(MaintenanceTest, AMoveWithinANodeCountsAsOneVote) {
     EXPECT_EQ(tolerance_of(control::Topology(survey.map), assess(survey), control::kDefaultPool, {}).failures, failures)
         << stage;
     EXPECT_EQ(begin_maintenance(survey, node, seconds(60)).has_value(), failures > 0) << stage;
+    Survey without_etcd = survey;
+    without_etcd.etcd = {.problem = "no leader", .failed_for = seconds(60)};
+    // A replica that is being copied is not in sync.
+    if (assess(survey)[1].replicas.back().in_sync) EXPECT_EQ(health_of(without_etcd).healthy, failures > 0) << stage;
   };
   expect_failures(1, "copying");
   auto& reports = survey.nodes.at(*assess(survey)[1].leader).report->replicas;
