@@ -94,14 +94,18 @@ bool has_voters_to_spread(const Survey& survey, const std::vector<GroupCondition
                           const std::set<uint32_t>& without_place, bool idle) {
   const control::ClusterMap& map = survey.map;
   const std::set<Id128> working = working_devices(survey);
-  const bool has_failure = std::ranges::any_of(map.devices, [&](const control::DeviceEntry& device) {
-    return !device.draining && !working.contains(device.id);
-  });
   const control::Topology topology(map);
+  std::set<control::PoolId> with_failure;
+  for (uint32_t device = 0; device < map.devices.size(); ++device) {
+    if (working.contains(map.devices[device].id)) continue;
+    for (const control::PoolId pool : topology.pools()) {
+      if (topology.allows(pool, device)) with_failure.insert(pool);
+    }
+  }
   for (engine::GroupId id; id.value < groups.size(); ++id) {
     const GroupCondition& group = groups[id.value];
     if (group.position || group.wanted == 1) continue;
-    if (!has_failure && (idle || without_place.contains(id.value))) continue;
+    if (!with_failure.contains(map.groups[id.value].pool) && (idle || without_place.contains(id.value))) continue;
     if (group.unplaced > 0 && waits_for_nodes(map, id, group)) continue;
     const auto is_crowded = [&](const GroupCondition& one) { return voters_share_domain(topology, id, one); };
     const std::vector<GroupCondition> sides = sides_of_voter_swap(map, id, group);

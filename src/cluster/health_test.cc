@@ -357,6 +357,19 @@ TEST(Health, IsNotHealthyIfANewNodeOrItsDeviceFailsBeforeMirrorsAreSpread) {
   }
 }
 
+TEST(Health, AFailedNodeThatCouldTakeNoMirrorDoesNotCount) {
+  ModelCluster model = mirrored_node();
+  model.copies_locally = true;
+  for (control::DeviceEntry& device : model.map.devices) device.device_class = "nvme";
+  model.map.pools.front().device_class = "nvme";
+  set_cluster_replicas(model.map, 3);
+  for (int node = 0; node < 3; ++node) model.add_node();
+  model.settle();
+  model.down[ModelCluster::node_id(3)] = seconds(20);
+  EXPECT_THAT(codes_of(health_of(model.survey())), testing::Contains("no_place"));
+  EXPECT_TRUE(health_of(model.survey()).settled);
+}
+
 TEST(Health, TellsALackOfWorkingDevicesFromALackOfRoom) {
   ModelCluster model = mirrored_node();
   model.failed[model.add_device(0)] = seconds(5);
