@@ -234,7 +234,8 @@ Task<Result<std::string>> ClusterGateway::ask_manager(std::string request, bool 
     if (roster_readable_) quorum_seen = loop.now();
     if (loop.now() >= quorum_seen + kManagerWait) break;
     const std::shared_ptr<Link> link = link_;
-    if (link == nullptr) continue;
+    // A node that has formed the cluster keeps its hosts, and they would miss a change from before its join.
+    if (link == nullptr || (has_hosts_ && !listed_)) continue;
     // A request to a manager that has stalled would have an unknown outcome; this way it waits for the next one.
     Deadline soon(loop, loop.now() + kPingTimeout, link->over);
     if (!co_await link->channel->ping(soon.token())) continue;

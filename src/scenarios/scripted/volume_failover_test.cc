@@ -53,6 +53,25 @@ class VolumeFailover : public ::testing::Test {
   VolumeWorld world{input, {.machines = 3, .groups = 2}};
 };
 
+TEST(FoundingNode, ItsHostsSeeAVolumeThatIsCreatedAsSoonAsItManages) {
+  for (int64_t delay_ms = 10; delay_ms <= 200; delay_ms += 5) {
+    mem::Arena arena = *mem::Arena::create(kArenaBytes);
+    const RunInput input{.seed = 3, .arena = arena};
+    VolumeWorld world(input, {.machines = 3, .groups = 2});
+    // With a distant leader the manager loads slowly, and refuses a gateway that has seen its election meanwhile.
+    world.stop(0, ClusterMachine::End::kill);
+    ASSERT_TRUE(world.cluster.wait_for_leaders(seconds(30)));
+    ClusterMachine& machine = *world.cluster.machines.front();
+    for (const auto& other : world.cluster.machines)
+      if (other.get() != &machine) world.cluster.net.delay(machine.address(), other->address(), milliseconds(delay_ms));
+    world.start(0, VolumeNode::Hosts::connected);
+    VolumeNode* const first = world.node(0);
+    world.cluster.sim.run_until([first] { return first->manages(); }, seconds(30));
+    ASSERT_TRUE(world.cluster.sim.run(machine.loop(), &VolumeNode::admin, first, std::string("create v")));
+    EXPECT_NE(first->volume("v"), nullptr) << delay_ms << " ms";
+  }
+}
+
 TEST_F(VolumeFailover, NodesKeepDistinctNumbersAndTheFirstHasNumberOne) {
   const std::vector before{world.node(0)->number(), world.node(1)->number(), world.node(2)->number()};
   EXPECT_EQ(before.front(), 1);

@@ -13,7 +13,7 @@ constexpr uint64_t kSimVolumeBytes = uint64_t{4} * engine::kChunkBytes;
 
 }  // namespace
 
-VolumeNode::VolumeNode(ClusterWorld& world, ClusterMachine& machine)
+VolumeNode::VolumeNode(ClusterWorld& world, ClusterMachine& machine, Hosts hosts)
     : machine_(machine),
       storage_(machine.node()),
       metrics_(machine.registry()),
@@ -47,15 +47,16 @@ VolumeNode::VolumeNode(ClusterWorld& world, ClusterMachine& machine)
   leases_.register_with(storage_.server());
   election_.register_with(storage_.server());
   volumes_.add(*this);
-  world.sim.run(machine.loop(), &VolumeNode::start, this);
+  world.sim.run(machine.loop(), &VolumeNode::start, this, hosts);
 }
 
 VolumeNode::~VolumeNode() { volumes_.remove(*this); }
 
-Task<void> VolumeNode::start() {
+Task<void> VolumeNode::start(Hosts hosts) {
   co_await manager_.end_term();
   election_.start(manager_);
-  co_await gateway_.start({}, block::ClusterGateway::Hosts::none);
+  const uint16_t number = hosts == Hosts::connected ? 1 : 0;
+  co_await gateway_.start({.number = number}, hosts);
 }
 
 Task<void> VolumeNode::close(ClusterMachine::End how) {

@@ -17,8 +17,10 @@ class VolumeNode final : private block::LeasedReactors,
                          private block::CatalogKeeper,
                          private block::Exports::Listener {
  public:
-  // The machine has just started.
-  VolumeNode(ClusterWorld& world, ClusterMachine& machine);
+  using Hosts = block::ClusterGateway::Hosts;
+
+  // The machine has just started or, with connected hosts, has just formed the cluster.
+  VolumeNode(ClusterWorld& world, ClusterMachine& machine, Hosts hosts = Hosts::none);
   VolumeNode(const VolumeNode&) = delete;
   VolumeNode& operator=(const VolumeNode&) = delete;
   // After the machine has stopped.
@@ -60,7 +62,7 @@ class VolumeNode final : private block::LeasedReactors,
   void reservation_changed(Id128 /*volume*/, const std::vector<block::ReservationNotice>& /*notices*/) override {}
   void paths_changed() override;
 
-  Task<void> start();
+  Task<void> start(Hosts hosts);
   Task<void> serve_until(Id128 client, Time until);
   Task<void> note_number(uint16_t number);
   Task<std::string> answer_admin(std::string command);

@@ -124,11 +124,11 @@ VolumeWorld::~VolumeWorld() {
   stop_all(End::kill);
 }
 
-void VolumeWorld::start(uint32_t number) {
+void VolumeWorld::start(uint32_t number, VolumeNode::Hosts hosts) {
   ClusterMachine& machine = *cluster.machines.at(number);
   machine.start();
   Path& path = paths_.at(number);
-  path = {.node = std::make_unique<VolumeNode>(cluster, machine), .incarnation = path.incarnation + 1};
+  path = {.node = std::make_unique<VolumeNode>(cluster, machine, hosts), .incarnation = path.incarnation + 1};
   machine.users().spawn(&VolumeWorld::answer_pings, this, number);
 }
 

@@ -28,7 +28,7 @@ class VolumeWorld {
   uint32_t size() const { return cluster.shape.machines; }
   // Null: it doesn't run.
   VolumeNode* node(uint32_t number) { return paths_.at(number).node.get(); }
-  void start(uint32_t number);
+  void start(uint32_t number, VolumeNode::Hosts hosts = VolumeNode::Hosts::none);
   void stop(uint32_t number, ClusterMachine::End how);
   void stop_all(ClusterMachine::End how);
   void unplug(uint32_t number);
