@@ -34,12 +34,12 @@ Task<void> send_bytes(Stream* stream, std::span<const std::byte> bytes) {
 
 // An ACL that is accepted reads back as one that sets the same.
 void check_acl(std::string_view bytes) {
-  nfs::XdrReader reader(bytes);
-  const auto aces = nfs::v4::read_aces(reader);
+  XdrReader reader(bytes);
+  const auto aces = file::read_aces(reader);
   if (!aces) return;
-  const auto acls = nfs::v4::posix_acls_of(*aces, true);
+  const auto acls = file::posix_acls_of(*aces, true);
   if (!acls) return;
-  const auto again = nfs::v4::posix_acls_of(nfs::v4::aces_of(*acls, true), true);
+  const auto again = file::posix_acls_of(file::aces_of(*acls, true), true);
   ASSERT(again.has_value() && again->bytes() == acls->bytes());
 }
 
@@ -66,7 +66,7 @@ Task<Result<void>> read_calls(nfs::RecordReader& reader, std::string& seen) {
     seen.append(next.head).append("|").append(data).append("|");
     if (const auto reply = nfs::read_reply(next.head); reply && reply->results)
       (void)nfs::v4::read_callback_result(*reply->results);
-    nfs::XdrReader xdr(next.head);
+    XdrReader xdr(next.head);
     const auto head = nfs::read_call_head(xdr);
     if (!head) continue;
     ASSERT(nfs::v3::reply_bytes_of(*head, xdr.rest()) <= nfs::kMaxTransferBytes);

@@ -31,7 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   if (const auto reply = nfs::read_reply(bytes); reply && reply->results)
     (void)nfs::port_of_universal_address(*reply->results);
-  nfs::XdrReader reader(bytes);
+  XdrReader reader(bytes);
   const auto head = nfs::read_call_head(reader);
   if (!head) return 0;
   nfs::RpcCall call{*head, std::string(reader.rest()), {}, Address::loopback(1), Address::loopback(2), 0, {}};

@@ -132,16 +132,39 @@ class SharedAcls(syscalls.MountTest):
             self.check_rights(path, "bob", "")
         self.assertFalse(alice.is_disconnected())
 
-    def test_what_samba_approximates_is_the_same_for_all(self):
+    def test_a_windows_acl_is_enforced_or_refused(self):
         self.share()
         path, alice = self.mount() / "f", self.session("alice")
         alice.close(alice.open("f"))
-        # Appending becomes writing, and the other two ACLs are ignored.
-        for grants in ({sid(f"S-1-22-1-{self.uids['bob']}"): smb.READ | APPEND}, {},
-                       {sid("S-1-5-21-1-2-3-4"): smb.READ}):
-            alice.set_acl(alice.open("f", CHANGE_ACL), grants)
-            for user, expected in (("alice", "rw"), ("bob", "rw"), ("carol", "")):
+        bob, everyone, handle = sid(f"S-1-22-1-{self.uids['bob']}"), sid("S-1-1-0"), alice.open("f", CHANGE_ACL)
+        for acl_of_windows in (({bob: smb.READ | APPEND},), ({everyone: smb.READ}, {sid("S-1-22-2-5000"): smb.READ})):
+            with self.assertRaisesRegex(smb.SmbError, "INVALID_PARAMETER"):
+                alice.set_acl(handle, *acl_of_windows)
+        self.assertEqual(path.stat().st_mode & 0o777, 0o664)
+        for grants, denials, carol in (({everyone: smb.READ}, {bob: smb.FULL_CONTROL}, "r"), ({}, {}, ""),
+                                       ({sid("S-1-5-21-1-2-3-4"): smb.READ}, {}, "")):
+            alice.set_acl(handle, {everyone: smb.READ})
+            alice.set_acl(handle, grants, denials)
+            for user, expected in (("alice", "rw"), ("bob", ""), ("carol", carol)):
                 self.check_rights(path, user, expected)
+
+    def test_only_the_owner_sets_a_windows_acl(self):
+        self.share()
+        alice, bob = self.session("alice"), self.session("bob")
+        alice.set_acl(alice.open("f", CHANGE_ACL), {sid("S-1-1-0"): smb.FULL_CONTROL})
+        with self.assertRaisesRegex(smb.SmbError, "ACCESS_DENIED"):
+            bob.set_acl(bob.open("f", CHANGE_ACL), {})
+
+    def test_what_smb_creates_inherits_as_in_posix(self):
+        self.share()
+        team = self.mount() / "team"
+        team.mkdir()
+        os.chown(team, 0, 5000)
+        team.chmod(0o2777)
+        os.setxattr(team, DEFAULT_ACL, acl(0o770, {self.uids["bob"]: 7}))
+        alice = self.session("alice")
+        alice.close(alice.open("team\\f"))
+        self.assertEqual(((team / "f").stat().st_gid, (team / "f").stat().st_mode & 0o777), (5000, 0o660))
 
     def test_a_file_system_keeps_its_windows_acls(self):
         for options in (("--profile", "smb-only"), ()):

@@ -233,12 +233,16 @@ Task<void> Handlers::get_xattr(fuse_req_t request, fuse_ino_t id, file::Operatio
   const file::Reply reply = co_await inodes_.call(request_for(request, id, std::move(operation)), wait.context());
   if (is_acl) kernel_.limit_acl_to_lease(id);
   if (!reply.ok()) co_return fail(request, reply.status);
+  answer_xattr(request, reply.data, room);
+}
+
+void Handlers::answer_xattr(fuse_req_t request, std::string_view value, size_t room) {
   if (room == 0) {
-    ::fuse_reply_xattr(request, reply.data.size());
-  } else if (room < reply.data.size()) {
+    ::fuse_reply_xattr(request, value.size());
+  } else if (room < value.size()) {
     ::fuse_reply_err(request, ERANGE);
   } else {
-    ::fuse_reply_buf(request, reply.data.data(), reply.data.size());
+    ::fuse_reply_buf(request, value.data(), value.size());
   }
 }
 
@@ -250,7 +254,9 @@ Task<void> Handlers::list(fuse_req_t request, fuse_ino_t id, size_t room, uint64
   const bool wants_attributes = plus && client_.has_leases() && node_of(id).snapshot == 0;
   const file::op::ReadDirectory wanted{cookie, static_cast<uint32_t>(room / bytes_of(".")), wants_attributes};
   RequestWait wait(requests_, request);
-  const file::Reply reply = co_await inodes_.call(request_for(request, id, wanted), wait.context());
+  file::Reply reply = co_await inodes_.call(request_for(request, id, wanted), wait.context());
+  if (reply.ok() && smb_ && id == file::kSnapshotsInode && reply.entries.empty())
+    reply.status = co_await list_versions(request, cookie, reply, wait.context());
   if (!reply.ok()) co_return fail(request, reply.status);
   std::string bytes(room, '\0');
   size_t used = 0;

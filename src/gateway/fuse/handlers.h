@@ -91,6 +91,7 @@ class Handlers {
   static void fail(fuse_req_t request, file::Status status);
   Task<void> call(fuse_req_t request, fuse_ino_t id, file::Operation operation, Answer kind);
   Task<void> get_attributes(fuse_req_t request, fuse_ino_t id);
+  static void answer_xattr(fuse_req_t request, std::string_view value, size_t room);
   Task<void> get_xattr(fuse_req_t request, fuse_ino_t id, file::Operation operation, size_t room);
   Task<void> list(fuse_req_t request, fuse_ino_t id, size_t room, uint64_t cookie, bool plus);
 
@@ -111,10 +112,17 @@ class Handlers {
 
   // acls.cc
   Task<void> set_acl(fuse_req_t request, fuse_ino_t id, file::op::SetXattr change);
+  // Samba's module nfs4acl_xattr reads and sets them as one attribute.
+  bool is_windows_acl(std::string_view xattr) const { return smb_ && xattr == "system.nfs4_acl"; }
+  Task<void> get_windows_acl(fuse_req_t request, fuse_ino_t id, size_t room);
+  Task<void> set_windows_acl(fuse_req_t request, fuse_ino_t id, std::string value);
 
   // lookups.cc
   Task<void> close_later(file::Node node);
   Task<file::Reply> find(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call);
+  Task<file::Reply> find_version(fuse_req_t request, fuse_ino_t parent, std::string name, client::CallContext call);
+  // Fills the pages behind the end of the directory of snapshots with their second names.
+  Task<file::Status> list_versions(fuse_req_t request, uint64_t cookie, file::Reply& page, client::CallContext call);
   Task<void> lookup(fuse_req_t request, fuse_ino_t parent, std::string name);
   Task<file::Reply> open_existing(fuse_req_t request, fuse_ino_t parent, std::string name, int flags,
                                   client::CallContext call);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gateway/fuse/handlers.h"
+#include "gateway/fuse/smb_names.h"
 
 namespace cairn::fuse {
 
@@ -32,6 +33,36 @@ Task<file::Reply> Handlers::find(fuse_req_t request, fuse_ino_t parent, std::str
   }
 }
 
+Task<file::Reply> Handlers::find_version(fuse_req_t request, fuse_ino_t parent, std::string name,
+                                         client::CallContext call) {
+  const file::Reply described =
+      co_await client_.call(request_for(request, file::kRootInode, file::op::Describe()), call);
+  if (!described.ok() || !described.config) co_return described;
+  const auto versions = name_versions(described.config->snapshots);
+  const auto version = versions.find(name);
+  if (version == versions.end()) co_return file::Reply{.status = file::Status::not_found};
+  co_return co_await find(request, parent, version->second.name, call);
+}
+
+Task<file::Status> Handlers::list_versions(fuse_req_t request, uint64_t cookie, file::Reply& page,
+                                           client::CallContext call) {
+  // Beyond the cookies of the first names, which go by the snapshots' numbers.
+  constexpr uint64_t kFirstCookie = uint64_t{1} << 40;
+  const file::Reply described =
+      co_await client_.call(request_for(request, file::kRootInode, file::op::Describe()), call);
+  if (!described.ok() || !described.config) co_return described.status;
+  for (const auto& [name, snapshot] : name_versions(described.config->snapshots)) {
+    const uint64_t own = kFirstCookie + static_cast<uint64_t>(snapshot.created_unix_ns / 1'000'000'000);
+    if (own <= cookie) continue;
+    file::DirectoryEntry& entry = page.entries.emplace_back();
+    entry.name = name;
+    entry.node = {file::kRootInode, snapshot.number};
+    entry.type = file::FileType::directory;
+    entry.cookie = own;
+  }
+  co_return file::Status::ok;
+}
+
 Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string name) {
   RequestWait wait(requests_, request);
   const PageCache::Tick asked = cache_.tick();
@@ -39,6 +70,8 @@ Task<void> Handlers::lookup(fuse_req_t request, fuse_ino_t parent, std::string n
   file::Reply reply;
   if (name == ".") {
     reply = co_await client_.call(request_for(request, parent, file::op::GetAttributes()), wait.context());
+  } else if (smb_ && parent == file::kSnapshotsInode && name.starts_with(kVersionPrefix)) {
+    reply = co_await find_version(request, parent, name, wait.context());
   } else {
     reply = co_await find(request, parent, name, wait.context());
   }

@@ -157,6 +157,7 @@ void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
     start(request, &Handlers::call, id, op::Describe(), Answer::usage);
   };
   table.getxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, size_t room) {
+    if (of(request).is_windows_acl(name)) return start(request, &Handlers::get_windows_acl, id, room);
     if (is_system_xattr(name)) return fail(request, file::Status::unsupported);
     start(request, &Handlers::get_xattr, id, op::GetXattr{name}, room);
   };
@@ -165,6 +166,8 @@ void Handlers::add_attribute_operations(fuse_lowlevel_ops& table) {
     start(request, &Handlers::get_xattr, id, op::ListXattrs(), room);
   };
   table.setxattr = [](fuse_req_t request, fuse_ino_t id, const char* name, const char* value, size_t size, int flags) {
+    if (of(request).is_windows_acl(name))
+      return start(request, &Handlers::set_windows_acl, id, std::string(value, size));
     if (is_system_xattr(name)) return fail(request, file::Status::unsupported);
     op::SetXattr change{name, std::string(value, size), (flags & XATTR_REPLACE) != 0, (flags & XATTR_CREATE) != 0};
     if (file::is_acl_name(name)) return start(request, &Handlers::set_acl, id, std::move(change));

@@ -1,5 +1,7 @@
 #include "gateway/fuse/smb_names.h"
 
+#include <fmt/chrono.h>
+
 #include <algorithm>
 #include <variant>
 
@@ -50,6 +52,15 @@ std::string escape_name(std::string_view stored) {
 
 void unescape_names(file::Operation& operation) {
   std::visit([](auto& one) { unescape_in(one); }, operation);
+}
+
+std::map<std::string, file::Snapshot> name_versions(const std::vector<file::Snapshot>& snapshots) {
+  std::map<std::string, file::Snapshot> versions;
+  for (const file::Snapshot& snapshot : snapshots) {
+    const std::tm created = fmt::gmtime(static_cast<std::time_t>(snapshot.created_unix_ns / 1'000'000'000));
+    versions[fmt::format("{}{:%Y.%m.%d-%H.%M.%S}", kVersionPrefix, created)] = snapshot;
+  }
+  return versions;
 }
 
 }  // namespace cairn::fuse

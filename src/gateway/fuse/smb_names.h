@@ -4,8 +4,10 @@
 // real character from that range are escaped too, which keeps all names distinct.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "file/protocol.h"
 
@@ -13,5 +15,10 @@ namespace cairn::fuse {
 
 std::string escape_name(std::string_view stored);
 void unescape_names(file::Operation& operation);
+
+// Samba offers a snapshot as a previous version only if its name is its time, so each has that as a second name. Of
+// the snapshots of one second, the last gets it.
+inline constexpr std::string_view kVersionPrefix = "@GMT-";
+std::map<std::string, file::Snapshot> name_versions(const std::vector<file::Snapshot>& snapshots);
 
 }  // namespace cairn::fuse

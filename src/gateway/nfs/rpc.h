@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "base/time.h"
+#include "base/xdr.h"
 #include "file/types.h"
-#include "gateway/nfs/xdr.h"
 #include "mem/buf_chain.h"
 #include "reactor/address.h"
 #include "reactor/cancel.h"

@@ -41,9 +41,8 @@ struct Site {
 struct SharedFileSystem {
   Id128 id{};
   std::string name{};
-  std::vector<file::Snapshot> snapshots{};
 
-  auto fields(this auto& self) { return std::tie(self.id, self.name, self.snapshots); }
+  auto fields(this auto& self) { return std::tie(self.id, self.name); }
 };
 
 struct Plan {

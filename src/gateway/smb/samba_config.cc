@@ -1,6 +1,5 @@
 #include "gateway/smb/samba_config.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -52,6 +51,13 @@ acl_xattr:ignore system acls = yes
 map archive = no
 # Otherwise Samba would drop a whole ACL for one unknown SID, and report success.
 force unknown acl user = yes
+# The mount shows POSIX ACLs in this form, and refuses one that it can't enforce. Samba's own mapping would approximate it.
+nfs4acl_xattr:encoding = nfs
+nfs4acl_xattr:version = 40
+nfs4acl_xattr:nfs4_id_numeric = yes
+nfs4acl_xattr:default acl style = posix
+nfs4:acedup = dontcare
+nfs4:chown = yes
 fruit:encoding = native
 fruit:metadata = stream
 fruit:nfs_aces = no
@@ -60,21 +66,24 @@ kernel oplocks = no
 kernel share modes = no
 )";
 
-// Both set the same parameters, including those that acl_xattr changes when a client connects.
+// Both set the same parameters, including those that their ACL module changes when a client connects.
 constexpr std::string_view kWithWindowsAcls = R"(vfs objects = fileid catia fruit streams_xattr acl_xattr shadow_copy2
 create mask = 0666
 directory mask = 0777
 inherit acls = yes
 dos filemode = yes
 acl allow execute always = no
+root preexec =
 )";
-// The file system applies default ACLs. Windows runs programs that have no execute bit.
-constexpr std::string_view kWithPosixAcls = R"(vfs objects = fileid catia fruit streams_xattr shadow_copy2
+// The file system applies default ACLs. Windows runs programs that have no execute bit. The signal makes smbd read
+// these values again before the client's next request.
+constexpr std::string_view kWithPosixAcls = R"(vfs objects = fileid catia fruit streams_xattr nfs4acl_xattr shadow_copy2
 create mask = 0664
 directory mask = 0775
 inherit acls = no
 dos filemode = no
 acl allow execute always = yes
+root preexec = kill -HUP %d
 )";
 
 std::string_view yes_or_no(bool value) { return value ? "yes" : "no"; }
@@ -114,7 +123,7 @@ posix locking = {shared}
 strict locking = {strict}
 fileid:mntdir allow = {path}
 shadow:mountpoint = {path}
-shadow:snapdir = {versions}
+shadow:snapdir = {snapshots}
 {acls})",
                      fmt::arg("name", share.name), fmt::arg("path", mount_point_of(share.file_system_id)),
                      fmt::arg("all", users_of(shares, share, {Role::read_only, Role::read_write, Role::administrator})),
@@ -124,7 +133,7 @@ shadow:snapdir = {versions}
                      fmt::arg("caches", yes_or_no(share.smb_only)), fmt::arg("shared", yes_or_no(!share.smb_only)),
                      fmt::arg("strict", share.smb_only ? "auto" : "yes"),
                      fmt::arg("acls", share.posix_acls ? kWithPosixAcls : kWithWindowsAcls),
-                     fmt::arg("versions", versions_directory_of(share.file_system_id)));
+                     fmt::arg("snapshots", file::kSnapshotsName));
 }
 
 // MS-DTYP 2.4.2.2, with one sub-authority.
@@ -140,7 +149,6 @@ std::string allowing_ace(uint8_t flags, uint32_t rights, const std::string& sid)
 }  // namespace
 
 std::string mount_point_of(Id128 file_system) { return "/run/cairn/files/" + file_system.to_string(); }
-std::string versions_directory_of(Id128 file_system) { return "/run/cairn/versions/" + file_system.to_string(); }
 
 std::string host_of(const Address& address) {
   const std::string text = address.to_string();
@@ -222,17 +230,6 @@ std::string smbpasswd_file(const Shares& shares) {
 std::string machine_sid(Id128 cluster) {
   const auto numbers = std::bit_cast<std::array<uint32_t, 4>>(cluster.bytes);
   return fmt::format("S-1-5-21-{}-{}-{}", numbers[0], numbers[1], numbers[2]);
-}
-
-// Of the snapshots of one second, the last one wins.
-std::map<std::string, std::string> version_links(const SharedFileSystem& file_system) {
-  std::map<std::string, std::string> links;
-  for (const file::Snapshot& snapshot : file_system.snapshots) {
-    const std::tm created = fmt::gmtime(static_cast<std::time_t>(snapshot.created_unix_ns / 1'000'000'000));
-    links[fmt::format("@GMT-{:%Y.%m.%d-%H.%M.%S}", created)] =
-        fmt::format("{}/{}/{}", mount_point_of(file_system.id), file::kSnapshotsName, snapshot.name);
-  }
-  return links;
 }
 
 // Version 1 of Samba's xattr_NTACL: two version numbers, a pointer, and a security descriptor (MS-DTYP 2.4.6) whose

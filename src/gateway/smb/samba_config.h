@@ -21,7 +21,6 @@ inline constexpr const char* kProgramLink = "/run/cairn/cairnd";
 inline constexpr const char* kPasswordFile = "/run/samba/private/smbpasswd";
 inline constexpr const char* kLockScript = "/etc/ctdb/lock";
 std::string mount_point_of(Id128 file_system);
-std::string versions_directory_of(Id128 file_system);
 
 inline constexpr const char* kAclXattr = "security.NTACL";
 
@@ -33,8 +32,6 @@ std::string group_file(const std::vector<UnixGroup>& groups);
 std::string smbpasswd_file(const Shares& shares);
 // The same on all nodes, since the SIDs in ACLs begin with it.
 std::string machine_sid(Id128 cluster);
-// The links in the versions directory: Samba wants a snapshot's name to be its time.
-std::map<std::string, std::string> version_links(const SharedFileSystem& file_system);
 // The value of kAclXattr: everybody may modify files, and whoever creates one has full control of it.
 std::string top_directory_acl();
 

@@ -95,12 +95,6 @@ TEST(SambaConfig, ListensOnlyWhereItIsTold) {
   EXPECT_THAT(conf_of({}, "0.0.0.0:445"), Not(HasSubstr("interfaces")));
 }
 
-TEST(SambaConfig, VersionsAreNamedByTheirSecond) {
-  const auto links = version_links({.snapshots = {{"a", 1, 86'400'000'000'000}, {"b", 2, 86'400'500'000'000}}});
-  EXPECT_THAT(links,
-              testing::ElementsAre(testing::Pair("@GMT-1970.01.02-00.00.00", testing::EndsWith("/.snapshots/b"))));
-}
-
 TEST(SambaConfig, NodesOnLoopbackGetAddressesOfTheirOwn) {
   const Id128 own{{2}};
   control::ClusterMap map;

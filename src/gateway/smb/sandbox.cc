@@ -96,8 +96,8 @@ Result<void> make_run(const std::string& data_directory) {
   const Fd data(::open(data_directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!data) return error_from_errno(errno, "opening " + data_directory);
   TRY(cover_with_tmpfs("/run"));
-  for (const char* path : {"/run/cairn", "/run/cairn/files", "/run/cairn/versions", kDataDirectory, "/run/samba",
-                           "/run/samba/state", "/run/samba/cache", "/run/ctdb"})
+  for (const char* path : {"/run/cairn", "/run/cairn/files", kDataDirectory, "/run/samba", "/run/samba/state",
+                           "/run/samba/cache", "/run/ctdb"})
     TRY(make_directory(path));
   for (const char* path : {"/run/samba/private", "/run/ctdb/volatile", "/run/ctdb/persistent", "/run/ctdb/state"})
     TRY(make_directory(path, 0700));

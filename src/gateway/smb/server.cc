@@ -26,7 +26,6 @@ namespace {
 
 constexpr Duration kCatalogInterval = seconds(1);
 constexpr Duration kCatalogTime = seconds(5);
-constexpr Duration kSnapshotsTime = milliseconds(500);
 constexpr Duration kWaiterInterval = milliseconds(50);
 constexpr Duration kRefreshTime = seconds(25);
 // Only for a node that died between disabling a user and noting that in the catalog.
@@ -180,7 +179,10 @@ Task<Result<void>> Server::read_catalog() {
     next_user_check_ = now + kUserCheckInterval;
   }
   resolved_head_ = std::move(head);
-  co_await read_snapshots(plan);
+  for (const Share& share : plan.shares.shares) {
+    if (std::ranges::count(plan.file_systems, share.file_system_id, &SharedFileSystem::id) == 0)
+      plan.file_systems.push_back({share.file_system_id, share.file_system});
+  }
   plan_ = std::move(plan);
   co_return Result<void>{};
 }
@@ -200,26 +202,6 @@ Task<Result<void>> Server::resolve_shares(Plan& plan, client::CallContext call) 
   plan.groups = unix_groups_of(shares, *catalog, enabled);
   plan.shares = std::move(shares);
   co_return Result<void>();
-}
-
-// A file system that doesn't respond keeps the snapshots that it had, and must not hold up the others' changes.
-Task<void> Server::read_snapshots(Plan& plan) {
-  for (const Share& share : plan.shares.shares) {
-    const Id128 id = share.file_system_id;
-    if (std::ranges::count(plan.file_systems, id, &SharedFileSystem::id) > 0) continue;
-    const auto known = std::ranges::find(plan_.file_systems, id, &SharedFileSystem::id);
-    plan.file_systems.push_back(known == plan_.file_systems.end() ? SharedFileSystem{id, share.file_system} : *known);
-  }
-  Scope calls(context_.reactor);
-  for (SharedFileSystem& file_system : plan.file_systems) calls.spawn(&Server::update_snapshots, this, &file_system);
-  co_await calls.join();
-}
-
-Task<void> Server::update_snapshots(SharedFileSystem* file_system) {
-  const client::CallContext call{.deadline = context_.reactor.now() + kSnapshotsTime, .cancel = background_.token()};
-  file::Reply reply =
-      co_await context_.files.call({.file_system = file_system->id, .operation = file::op::Describe()}, call);
-  if (reply.ok()) file_system->snapshots = std::move(reply.config->snapshots);
 }
 
 Result<void> Server::check_machine(bool is_cluster) {

@@ -65,8 +65,6 @@ class Server {
   Task<Result<void>> read_catalog();
   // Sets its shares and groups.
   Task<Result<void>> resolve_shares(Plan& plan, client::CallContext call);
-  Task<void> read_snapshots(Plan& plan);
-  Task<void> update_snapshots(SharedFileSystem* file_system);
   Result<void> start_thread();
 
   // On that thread.

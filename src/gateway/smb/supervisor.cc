@@ -195,7 +195,6 @@ Result<std::string> Supervisor::start_mounts() {
     Mount& mount = mounts_[file_system.id];
     const std::string path = mount_point_of(file_system.id);
     mount.mounted = mount.mounted || is_mount_point(path);
-    TRY(link_versions(file_system, mount));
     if (mount.mounted) continue;
     if (!mount.process.running() && clock_.now() >= mount.next_start) {
       mount.has_failed = std::exchange(mount.next_start, clock_.now() + kMountRetryPause) != Time{};
@@ -207,22 +206,6 @@ Result<std::string> Supervisor::start_mounts() {
     if (mount.has_failed) problem = fmt::format("file system '{}' can't be mounted; see mount.log", file_system.name);
   }
   return problem;
-}
-
-Result<void> Supervisor::link_versions(const SharedFileSystem& file_system, Mount& mount) {
-  const std::filesystem::path directory = versions_directory_of(file_system.id);
-  ::mkdir(directory.c_str(), 0755);
-  std::map<std::string, std::string> wanted = version_links(file_system);
-  for (const auto& [name, target] : mount.versions) {
-    const auto kept = wanted.find(name);
-    if (kept == wanted.end() || kept->second != target) ::unlink((directory / name).c_str());
-  }
-  for (const auto& [name, target] : wanted) {
-    if (::symlink(target.c_str(), (directory / name).c_str()) != 0 && errno != EEXIST)
-      return error_from_errno(errno, "linking a snapshot");
-  }
-  mount.versions = std::move(wanted);
-  return {};
 }
 
 Result<void> Supervisor::configure() {
@@ -265,8 +248,6 @@ Result<void> Supervisor::reload(const Shares& before, const std::vector<UnixGrou
 void Supervisor::stop_unused_mounts() {
   std::erase_if(mounts_, [&](const auto& entry) {
     if (std::ranges::count(plan_.file_systems, entry.first, &SharedFileSystem::id) > 0) return false;
-    std::error_code ignored;
-    std::filesystem::remove_all(versions_directory_of(entry.first), ignored);
     ::umount2(mount_point_of(entry.first).c_str(), MNT_DETACH);
     return true;
   });

@@ -34,7 +34,6 @@ class Supervisor {
     bool mounted = false;
     bool has_failed = false;
     Time next_start{};
-    std::map<std::string, std::string> versions;
   };
 
   Result<void> check_processes();
@@ -42,7 +41,6 @@ class Supervisor {
   Result<std::string> start_mounts();
   Result<std::string> start_ctdb();
   Result<std::string> start_smbd();
-  Result<void> link_versions(const SharedFileSystem& file_system, Mount& mount);
   Result<void> configure();
   Result<void> reload(const Shares& before, const std::vector<UnixGroup>& groups_before);
   void stop_unused_mounts();

@@ -77,7 +77,7 @@ class NfsRunner {
 
   std::pair<uint32_t, std::string> first_call(const Slot& slot, uint64_t item) const {
     const uint32_t bytes = load_.block_bytes;
-    const auto on_handle = [this] { return std::move(nfs::XdrWriter().opaque(load_.handle)); };
+    const auto on_handle = [this] { return std::move(XdrWriter().opaque(load_.handle)); };
     switch (load_.operation) {
       case NfsOperation::read:
         return {nfs3::kRead, on_handle().u64(item * bytes).u32(bytes).take()};
@@ -146,7 +146,7 @@ class NfsRunner {
   // False: the operation needs another call.
   Result<bool> advance(const OncConnection::Reply& reply) {
     Slot& slot = slots_[reply.tag];
-    nfs::XdrReader reader(reply.results);
+    XdrReader reader(reply.results);
     const uint32_t status = reader.u32();
     slot.postponed = status == nfs3::kTryLater;
     if (slot.postponed) return false;
@@ -165,7 +165,7 @@ class NfsRunner {
     return true;
   }
 
-  Result<void> check_transfer(nfs::XdrReader& reader, size_t dropped_bytes) const {
+  Result<void> check_transfer(XdrReader& reader, size_t dropped_bytes) const {
     const bool writes = load_.operation == NfsOperation::write;
     writes ? nfs3::skip_transition(reader) : nfs3::skip_attributes(reader);
     const uint32_t count = reader.u32();
@@ -179,7 +179,7 @@ class NfsRunner {
     return {};
   }
 
-  Result<void> read_listing(nfs::XdrReader& reader, Slot& slot) {
+  Result<void> read_listing(XdrReader& reader, Slot& slot) {
     const uint64_t before = measured_.entries;
     nfs3::skip_attributes(reader);
     slot.verifier = reader.u64();

@@ -23,10 +23,9 @@ Address with_port(Address address, uint16_t port) {
 // 0: the program is not registered.
 Result<uint16_t> registered_port(OncConnection& mapper, const OncConnection::Program& program) {
   constexpr uint32_t kGetPort = 3;
-  const std::string arguments =
-      nfs::XdrWriter().u32(program.number).u32(program.version).u32(IPPROTO_TCP).u32(0).take();
+  const std::string arguments = XdrWriter().u32(program.number).u32(program.version).u32(IPPROTO_TCP).u32(0).take();
   TRY(const std::string results, mapper.call(kGetPort, arguments));
-  nfs::XdrReader reader(results);
+  XdrReader reader(results);
   const uint32_t port = reader.at_most(UINT16_MAX);
   if (!reader.ok()) return nfs3::malformed("GETPORT");
   return static_cast<uint16_t>(port);
@@ -50,11 +49,11 @@ Result<void> find_ports(NfsMount::Name& name) {
 Result<std::string> root_handle(const NfsMount::Name& name) {
   constexpr uint32_t kMnt = 1;
   TRY(OncConnection connection, OncConnection::open(with_port(name.server, name.mount_port), kMountService));
-  Result<std::string> results = connection.call(kMnt, nfs::XdrWriter().opaque(name.path).take());
+  Result<std::string> results = connection.call(kMnt, XdrWriter().opaque(name.path).take());
   if (results.code() == Errc::unsupported)
     return Error(Errc::unsupported, results.error().message() + ": specify the port of MOUNT with --mount-port");
   if (!results) return results;
-  nfs::XdrReader reader(*results);
+  XdrReader reader(*results);
   if (const uint32_t status = reader.u32(); status != 0) return nfs3::failure("mounting " + name.path, status);
   const std::string_view handle = reader.opaque(nfs3::kMaxHandleBytes);
   if (!reader.ok()) return nfs3::malformed("MNT");
@@ -88,12 +87,12 @@ Result<void> NfsMount::reconnect() {
 void NfsMount::unmount() const {
   constexpr uint32_t kUmnt = 3;
   auto connection = OncConnection::open(with_port(name_.server, name_.mount_port), kMountService);
-  if (connection) (void)connection->call(kUmnt, nfs::XdrWriter().opaque(name_.path).take());
+  if (connection) (void)connection->call(kUmnt, XdrWriter().opaque(name_.path).take());
 }
 
 Result<std::string> NfsMount::call(std::string_view what, uint32_t procedure, std::string_view arguments) {
   TRY(const std::string results, connection_.call(procedure, arguments));
-  nfs::XdrReader reader(results);
+  XdrReader reader(results);
   const uint32_t status = reader.u32();
   if (!reader.ok()) return nfs3::malformed(what);
   if (status != 0) return nfs3::failure(what, status);
@@ -102,7 +101,7 @@ Result<std::string> NfsMount::call(std::string_view what, uint32_t procedure, st
 
 Result<void> NfsMount::read_limits() {
   TRY(const std::string results, call("FSINFO", nfs3::kFsInfo, nfs3::handle_arguments(root_)));
-  nfs::XdrReader reader(results);
+  XdrReader reader(results);
   nfs3::skip_attributes(reader);
   read_bytes_max_ = reader.u32();
   reader.u64();  // rtpref and rtmult
@@ -114,7 +113,7 @@ Result<void> NfsMount::read_limits() {
 Result<std::string> NfsMount::lookup(std::string_view directory, std::string_view name) {
   const std::string what = fmt::format("LOOKUP of {}", name);
   TRY(const std::string results, call(what, nfs3::kLookup, nfs3::name_arguments(directory, name)));
-  nfs::XdrReader reader(results);
+  XdrReader reader(results);
   const std::string_view handle = reader.opaque(nfs3::kMaxHandleBytes);
   if (!reader.ok()) return nfs3::malformed(what);
   return std::string(handle);
@@ -136,7 +135,7 @@ Result<std::string> NfsMount::find_or_create_directory(std::string_view director
 Result<uint64_t> NfsMount::size_of(std::string_view file) {
   constexpr size_t kSizeOffset = 20;
   TRY(const std::string results, call("GETATTR", nfs3::kGetAttr, nfs3::handle_arguments(file)));
-  nfs::XdrReader reader(results);
+  XdrReader reader(results);
   reader.fixed(kSizeOffset);
   const uint64_t size = reader.u64();
   if (!reader.ok()) return nfs3::malformed("GETATTR");

@@ -27,7 +27,7 @@ constexpr auto kStatusTexts = std::to_array<std::pair<uint32_t, std::string_view
 });
 
 // A sattr3 that sets only the mode.
-std::string with_mode(nfs::XdrWriter& out, uint32_t mode) {
+std::string with_mode(XdrWriter& out, uint32_t mode) {
   return out.flag(true).u32(mode).flag(false).flag(false).flag(false).u32(0).u32(0).take();
 }
 
@@ -43,26 +43,26 @@ Error malformed(std::string_view what) {
   return {Errc::protocol_error, fmt::format("the response to {} is malformed", what)};
 }
 
-std::string handle_arguments(std::string_view handle) { return nfs::XdrWriter().opaque(handle).take(); }
+std::string handle_arguments(std::string_view handle) { return XdrWriter().opaque(handle).take(); }
 
 std::string name_arguments(std::string_view directory, std::string_view name) {
-  return nfs::XdrWriter().opaque(directory).opaque(name).take();
+  return XdrWriter().opaque(directory).opaque(name).take();
 }
 
 std::string create_arguments(std::string_view directory, std::string_view name) {
   constexpr uint32_t kGuarded = 1;
-  return with_mode(nfs::XdrWriter().opaque(directory).opaque(name).u32(kGuarded), 0644);
+  return with_mode(XdrWriter().opaque(directory).opaque(name).u32(kGuarded), 0644);
 }
 
 std::string mkdir_arguments(std::string_view directory, std::string_view name) {
-  return with_mode(nfs::XdrWriter().opaque(directory).opaque(name), 0755);
+  return with_mode(XdrWriter().opaque(directory).opaque(name), 0755);
 }
 
-void skip_attributes(nfs::XdrReader& reader) {
+void skip_attributes(XdrReader& reader) {
   if (reader.flag()) reader.fixed(kAttributesBytes);
 }
 
-void skip_transition(nfs::XdrReader& reader) {
+void skip_transition(XdrReader& reader) {
   constexpr size_t kSizeAndTimesBytes = 24;
   if (reader.flag()) reader.fixed(kSizeAndTimesBytes);
   skip_attributes(reader);

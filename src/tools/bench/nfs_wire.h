@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "gateway/nfs/xdr.h"
+#include "base/xdr.h"
 
 namespace cairn::bench::nfs3 {
 
@@ -41,8 +41,8 @@ std::string create_arguments(std::string_view directory, std::string_view name);
 std::string mkdir_arguments(std::string_view directory, std::string_view name);
 
 // post_op_attr
-void skip_attributes(nfs::XdrReader& reader);
+void skip_attributes(XdrReader& reader);
 // wcc_data
-void skip_transition(nfs::XdrReader& reader);
+void skip_transition(XdrReader& reader);
 
 }  // namespace cairn::bench::nfs3

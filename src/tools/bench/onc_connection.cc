@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "base/time.h"
-#include "gateway/nfs/xdr.h"
+#include "base/xdr.h"
 #include "reactor/tcp_setup.h"
 
 namespace cairn::bench {
@@ -39,9 +39,9 @@ void try_privileged_port(int socket, int family) {
 // AUTH_SYS, and an empty verifier.
 std::string own_credentials() {
   constexpr uint32_t kAuthSys = 1;
-  nfs::XdrWriter body;
+  XdrWriter body;
   body.u32(0).opaque("cairn-bench").u32(::geteuid()).u32(::getegid()).u32(0);
-  return nfs::XdrWriter().u32(kAuthSys).opaque(body.take()).u32(0).u32(0).take();
+  return XdrWriter().u32(kAuthSys).opaque(body.take()).u32(0).u32(0).take();
 }
 
 void append_word(std::string& out, uint32_t value) {
@@ -80,7 +80,7 @@ void OncConnection::add(uint8_t tag, uint32_t procedure, std::string_view argume
   constexpr uint32_t kCall = 0;
   constexpr uint32_t kRpcVersion = 2;
   const auto head = {++sequence_ << 8 | tag, kCall, kRpcVersion, program_.number, program_.version, procedure};
-  const size_t padded = nfs::xdr_padded(payload.size());
+  const size_t padded = xdr_padded(payload.size());
   const size_t size = 4 * head.size() + credentials_.size() + arguments.size() + padded;
   append_word(output_, kFinalFragment | static_cast<uint32_t>(size));
   for (const uint32_t word : head) append_word(output_, word);
@@ -139,7 +139,7 @@ Result<std::optional<OncConnection::Reply>> OncConnection::receive(size_t keep_b
         record_.clear();
         record_bytes_ = 0;
       }
-      const uint32_t mark = nfs::XdrReader(mark_).u32();
+      const uint32_t mark = XdrReader(mark_).u32();
       last_fragment_ = (mark & kFinalFragment) != 0;
       fragment_bytes_left_ = mark & ~kFinalFragment;
       record_bytes_ += fragment_bytes_left_;
@@ -160,7 +160,7 @@ Result<std::optional<OncConnection::Reply>> OncConnection::receive(size_t keep_b
 Result<OncConnection::Reply> OncConnection::parse_reply() const {
   constexpr uint32_t kIsReply = 1;
   constexpr uint32_t kLastUnavailable = 2;  // PROG_UNAVAIL and PROG_MISMATCH
-  nfs::XdrReader reader(record_);
+  XdrReader reader(record_);
   const uint32_t xid = reader.u32();
   if (reader.u32() != kIsReply) return not_onc_rpc();
   if (reader.flag()) {

@@ -16,7 +16,8 @@ PASSWORD = "correct horse"
 READ, WRITE, READ_ATTRIBUTES, DELETE, FULL_CONTROL = 0x120089, 0x120116, 0x80, 0x10000, 0x1f01ff
 SHARE_READ, SHARE_WRITE, SHARE_DELETE, SHARE_ALL = 1, 2, 4, 7
 LEASE_ALL = 7
-STATUSES = {0xC0000016: "MORE_PROCESSING_REQUIRED", 0xC0000022: "ACCESS_DENIED", 0xC0000034: "OBJECT_NAME_NOT_FOUND",
+STATUSES = {0xC000000D: "INVALID_PARAMETER",
+            0xC0000016: "MORE_PROCESSING_REQUIRED", 0xC0000022: "ACCESS_DENIED", 0xC0000034: "OBJECT_NAME_NOT_FOUND",
             0xC0000043: "SHARING_VIOLATION", 0xC0000054: "FILE_LOCK_CONFLICT", 0xC0000055: "LOCK_NOT_GRANTED",
             0xC000006D: "LOGON_FAILURE", 0xC00000C9: "NETWORK_NAME_DELETED", 0xC00000CC: "BAD_NETWORK_NAME"}
 PENDING = 0x103
@@ -219,10 +220,11 @@ class Client:
         owner = self.call(16, struct.pack("<HBBI8xI4x16sx", 41, 3, 0, 512, 1, handle))[92:]
         self.set_acl(handle, {owner: FULL_CONTROL})
 
-    def set_acl(self, handle, grants):
-        """`grants` maps binary SIDs to rights."""
-        aces = b"".join(struct.pack("<BBHI", 0, 0, 8 + len(sid), rights) + sid for sid, rights in grants.items())
-        descriptor = struct.pack("<HH12xIHHI", 1, 0x9004, 20, 2, 8 + len(aces), len(grants)) + aces
+    def set_acl(self, handle, grants, denials=None):
+        """Both map binary SIDs to rights."""
+        entries = [(kind, *one) for kind, rights in ((1, denials or {}), (0, grants)) for one in rights.items()]
+        aces = b"".join(struct.pack("<BBHI", kind, 0, 8 + len(sid), rights) + sid for kind, sid, rights in entries)
+        descriptor = struct.pack("<HH12xIHHI", 1, 0x9004, 20, 2, 8 + len(aces), len(entries)) + aces
         self.call(17, struct.pack("<HBBIH2xI16s", 33, 3, 0, len(descriptor), 96, 4, handle) + descriptor)
 
     def file_system_name(self, handle):

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "base/xdr.h"
 #include "file/status.h"
 #include "file/types.h"
-#include "gateway/nfs/xdr.h"
 
 namespace cairn::nfs::nlm {
 

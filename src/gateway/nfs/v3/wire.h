@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "base/xdr.h"
 #include "file/protocol.h"
 #include "gateway/nfs/rpc.h"
-#include "gateway/nfs/xdr.h"
 
 namespace cairn::nfs::v3 {
 

@@ -243,7 +243,7 @@ Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttribut
   return actual.take() == expected.values;
 }
 
-Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version, Aces* acl) {
+Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version, file::Aces* acl) {
   const Bitmap& mask = packed.mask;
   if ((mask & ~supported_attributes(minor_version, acl != nullptr)).any()) return Code::attrnotsupp;
   if ((mask & ~kSettable).reset(kAcl).any()) return Code::inval;
@@ -251,7 +251,9 @@ Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uin
   file::AttributeChanges changes;
   if (mask[kSize]) changes.size = reader.u64();
   if (mask[kAcl]) {
-    TRY(*acl, read_aces(reader));
+    std::optional<file::Aces> aces = file::read_aces(reader);
+    if (!aces) return reader.ok() ? Code::inval : Code::badxdr;
+    *acl = *std::move(aces);
   }
   if (mask[kMode]) changes.mode = reader.u32();
   for (const auto& [attribute, id] : {std::pair(kOwner, &changes.uid), std::pair(kOwnerGroup, &changes.gid)}) {

@@ -3,10 +3,11 @@
 
 #include <cstdint>
 
+#include "file/nfs4_acl.h"
 #include "file/types.h"
 #include "gateway/nfs/export_table.h"
-#include "gateway/nfs/v4/acl.h"
 #include "gateway/nfs/v4/arguments.h"
+#include "gateway/nfs/v4/wire.h"
 
 namespace cairn::nfs::v4 {
 
@@ -18,7 +19,7 @@ struct AttributeSource {
   uint32_t lease_seconds = 0;
   uint32_t minor_version = 0;
   bool supports_acls = false;
-  const Aces* acl = nullptr;  // null: it is left out
+  const file::Aces* acl = nullptr;  // null: it is left out
 };
 
 // Errors: inval, for those that can only be set.
@@ -36,7 +37,7 @@ Outcome<bool> has_attributes(const AttributeSource& source, const PackedAttribut
 
 // Without `acl`, that attribute is not supported. Errors: attrnotsupp, inval, badowner, badxdr.
 Outcome<file::AttributeChanges> read_changes(const PackedAttributes& packed, uint32_t minor_version,
-                                             Aces* acl = nullptr);
+                                             file::Aces* acl = nullptr);
 // Only a create may have one.
 bool has_umask(const Bitmap& mask);
 // Of the attributes in `mask`, the size alone.

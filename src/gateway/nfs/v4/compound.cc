@@ -144,7 +144,7 @@ Task<Done> Compound::load_attributes() {
   co_return Done();
 }
 
-AttributeSource Compound::source_of(const Target& of, const file::Usage& usage, const Aces* acl) const {
+AttributeSource Compound::source_of(const Target& of, const file::Usage& usage, const file::Aces* acl) const {
   return {of.grant,
           of.node,
           *of.attributes,

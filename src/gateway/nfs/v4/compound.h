@@ -88,7 +88,7 @@ class Compound {
   // NFSv4 tells more kinds of wrong file types apart than the file system does.
   Task<Code> explain(file::Status failure);
   Task<Done> load_attributes();
-  AttributeSource source_of(const Target& of, const file::Usage& usage, const Aces* acl = nullptr) const;
+  AttributeSource source_of(const Target& of, const file::Usage& usage, const file::Aces* acl = nullptr) const;
 
   // Resolves the current stateid. Errors: bad_stateid, also if it is of another file; old_stateid.
   Outcome<std::shared_ptr<State>> state_of(const Target& of, StateId id);

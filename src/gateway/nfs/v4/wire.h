@@ -7,9 +7,9 @@
 #include <optional>
 #include <string_view>
 
+#include "base/xdr.h"
 #include "file/status.h"
 #include "gateway/nfs/rpc.h"
-#include "gateway/nfs/xdr.h"
 
 namespace cairn::nfs::v4 {
 

@@ -18,14 +18,14 @@ constexpr std::string_view kUserPrefix = "user.";
 // The attributes that take requests of their own.
 struct ExtraAttributes {
   file::Usage usage{};
-  Aces acl{};  // empty: it is not loaded
+  file::Aces acl{};  // empty: it is not loaded
 
   AttributeSource source(const Compound& compound) const {
     return compound.source_of(*compound.current, usage, acl.empty() ? nullptr : &acl);
   }
 };
 
-Task<Outcome<Aces>> load_aces(Compound& compound) {
+Task<Outcome<file::Aces>> load_aces(Compound& compound) {
   CO_TRY(Target * target, compound.target());
   if (target->is_pseudo_root()) co_return aces_of(file::AclPair{file::Acl::of_mode(0555)}, true);
   CO_TRY(const file::Reply reply, co_await compound.require(op::GetAcls()));
@@ -35,10 +35,11 @@ Task<Outcome<Aces>> load_aces(Compound& compound) {
   co_return aces_of(*acls, reply.file.after->is_directory());
 }
 
-Task<Outcome<op::SetAcls>> acl_change_for(Compound& compound, const Aces& aces) {
+Task<Outcome<op::SetAcls>> acl_change_for(Compound& compound, const file::Aces& aces) {
   CO_TRY(co_await compound.load_attributes());
-  CO_TRY(const file::AclPair acls, posix_acls_of(aces, compound.current->attributes->is_directory()));
-  co_return op::SetAcls{acls.access.bytes(), acls.inherited ? acls.inherited->bytes() : std::string()};
+  const std::optional<file::AclPair> acls = posix_acls_of(aces, compound.current->attributes->is_directory());
+  if (!acls) co_return Code::inval;
+  co_return op::SetAcls{acls->access.bytes(), acls->inherited ? acls->inherited->bytes() : std::string()};
 }
 
 Task<Outcome<ExtraAttributes>> load_for(Compound& compound, const Bitmap& wanted) {
@@ -90,7 +91,7 @@ Task<Done> perform(Compound& compound, const args::Verify& operation) {
 
 Task<Done> perform(Compound& compound, const args::SetAttributes& operation) {
   CO_TRY(Target * target, co_await compound.target_to_change());
-  Aces aces;
+  file::Aces aces;
   CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version,
                                                       compound.shared.files.has_scale_format() ? &aces : nullptr));
   if (has_umask(operation.attributes.mask)) co_return Code::inval;

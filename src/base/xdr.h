@@ -9,7 +9,7 @@
 
 #include "base/big_endian.h"
 
-namespace cairn::nfs {
+namespace cairn {
 
 constexpr size_t xdr_padded(size_t bytes) { return (bytes + 3) & ~size_t{3}; }
 
@@ -85,4 +85,4 @@ class XdrWriter {
   std::string bytes_;
 };
 
-}  // namespace cairn::nfs
+}  // namespace cairn
