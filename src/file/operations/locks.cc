@@ -24,6 +24,7 @@ bool conflict(const Lock& held, const Lock& wanted) {
 struct LocksByOwner {
   std::vector<Lock> own;
   std::vector<Lock> others;
+  std::vector<Lock> of_other_clients;  // a part of `others`
 };
 
 LocksByOwner sort_out(const Locks& locks, const Lock& wanted, const Settings& settings) {
@@ -35,8 +36,29 @@ LocksByOwner sort_out(const Locks& locks, const Lock& wanted, const Settings& se
     const bool same_client =
         holder == session || (session != nullptr && holder->claimant.is_same_boot(session->claimant));
     (same_client && held.owner == wanted.owner ? sorted.own : sorted.others).push_back(held);
+    if (!same_client) sorted.of_other_clients.push_back(held);
   }
   return sorted;
+}
+
+// In WAL mode, SQLite's connections share an index through a mapping, which no two machines can keep coherent. Each has
+// a shared lock on byte 128 of the index while it is open, so that lock is granted to one client at a time. A lock
+// doesn't name its file, but the index has 3 bytes at first, and then whole pages.
+bool opens_sqlite_index(const Lock& wanted, const Attributes& file) {
+  constexpr uint64_t kOpenMark = 128;
+  return wanted.kind == Lock::Kind::shared && wanted.first == kOpenMark && wanted.last == kOpenMark &&
+         (file.size == 3 || (file.size > 0 && file.size % 4096 == 0));
+}
+
+const Lock* find_conflict(const LocksByOwner& locks, const Lock& wanted, const Attributes& file) {
+  for (const Lock& held : locks.others) {
+    if (conflict(held, wanted)) return &held;
+  }
+  if (!opens_sqlite_index(wanted, file)) return nullptr;
+  // A lock on the whole file is that of another program, such as a backup.
+  const auto user = std::ranges::find_if(locks.of_other_clients,
+                                         [&](const Lock& held) { return held.first > 0 && held.last == wanted.last; });
+  return user == locks.of_other_clients.end() ? nullptr : &*user;
 }
 
 bool covers(std::vector<Lock> own, const Lock& wanted) {
@@ -115,9 +137,7 @@ FsResult<void> perform(const Call& call, const op::SetLock& operation) {
     if (stored) sorted = sort_out(*stored, wanted, settings);
   }
   if (operation.reclaim && !covers(sorted.own, wanted)) return Status::not_reclaimable;
-  const auto in_the_way = std::ranges::find_if(
-      sorted.others, [&](const Lock& held) { return !operation.reclaim && conflict(held, wanted); });
-  if (in_the_way != sorted.others.end()) {
+  if (const Lock* in_the_way = operation.reclaim ? nullptr : find_conflict(sorted, wanted, file.attributes())) {
     call.reply.conflict = *in_the_way;
     return Status::locked;
   }
