@@ -101,9 +101,11 @@ class StatdTest(files.FileTest):
         self.assertFalse(self.is_locked())
         self.lock()
 
-    def check_that_polls_free_the_old_lock_and_a_late_notice_nothing(self):
-        eventually(lambda: not self.is_locked(), "the old lock is freed")
-        self.lock()
+    def check_that_only_a_new_lock_frees_the_old_one(self):
+        time.sleep(SEVERAL_POLLS_SECONDS)
+        self.assertTrue(self.is_locked())
+        self.reconnect()
+        self.assertEqual(self.host.ask(nlm.LOCK, self.file, pid=3), "GRANTED")
         self.host.notify("host", stored_state())
         self.assertTrue(self.is_locked())
 
@@ -148,7 +150,7 @@ class StatdBeforeSmNotify(StatdTest):
 
     def test_a_reboot_without_a_notice(self):
         self.reboot(LOCKD_PORT + 1, statd_first=False)
-        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
+        self.check_that_only_a_new_lock_frees_the_old_one()
 
     def test_one_slow_response_of_statd_does_not_hide_a_later_reboot(self):
         self.reconnect()
@@ -163,7 +165,7 @@ class StatdBeforeSmNotify(StatdTest):
     def test_a_second_reboot_shows_the_state_of_the_first_notice(self):
         self.reboot_with_notice()
         self.reboot(LOCKD_PORT + 2, statd_first=True)
-        self.check_that_polls_free_the_old_lock_and_a_late_notice_nothing()
+        self.check_that_only_a_new_lock_frees_the_old_one()
         self.check_that_a_restart_of_statd_frees_nothing()
 
     def test_a_late_notice_frees_nothing_while_statd_is_slow(self):

@@ -175,7 +175,7 @@ class Locks(files.FileTest):
                 (5, 3, 111, "DENIED"), (5, 5, 111, "DENIED"), (5, 5, 112, "DENIED"), (7, 7, 113, "GRANTED")):
             self.expect(result, self.host(address, state=state), LOCK, pid=2)
 
-    def test_a_restart_is_found_by_asking_a_statd_that_has_proved_to_be_the_clients(self):
+    def test_a_restart_that_only_a_poll_shows_frees_no_lock(self):
         daemons = self.enterContext(nlm.Daemons(A, state=77))
         eventually(lambda: daemons.state_queries >= 2, "statd is asked")
         self.expect(WHOLE_FILE, self.b, TEST)
@@ -188,8 +188,10 @@ class Locks(files.FileTest):
             eventually(lambda: daemons.state_queries >= asked + 2, "statd is asked")
             self.expect(WHOLE_FILE, self.b, TEST)
         daemons.state, daemons.lockd_port = 5, 112
-        eventually(lambda: self.b.ask(LOCK, self.file) == "GRANTED", "the lock is freed")
+        asked = daemons.state_queries
+        eventually(lambda: daemons.state_queries >= asked + 2, "statd is asked")
         eventually(lambda: "nlm_unconfirmed_restart" in self.node.cli("--json", "health").stdout, "health warns")
+        self.expect(WHOLE_FILE, self.b, TEST)
 
     def test_a_statd_that_has_started_before_sm_notify(self):
         address = "127.0.0.4"
@@ -308,7 +310,7 @@ class ManualRelease(files.FileTest):
 
 @unittest.skipUnless(os.environ.get("CAIRN_TEST_NETWORK") == "own", "namespaces need root")
 class ReleaseWithoutPolls(files.FileTest):
-    settings = {"listen.nfs": "0.0.0.0", "nfs.lease": "5s", "nfs.nlm_release": "restart"}
+    settings = {"listen.nfs": "0.0.0.0", "nfs.lease": "5s"}
     host = Locks.host
 
     def test_only_a_message_with_the_holders_name_frees_its_lock(self):

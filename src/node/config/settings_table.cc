@@ -261,11 +261,10 @@ const Setting kTable[] = {
      .help = "off: every NFS write is durable when it is acknowledged, even if the client asks for less"},
     {.name = "nfs.nlm_release",
      .member = &S::nfs_nlm_release,
-     .default_text = "poll",
+     .default_text = "restart",
      .choices = "restart|poll|manual",
-     .help =
-         "what frees an NFSv3 client's locks: a restart that it reports, also one that a poll of its address finds, "
-         "or only cairn fs nlm release; set the same value on all nodes"},
+     .help = "what frees an NFSv3 client's locks: a restart that it reports (poll means the same), or only cairn fs "
+             "nlm release; set the same value on all nodes"},
     {.name = "nfs.rpcbind_socket",
      .member = &S::nfs_rpcbind_socket,
      .default_text = "/run/rpcbind.sock",
@@ -458,8 +457,9 @@ const Setting kTable[] = {
     {.name = "volumes.open_networks",
      .member = &S::volumes_open_networks,
      .default_text = "",
-     .help = "networks whose hosts may use volumes without a secret, as local hosts may; comma-separated, such as "
-             "10.1.0.0/16"},
+     .help =
+         "networks whose hosts may use volumes without a secret, as root on this machine may; comma-separated, such as "
+         "10.1.0.0/16"},
     {.name = "volumes.nvme_tls",
      .member = &S::volumes_nvme_tls,
      .default_text = "allowed",

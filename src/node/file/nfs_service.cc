@@ -14,8 +14,7 @@ nfs::v4::DelegationPolicy delegation_policy_of(const NodeSettings& settings) {
 }
 
 nfs::nlm::ReleasePolicy release_policy_of(const NodeSettings& settings) {
-  if (settings.nfs_nlm_release == "manual") return nfs::nlm::ReleasePolicy::manual;
-  return settings.nfs_nlm_release == "poll" ? nfs::nlm::ReleasePolicy::poll : nfs::nlm::ReleasePolicy::restart;
+  return settings.nfs_nlm_release == "manual" ? nfs::nlm::ReleasePolicy::manual : nfs::nlm::ReleasePolicy::restart;
 }
 
 nfs::GroupCache::Source cluster_groups_of(StorageNode& storage) {

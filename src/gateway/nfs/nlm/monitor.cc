@@ -27,7 +27,6 @@ constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
 constexpr Duration kShortestReboot = seconds(1);
-constexpr Duration kRestartWarningTime = seconds(3600);
 constexpr const char* kUnconfirmedRestart = "nlm_unconfirmed_restart";
 constexpr uint32_t kStateStep = 2;  // of a boot: odd numbers mean that the host is up
 
@@ -248,15 +247,17 @@ Task<FsResult<void>> Monitor::note_restart(Route route, std::string name, std::o
 }
 
 void Monitor::warn_of_unconfirmed_restart(const MonitoredHost& host) {
-  warn_until_ = loop_.now() + kRestartWarningTime;
+  warn_until_ = loop_.now() + idle_time_;
   alarms_.raise(
       kUnconfirmedRestart,
       {.code = kUnconfirmedRestart,
-       .what = fmt::format("it has freed the locks of NFSv3 client {}, because the machine at {} has restarted",
-                           printable(host.name), host.address),
-       .danger = "if that is a NAT router or a new owner of the address, the client still relies on its locks",
-       .cure = "none if the client has rebooted; otherwise restart its applications, and set nfs.nlm_release=restart "
-               "on all nodes",
+       .what = fmt::format("the machine at {} has restarted, but NFSv3 client {} has not reported that, and keeps its "
+                           "locks",
+                           host.address, printable(host.name)),
+       .danger = "if the client has rebooted, other clients wait for locks that nobody uses",
+       .cure = fmt::format("unless the client still runs, behind NAT or at another address: cairn fs nlm release "
+                           "FILE_SYSTEM {}",
+                           host.address),
        .unhealthy = false});
 }
 
@@ -282,18 +283,11 @@ Task<void> Monitor::poll(MonitoredHost host, Semaphore* slots) {
   };
   const FsResult<BootRecord> boot = co_await update_boot_record(client_, host.address, observe, context);
   if (!boot) co_return;
-  // statd gives no host name, so any other number may be that of the address's next owner.
-  const bool is_next_boot = before && status->state == before->state + kStateStep;
-  // A LOCK that has come meanwhile may be newer than the status.
-  const bool has_restarted =
-      is_next_boot && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status);
   const bool has_changed = *stored && (*stored)->last != *status;
-  if (has_changed && may_have_rebooted(before, *status) && (!has_restarted || policy_ != ReleasePolicy::poll))
-    warn_of_kept_locks(host);
-  if (has_restarted) {
-    if (policy_ != ReleasePolicy::poll) co_return;
-    warn_of_unconfirmed_restart(host);  // A release that fails may still take effect.
-    (void)co_await release(host, context);
+  if (has_changed && may_have_rebooted(before, *status)) warn_of_kept_locks(host);
+  // A LOCK that has come meanwhile may be newer than the status.
+  if (before && boot->at_last_lock(host.session) == before && has_rebooted(*boot, host, *status)) {
+    warn_of_unconfirmed_restart(host);
   } else if (!host.state_confirmed && knows_daemons(*boot, host)) {
     (void)co_await store_.confirm_state(host, context);
   }

@@ -1,8 +1,8 @@
 // Monitor: finds a client's session, and ends it when the client has restarted.
 //
-// A restart shows in SM_NOTIFY, or as a new NSM state number together with a new port of lockd when the client's
-// daemons are asked. Asking is needed because SM_NOTIFY goes to this machine's own statd, if it runs one. In doubt the
-// locks stay: an administrator can free a dead lock, but nothing tells a client that it has lost a live one.
+// Only a message that names the client ends it: SM_NOTIFY, or a LOCK with a new NSM state number when the client's
+// lockd has a new port too. The response to a poll may come from a NAT router or from the address's next owner. In
+// doubt the locks stay: an administrator can free a dead lock, but nothing tells a client that it has lost a live one.
 #pragma once
 
 #include <cstdint>
@@ -21,8 +21,7 @@ namespace cairn::nfs::nlm {
 
 // Which signs of a restart free locks.
 enum class ReleasePolicy : uint8_t {
-  restart,  // those that name the client: its notice or its LOCK
-  poll,     // also the response to a poll, which may come from a NAT router or from the address's next owner
+  restart,  // the client's notice or its LOCK
   manual,   // none
 };
 
