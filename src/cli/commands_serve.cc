@@ -16,7 +16,7 @@ struct ServeOptions {
   std::string qemu_version;
   bool read_only = false;
   bool incoming = false;
-  bool no_migration = false;
+  bool migration = false;
   bool no_rdma = false;
   bool tls = false;
 };
@@ -32,7 +32,7 @@ Failure serve_volume(const Session& session, const Locate& locate, ServeOptions 
   if (!options.qemu_version.empty()) words.insert(words.end(), {"--qemu-version", options.qemu_version});
   if (options.read_only) words.emplace_back("--read-only");
   if (options.incoming) words.emplace_back("--incoming");
-  if (options.no_migration) words.emplace_back("--no-migration");
+  if (options.migration) words.emplace_back("--migration");
   if (options.no_rdma) words.emplace_back("--no-rdma");
   if (options.tls) words.emplace_back("--tls");
   if (session.json) words.emplace_back("--json");
@@ -62,10 +62,15 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
                    "print the options for this QEMU; default: the installed one")
       ->type_name("X.Y");
   serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
-  serve->add_flag("--no-migration", options->no_migration,
-                  "make QEMU refuse to migrate or save the guest; for guests that suspend");
-  serve->add_flag("--incoming", options->incoming,
-                  "wait for a guest that migrates here, while another daemon has the volume");
+  auto* migration =
+      serve->add_flag("--migration", options->migration,
+                      "let QEMU migrate or save the guest, which then must not suspend; implied by --incoming");
+  auto* no_migration =
+      serve->add_flag("--no-migration")->description("make QEMU refuse both (default)")->excludes(migration);
+  serve
+      ->add_flag("--incoming", options->incoming,
+                 "wait for a guest that migrates here, while another daemon has the volume")
+      ->excludes(no_migration);
   serve->add_flag("--no-rdma", options->no_rdma, "use TCP, also if this machine has an RDMA device");
   serve->footer(
       "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"

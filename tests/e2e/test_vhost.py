@@ -78,7 +78,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
             self.assertEqual(reader.status(WRITE, 0, bytes(4096)), IO_ERROR)
             self.assertEqual(reader.status(vhost.DISCARD, data=sectors(0, 4096)), IO_ERROR)
             self.assertEqual(reader.read(0, 4096), content)
-        self.cairn("snapshot", "rollback", "big@one")
+        self.cairn("snapshot", "rollback", "--yes", "big@one")
         self.assertEqual(disk.read(0, 4096), A)
         self.cairn("volume", "resize", "big", "32MiB")
         self.assertTrue(vhost.is_readable(disk.channel))
@@ -86,7 +86,7 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         self.assertEqual(disk.geometry(), (32 * MIB, 4096))
         self.cairn("volume", "rename", "big", "bigger")
         disk.write(31 * MIB, A)
-        self.cairn("volume", "remove", "bigger", "--snapshots")
+        self.cairn("volume", "remove", "--yes", "bigger", "--snapshots")
         self.assertEqual(disk.status(READ, length=4096), IO_ERROR)
         daemon.wait_for_log("all requests fail from now on")
 
@@ -190,9 +190,10 @@ class VhostTest(vhost.VhostMixin, volume_suite.VolumeTest):
         old.clear()
         old.connect(plugs_in=True).write(0, A)
 
-    def test_migration_can_be_turned_off(self):
-        self.assertFalse(self.serve("v", "--no-migration", "--read-only")[1].features & vhost.LOG_ALL)
-        _, disk = self.serve("v", "--no-migration")
+    def test_a_guest_can_not_be_saved_by_default(self):
+        reader = self.launch("v", "--no-migration", "--read-only", migration=False).wait_ready()
+        self.assertFalse(self.attach(reader).features & vhost.LOG_ALL)
+        disk = self.attach(self.launch("v", migration=False).wait_ready())
         self.assertFalse(disk.features & vhost.LOG_ALL)
         disk.write(0, A)
 

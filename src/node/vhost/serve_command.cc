@@ -39,9 +39,12 @@ struct ServeOptions {
   bool tls = false;
   bool read_only = false;
   bool incoming = false;
-  bool no_migration = false;
+  bool migration = false;
   bool no_rdma = false;
   bool json = false;
+
+  // A saved guest that was suspended can't be told from one that boots, and would overwrite newer data.
+  bool allows_migration() const { return migration || incoming; }
 };
 
 class VolumeDaemon {
@@ -83,7 +86,7 @@ class VolumeDaemon {
     CO_TRY(own.volume, co_await remote_.find(options_.volume, in_use, stop));
     CO_TRY(own.identity, socket_.identity(own.volume));
     CO_TRY(co_await remote_.open(std::move(own), options_.incoming, stop));
-    if (options_.no_migration) remote_.session().forbid_migration();
+    if (!options_.allows_migration()) remote_.session().forbid_migration();
     co_return Result<void>{};
   }
 
@@ -101,7 +104,7 @@ class VolumeDaemon {
                                         .pool = pool_,
                                         .volume = options_.read_only ? &session.volume() : nullptr,
                                         .guests = options_.read_only ? nullptr : &session,
-                                        .allows_migration = !options_.no_migration};
+                                        .allows_migration = options_.allows_migration()};
     vhost::Server server(device, listener, socket_.lock_file());
     co_await until_signal_.join();
     // QEMU 7.2 gives up for good if it reconnects during the drain, and is then reset.
@@ -191,11 +194,10 @@ int run_serve_command(int argc, const char* const* argv) {
       ->type_name("X.Y");
   app.add_flag("--tls", options.tls, "encrypt the connections, also if the nodes don't insist");
   app.add_flag("--read-only", options.read_only, "refuse all changes");
-  app.add_flag("--no-migration", options.no_migration,
-               "make QEMU refuse to migrate or save the guest; for guests that suspend");
+  app.add_flag("--migration", options.migration,
+               "let QEMU migrate or save the guest, which then must not suspend; implied by --incoming");
   app.add_flag("--incoming", options.incoming,
-               "wait for a guest that migrates here, while another daemon has the volume")
-      ->excludes("--no-migration");
+               "wait for a guest that migrates here, while another daemon has the volume");
   app.add_flag("--no-rdma", options.no_rdma, "use TCP, also if this machine has an RDMA device");
   app.add_flag("--json", options.json, "print and log JSON");
   try {

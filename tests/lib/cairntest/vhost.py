@@ -26,10 +26,11 @@ QUEUE_SIZE, AVAILABLE, USED, BUFFERS, BORDER, MEMORY, USER = 128, 0x1000, 0x2000
 
 
 class Daemon:
-    def __init__(self, members, volume, path, *options, as_json=True, key_file=None):
+    def __init__(self, members, volume, path, *options, as_json=True, key_file=None, migration=True):
         self.path, self.process, self.ready = str(path), None, None
         self.errors = tempfile.TemporaryFile("a+")
-        self.command = [nodes.bin_folder() / "cairn", *(["--json"] if as_json else []), "volume", "serve", volume,
+        self.command = [nodes.bin_folder() / "cairn", *(["--json"] if as_json else []), "volume", "serve",
+                        *(["--migration"] if migration else []), volume,
                         "--socket", path, "--key-file", key_file or members[0].data / "cluster_key", *options]
         for member in members:
             self.command += ["--node", member.endpoint("srpc")]
