@@ -4,6 +4,7 @@
 import http.client
 import json
 import pathlib
+import re
 import shutil
 import socket
 import ssl
@@ -67,6 +68,18 @@ class TlsTest(unittest.TestCase):
 
     def status(self, client):
         return client.unsigned("GET", "/v1/status", {"authorization": f"Bearer {self.node.ready['admin_token']}"})
+
+
+class Expiry(TlsTest):
+    def test_health_names_a_certificate_before_and_after_its_end(self):
+        def health():
+            done = suite.run([nodes.bin_folder() / "cairn", "--data", self.node.data, "--json", "health"], check=False)
+            return done.returncode, re.findall(r"certificate_expir\w+", done.stdout)
+        for days, expected in ((3, (0, ["certificate_expiring"])), (-1, (1, ["certificate_expired"])), (30, (0, []))):
+            suite.run([suite.need("openssl"), "x509", "-in", "first.pem", "-key", "first.key", "-days", str(days),
+                       "-out", "signed.pem"], cwd=self.folder)
+            self.install("signed.pem", "first.key")
+            eventually(lambda wanted=expected: health() == wanted, f"health reports {expected}")
 
 
 class TlsOnly(TlsTest):

@@ -48,23 +48,25 @@ Result<bool> TlsFiles::load() {
   return true;
 }
 
-void TlsFiles::reload(const WallClock& wall_clock) {
+void TlsFiles::reload() {
   const Result<bool> changed = load();
   std::string error = changed ? "" : std::string(changed.error().message());
   if (error != last_error_) failures_ = 0;
   last_error_ = std::move(error);
   // The two files are replaced one after the other, so a single failure is normal.
   if (!changed && ++failures_ == 2) LOG(error, "{}; the previous certificate stays in use", last_error_);
-  if (changed && *changed) {
-    LOG(info, "loaded a new TLS certificate from {}", certificate_path_);
-    next_expiry_warning_unix_s_ = 0;
-  }
-  const int64_t now = wall_clock.unix_ns() / 1'000'000'000;
-  const int64_t left = current()->expires_unix_s() - now;
-  if (left > kExpiryWarningDays * kSecondsPerDay || now < next_expiry_warning_unix_s_) return;
-  next_expiry_warning_unix_s_ = now + kSecondsPerDay;
-  LOG(warn, "the TLS certificate {} {}: replace it", certificate_path_,
-      left < 0 ? "has expired" : fmt::format("expires in {} hours", left / 3600));
+  if (changed && *changed) LOG(info, "loaded a new TLS certificate from {}", certificate_path_);
+}
+
+std::optional<Alarm> TlsFiles::expiry_alarm(const WallClock& wall_clock) const {
+  const int64_t left = current()->expires_unix_s() - wall_clock.unix_ns() / 1'000'000'000;
+  if (left > kExpiryWarningDays * kSecondsPerDay) return std::nullopt;
+  return Alarm{.code = left < 0 ? "certificate_expired" : "certificate_expiring",
+               .what = fmt::format("its TLS certificate {} {}", certificate_path_,
+                                   left < 0 ? "has expired" : fmt::format("expires in {} hours", left / 3600)),
+               .danger = "clients of S3, Swift and the admin API refuse an expired certificate",
+               .cure = "replace the files of tls.certificate and tls.key on that node; no restart is needed",
+               .unhealthy = left < 0};
 }
 
 }  // namespace cairn::node

@@ -3,8 +3,10 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
+#include "base/alarms.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "gateway/http/tls/certificate.h"
@@ -20,7 +22,9 @@ class TlsFiles {
   // Any thread.
   std::shared_ptr<const http::Certificate> current() const;
   // Blocks; one at a time. Files that don't hold a matching pair leave the current certificate in use.
-  void reload(const WallClock& wall_clock);
+  void reload();
+  // Any thread. None: the certificate is valid for long enough.
+  std::optional<Alarm> expiry_alarm(const WallClock& wall_clock) const;
 
  private:
   explicit TlsFiles(const NodeSettings& settings)
@@ -33,7 +37,6 @@ class TlsFiles {
   std::string loaded_;  // the content of both files
   std::string last_error_;
   unsigned failures_ = 0;
-  int64_t next_expiry_warning_unix_s_ = 0;
   mutable std::mutex mutex_;
   std::shared_ptr<const http::Certificate> current_;  // guarded by mutex_
 };

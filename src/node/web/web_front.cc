@@ -127,8 +127,12 @@ void WebFront::use_certificate() {
 Task<void> WebFront::follow_certificate() {
   while (co_await context_.reactor.sleep(kCertificateInterval, background_.token())) {
     if (context_.first) {
-      co_await offload(*context_.shared.file_thread, context_.reactor,
-                       [this] { context_.shared.tls->reload(context_.wall_clock); });
+      co_await offload(*context_.shared.file_thread, context_.reactor, [this] { context_.shared.tls->reload(); });
+      if (auto alarm = context_.shared.tls->expiry_alarm(context_.wall_clock)) {
+        context_.alarms.raise("certificate", *std::move(alarm));
+      } else {
+        context_.alarms.clear("certificate");
+      }
     }
     use_certificate();
   }
