@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -58,6 +59,18 @@ Result<engine::DiskFile> find_or_create_device(const std::string& path, const No
   TRY(check_device_path(path));
   if (!exists(path)) TRY(create(path, settings));
   return while_busy(seconds(5), [&] { return open_disk(path, settings); });
+}
+
+Result<void> close_device_to_others(const engine::DiskFile& disk) {
+  struct stat status{};
+  if (::fstat(disk.fd(), &status) != 0) return file_error(errno, "access the device", disk.path());
+  // The node may have its own access through the group, as it has to most block devices.
+  const bool needs_group = disk.is_block_device() || (status.st_uid != ::geteuid() && ::geteuid() != 0);
+  const mode_t others = needs_group ? 007 : 077;
+  if ((status.st_mode & others) == 0 || ::fchmod(disk.fd(), status.st_mode & 0777 & ~others) == 0) return {};
+  return Error(
+      Errc::permission_denied,
+      fmt::format("device {0} is open to all users, and the node may not change that: chmod o= {0}", disk.path()));
 }
 
 bool is_path_of(const engine::DiskFile& disk, const std::string& path) {

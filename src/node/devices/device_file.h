@@ -17,6 +17,8 @@ Result<engine::DiskFile> open_disk(const std::string& path, const NodeSettings& 
 // because somebody else filled the file system. A crash leaves no half-made device. Errors, besides DiskFile's:
 // not_found (the folder, or a path in /dev that isn't there), no_space.
 Result<engine::DiskFile> find_or_create_device(const std::string& path, const NodeSettings& settings);
+// A device has all data and the node's secrets, and a file that was made beforehand has the umask's mode.
+Result<void> close_device_to_others(const engine::DiskFile& disk);
 // Refuses a range such as "/dev/sd{b...g}", for which a single file would be created.
 Result<void> check_device_path(const std::string& path);
 

@@ -149,6 +149,7 @@ Error unwanted_device(const DeviceSetup& setup, Id128 device) {
 }
 
 Result<void> open_store(const DeviceSetup& setup, OwnDevice& device) {
+  TRY(close_device_to_others(device.disk));
   if (!device.info.has_store) {
     // A store's scrubber does this for the others.
     kv::PosixDevice raw(device.disk.fd());
@@ -200,6 +201,7 @@ Task<Result<std::optional<engine::DeviceInfo>>> recognise_device(const DeviceSet
 }
 
 Task<Result<engine::DeviceInfo>> format_device(const DeviceSetup& setup, const engine::DiskFile& disk, bool again) {
+  CO_TRY(close_device_to_others(disk));
   LOG(info, "formatting device {}", disk.path());
   Registry registry;
   engine::UringDevice device(setup.reactor, disk, registry);
