@@ -263,6 +263,19 @@ Task<Result<FileSystem>> Catalog::set_export(std::string name, op::SetExport wan
                                              std::optional<bool> server_groups) {
   CO_TRY(wanted.network, canonical_network(wanted.network));
   CO_TRY(const FileSystem found, co_await find(name, context));
+  const auto existing = std::ranges::find(found.config.exports, wanted.network, &Export::network);
+  const Export* enclosing = find_enclosing_export(found.config.exports, wanted.network);
+  if (existing == found.config.exports.end() && !wanted.remove) {
+    // Any user of a client can open another port, and claim any user id. On loopback the server knows the real one.
+    wanted.privileged_ports = wanted.privileged_ports.value_or(!is_loopback_network(wanted.network));
+    if (!server_groups && enclosing != nullptr && enclosing->server_groups) server_groups = true;
+  } else if (existing != found.config.exports.end() && wanted.remove && enclosing != nullptr &&
+             allows_more(*enclosing, *existing)) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("the clients in {0} would get more access, by the export to {1}. Revoke {1} first, or "
+                                "give {0} the same options with 'cairn fs allow'",
+                                wanted.network, enclosing->network));
+  }
   Operation operation = wanted;
   if (server_groups && files_.has_recovery_format()) {
     operation = op::SetExportWithGroups{wanted, *server_groups};

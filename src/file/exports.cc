@@ -17,6 +17,10 @@ unsigned host_bits_of(std::string_view canonical) {
   return all - parse_decimal<unsigned>(canonical.substr(canonical.find('/') + 1)).value_or(all);
 }
 
+Address first_address_of(std::string_view canonical) {
+  return Address::parse(canonical.substr(0, canonical.find('/')), 0).value_or(Address());
+}
+
 }  // namespace
 
 Result<std::string> canonical_network(std::string_view text) {
@@ -58,6 +62,25 @@ const Export* find_export(const std::vector<Export>& exports, const Address& cli
     if (best == nullptr || host_bits_of(candidate.network) < host_bits_of(best->network)) best = &candidate;
   }
   return best;
+}
+
+const Export* find_enclosing_export(const std::vector<Export>& exports, std::string_view network) {
+  const Address first = first_address_of(network);
+  const Export* best = nullptr;
+  for (const Export& candidate : exports) {
+    const unsigned bits = host_bits_of(candidate.network);
+    const Result<Network> wider = Network::parse(candidate.network);
+    if (bits <= host_bits_of(network) || !wider || !wider->contains(first)) continue;
+    if (best == nullptr || bits < host_bits_of(best->network)) best = &candidate;
+  }
+  return best;
+}
+
+bool is_loopback_network(std::string_view network) { return first_address_of(network).is_loopback(); }
+
+bool allows_more(const Export& rule, const Export& other) {
+  return (other.read_only && !rule.read_only) || (other.root_squash && !rule.root_squash) ||
+         (other.privileged_ports && !rule.privileged_ports) || (other.server_groups && !rule.server_groups);
 }
 
 }  // namespace cairn::file

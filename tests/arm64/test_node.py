@@ -57,7 +57,7 @@ class SmallPages(unittest.TestCase):
         self.s3(node).create_bucket("kept")
         node.answer("volume", "create", "disk", "64MiB")
         node.answer("fs", "create", "files")
-        node.answer("fs", "allow", "files", LAN)
+        node.answer("fs", "allow", "files", LAN, "--any-port")
 
     def store(self, node, seed):
         for name, body in contents(seed).items():

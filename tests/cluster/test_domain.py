@@ -95,7 +95,8 @@ class Domain(unittest.TestCase, smb.Assertions):
         def connect(uid):
             return self.enterContext(nfs.Client(node.endpoint("nfs"), uid, uid, source=""))
         root = connect(0)
-        node.answer("fs", "allow", "projects", root.socket.getsockname()[0], "--server-groups", "--no-root-squash")
+        node.answer("fs", "allow", "projects", root.socket.getsockname()[0], "--server-groups", "--no-root-squash",
+                    "--any-port")
         handle = root.create(root.mount("/projects"), "plans", 0o640)
         root.setattr(handle, gid=id_of("group", "staff"))
         self.assertEqual([nfs4.status_of(connect(id_of("user", user)).read, handle) for user in ("alice", "bob")],

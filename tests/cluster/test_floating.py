@@ -84,7 +84,7 @@ class Floating(unittest.TestCase):
 
     def test_a_client_keeps_its_lock_whatever_happens_to_its_node(self):
         self.start()
-        self.first.answer("fs", "allow", "shared", f"{SUBNET}.0/24")
+        self.first.answer("fs", "allow", "shared", f"{SUBNET}.0/24", "--any-port")
         address = ADDRESSES[0]
         self.first.answer("address", "add", address)
         self.wait_for_holder(address)

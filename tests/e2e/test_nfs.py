@@ -142,11 +142,22 @@ class Access(files.FileTest):
         self.fs("allow", self.name, "127.0.0.2", "--privileged-ports")
         self.assert_fails("ACCES", other.read, handle)
         self.assertIn("--privileged-ports", self.node.log_tail())
-        for network in ("127.0.0.2", "127.0.0.0/30", "127.0.0.0/8"):
+        for network in ("127.0.0.2", "127.0.0.0/30"):
+            self.assertIn("would get more access", self.node.cli("fs", "revoke", self.name, network).stderr)
+        self.assert_fails("ACCES", other.read, handle)
+        for network in ("127.0.0.0/8", "127.0.0.0/30", "127.0.0.2"):
             self.fs("revoke", self.name, network)
         self.assert_fails("ACCES", self.nfs.read, handle)
         self.assert_fails("ACCES", self.nfs.mount, "/" + self.name)
         self.assertNotIn(self.name.encode(), self.exports())
+
+    def test_a_new_export_trusts_only_root_of_other_machines(self):
+        self.fs("allow", self.name, "10.1.0.0/16", "--server-groups")
+        self.fs("allow", self.name, "10.2.0.0/16", "--any-port")
+        exports = self.fs("allow", self.name, "10.1.7.0/24", "--read-only")["exports"]
+        self.assertEqual({rule["network"]: (rule["privileged_ports"], rule["server_groups"]) for rule in exports
+                          if rule["network"].startswith("10.")},
+                         {"10.1.0.0/16": (True, True), "10.1.7.0/24": (True, True), "10.2.0.0/16": (False, False)})
 
     def exports(self):
         self.nfs.send(self.nfs.message(5, program=nfs.MOUNT))
