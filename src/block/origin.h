@@ -1,5 +1,6 @@
-// Origin: whether a host is taken at its word. On this machine and in networks that have been declared open it is;
-// from anywhere else it must be named by the target and prove its secret. With a TLS key it has done so already.
+// Origin: whether a host is taken at its word. Root and the node's own user on this machine are, and so are networks
+// that have been declared open. Anyone else must be named by the target and prove its secret. With a TLS key it has
+// done so already.
 #pragma once
 
 #include <cstdint>
@@ -18,5 +19,7 @@ enum class Origin : uint8_t {
 
 // Of who has come without TLS. `peer`: the host's address. None (it has gone already) is foreign.
 Origin origin_of(const Address& peer, std::span<const Network> open_networks);
+// The same for a TCP connection, whose user the kernel knows if it comes over loopback.
+Origin origin_of(int socket, const Address& peer, std::span<const Network> open_networks);
 
 }  // namespace cairn::block

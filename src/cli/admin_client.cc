@@ -92,7 +92,8 @@ AdminClient::Answer AdminClient::call(std::string_view method, std::string_view 
                                           .json_body = std::move(body),
                                           .user = target->user,
                                           .timeout = timeout_,
-                                          .idempotency_key = additions_.idempotency_key});
+                                          .idempotency_key = additions_.idempotency_key,
+                                          .node_users = target->node_users});
   if (!response) return std::unexpected(response.error());
   if (response->status == 400 && target->endpoint.starts_with("http://") &&
       response->body.starts_with("this port requires TLS")) {

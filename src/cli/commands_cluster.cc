@@ -31,8 +31,10 @@ std::string render_token(const json& answer, const Style& style) {
   const std::string until = local_time(seconds(static_cast<int64_t>(number_of(answer, "expires_unix_s"))).ns);
   if (!is_set(answer, "loopback")) {
     return fmt::format(
-        "To add a node, run on its machine, with that machine's address:\n\n"
-        "  cairnd --data DIR --set cluster.address=IP --join {}\n\n"
+        "To add a node, put this token into a file on its machine that only the node's user can read:\n\n"
+        "  {}\n\n"
+        "Then run there, with that machine's address:\n\n"
+        "  cairnd --data DIR --set cluster.address=IP --join @FILE\n\n"
         "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n{}\n",
         token, until,
         is_set(answer, "encrypted")
@@ -40,8 +42,10 @@ std::string render_token(const json& answer, const Style& style) {
             : "Traffic between machines is not encrypted, unless the nodes have srpc.tls=required.");
   }
   return fmt::format(
-      "To add a node on this machine, run:\n\n"
-      "  cairnd --data DIR --set ports.base=PORT --join {}\n\n"
+      "To add a node on this machine, put this token into a file that only the node's user can read:\n\n"
+      "  {}\n\n"
+      "Then run:\n\n"
+      "  cairnd --data DIR --set ports.base=PORT --join @FILE\n\n"
       "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n"
       "{}\n",
       token, until,

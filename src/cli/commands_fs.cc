@@ -49,9 +49,7 @@ std::string render_exports(const json& file_system, const Style& style) {
 }
 
 std::string loopback_note(const json& file_system) {
-  const std::string address = text_of(file_system, "nfs");
-  if (!address.starts_with("127.") && !address.starts_with("[::1]")) return "";
-  return "NFS listens on loopback only; for other machines, start cairnd with --set listen.nfs=ADDRESS.\n";
+  return note_of_loopback("NFS", text_of(file_system, "nfs"), "listen.nfs");
 }
 
 std::string render_mount_commands(const Session& session, const json& file_system, const Style& style) {
@@ -236,8 +234,9 @@ void add_export_commands(CLI::App& fs, Action& chosen, const FileSystemOptionsPt
   add_pair("read_only", "--read-only,--ro", "refuse all changes", "--read-write,--rw", "allow changes (default)");
   add_pair("root_squash", "--root-squash", "treat a client's root as nobody (default)", "--no-root-squash",
            "trust a client's root");
-  add_pair("privileged_ports", "--privileged-ports", "accept only ports below 1024, which only a client's root can use",
-           "--any-port", "accept any port (default)");
+  add_pair("privileged_ports", "--privileged-ports",
+           "accept only ports below 1024, which only a client's root can use (default, except on loopback)",
+           "--any-port", "let any user of a client connect, and act as any other user");
   add_pair("server_groups", "--server-groups", "look up a user's groups on the node, for users in more than 16",
            "--client-groups", "use the groups that a client sends (default)");
   allow->footer(

@@ -13,6 +13,7 @@
 #include "cli/connected_hosts.h"
 #include "cli/disk_image.h"
 #include "cli/export_file.h"
+#include "cli/image_access.h"
 #include "cli/image_checks.h"
 #include "cli/initiators.h"
 #include "cli/stop_signals.h"
@@ -34,7 +35,7 @@ struct ImageOptions {
 };
 
 // On a terminal a bar, which goes to standard error, like everything that isn't the answer.
-std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& arguments) {
+std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& arguments, const IscsiDisk& volume) {
   const bool live = ::isatty(STDERR_FILENO) == 1;
   const Time began = SystemClock().now();
   const auto show = [=](double percent) {
@@ -48,7 +49,7 @@ std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& 
     // fmt::print would throw once the terminal has hung up.
     std::fputs(("\r\033[K" + line).c_str(), stderr);
   };
-  auto done = copy_image(arguments, show);
+  auto done = copy_image(arguments, volume.secret, show);
   if (live) std::fputs("\r\033[K", stderr);
   if (!done && has_stop_signal()) return std::unexpected(Failure{Exit::error, "cancelled", "the copy was interrupted"});
   return done;
@@ -64,25 +65,12 @@ std::expected<HostAndPort, Failure> find_iscsi(const Session& session) {
               "images are copied over iSCSI, which this node doesn't serve: cairn status shows its services"});
 }
 
-std::expected<std::string, Failure> find_url(const Session& session, const std::string& volume,
-                                             const HostAndPort& iscsi) {
-  const auto targets = session.client.get("/v1/targets");
-  if (!targets) return std::unexpected(targets.error());
-  return find_iscsi_url(volume, *targets, iscsi);
-}
-
 std::expected<void, Failure> fill_new_volume(const Session& session, const std::string& volume, const DiskImage& image,
                                              const HostAndPort& iscsi) {
-  auto url = find_url(session, volume, iscsi);
-  if (url) return copy_with_progress(import_arguments(image, *url, true));
-  // The usual cure is to attach the volume, which is about to be removed.
-  if (url.error().code == "permission_denied") {
-    url.error().message = fmt::format(
-        "target default has a host access list, so qemu-img can't reach new volumes. Create the volume on another "
-        "target: cairn volume create {} {} --target copying, then import with --overwrite",
-        volume, format_size_exact(image.bytes));
-  }
-  return std::unexpected(url.error());
+  ImageAccess access(session.client);
+  const auto disk = access.open_volume(volume, iscsi);
+  if (!disk) return std::unexpected(disk.error());
+  return copy_with_progress(import_arguments(image, *disk, true), *disk);
 }
 
 // Both return the volume.
@@ -117,10 +105,11 @@ AdminClient::Answer import_over(const Session& session, const json& volume, cons
   }
   const auto sure = confirm_if_in_use(session, {volume_path(name)}, fmt::format("Overwrite volume {}?", name));
   if (!sure) return std::unexpected(sure.error());
-  const auto url = find_url(session, name, iscsi);
-  if (!url) return std::unexpected(url.error());
   defer_stop_signals();
-  auto copied = copy_with_progress(import_arguments(image, *url, false));
+  ImageAccess access(session.client);
+  const auto disk = access.open_volume(name, iscsi);
+  if (!disk) return std::unexpected(disk.error());
+  auto copied = copy_with_progress(import_arguments(image, *disk, false), *disk);
   if (copied) return volume;
   copied.error().message += fmt::format("; {} may be partly overwritten", name);
   return std::unexpected(copied.error());
@@ -166,12 +155,6 @@ Outcome import_image(const Session& session, const ImageOptions& options) {
 }
 
 Outcome export_image(const Session& session, const ImageOptions& options) {
-  if (options.volume.contains('@')) {
-    return std::unexpected(
-        Failure{Exit::not_found, "not_found",
-                fmt::format("{0} names a snapshot; export a clone of it: cairn volume create NAME --from {0}",
-                            options.volume)});
-  }
   if (has_packed_name(options.file)) {
     return std::unexpected(Failure{
         Exit::usage, "invalid_argument",
@@ -181,20 +164,21 @@ Outcome export_image(const Session& session, const ImageOptions& options) {
   }
   const auto iscsi = find_iscsi(session);
   if (!iscsi) return std::unexpected(iscsi.error());
-  const auto volume = session.client.get(volume_path(options.volume));
+  const auto volume = session.client.get(volume_path(options.volume.substr(0, options.volume.find('@'))));
   if (!volume) return std::unexpected(volume.error());
   std::error_code ignored;  // what can't be looked at can't be written either
   const bool existed = std::filesystem::exists(std::filesystem::symlink_status(options.file, ignored));
   if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("file {}", options.file)));
-  const auto url = find_url(session, options.volume, *iscsi);
-  if (!url) return std::unexpected(url.error());
   const std::string format = options.format.empty() ? format_of(options.file) : options.format;
   if (const auto unused = check_not_in_use(options.file); !unused) return std::unexpected(unused.error());
   defer_stop_signals();
   ExportFile file;
   const auto path = file.begin(options.file, existed);
   if (!path) return std::unexpected(path.error());
-  const auto copied = copy_with_progress(export_arguments(*url, *path, format));
+  ImageAccess access(session.client);
+  const auto disk = access.open_clone(options.volume, *iscsi);
+  if (!disk) return std::unexpected(disk.error());
+  const auto copied = copy_with_progress(export_arguments(*disk, *path, format), *disk);
   const auto stored = copied ? file.commit() : std::unexpected(copied.error());
   if (!stored) return std::unexpected(stored.error());
   if (session.json) return volume->dump(2) + "\n";
@@ -227,24 +211,17 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
       "Examples:\n"
       "  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"
       "  cairn volume import vm1 disk.img --format raw\n\n"
-      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra). Run it on the node's "
-      "machine\n"
-      "or in one of volumes.open_networks. No host may write to the volume during the import.");
+      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra).");
   in->callback([&chosen, options] { chosen = [options](Session& s) { return import_image(s, *options); }; });
 
-  auto* out = add("export", "export a volume to a disk image",
+  auto* out = add("export", "export a volume or a snapshot to a disk image",
                   "raw, qcow2, vmdk, ...; default: from the file extension, else raw");
   out->add_flag("--overwrite", options->overwrite, "replace an existing file, once the new one is complete");
   out->footer(
       "Examples:\n"
-      "  cairn volume export vm1 vm1.qcow2\n\n"
-      "To export a volume that is in use, take a snapshot and export a clone of it:\n"
-      "  cairn snapshot create vm1@now\n"
-      "  cairn volume create copy --from vm1@now\n"
-      "  cairn volume export copy vm1.raw\n\n"
-      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra). Run it on the node's "
-      "machine\n"
-      "or in one of volumes.open_networks.");
+      "  cairn volume export vm1 vm1.qcow2          as it is now, also while it is in use\n"
+      "  cairn volume export vm1@monday vm1.raw\n\n"
+      "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra).");
   out->callback([&chosen, options] { chosen = [options](Session& s) { return export_image(s, *options); }; });
 }
 

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/printable.h"
 #include "base/units.h"
@@ -243,6 +244,14 @@ std::string render_lost(const json& answer, const Style& style) {
 
 namespace {
 
+bool is_all_there(const json& check) {
+  const json& files = part_of(check, "files");
+  const auto names_none = [&check](const char* list) { return list_of(check, list).empty(); };
+  return number_of(check, "lost") == 0 && number_of(check, "hidden_groups") == 0 && number_of(files, "lost") == 0 &&
+         list_of(files, "unchecked_file_systems").empty() && check.contains("volumes") &&
+         std::ranges::all_of(std::array{"key_ranges", "buckets", "volumes", "corrupt_ranges"}, names_none);
+}
+
 std::string render_status_of_all(const json& answer, const Style& style) {
   std::string text;
   for (const json& node : list_of(answer, "nodes"))
@@ -295,9 +304,14 @@ void add_node_commands(CLI::App& app, Action& chosen) {
       check->add_subcommand("lost", "list objects, files and volumes whose data is on a lost or missing device");
   lost->footer(
       "While a device is missing, this lists what removing it with --lost would lose. Reads all indexes;\n"
-      "nothing is changed. At most 10,000 objects and 10,000 files are listed.");
+      "nothing is changed. At most 10,000 objects and 10,000 files are listed.\n"
+      "The exit code is 1 if anything is lost, or could not be checked.");
   lost->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.post("/v1/check/lost", json::object()), &render_lost); };
+    chosen = [](Session& s) {
+      const auto answer = s.client.post("/v1/check/lost", json::object());
+      if (answer && !is_all_there(*answer)) s.exit = Exit::error;
+      return show(s, answer, &render_lost);
+    };
   });
 
   add_repairs_command(*check, chosen);

@@ -52,7 +52,7 @@ std::string render_rotated(const json& answer, const Style& style) {
   }
   if (const std::string nodes = rotation_list(answer, "left_out"); !nodes.empty()) {
     out += "\n" + style(Tone::warning, "These nodes are locked out: " + nodes) +
-           "\nTo bring one back with its data, run cairn cluster token, and start its cairnd once with --join TOKEN.\n";
+           "\nTo bring one back with its data, run cairn cluster token, and start its cairnd once with --join @FILE.\n";
   }
   return out;
 }

@@ -64,18 +64,15 @@ std::string render_changed_share(const json& share, const Style& style) {
 std::string render_share_clients(const Session& session, const json& share, const Style& style) {
   const std::string address = text_of(part_of(share, "smb"), "address");
   if (address.empty()) return smb_state_note(share, style);
-  const bool is_loopback = address.starts_with("127.") || address.starts_with("[::1]");
   const auto [host, port] = reachable_address(address, session.client.endpoint());
   const std::string path = fmt::format("//{}/{}", host, text_of(share, "name"));
   const json& users = list_of(share, "users");
   const std::string user = users.empty() ? "USER" : text_of(users.front(), "user");
-  return fmt::format(
-      "Connect with:\n  {}\n  {}\n{}{}", style(Tone::strong, fmt::format("smbclient {} -p {} -U {}", path, port, user)),
-      style(Tone::strong, fmt::format("mount -t cifs -o port={},user={}{} {} DIR", port, user,
-                                      is_set(share, "encrypt") ? ",seal" : "", path)),
-      is_loopback ? "SMB listens on loopback only; for other machines, start cairnd with --set listen.smb=ADDRESS.\n"
-                  : "",
-      smb_state_note(share, style));
+  return fmt::format("Connect with:\n  {}\n  {}\n{}{}",
+                     style(Tone::strong, fmt::format("smbclient {} -p {} -U {}", path, port, user)),
+                     style(Tone::strong, fmt::format("mount -t cifs -o port={},user={}{} {} DIR", port, user,
+                                                     is_set(share, "encrypt") ? ",seal" : "", path)),
+                     note_of_loopback("SMB", address, "listen.smb"), smb_state_note(share, style));
 }
 
 std::string render_share(const Session& session, const json& share, const Style& style) {

@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/connected_hosts.h"
 #include "cli/host_secret.h"
+#include "cli/initiators.h"
 
 namespace cairn::cli {
 namespace {
@@ -35,7 +36,7 @@ std::string render_target(const json& target, const Style& style) {
     out += "closed   only listed hosts may connect, also while the list is empty\n";
   } else if (hosts.empty()) {
     return out + fmt::format(
-                     "hosts    any host on the node's machine; remote hosts need a secret:\n"
+                     "hosts    root and the node's user on its machine; others need a secret:\n"
                      "         cairn target admit {} HOST --new-secret\n",
                      text_of(target, "name"));
   }
@@ -44,7 +45,7 @@ std::string render_target(const json& target, const Style& style) {
     out += fmt::format("host     {}{}{}{}\n", text_of(host, "name"), by_tls ? ", TLS key" : "",
                        is_set(host, "has_secret") ? ", host secret"
                        : by_tls                   ? ""
-                                                  : ", no secret (local access only)",
+                                                  : ", no secret (local root only)",
                        is_set(host, "has_target_secret") ? ", target secret" : "");
   }
   for (const auto& open : list_of(target, "open_elsewhere")) {
@@ -84,6 +85,17 @@ std::string note_of_kept_secrets(const json& target, const std::string& name, co
   return "";
 }
 
+std::string note_of_listener(const Session& session, const std::string& host) {
+  const std::string service = host.starts_with("nqn.") ? "nvmf" : "iscsi";
+  // A provisioner may not read the status.
+  const json status = session.client.get("/v1/status").value_or(json::object());
+  for (const auto& gateway : list_of(status, "gateways")) {
+    if (text_of(gateway, "service") != service) continue;
+    return note_of_loopback(service == "nvmf" ? "NVMe-oF" : "iSCSI", text_of(gateway, "address"), "listen." + service);
+  }
+  return "";
+}
+
 std::expected<std::string, Failure> admit_host(const Session& session, const Options& options) {
   SystemRng rng;
   const std::string host(trim_blanks(options.host));
@@ -99,9 +111,12 @@ std::expected<std::string, Failure> admit_host(const Session& session, const Opt
     if (options.new_tls_key) (*answer)["tls_key"] = tls_key;
   }
   auto shown = show(session, answer, &render_target);
-  if (!shown || session.json || (!options.new_secret && !options.new_tls_key)) return shown;
-  return *shown + note_of_kept_secrets(*answer, host, options) +
-         "\nHost secret (shown only once). Use it on the host:\n" + how_to_prove(host, secret, tls_key);
+  if (!shown || session.json) return shown;
+  if (options.new_secret || options.new_tls_key) {
+    *shown += note_of_kept_secrets(*answer, host, options) + "\nHost secret (shown only once). Use it on the host:\n" +
+              how_to_prove(host, secret, tls_key);
+  }
+  return *shown + note_of_listener(session, host);
 }
 
 std::expected<std::string, Failure> detach_volume(const Session& session, const Options& options) {
@@ -119,7 +134,8 @@ constexpr const char* kTargetFooter =
     "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-secret      allow only this host\n"
     "  cairn target admit db nqn.2014-08.org.nvmexpress:uuid:... --new-tls-key     the same, with TLS\n"
     "  cairn target admit db iqn.1993-08.org.debian:01:... --secret ...\n\n"
-    "Remote hosts need a secret or a TLS key, unless their network is in volumes.open_networks.\n"
+    "A host needs a secret or a TLS key, unless it is root or the node's user on the node's machine, or its\n"
+    "network is in volumes.open_networks.\n"
     "A host's name is in its /etc/nvme/hostnqn (NVMe) or /etc/iscsi/initiatorname.iscsi (iSCSI).";
 
 void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options) {
@@ -132,7 +148,7 @@ void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options
                      ->add_option_function<std::string>(
                          "--secret", keep_in(&Options::secret),
                          "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
-                         "gen-dhchap-key for NVMe; other local users can see command-line arguments")
+                         "gen-dhchap-key for NVMe")
                      ->type_name("SECRET");
   admit
       ->add_option_function<std::string>("--target-secret", keep_in(&Options::target_secret),
@@ -141,12 +157,11 @@ void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options
   admit
       ->add_flag("--new-secret", options->new_secret, "generate the host's secret, and print how to use it on the host")
       ->excludes(secret);
-  auto* tls_key = admit
-                      ->add_option_function<std::string>(
-                          "--tls-key", keep_in(&Options::tls_key),
-                          "require TLS from this NVMe host, with a key from nvme gen-tls-key; other local "
-                          "users can see command-line arguments")
-                      ->type_name("KEY");
+  auto* tls_key =
+      admit
+          ->add_option_function<std::string>("--tls-key", keep_in(&Options::tls_key),
+                                             "require TLS from this NVMe host, with a key from nvme gen-tls-key")
+          ->type_name("KEY");
   admit->add_flag("--new-tls-key", options->new_tls_key, "generate a TLS key, and print how to use it on the host")
       ->excludes(tls_key);
 }
@@ -160,7 +175,7 @@ std::string render_targets(const json& answer, const Style& style) {
   for (const auto& target : list_of(answer, "targets")) {
     const size_t hosts = list_of(target, "hosts").size();
     table.add({{text_of(target, "name"), Tone::strong},
-               hosts == 0 && !is_set(target, "closed") ? std::string("any local") : std::to_string(hosts),
+               hosts == 0 && !is_set(target, "closed") ? std::string("local root") : std::to_string(hosts),
                volumes_of(target)});
   }
   return table.render(style);
@@ -209,7 +224,9 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   });
 
   auto* update = add_named("update", "close a target, or open it");
-  update->add_flag("--closed,!--open", options->closed, fmt::format("{}, or allow local ones", kClosedHelp))
+  update
+      ->add_flag("--closed,!--open", options->closed,
+                 fmt::format("{}, or allow root on the node's machine", kClosedHelp))
       ->required();
   change(update, "/update", [](const Options& o) { return json{{"closed", o.closed}}; });
 
@@ -253,8 +270,7 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   add_secret_options(admit, options);
   admit->callback([&chosen, options] { chosen = [options](Session& s) { return admit_host(s, *options); }; });
 
-  auto* expel = add_named(
-      "expel", "revoke a host's access; a target with an empty access list is open again, unless it is closed");
+  auto* expel = add_named("expel", "revoke a host's access; revoking the last one closes the target");
   add_host(expel);
   change(expel, "/expel", [](const Options& o) { return json{{"host", o.host}}; });
 }

@@ -117,9 +117,8 @@ Outcome warning_of_new_target(const Session& session, const std::string& name) {
       "  if you meant another: cairn target remove {1}, then cairn target attach TARGET VOLUME\n",
       session.style(
           Tone::warning,
-          fmt::format(
-              "Target {} was created, and is open to all hosts on the node's machine and in volumes.open_networks.",
-              name)),
+          fmt::format("Target {} was created, and is open to root on the node's machine and to volumes.open_networks.",
+                      name)),
       name);
 }
 

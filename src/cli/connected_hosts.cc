@@ -31,7 +31,7 @@ std::string render_connected(const nlohmann::json& answer, std::string_view labe
 
 std::expected<void, Failure> confirm_if_in_use(const Session& session, const std::vector<std::string>& paths,
                                                std::string_view question) {
-  if (!session.asks) return {};
+  if (session.agreed) return {};
   std::string hosts;
   for (const std::string& path : paths) {
     const auto answer = session.client.get(path);
@@ -39,6 +39,12 @@ std::expected<void, Failure> confirm_if_in_use(const Session& session, const std
     hosts += render_connected(*answer, "  ");
   }
   if (hosts.empty()) return {};
+  if (!session.asks) {
+    return std::unexpected(Failure{Exit::conflict, "busy",
+                                   "nothing was changed, because these hosts are connected; add --yes to confirm:\n" +
+                                       hosts.substr(0, hosts.size() - 1),
+                                   true});
+  }
   fmt::print(stderr, "These hosts are connected:\n{}", hosts);
   return confirm(question);
 }

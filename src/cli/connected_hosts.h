@@ -14,8 +14,8 @@ namespace cairn::cli {
 // A line for each session in the answer's "connected", after `label`.
 std::string render_connected(const nlohmann::json& answer, std::string_view label);
 
-// On a terminal, if a host is connected to one of the volumes or targets at these API paths: shows the hosts and asks
-// `question`. It also asks while hosts may be reconnecting. Anything but yes is a failure.
+// Fails if a host is connected to one of the volumes or targets at these API paths, or may be reconnecting, unless
+// --yes was given or a person at the terminal agrees to `question`.
 std::expected<void, Failure> confirm_if_in_use(const Session& session, const std::vector<std::string>& paths,
                                                std::string_view question);
 

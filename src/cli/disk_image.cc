@@ -1,10 +1,15 @@
 #include "cli/disk_image.h"
 
 #include <fmt/format.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <charconv>
+#include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "base/fd.h"
 #include "base/typed_text.h"
 #include "cli/commands.h"
 #include "cli/image_checks.h"
@@ -18,16 +23,26 @@ constexpr const char* kPackages = "install Debian's packages qemu-utils and qemu
 // qemu-img takes "a:b.img" for a protocol, and "-b" for an option.
 std::string plain_file(const std::string& path) { return path.starts_with('/') ? path : "./" + path; }
 
+// Other users can read the arguments, so the secret comes on standard input.
+constexpr const char* kSecretObject = "secret,id=chap,file=/dev/stdin";
+
+std::string iscsi_options(const IscsiDisk& disk) {
+  return fmt::format(
+      "driver=iscsi,transport=tcp,portal={0},target={1},lun=0,initiator-name={2},user={2},"
+      "password-secret=chap",
+      disk.portal, disk.target, disk.initiator);
+}
+
 std::expected<void, Failure> run(const std::vector<std::string>& arguments,
-                                 const std::function<void(std::string_view)>& output) {
-  const auto end = run_program(arguments, output);
+                                 const std::function<void(std::string_view)>& output, int input = -1) {
+  const auto end = run_program(arguments, output, input);
   if (!end) {
     Failure failure = end.error();
     if (failure.code == "not_found") failure.message += fmt::format(": {}", kPackages);
     return std::unexpected(failure);
   }
   if (end->exit_code == 0) return {};
-  if (end->errors.find("Unknown protocol 'iscsi'") != std::string::npos) {
+  if (end->errors.find("Unknown driver 'iscsi'") != std::string::npos) {
     return std::unexpected(
         Failure{Exit::error, "not_found", fmt::format("qemu-img has no iSCSI driver: {}", kPackages)});
   }
@@ -97,20 +112,20 @@ std::string format_of(std::string_view path) {
   return lower_case(path).ends_with(".vhd") ? "vpc" : "raw";
 }
 
-std::vector<std::string> import_arguments(const DiskImage& image, const std::string& volume_url, bool blank) {
+std::vector<std::string> import_arguments(const DiskImage& image, const IscsiDisk& volume, bool blank) {
   // -n: the volume exists. -W: blocks may be written in any order, several at once.
-  std::vector<std::string> arguments{"qemu-img", "convert", "-p", "-n", "-W"};
+  std::vector<std::string> arguments{"qemu-img", "convert", "-p", "-n", "-W", "--object", kSecretObject};
   if (blank) arguments.emplace_back("--target-is-zero");
-  arguments.insert(arguments.end(), {"-f", image.format, "-O", "raw", plain_file(image.path), volume_url});
+  arguments.insert(arguments.end(),
+                   {"-f", image.format, "--target-image-opts", plain_file(image.path), iscsi_options(volume)});
   return arguments;
 }
 
-std::vector<std::string> export_arguments(const std::string& volume_url, const std::string& path,
-                                          const std::string& format) {
-  std::vector<std::string> arguments{"qemu-img", "convert", "-p", "-f", "raw", "-O", format};
+std::vector<std::string> export_arguments(const IscsiDisk& volume, const std::string& path, const std::string& format) {
+  std::vector<std::string> arguments{"qemu-img", "convert", "-p", "--object", kSecretObject, "-O", format};
   // Otherwise the size is rounded to a geometry of cylinders and heads.
   if (format == "vpc") arguments.insert(arguments.end(), {"-o", "force_size=on"});
-  arguments.insert(arguments.end(), {volume_url, plain_file(path)});
+  arguments.insert(arguments.end(), {"--image-opts", iscsi_options(volume), plain_file(path)});
   return arguments;
 }
 
@@ -125,11 +140,16 @@ std::optional<double> find_percent(std::string_view output) {
   return percent;
 }
 
-std::expected<void, Failure> copy_image(const std::vector<std::string>& arguments,
+std::expected<void, Failure> copy_image(const std::vector<std::string>& arguments, std::string_view secret,
                                         const std::function<void(double)>& progress) {
-  auto copied = run(arguments, [&progress](std::string_view piece) {
+  const Fd input(::memfd_create("secret", MFD_CLOEXEC));
+  if (!input || ::write(input.get(), secret.data(), secret.size()) != std::ssize(secret))
+    return std::unexpected(
+        Failure{Exit::error, "unknown", fmt::format("can't run qemu-img: {}", std::strerror(errno))});
+  const auto follow = [&progress](std::string_view piece) {
     if (const auto percent = find_percent(piece)) progress(*percent);
-  });
+  };
+  auto copied = run(arguments, follow, input.get());
   if (!copied && copied.error().code == "io_error")
     copied.error().message += "; cairn status shows the node's problems";
   return copied;

@@ -32,15 +32,22 @@ std::expected<void, Failure> check_image(const DiskImage& image);
 // By the name's ending; what isn't known is raw.
 std::string format_of(std::string_view path);
 
+// LUN 0 of a target, and how to log in there.
+struct IscsiDisk {
+  std::string portal;
+  std::string target;
+  std::string initiator;
+  std::string secret;
+};
+
 // What qemu-img is called with. `blank`: the volume reads as zeroes, so the image's holes need not be written.
-std::vector<std::string> import_arguments(const DiskImage& image, const std::string& volume_url, bool blank);
-std::vector<std::string> export_arguments(const std::string& volume_url, const std::string& path,
-                                          const std::string& format);
+std::vector<std::string> import_arguments(const DiskImage& image, const IscsiDisk& volume, bool blank);
+std::vector<std::string> export_arguments(const IscsiDisk& volume, const std::string& path, const std::string& format);
 
 // The latest share in a piece of qemu-img's output, 0 to 100.
 std::optional<double> find_percent(std::string_view output);
-// `progress` gets percents as they come.
-std::expected<void, Failure> copy_image(const std::vector<std::string>& arguments,
+// `secret` is that of the volume. `progress` gets percents as they come.
+std::expected<void, Failure> copy_image(const std::vector<std::string>& arguments, std::string_view secret,
                                         const std::function<void(double)>& progress);
 
 }  // namespace cairn::cli

@@ -3,9 +3,12 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
+#include "base/local_user.h"
 #include "base/printable.h"
+#include "base/typed_text.h"
 
 namespace cairn::cli {
 namespace {
@@ -26,6 +29,28 @@ struct CurlCleanup {
   void operator()(curl_slist* list) const { curl_slist_free_all(list); }
 };
 
+// When a node stops, any user of its machine can take its port. Without TLS, only the kernel can tell who has.
+struct ListenerCheck {
+  static int note_socket(void* check, curl_socket_t socket, curlsocktype /*purpose*/) {
+    static_cast<ListenerCheck*>(check)->sockets.push_back(socket);
+    return CURL_SOCKOPT_OK;
+  }
+
+  static int before_request(void* check, char* server, char* own, int /*server_port*/, int /*own_port*/) {
+    const bool is_local = std::string_view(server) == own || std::string_view(server).starts_with("127.");
+    const auto& self = *static_cast<const ListenerCheck*>(check);
+    const auto is_node = [&self](int socket) {
+      const std::optional<uid_t> user = listening_user(socket);
+      return user && (is_root_or_self(user) || std::ranges::count(self.node_users, *user) > 0);
+    };
+    // libcurl has closed the sockets of the addresses that it does not use.
+    return !is_local || std::ranges::any_of(self.sockets, is_node) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+  }
+
+  std::vector<uid_t> node_users;
+  std::vector<int> sockets{};
+};
+
 Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail) {
   const std::string why = detail[0] != '\0' ? detail : curl_easy_strerror(code);
   switch (code) {
@@ -36,6 +61,11 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
           fmt::format(
               "no node responds at {} ({}); is cairnd running? Select another node with --endpoint or CAIRN_ENDPOINT",
               request.url, why)};
+    case CURLE_ABORTED_BY_CALLBACK:
+      return {Exit::unreachable, "unavailable",
+              fmt::format("this machine has no running node at {}: that port is another user's, so nothing was sent. "
+                          "If that user runs the node, name its data directory with --data",
+                          request.url)};
     case CURLE_OPERATION_TIMEDOUT:
       return {Exit::unreachable, "timed_out", fmt::format("{} did not respond in time ({})", request.url, why)};
     case CURLE_GOT_NOTHING:
@@ -92,6 +122,13 @@ std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
   } else if (!request.ca_file.empty()) {
     set(CURLOPT_CAINFO, request.ca_file.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
+  ListenerCheck check{request.node_users.value_or(std::vector<uid_t>())};
+  if (request.node_users && !lower_case(request.url).starts_with("https://")) {
+    set(CURLOPT_SOCKOPTFUNCTION, &ListenerCheck::note_socket);
+    set(CURLOPT_SOCKOPTDATA, &check);
+    set(CURLOPT_PREREQFUNCTION, &ListenerCheck::before_request);
+    set(CURLOPT_PREREQDATA, &check);
   }
   set(CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
   set(CURLOPT_TIMEOUT_MS, static_cast<long>(request.timeout.ms()));

@@ -1,9 +1,13 @@
 // A blocking HTTP client for one request at a time (libcurl).
 #pragma once
 
+#include <sys/types.h>
+
 #include <expected>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/time.h"
 #include "cli/outcome.h"
@@ -20,6 +24,7 @@ struct HttpRequest {
   std::string ca_file = "";  // empty: the system's CAs
   std::string pin = "";      // see pin_of_certificate(); replaces the verification of the issuer and the name
   std::string idempotency_key = "";
+  std::optional<std::vector<uid_t>> node_users{};  // see Target
 };
 
 struct HttpResponse {

@@ -91,20 +91,10 @@ std::string how_to_connect(const json& volume, const json& status, std::string_v
   return out;
 }
 
-std::expected<std::string, Failure> find_iscsi_url(const std::string& volume, const json& targets,
-                                                   const HostAndPort& iscsi) {
-  for (const auto& target : list_of(targets, "targets")) {
-    if (!list_of(target, "hosts").empty() || is_set(target, "closed")) continue;
-    for (const auto& member : list_of(target, "volumes")) {
-      if (text_of(member, "name") != volume) continue;
-      return fmt::format("iscsi://{}/{}/{}", iscsi.to_string(), text_of(target, "iqn"), number_of(member, "lun"));
-    }
-  }
-  return std::unexpected(
-      Failure{Exit::error, "permission_denied",
-              fmt::format("volume {0} is not attached to any target without a host access list. Create a temporary one "
-                          "for the copy: cairn target create copying && cairn target attach copying {0}",
-                          volume)});
+std::string note_of_loopback(std::string_view service, std::string_view address, std::string_view setting) {
+  if (!is_loopback(host_and_port_of(address).host)) return "";
+  return fmt::format("{} listens on loopback only; for other machines, start cairnd with --set {}=ADDRESS.\n", service,
+                     setting);
 }
 
 }  // namespace cairn::cli

@@ -1,13 +1,10 @@
 // How hosts reach a volume: what to type there, from what the node says of itself.
 #pragma once
 
-#include <expected>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
-
-#include "cli/outcome.h"
 
 namespace cairn::cli {
 
@@ -32,9 +29,7 @@ bool is_on_this_machine(std::string_view endpoint);
 // The commands for each way the node serves the volume, and the device that appears; "" when there is none.
 std::string how_to_connect(const nlohmann::json& volume, const nlohmann::json& status, std::string_view admin_endpoint);
 
-// The volume for programs that speak iSCSI themselves: through a target without a list of hosts, since they have
-// neither a name nor a secret in one. `targets` is the answer of /v1/targets.
-std::expected<std::string, Failure> find_iscsi_url(const std::string& volume, const nlohmann::json& targets,
-                                                   const HostAndPort& iscsi);
+// A line that names `setting` if the service listens at a loopback address, and otherwise "".
+std::string note_of_loopback(std::string_view service, std::string_view address, std::string_view setting);
 
 }  // namespace cairn::cli

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -78,6 +79,19 @@ std::string choose_directory(const TargetOptions& options) {
   return "";
 }
 
+// A node's user owns its data directory.
+std::vector<uid_t> owners_of_data_directories(const TargetOptions& options) {
+  std::vector<uid_t> owners;
+  for (const std::string& directory :
+       options.data_directory.empty() ? options.usual_directories : std::vector{options.data_directory}) {
+    // The folder may be root's, as that of a container often is.
+    for (const std::string& path : {directory, directory + "/admin_token"}) {
+      if (struct stat status{}; ::stat(path.c_str(), &status) == 0) owners.push_back(status.st_uid);
+    }
+  }
+  return owners;
+}
+
 }  // namespace
 
 TargetOptions with_environment(TargetOptions options, Environment get) {
@@ -97,7 +111,8 @@ std::expected<Target, Failure> find_target(const TargetOptions& options) {
   Target target{.endpoint = std::string(trim_blanks(options.endpoint)),
                 .token = std::string(trim_blanks(options.token)),
                 .user = options.user,
-                .ca_file = options.ca_file};
+                .ca_file = options.ca_file,
+                .node_users = owners_of_data_directories(options)};
   while (target.endpoint.ends_with('/')) target.endpoint.pop_back();
   bool tls = !options.ca_file.empty();
   const std::string directory = choose_directory(options);

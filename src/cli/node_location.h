@@ -2,7 +2,10 @@
 // directory.
 #pragma once
 
+#include <sys/types.h>
+
 #include <expected>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +22,8 @@ struct Target {
   std::string certificate{};
   bool only_certificate = false;  // the endpoint is that node's, so no other server is trusted
   std::string data_directory{};   // empty: none was used
+  // Who may listen at an endpoint on this machine, besides root and the caller. None: anyone.
+  std::optional<std::vector<uid_t>> node_users{};
 };
 
 struct TargetOptions {

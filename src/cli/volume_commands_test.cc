@@ -80,31 +80,20 @@ TEST(Initiators, GetAnAddressThatLeadsSomewhere) {
   EXPECT_FALSE(find_service(serving(nullptr, "127.0.0.1:1"), "nvmf", ""));
 }
 
-TEST(Images, GoThroughATargetThatIsOpen) {
-  json targets = {{"targets",
-                   {{{"name", "closed"},
-                     {"iqn", "iqn.x:closed"},
-                     {"hosts", {{{"name", "iqn.h"}}}},
-                     {"volumes", {{{"name", "vm1"}, {"lun", 0}}}}},
-                    {{"name", "open"},
-                     {"iqn", "iqn.x:open"},
-                     {"hosts", json::array()},
-                     {"volumes", {{{"name", "vm0"}, {"lun", 0}}, {{"name", "vm1"}, {"lun", 4}}}}}}}};
-  EXPECT_EQ(find_iscsi_url("vm1", targets, {"::1", "3260"}), "iscsi://[::1]:3260/iqn.x:open/4");
-  targets["targets"].erase(1);
-  const auto closed = find_iscsi_url("vm1", targets, {"::1", "3260"});
-  ASSERT_FALSE(closed);
-  EXPECT_THAT(closed.error().message, HasSubstr("cairn target attach copying vm1"));
-}
-
-TEST(Images, AreCopiedByQemu) {
+TEST(Images, AreCopiedByQemuWithoutASecretInItsArguments) {
   const DiskImage image{.path = "a:b.qcow2", .format = "qcow2", .bytes = 512};
-  EXPECT_THAT(
-      import_arguments(image, "iscsi://h/t/0", false),
-      ElementsAre("qemu-img", "convert", "-p", "-n", "-W", "-f", "qcow2", "-O", "raw", "./a:b.qcow2", "iscsi://h/t/0"));
-  EXPECT_THAT(import_arguments(image, "iscsi://h/t/0", true), testing::Contains("--target-is-zero"));
-  EXPECT_THAT(export_arguments("iscsi://h/t/0", "/tmp/-a.vmdk", format_of("/tmp/-a.vmdk")),
-              ElementsAre("qemu-img", "convert", "-p", "-f", "raw", "-O", "vmdk", "iscsi://h/t/0", "/tmp/-a.vmdk"));
+  const IscsiDisk volume{"[::1]:3260", "iqn.t", "iqn.h", "the-secret"};
+  const char* secret = "secret,id=chap,file=/dev/stdin";
+  const char* options =
+      "driver=iscsi,transport=tcp,portal=[::1]:3260,target=iqn.t,lun=0,initiator-name=iqn.h,user=iqn.h,"
+      "password-secret=chap";
+  EXPECT_THAT(import_arguments(image, volume, false),
+              ElementsAre("qemu-img", "convert", "-p", "-n", "-W", "--object", secret, "-f", "qcow2",
+                          "--target-image-opts", "./a:b.qcow2", options));
+  EXPECT_THAT(import_arguments(image, volume, true), testing::Contains("--target-is-zero"));
+  EXPECT_THAT(export_arguments(volume, "/tmp/-a.vmdk", format_of("/tmp/-a.vmdk")),
+              ElementsAre("qemu-img", "convert", "-p", "--object", secret, "-O", "vmdk", "--image-opts", options,
+                          "/tmp/-a.vmdk"));
   EXPECT_EQ(format_of("disk.img"), "raw");
   EXPECT_EQ(format_of("qcow2"), "raw");
 }

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 
+#include "base/hidden_arguments.h"
 #include "base/log.h"
 #include "base/printable.h"
 #include "base/recent_log.h"
@@ -72,7 +73,7 @@ int main(int argc, char** argv) {
   // A node runs these two for SMB.
   if (argc == 3 && std::string_view(argv[1]) == "smb") return smb::run_supervisor(argv[2]);
   if (argc == 4 && std::string_view(argv[1]) == "smb-lock") return run_smb_lock_command(argv[2], argv[3]);
-  const CommandLine line = parse_command_line(argc, argv);
+  const CommandLine line = parse_command_line(argc, HiddenArguments(argc, argv, {"--join"}).argv());
   switch (line.action) {
     case CommandLine::Action::done:
       return line.exit_code;

@@ -349,7 +349,7 @@ class OneNode(CodedTest):
             node.answer("device", "add", node.new_disk())
             node.answer("device", "remove", disk, "--lost")
         self.assertRegex(coded.await_problem(node, "objects_lost")["what"], "1 object is lost: data/o3$")
-        self.assertEqual([name["key"] for name in node.answer("check", "lost")["names"]], ["o3"])
+        self.assertEqual([name["key"] for name in node.check_lost()["names"]], ["o3"])
         node.s3().ok("DELETE", "data", "o3")
         del objects.sizes["o3"]
         coded.settle(node)

@@ -36,7 +36,7 @@ class DeadPool(unittest.TestCase):
         unavailable = [name for name, available in listed.items() if not available]
         self.assertTrue(listed["default"] and unavailable)
         self.assertEqual(node.answer("check", "orphans")["skipped_pools"], ["scratch"])
-        lost = cluster.nodes[1].answer("check", "lost")
+        lost = cluster.nodes[1].check_lost()
         self.assertEqual(lost["volumes"], ["scratch", "scratch-clone"])
         self.assertEqual(lost["files"]["unchecked_file_systems"], unavailable)
         user.s3.put("safe", "key", b"x")
@@ -44,8 +44,8 @@ class DeadPool(unittest.TestCase):
 
         self.assertIn("--force", node.cli("fs", "remove", unavailable[0]).stderr)
         for pool in ("scratch", "default"):
-            node.answer("volume", "remove", f"{pool}-clone")
-            node.answer("volume", "remove", pool, "--snapshots")
+            node.answer("volume", "remove", "--yes", f"{pool}-clone")
+            node.answer("volume", "remove", "--yes", pool, "--snapshots")
         for name in listed:
             node.answer("fs", "remove", name, "--force")
         for name in names:
@@ -67,15 +67,15 @@ class DeadPool(unittest.TestCase):
             node.answer("bucket", "create", name, "--pool", "scratch")
         dead.kill()
         eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
-        eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
-        self.assertTrue(node.answer("check", "lost")["files"]["unchecked_file_systems"])
+        eventually(lambda: node.check_lost()["hidden_groups"] == 0, "all groups serve")
+        self.assertTrue(node.check_lost()["files"]["unchecked_file_systems"])
         health.wait_for(node, "file_systems_lost", "tmp")
         for name in names:
             node.answer("fs", "remove", name)
             node.answer("bucket", "remove", name)
         node.answer("fs", "remove", "scratch", "--force")
-        node.answer("volume", "remove", "scratch-clone")
-        node.answer("volume", "remove", "scratch", "--snapshots")
+        node.answer("volume", "remove", "--yes", "scratch-clone")
+        node.answer("volume", "remove", "--yes", "scratch", "--snapshots")
         eventually(lambda: node.cli("pool", "remove", "scratch").returncode == 0, "the pool is removed")
         eventually(lambda: not {"files_lost", "file_systems_lost"} & set(health.problems(node)), "health forgets them")
 
@@ -185,22 +185,22 @@ class DeadPool(unittest.TestCase):
         eventually(lambda: all(node.answer("bucket", "show", name)["index_ranges"] > 3 for name in names), "all split")
         dead.kill()
         eventually(lambda: node.cli("node", "remove", dead.id, "--dead").returncode == 0, "the node is removed")
-        eventually(lambda: node.answer("check", "lost")["hidden_groups"] == 0, "all groups serve")
-        reported = {span["bucket"] for span in node.answer("check", "lost")["key_ranges"]}
+        eventually(lambda: node.check_lost()["hidden_groups"] == 0, "all groups serve")
+        reported = {span["bucket"] for span in node.check_lost()["key_ranges"]}
         self.assertRegex(node.cli("check", "lost").stdout, r"bucket tmp\d+: keys after 'key\d+'.* may be missing")
-        gone = node.answer("check", "lost")["buckets"]
+        gone = node.check_lost()["buckets"]
         self.assertCountEqual(gone, [name for name in names if node.cli("bucket", "show", name).returncode != 0])
-        self.assertEqual(node.answer("check", "lost")["buckets"], gone)
+        self.assertEqual(node.check_lost()["buckets"], gone)
         health.wait_for(node, "bucket_index_lost", "tmp")
         for name in gone:
             node.answer("bucket", "accept-loss", name)
-        self.assertEqual(node.answer("check", "lost")["buckets"], [])
+        self.assertEqual(node.check_lost()["buckets"], [])
         for name in set(names) - set(gone):
             left = list(node.s3().list_keys(name))
             self.assertEqual(name in reported, left != keys)
             eventually(lambda: node.answer("bucket", "show", name)["usage"]["objects"] == len(left), "it is counted")
             node.answer("bucket", "accept-loss", name)
-        self.assertEqual(node.answer("check", "lost")["key_ranges"], [])
+        self.assertEqual(node.check_lost()["key_ranges"], [])
         eventually(lambda: "bucket_index_lost" not in health.problems(node), "health forgets them")
 
 

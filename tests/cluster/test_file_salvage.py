@@ -26,7 +26,7 @@ def chunks(node):
 
 
 def lost_files(node):
-    return {(one["file_system"], one["path"][1:]) for one in node.answer("check", "lost")["files"]["names"]}
+    return {(one["file_system"], one["path"][1:]) for one in node.check_lost()["files"]["names"]}
 
 
 class FileSalvage(unittest.TestCase):

@@ -256,7 +256,7 @@ class CorruptChunkMaps(unittest.TestCase):
         node.answer("device", "remove", node.disks[0], "--lost")
 
     def lost_keys(self, node):
-        return [name["key"] for name in node.answer("check", "lost")["names"]]
+        return [name["key"] for name in node.check_lost()["names"]]
 
     def test_a_scrub_names_the_objects_of_the_only_copy(self):
         node, objects = self.start_damaged(copies=1)
@@ -311,7 +311,7 @@ class CorruptChunkMaps(unittest.TestCase):
         self.assertTrue(lost)
         self.give_up_first_disk(node)
         self.assertEqual(list(unreadable_offsets()), lost)
-        node.answer("volume", "remove", "disk", "--snapshots")
+        node.answer("volume", "remove", "--yes", "disk", "--snapshots")
         eventually(lambda: node.cli("check", "scrub").returncode == 0, "the lost chunks are deleted", 120)
 
     def test_two_of_three_copies_are_rebuilt(self):

@@ -47,7 +47,7 @@ class NarrowVolumeTest(suite.unittest.TestCase):
                 eventually(write_and_look, "the window has four groups")
                 self.assertEqual({disk.read(offset, 4096) for offset in old}, {new})
             self.assertIn("can only grow", node.cli("volume", "widen", "a", "2").stderr)
-            node.answer("volume", "remove", "a")
+            node.answer("volume", "remove", "--yes", "a")
             node.answer("volume", "widen", "b", "2")
             cluster.wait_healthy()
             self.assertGreaterEqual(len(node.answer("volume", "show", "b")["groups"]), 2)

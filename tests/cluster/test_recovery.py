@@ -134,7 +134,7 @@ class SmallPools(RecoveryTest):
         first.answer("pool", "remove", "unused")
         self.assertGreater(first.answer("node", "remove", dead.id, "--dead")["lost_groups"], 0)
         cluster.add()
-        first.answer("volume", "remove", "tmp")
+        first.answer("volume", "remove", "--yes", "tmp")
         first.answer("pool", "remove", "scratch")
         self.assertEqual([pool["name"] for pool in first.answer("pool", "list")["pools"]], ["default"])
         self.assert_refused(first, ["bucket", "create", "late", "--pool", "scratch"], "choose one of: default\n")

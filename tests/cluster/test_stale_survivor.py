@@ -74,7 +74,7 @@ class StaleSurvivor(unittest.TestCase):
         chunks = self.orphans(node)["chunks"]
         survivor.stop()
         eventually(lambda: node.cli("snapshot", "remove", "data-clone@old").returncode == 0, "it is removed")
-        node.answer("volume", "remove", "data", "--snapshots")
+        node.answer("volume", "remove", "--yes", "data", "--snapshots")
         eventually(lambda: self.orphans(node)["chunks"] == chunks - pools.PIECES, "the space is freed")
         with pools.disk_of(node, node.answer("volume", "create", "late", "1GiB", "--pool", "data")) as disk:
             disk.write(0, b"x" * 4096)

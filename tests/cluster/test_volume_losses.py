@@ -52,7 +52,7 @@ class VolumeLossTest(suite.unittest.TestCase):
                 disk.write(offset - PAGE, data)
             node.answer("snapshot", "create", "v@s")
             self.corrupt(node, data[PAGE:])
-            found, accepted = node.answer("check", "lost"), node.cli("volume", "accept-loss", "v")
+            found, accepted = node.check_lost(), node.cli("volume", "accept-loss", "v")
             self.assertTrue(node.answer("volume", "accept-loss", "intact")["had_no_loss"])
             node.answer("snapshot", "remove", "v@s")
             with connect() as disk:
@@ -63,7 +63,7 @@ class VolumeLossTest(suite.unittest.TestCase):
                              [{"volume": "v", "snapshot": name, "offset": offset, "bytes": PAGE} for name in ("", "s")])
             self.assertEqual(accepted.returncode, 1)
             self.assertIn(f"volume v: {PAGE} bytes at offset {offset} are corrupt", accepted.stdout)
-            self.assertNotIn("corrupt_ranges", node.answer("check", "lost"))
+            self.assertNotIn("corrupt_ranges", node.check_lost())
 
     @suite.unittest.skipUnless(os.access("/dev/fuse", os.W_OK), "needs FUSE")
     def test_a_corrupt_file_is_named(self):
@@ -74,7 +74,7 @@ class VolumeLossTest(suite.unittest.TestCase):
                 (folder / "corrupt").write_bytes(data)
                 (folder / "intact").write_bytes(os.urandom(MIB))
             self.corrupt(node, data[100 * PAGE:])
-            self.assertEqual(node.answer("check", "lost")["files"]["names"],
+            self.assertEqual(node.check_lost()["files"]["names"],
                              [{"file_system": "home", "path": "/corrupt"}])
             health.wait_for(node, "files_lost", "1 file has lost data: home:/corrupt")
             self.assertEqual(node.answer("status")["health"], "degraded")

@@ -93,7 +93,7 @@ class Tokens(suite.NodeTest):
         self.assertIn("clone of   ci-v", self.cairn(token, "volume", "create", "ci-c", "--from", "ci-v", "--no-target"))
         self.assertRegex(self.cairn(token, "target", "attach", "ci-t", "ci-v", "--exclusive"),
                          r"ci-v \(1, exclusive\)\nclosed ")
-        self.assertIn("any host", self.cairn(token, "target", "update", "ci-t", "--open"))
+        self.assertIn("root and the node", self.cairn(token, "target", "update", "ci-t", "--open"))
         self.assertIn("\nclosed ", self.cairn(token, "target", "update", "ci-t", "--closed"))
         self.admin.ok("POST", "/v1/volumes/ci-v/update", {"labels": {"note": "red\x1b[31m"}})
         self.assertIn(r"note=red\x1b[31m", self.cairn(token, "volume", "show", "ci-v"))

@@ -205,7 +205,7 @@ class DeadDevice(Devices):
         self.assertGreater(len(served), 0)
         lost = set(self.objects) - served
         self.assertGreater(len(lost), 0)
-        report = json.loads(self.cli(node, "--json", "check", "lost"))
+        report = node.check_lost()
         self.assertEqual({(name["bucket"], name["key"]) for name in report["names"]}, lost)
         self.assertEqual((report["objects"], report["lost"], report["hidden_groups"]), (len(self.objects), len(lost), 0))
         client = node.s3()

@@ -90,7 +90,7 @@ class SixDisks(unittest.TestCase):
             node.destroy(disk)
         objects.check(node.start().s3())
         coded.await_tolerance(node, "ec", 0)
-        lost_data = node.answer("check", "lost")
+        lost_data = node.check_lost()
         self.assertEqual((lost_data["lost"], lost_data["volumes"]), (0, []))
         objects.fill(node.s3(), "degraded-")
         self.assertGreater(node.metric("object_diverted_total"), 0)

@@ -53,7 +53,7 @@ class ExtendedCopy(Gateways):
         self.node.kill()
         self.node.start()
         self.assert_holds(self.lun(SOURCE), b"s" * 512 + self.content[512:])
-        self.cairn("volume", "remove", "source")
+        self.cairn("volume", "remove", "--yes", "source")
         self.assert_holds(self.lun(COPY), self.content[:512] + b"c" * 512 + self.content[1024:])
 
     def test_any_blocks_and_back_again(self):

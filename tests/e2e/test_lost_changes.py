@@ -55,7 +55,7 @@ class LostChanges(unittest.TestCase):
         self.lose_device()
         if node.answer("snapshot", "list")["snapshots"]:
             return self.start_over()
-        self.assertEqual(node.answer("check", "lost")["volumes"], ["v"])
+        self.assertEqual(node.check_lost()["volumes"], ["v"])
         node.answer("volume", "accept-loss", "v")
         fill(b"n")
         node.answer("snapshot", "create", "v@restored")
@@ -148,7 +148,7 @@ class LostChanges(unittest.TestCase):
             client.write(client.create(directory, str(number)), 0, payload.make(number, 50_000))
         self.node.answer("fs", "snapshot", "create", "projects@s")
         client.remove_all(directory, [str(number) for number in range(20)])
-        self.assertEqual(self.node.answer("check", "lost")["files"]["lost"], 0)
+        self.assertEqual(self.node.check_lost()["files"]["lost"], 0)
         self.node.answer("checkpoint")
         self.lose_device()
         client, unreadable = self.files(), []
@@ -159,7 +159,7 @@ class LostChanges(unittest.TestCase):
                 client.read(handle)
             except nfs.NfsError:
                 unreadable.append(path)
-        names = self.node.answer("check", "lost")["files"]["names"]
+        names = self.node.check_lost()["files"]["names"]
         self.assertCountEqual([name["path"] for name in names], unreadable)
         self.assertIn(f"projects:{unreadable[0]}\n", self.node.cli("check", "lost").stdout)
 

@@ -33,7 +33,7 @@ class StaleNames(VolumeTest):
 
     def test_a_new_volume_gets_another_number(self):
         old = self.create("old")
-        self.cairn("volume", "remove", "old")
+        self.cairn("volume", "remove", "--yes", "old")
         self.assertNotEqual(self.create("new")["lun"], old["lun"])
         with self.by_iscsi(old) as first, self.by_nvme(old) as second:
             self.assert_refused(first, second)
@@ -42,7 +42,7 @@ class StaleNames(VolumeTest):
         old = self.create("old")
         with self.by_iscsi(old) as first, self.by_nvme(old) as second:
             first.write(0, BLOCK)
-            self.cairn("volume", "remove", "old")
+            self.cairn("volume", "remove", "--yes", "old")
             self.cairn("volume", "create", "new", "8MiB", "--no-target")
             self.cairn("target", "attach", "default", "new", "--number", old["number"])
             self.assert_refused(first, second)
@@ -52,17 +52,17 @@ class StaleNames(VolumeTest):
 
     def test_a_long_session_sees_every_new_volume(self):
         with self.by_iscsi(self.create("first")) as disk:
-            self.cairn("volume", "remove", "first")
+            self.cairn("volume", "remove", "--yes", "first")
             for _ in range(135):
                 disk.lun = self.create("v")["lun"]
                 disk.write(0, BLOCK)
-                self.cairn("volume", "remove", "v")
+                self.cairn("volume", "remove", "--yes", "v")
             self.assertEqual(disk.lun, 135)
 
     def test_a_volume_that_is_attached_again_is_where_it_was(self):
         with self.by_iscsi(self.create("v")) as disk:
             disk.write(0, BLOCK)
-            self.cairn("target", "detach", "default", "v")
+            self.cairn("target", "detach", "--yes", "default", "v")
             self.create("other")
             self.cairn("target", "attach", "default", "v")
             self.assertEqual(disk.read(0, 512), BLOCK)
@@ -76,7 +76,7 @@ class StaleNames(VolumeTest):
         with self.by_iscsi(short) as first, self.by_nvme(short) as second:
             first.write(0, BLOCK)
             self.assertEqual(second.read(0, 512), BLOCK)
-        self.cairn("target", "remove", "default")
+        self.cairn("target", "remove", "--yes", "default")
         again = self.create("w")
         self.assertEqual(len({one[name] for one in (place, short, again) for name in ("iqn", "nqn")}), 6)
 
@@ -92,7 +92,7 @@ class StaleNames(VolumeTest):
         self.cairn("target", "create", "db")
         self.cairn("target", "attach", "db", "v")
         self.assertIn("v is still reachable through target default", self.cairn("target", "admit", "db", "iqn.host"))
-        self.cairn("target", "detach", "default", "v")
+        self.cairn("target", "detach", "--yes", "default", "v")
         self.assertNotIn("still reachable", self.cairn("target", "show", "db"))
 
     def on_a_terminal(self, reply, *arguments):
@@ -125,6 +125,7 @@ class StaleNames(VolumeTest):
                 code, shown = self.on_a_terminal(b"\n", *command.split())
                 self.assertEqual(code, 1, shown)
                 self.assertRegex(shown, r"(?s)iqn\.host.*\[y/N\].*nothing was changed")
+                self.assertRegex(self.cairn(*command.split(), code=5), r"(?s)add --yes.*iqn\.host")
             self.assertEqual(self.json("volume", "list"), before)
             self.assertEqual(self.on_a_terminal(b"", "volume", "remove", "idle")[0], 0)
             self.assertEqual(self.on_a_terminal(b"", "snapshot", "rollback", "v@s", "--yes")[0], 0)
@@ -147,7 +148,8 @@ class StaleNames(VolumeTest):
                         "target detach default v", "target remove default"):
             _, shown = self.on_a_terminal(b"\n", *command.split())
             self.assertRegex(shown, r"(?s)not reconnected yet.*\[y/N\].*nothing was changed")
-        self.cairn("snapshot", "rollback", "v@s")
+            self.assertIn("add --yes", self.cairn(*command.split(), code=5))
+        self.cairn("snapshot", "rollback", "--yes", "v@s")
         self.create("new")
         self.assertEqual(self.on_a_terminal(b"", "volume", "remove", "new")[0], 0)
 

@@ -55,7 +55,7 @@ class VolumeDevices(Devices):
             self.assertGreater(disk.counts["write"], 10)
             disk.check(node, Admin(node))
         for disk in disks:
-            self.cli(node, "volume", "remove", disk.name, "--snapshots")
+            self.cli(node, "volume", "remove", "--yes", disk.name, "--snapshots")
         used = lambda: node.metric("engine_space_bytes", state="used")  # noqa: E731
         self.wait_for(f"{used() / MIB} MiB are used for 100 MiB", lambda: used() < 150 * MIB, 60)
 
@@ -181,8 +181,8 @@ class VolumeDevices(Devices):
         missing = self.read_all(node)
         self.assertIn(None, missing)
         self.assertEqual([a or b for a, b in zip(missing, whole)], whole)
-        self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], ["vm"])
-        self.assertNotIn("volume accept-loss", self.cli(node, "check", "lost"))
+        self.assertEqual(node.check_lost()["volumes"], ["vm"])
+        self.assertNotIn("volume accept-loss", node.cli("check", "lost").stdout)
         scrub = node.cli("check", "scrub")
         self.assertEqual((scrub.returncode, "not finished" in scrub.stderr), (1, True))
         self.assertNotIn("quorum", node.cli("health").stdout)
@@ -190,14 +190,14 @@ class VolumeDevices(Devices):
         self.assertIn("accept-loss", self.cli(node, "status"))
         for _ in range(2):
             self.assertEqual(self.read_all(node), missing, "neither zeroes nor what a snapshot has")
-            self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], ["vm"])
+            self.assertEqual(node.check_lost()["volumes"], ["vm"])
             node.restart()
         self.assertIn("cairn volume accept-loss vm", self.cli(node, "volume", "show", "vm"))
         accepted = node.cli("volume", "accept-loss", "vm")
         self.assertEqual(accepted.returncode, 0, accepted.stderr)
         self.assertIn("  vm@old\n", accepted.stderr)
         self.assertEqual(self.read_all(node), [byte or b"\0" for byte in missing])
-        self.assertEqual(json.loads(self.cli(node, "--json", "check", "lost"))["volumes"], [])
+        self.assertEqual(node.check_lost()["volumes"], [])
 
     def test_records_on_a_missing_device(self):
         """Nothing is served, everybody is told why, and it goes on by itself when the device is back."""

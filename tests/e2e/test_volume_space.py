@@ -80,7 +80,7 @@ class VolumeSpace(suite.NodeTest):
         for offset in range(0, 32 * MIB, MIB):
             self.assertTrue(source.read(offset, MIB) == copy.read(offset, MIB), offset)
         for name in ("source", "copy"):
-            self.cairn("volume", "remove", name)
+            self.cairn("volume", "remove", "--yes", name)
         eventually(lambda: self.in_chunks <= self.in_chunks_before, "no chunk is left")
         self.wait_for_free(self.free_before - 4 * MIB, "after both have gone")  # The store has some more small tables.
 
@@ -124,8 +124,8 @@ class VolumeSpace(suite.NodeTest):
             self.assertEqual(self.s3.request("DELETE", self.bucket, f"object{number}").status, 204)
         self.fill(new)
         self.cairn("snapshot", "remove", "new@empty")
-        self.cairn("volume", "remove", "new")
-        self.cairn("volume", "remove", "old")
+        self.cairn("volume", "remove", "--yes", "new")
+        self.cairn("volume", "remove", "--yes", "old")
         self.wait_for_free(0.95 * self.free_before, "after everything was deleted")
 
     def test_a_hundred_snapshots_go_while_a_host_writes(self):
@@ -163,7 +163,7 @@ class VolumeSpace(suite.NodeTest):
         for number, offset in list(enumerate(written))[-1000:]:
             self.assertEqual(disk.read(offset, 4096), payload.make(number, 4096))
         disk.close()
-        self.cairn("volume", "remove", "busy")
+        self.cairn("volume", "remove", "--yes", "busy")
 
 
 if __name__ == "__main__":

@@ -68,7 +68,7 @@ class Volumes(VolumeTest):
         self.assertEqual(self.json("snapshot", "list")["snapshots"], [])
 
     def test_a_target_that_is_made_on_the_way_is_told_of(self):
-        self.assertIn("Target typo was created, and is open to all", self.cairn("volume", "create", "a", "1GiB", "--target", "typo"))
+        self.assertIn("Target typo was created, and is open to root", self.cairn("volume", "create", "a", "1GiB", "--target", "typo"))
         self.assertNotIn("was created", self.cairn("volume", "create", "b", "1GiB", "--target", "typo"))
 
     def test_sizes_change(self):
@@ -89,7 +89,8 @@ class Volumes(VolumeTest):
         self.assertEqual([(v["name"], v["lun"]) for v in db["volumes"]], [("vm", 4)])
         self.assertEqual(db["hosts"], [{"name": "iqn.1993-08.org.debian:01:a", "has_secret": True, "has_target_secret": False,
                                         "has_tls_key": False}])
-        self.assertIn("any host on the node's machine", self.cairn("target", "expel", "db", "iqn.1993-08.org.debian:01:a"))
+        self.assertIn("listen.iscsi", self.cairn("target", "admit", "db", "iqn.1993-08.org.debian:01:a"))
+        self.assertTrue(self.json("target", "expel", "db", "iqn.1993-08.org.debian:01:a")["closed"])
         self.cairn("target", "detach", "db", "vm")
         self.cairn("target", "remove", "db")
         self.assertEqual([t["name"] for t in self.json("volume", "show", "vm")["targets"]], ["default"])
@@ -107,9 +108,7 @@ class Volumes(VolumeTest):
         self.assertIn("vm", self.cairn("volume", "stats", "vm", "--interval", "0.1"))
 
         self.assertIn("4.00 MiB/s", self.cairn("volume", "limit", "vm", "--bandwidth", "4MiB"))
-        self.cairn("volume", "export", "vm", str(self.tmp / "out.raw"))
-        with open(self.tmp / "out.raw", "rb") as out:
-            self.assertEqual(out.read(8 * MIB), raw.read_bytes())
+        self.cairn("volume", "import", "vm", str(raw), "--overwrite")
         self.assertGreater(self.json("volume", "show", "vm")["activity"]["limit_waited_us"], 0)
         self.assertIn("no limits", self.cairn("volume", "limit", "vm", "--none"))
 
@@ -173,7 +172,19 @@ class Volumes(VolumeTest):
         self.cairn("snapshot", "rollback", "vm@first")
         self.assertTrue(holds("vm", "first"))
         self.cairn("target", "admit", "default", "iqn.1993-08.org.debian:01:a")
-        self.assertIn("cairn target attach copying vm", self.cairn("volume", "export", "vm", "/dev/null", "--overwrite", code=1))
+        self.cairn("volume", "import", "vm", str(images["second"]), "--overwrite")
+        self.assertTrue(holds("vm", "second"))
+        self.assertTrue(holds("vm@first", "first"))
+        self.assertEqual([target["name"] for target in self.json("target", "list")["targets"]], ["default"])
+        self.assertCountEqual([volume["name"] for volume in self.json("volume", "list")["volumes"]], ["vm", "clone"])
+
+    def test_a_clone_is_not_attached_where_its_source_is_not(self):
+        self.cairn("volume", "create", "public", "1MiB")
+        self.cairn("volume", "create", "private", "1MiB", "--target", "db")
+        self.cairn("snapshot", "create", "private@s")
+        for name, source, targets in (("a", "public", ["default"]), ("b", "private", []), ("c", "private@s", [])):
+            clone = self.json("volume", "create", name, "--from", source)
+            self.assertEqual([target["name"] for target in clone["targets"]], targets)
 
     def image(self, name, content):
         (self.tmp / name).write_bytes(content)
@@ -207,12 +218,7 @@ class Volumes(VolumeTest):
         suite.run(["qemu-img", "convert", "-O", "qcow2", raw, self.tmp / "whole.qcow2"])
         cut = self.image("cut.qcow2", (self.tmp / "whole.qcow2").read_bytes()[:300000])
         self.assertIn("corrupt", self.cairn("volume", "import", "vm", cut, code=1))
-        self.cairn("target", "create", "default")
-        self.cairn("target", "admit", "default", "iqn.1993-08.org.debian:01:a")
-        self.assertIn("cairn volume create vm 1MiB --target copying", self.cairn("volume", "import", "vm", raw, code=1))
         self.assertEqual(self.json("volume", "list")["volumes"], [])
-        self.cairn("volume", "create", "vm", "1MiB", "--target", "copying")
-        self.cairn("volume", "import", "vm", raw, "--overwrite")
 
     def test_a_failed_export_leaves_no_file(self):
         """qemu-img makes the file before it finds that the format can't hold so much."""
@@ -230,13 +236,14 @@ class Volumes(VolumeTest):
         device = self.json("device", "list")["devices"][0]["path"]
         self.assertIn("in use", self.cairn("volume", "export", "vm", device, "--overwrite", code=1))
 
-    def held_copy(self, *arguments):
-        """A command whose qemu-img has copied, and ends when the command's standard input is closed."""
+    def held_copy(self, *arguments, before=False):
+        """A command whose qemu-img has copied, or is about to, and goes on when the command's standard input is closed."""
         program, copied = self.tmp / "held/qemu-img", self.tmp / "held/copied"
         program.parent.mkdir(exist_ok=True)
         copied.unlink(missing_ok=True)
-        program.write_text(f'#!/bin/sh\n{suite.need("qemu-img")} "$@" || exit\n'
-                           f'[ "$1" != convert ] || exec cat > {copied}\n')
+        run, hold = f'{suite.need("qemu-img")} "$@" || exit', f"cat /proc/$PPID/fd/0 > {copied}"
+        steps = (f'[ "$1" != convert ] || {hold}', run) if before else (run, f'[ "$1" != convert ] || exec {hold}')
+        program.write_text("#!/bin/sh\n" + "\n".join(steps) + "\n")
         program.chmod(0o755)
         env = dict(os.environ, PATH=f"{program.parent}:{os.environ['PATH']}", CAIRN_ENDPOINT=self.node.endpoint("admin"),
                    CAIRN_TOKEN=self.node.ready["admin_token"])
@@ -254,6 +261,27 @@ class Volumes(VolumeTest):
             self.assertEqual(command.wait(60), -number)
             self.assertFalse(out.exists())
             self.assertEqual(len(list(self.tmp.glob("cairn-export-*"))), folders)
+
+    def test_an_export_has_the_instant_of_its_start(self):
+        target, = self.json("volume", "create", "vm", "1MiB")["targets"]
+        with iscsi.Initiator(self.node.endpoint("iscsi"), target["iqn"], target["lun"]) as disk:
+            disk.write(0, b"a" * 4096)
+            command = self.held_copy("export", "vm", self.tmp / "instant.raw", before=True)
+            disk.write(0, b"b" * 4096)
+            command.communicate(timeout=60)
+        self.assertEqual((command.returncode, (self.tmp / "instant.raw").read_bytes()[:4096]), (0, b"a" * 4096))
+
+    def test_a_copy_removes_what_a_killed_one_has_left(self):
+        self.cairn("volume", "create", "vm", "1MiB")
+        command = self.held_copy("export", "vm", self.tmp / "killed.raw")
+        command.kill()
+        command.communicate(timeout=60)
+        left, = (target["name"] for target in self.json("target", "list")["targets"] if target["name"] != "default")
+        for age, volumes in (([], [left, "vm"]), (["image-copy=0"], ["vm"])):
+            if age:
+                self.cairn("target", "label", left, *age)
+            self.cairn("volume", "export", "vm", self.tmp / "killed.raw", "--overwrite")
+            self.assertCountEqual([volume["name"] for volume in self.json("volume", "list")["volumes"]], volumes)
 
     def test_an_export_spares_a_file_that_has_appeared_meanwhile(self):
         self.cairn("volume", "create", "vm", "1MiB")

@@ -87,6 +87,7 @@ def access():
     records = nvme(f"discover -t tcp -a {ARGS.address} -s {ARGS.port}")["records"]
     assert announced("nqn") not in [record["subnqn"] for record in records], records
     cairn("target expel default nqn.2014-08.org.nvmexpress:uuid:somebody-else")
+    cairn("target update default --open")
     sh(command)
     sh("nvme disconnect-all")
 
@@ -96,7 +97,7 @@ def file_systems():
         files_survive(FIRST, "ext4 -q")
         files_survive(SECOND, "xfs -q")
         snapshot_while_mounted(SECOND, "two", lambda: exists(THIRD), "nouuid")
-        cairn("volume remove clone")
+        cairn("volume remove clone --yes")
 
 
 def random_writes():
@@ -132,11 +133,11 @@ def resize():
         before = size_of(FIRST)
         cairn(f"volume resize one {2 * before}")
         until(lambda: size_of(FIRST) == 2 * before, "the new size")
-        cairn("target detach default two")
+        cairn("target detach default two --yes")
         until(lambda: not exists(SECOND), "the end of a namespace")
         cairn("target attach default two --number 2")
         until(lambda: exists(SECOND), "a new namespace")
-        cairn(f"volume resize one {before} --shrink")
+        cairn(f"volume resize one {before} --shrink --yes")
         until(lambda: size_of(FIRST) == before, "the old size")
 
 

@@ -46,7 +46,7 @@ def file_systems(served, disk):
     files_survive(disk, "ext4 -q")
     files_survive(disk, "xfs -q -f")
     snapshot_while_mounted(disk, "one", lambda: find_disk(2), "nouuid", functools.partial(cairn, served))
-    cairn(served, "volume remove clone")
+    cairn(served, "volume remove clone --yes")
 
 
 def resize(served, disk):

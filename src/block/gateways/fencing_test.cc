@@ -52,7 +52,8 @@ TEST_F(Fencing, ARepeatedDetachWaitsForTheWritesThatTheFirstLeftInFlight) {
 
 TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
   const VolumeManager::Revise<HostEntry> unchanged = [](HostEntry host) -> Result<HostEntry> { return host; };
-  ASSERT_TRUE(world_.run(&VolumeManager::admit_host, std::string("default"), std::string("iqn.old"), unchanged));
+  for (const std::string host : {"iqn.old", "iqn.other"})
+    ASSERT_TRUE(world_.run(&VolumeManager::admit_host, std::string("default"), host, unchanged));
   const auto expel = [&] {
     return world_.run(&VolumeManager::expel_host, std::string("default"), std::string("iqn.old"));
   };

@@ -245,7 +245,13 @@ Task<Result<void>> StagedVolumes::publish(Id128 job, std::string name, bool atta
     erase_staged(edit, *staged);
     edit.put(std::move(volume));
     if (!attach) return {};
-    if (!edit.next().targets.contains(target)) TRY(add_target(edit, target_id, target));
+    const auto existing = edit.next().targets.find(target);
+    const bool exists = existing != edit.next().targets.end();
+    if (has_open_networks_ || (exists && !existing->second.hosts.empty())) {
+      attached = Error(Errc::permission_denied, "other machines can use the target 'default'; see cairn target attach");
+      return {};
+    }
+    if (!exists) TRY(add_target(edit, target_id, target));
     // A full target is no reason to give up the restored data.
     attached = add_member(edit, target, id, 0, stale);
     return {};

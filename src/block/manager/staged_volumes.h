@@ -56,9 +56,12 @@ class StagedVolumes {
   Task<Result<void>> complete_restore(Id128 volume, StagedContent content, CallContext context);
   // Of the last complete content. Empty: there is none.
   std::string completed_backup(Id128 job) const;
-  // Turns the last complete content into an ordinary volume. `attach`: to the default target, if that has room.
+  // Turns the last complete content into an ordinary volume. `attach`: to the default target, if that has room and
+  // serves only the node's own machine. The source may have been hidden from that target's other hosts.
   Task<Result<void>> publish(Id128 job, std::string name, bool attach, CallContext context);
   bool is_published(Id128 job) const;
+  // The hosts of some networks use a target without being on its list.
+  void note_open_networks() { has_open_networks_ = true; }
 
   // Removes all staged volumes of the job.
   Task<Result<void>> discard(Id128 job, CallContext context);
@@ -70,6 +73,7 @@ class StagedVolumes {
   CatalogChanger& changes_;
   NumberGuard& numbers_;
   VolumeWidths& widths_;
+  bool has_open_networks_ = false;
 };
 
 }  // namespace cairn::block

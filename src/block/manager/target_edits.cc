@@ -173,6 +173,11 @@ Task<Result<void>> TargetEdits::expel_host(std::string target, std::string host,
       [&](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));
         found = std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) > 0;
+        // An empty list would otherwise let in more hosts than before.
+        if (found && of.hosts.empty()) {
+          TRY(require_format_3(client_, "a closed target"));
+          of.closed = true;
+        }
         drain_members(edit, of);
         edit.put(std::move(of));
         return {};

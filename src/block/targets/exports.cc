@@ -55,8 +55,8 @@ std::string Target::refusal(std::string_view host, Origin from) const {
     return fmt::format("the host is not on the access list of target {0}; allow it with: cairn target admit {0} HOST",
                        name);
   return fmt::format(
-      "remote hosts need a secret to use target {0}: run cairn target admit {0} HOST --new-secret, or add the host's "
-      "network to volumes.open_networks",
+      "remote hosts need a secret to use target {0}, as do local users other than root and the node's own: run cairn "
+      "target admit {0} HOST --new-secret, or add the host's network to volumes.open_networks",
       name);
 }
 

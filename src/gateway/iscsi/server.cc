@@ -34,7 +34,7 @@ Server::~Server() {
 Task<void> Server::accept_from(cairn::Listener* listener) {
   return accept_all(context_.loop, "iscsi", *listener, accept_, [this](Socket socket) {
     std::string local = socket.local().to_string();
-    const block::Origin from = block::origin_of(socket.peer(), options_.open_networks);
+    const block::Origin from = block::origin_of(socket.fd(), socket.peer(), options_.open_networks);
     serve(std::make_unique<SocketStream>(std::move(socket)), from, std::move(local));
   });
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/local_user.h"
 #include "gateway/nfs/connection.h"
 #include "gateway/nfs/v3/mount.h"
 #include "gateway/nfs/v3/wire.h"
@@ -50,6 +51,14 @@ Task<void> Server::accept_from(Listener* listener) {
     // It came before all reactors were listening. The client connects again.
     if (reactor_of(peer, context_.reactors) != context_.reactor) return;
     if (Fence::is_outdated(socket.fd())) return;
+    // NFS believes the user ids that a client sends.
+    if (peer.is_loopback() && !is_root_or_self(peer_user(socket.fd()))) {
+      if (const auto left_out = complaints_.open(context_.loop.now())) {
+        LOG(warn, "nfs: refused {}: only root and the node's own user may connect over loopback; let root mount it{}",
+            peer.to_string(), *left_out);
+      }
+      return;
+    }
     enable_keepalive(socket.fd());
     serve(std::make_unique<SocketStream>(std::move(socket)), peer, local);
   });

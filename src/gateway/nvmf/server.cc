@@ -68,7 +68,7 @@ Task<void> Server::accept_from(cairn::Listener* listener) {
 
 void Server::serve(Socket socket) {
   const Address reached_at = socket.local();
-  const block::Origin from = block::origin_of(socket.peer(), options_.open_networks);
+  const block::Origin from = block::origin_of(socket.fd(), socket.peer(), options_.open_networks);
   serve(std::make_unique<SocketStream>(std::move(socket)), from, reached_at);
 }
 

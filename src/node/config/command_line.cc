@@ -26,7 +26,7 @@ Examples:
   cairnd --data /var/lib/cairn --disks /dev/sd[b-g]  a store that survives failed disks
   cairnd --data ./run --set reactors=2 --set device.size=20GiB
   cairnd --data ./n1 --set ports.base=9100          S3 at 9100, admin at 9101, SRPC at 9102
-  cairnd --data /var/lib/cairn --set cluster.address=192.0.2.2 --join TOKEN
+  cairnd --data /var/lib/cairn --set cluster.address=192.0.2.2 --join @TOKEN_FILE
   cairnd --print-config > cairn.toml                write every setting with its default and description
 
 Signals: TERM and INT stop gracefully (a second signal exits immediately); HUP is ignored.

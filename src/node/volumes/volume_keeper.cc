@@ -75,6 +75,7 @@ VolumeKeeper::VolumeKeeper(const NodeContext& node, const Part::Shared& shared, 
   gateway_service_.register_with(storage_.server());
   leases_.register_with(storage_.server());
   election_.register_with(storage_.server());
+  if (!ports.volume_access.open_networks.empty()) manager_.staged().note_open_networks();
   connect_reactors();
   cluster.add_health_source([this](cluster::NodeReport& report) { add_health(report); });
 }

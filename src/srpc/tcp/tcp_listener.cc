@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/local_user.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
 #include "reactor/socket.h"
-#include "srpc/tcp/local_user.h"
 #include "srpc/tls/tls_context.h"
 #include "srpc/tls/tls_session.h"
 
@@ -57,7 +57,7 @@ Task<void> TcpListener::accept() {
 
 Task<void> TcpListener::serve(Socket socket) {
   std::string peer = socket.peer().to_string();
-  const auto user = server_.options().owner ? local_user_of(socket.peer(), socket.local()) : std::nullopt;
+  const auto user = server_.options().owner ? peer_user(socket.fd()) : std::nullopt;
   const bool encrypts = co_await needs_auto_tls(&socket);
   if (scope_.token().cancelled()) co_return;
   if (encrypts) {

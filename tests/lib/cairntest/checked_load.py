@@ -276,7 +276,7 @@ class Snapshots(BlockWorker):
                 versions = {version for version, _ in struct.iter_unpack("<QQ", got)}
                 require(least[slot] <= min(versions) and max(versions) <= most[slot],
                         f"{name}: slot {slot} has {versions}, not one of {least[slot]} to {most[slot]}")
-        self.cairn("volume", "remove", clone)
+        self.cairn("volume", "remove", "--yes", clone)
 
     def step(self):
         self.count += 1

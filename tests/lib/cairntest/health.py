@@ -43,7 +43,7 @@ def wait_until_clean(node):
 def give_up_lost_objects(node):
     """Deletes the lost objects, and accepts the loss of indexes."""
     eventually(lambda: not node.health()["groups"]["unavailable"], "all groups serve")
-    lost = node.answer("check", "lost")
+    lost = node.check_lost()
     for name in lost["names"]:
         node.s3().delete(name["bucket"], name["key"])
     for bucket in {*lost["buckets"], *(span["bucket"] for span in lost["key_ranges"])}:

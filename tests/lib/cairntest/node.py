@@ -208,6 +208,15 @@ class Node:
         return subprocess.run([bin_folder() / "cairn", *arguments], capture_output=True, text=True, timeout=timeout, env=env,
                               check=False)
 
+    def check_lost(self):
+        """The JSON of `cairn check lost`, which must not succeed if it names anything."""
+        done = self.cli("--json", "check", "lost", timeout=180)
+        assert done.stdout, done.stderr
+        report = json.loads(done.stdout)
+        if report["lost"] or report["hidden_groups"] or report.get("volumes") or report.get("files", {}).get("lost"):
+            assert done.returncode == 1, done.stdout
+        return report
+
     def health(self):
         return json.loads(self.cli("--json", "health").stdout)
 

@@ -22,6 +22,6 @@ class VolumeTest(suite.NodeTest):
 
     def tearDown(self):
         for volume in self.json("volume", "list")["volumes"]:
-            self.cairn("volume", "remove", volume["name"], "--snapshots")
+            self.cairn("volume", "remove", "--yes", volume["name"], "--snapshots")
         for target in self.json("target", "list")["targets"]:
-            self.cairn("target", "remove", target["name"])
+            self.cairn("target", "remove", "--yes", target["name"])

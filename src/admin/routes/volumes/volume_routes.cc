@@ -142,6 +142,13 @@ Result<block::VolumeManager::NewVolume> parse_new_volume(const json& body) {
   return wanted;
 }
 
+// Otherwise the target's hosts would get to read data through the clone that they can't read in its source.
+bool is_source_on_target(const block::Catalog& catalog, const block::VolumeManager::NewVolume& clone) {
+  const auto source = block::find_volume(catalog, clone.source_volume);
+  const auto is_its_target = [&clone](const auto& place) { return place.first == clone.target; };
+  return source && std::ranges::any_of(catalog.places_of(source->id), is_its_target);
+}
+
 struct NewSnapshots {
   std::vector<std::string> volumes;
   std::string name;
@@ -319,6 +326,8 @@ Task<Response> VolumeRoutes::create_volume(const Call& call) {
   const uint64_t requested = wanted->bytes;
   if (wanted->source_volume.empty()) wanted->bytes = in_whole_blocks(requested, wanted->block_bytes);
   block::VolumeManager& volumes = node_.volumes();
+  if (!wanted->source_volume.empty() && !body->contains("target") && !is_source_on_target(volumes.catalog(), *wanted))
+    wanted->target.reset();
   const auto created = co_await volumes.create(*wanted, call.client_context());
   if (created) co_return respond(find_sized_volume(volumes, wanted->name, requested), 201);
   const auto found = block::find_volume(volumes.catalog(), wanted->name);

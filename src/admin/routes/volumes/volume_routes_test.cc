@@ -197,6 +197,9 @@ TEST_F(VolumeApiTest, TargetsNeverTellSecrets) {
       "hosts": [{"name": "iqn.host", "has_secret": true, "has_target_secret": false, "has_tls_key": false}]})"));
   EXPECT_EQ(world_.hosts[0]->targets().at("db")->find_host("iqn.host")->secret, "open sesame!");
 
+  // Before format 3, a target can't stay closed without a host.
+  EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "409 condition_failed");
+  EXPECT_EQ(post("/v1/targets/db/admit", {{"host", "iqn.other"}}), "200 ");
   EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "200 ");
   EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "404 not_found");
   EXPECT_EQ(post("/v1/targets/db/detach", {{"volume", "vm"}}), "200 ");
