@@ -161,6 +161,14 @@ std::expected<std::string, Failure> remove_file_system(const Session& session, c
   if (options.flag && session.asks) {
     const auto agreed = confirm(fmt::format("Delete file system {} with all its files and snapshots?", options.name));
     if (!agreed) return std::unexpected(agreed.error());
+  } else if (options.flag && !session.agreed) {
+    // One that doesn't respond serves no client.
+    const json found = session.client.get(file_system_path(options.name)).value_or(json::object());
+    if (const uint64_t clients = number_of(found, "sessions"); clients > 0) {
+      return std::unexpected(Failure{
+          Exit::conflict, "busy",
+          fmt::format("{} clients use file system {}; unmount it, or add --yes to confirm", clients, options.name)});
+    }
   }
   return show(session, session.client.remove(file_system_path(options.name) + (options.flag ? "?force=true" : "")),
               [](const json& answer, const Style&) {

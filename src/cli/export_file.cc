@@ -126,6 +126,8 @@ std::expected<void, Failure> ExportFile::commit() {
   if (struct stat old{}; replaces_ && ::stat(destination_.c_str(), &old) == 0) {
     (void)::fchown(file.get(), old.st_uid, old.st_gid);
     (void)::fchmod(file.get(), old.st_mode & ACCESSPERMS);
+  } else {
+    (void)::fchmod(file.get(), 0600);  // Other users can't read the volume either.
   }
   if (::fsync(file.get()) != 0) return not_written(destination_, errno);
   // This follows the flush, which may take minutes.

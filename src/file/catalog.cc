@@ -135,7 +135,8 @@ Task<Result<FileSystem>> Catalog::describe(const std::string& name, std::optiona
                        .config = *std::move(reply.config),
                        .usage = reply.usage,
                        .pool = pool_of_file_system(files_.client().map(), id),
-                       .labels = std::move(stored.labels)};
+                       .labels = std::move(stored.labels),
+                       .sessions = reply.offset};
 }
 
 FileSystem Catalog::unavailable(const std::string& name, Id128 id, ResourceLabels labels) const {

@@ -21,6 +21,7 @@ struct FileSystem {
   std::string pool{};
   bool available = true;  // false: its group doesn't respond or has lost it, and only its name and pool are known
   ResourceLabels labels{};
+  uint64_t sessions = 0;  // of FUSE mounts, and of NFS clients that have opened or locked a file
 };
 
 class Catalog {

@@ -285,6 +285,7 @@ struct Format {
   uint64_t chunk_family = 0;  // random
   auto fields(this auto& self) { return std::tie(self.config, self.chunk_family); }
 };
+// Reply::offset is the number of sessions.
 struct Describe {};
 struct SetQuota {
   std::optional<uint64_t> bytes{};

@@ -47,7 +47,7 @@ class DeadPool(unittest.TestCase):
             node.answer("volume", "remove", "--yes", f"{pool}-clone")
             node.answer("volume", "remove", "--yes", pool, "--snapshots")
         for name in listed:
-            node.answer("fs", "remove", name, "--force")
+            node.answer("fs", "remove", name, "--force", "--yes")
         for name in names:
             node.answer("bucket", "remove", name, "--lost")
         self.assertEqual(node.answer("fs", "list")["file_systems"], [])
@@ -73,7 +73,7 @@ class DeadPool(unittest.TestCase):
         for name in names:
             node.answer("fs", "remove", name)
             node.answer("bucket", "remove", name)
-        node.answer("fs", "remove", "scratch", "--force")
+        node.answer("fs", "remove", "scratch", "--force", "--yes")
         node.answer("volume", "remove", "--yes", "scratch-clone")
         node.answer("volume", "remove", "--yes", "scratch", "--snapshots")
         eventually(lambda: node.cli("pool", "remove", "scratch").returncode == 0, "the pool is removed")
@@ -127,7 +127,7 @@ class DeadPool(unittest.TestCase):
             node.answer("fs", "snapshot", "create", f"{name}@s")
         away.stop()
         unnamed = next(one["name"] for one in node.answer("fs", "list")["file_systems"] if not one["available"])
-        node.answer("fs", "remove", unnamed, "--force")
+        node.answer("fs", "remove", unnamed, "--force", "--yes")
         away.start()
         eventually(lambda: node.cli("fs", "show", unnamed).returncode == 0, "its name returns", 45)
 

@@ -53,7 +53,7 @@ class StatdTest(files.FileTest):
 
     def setUp(self):
         super().setUp()
-        self.addCleanup(self.fs, "remove", self.name, "--force")
+        self.addCleanup(self.fs, "remove", self.name, "--force", "--yes")
         self.statd = self.start_statd()
         self.file = self.nfs.create(self.root, "file")
         self.host = self.enterContext(nlm.Host(self.node.endpoint("nfs"), state=stored_state()))

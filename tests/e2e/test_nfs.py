@@ -253,6 +253,8 @@ class Administration(files.FileTest):
                 done = self.node.cli("fs", *arguments)
                 self.assertIn(text, done.stderr)
                 self.assertIn(done.returncode, (code, 1) if code == 2 else (code,))
+        with files.mounted(self.node, self.name):
+            self.assertIn("add --yes", self.node.cli("fs", "remove", self.name, "--force").stderr)
         self.fs("remove", self.name, "--force")
         self.assert_fails("STALE", self.nfs.getattr, self.root)
         self.assert_fails("NOENT", self.nfs.mount, "/" + self.name)

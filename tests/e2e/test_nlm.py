@@ -33,7 +33,7 @@ class Locks(files.FileTest):
         self.expect("GRANTED", self.a, LOCK)
 
     def tearDown(self):
-        self.fs("remove", self.name, "--force")
+        self.fs("remove", self.name, "--force", "--yes")
         super().tearDown()
 
     def expect(self, result, host, procedure, *span, **how):

@@ -63,7 +63,7 @@ class Shares(files.FileTest, smb.Assertions):
                     "--client-protection=sign", user="bob")
         self.assertEqual((self.tmp / "note").read_bytes(), b"new")
         self.assertTrue((self.tmp / "back").read_bytes() == data)
-        self.assertIn("has the share", self.refusal("fs", "remove", self.name, "--force"))
+        self.assertIn("has the share", self.refusal("fs", "remove", self.name, "--force", "--yes"))
 
     def test_access_ends_with_its_reason(self):
         # To Samba, this name could be everybody's SID, and the password has all that means something in its files.

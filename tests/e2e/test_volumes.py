@@ -270,6 +270,7 @@ class Volumes(VolumeTest):
             disk.write(0, b"b" * 4096)
             command.communicate(timeout=60)
         self.assertEqual((command.returncode, (self.tmp / "instant.raw").read_bytes()[:4096]), (0, b"a" * 4096))
+        self.assertEqual((self.tmp / "instant.raw").stat().st_mode & 0o777, 0o600)
 
     def test_a_copy_removes_what_a_killed_one_has_left(self):
         self.cairn("volume", "create", "vm", "1MiB")

@@ -441,5 +441,16 @@ TEST(VolumeFormatTest, KeepsItsBytesAndChecksThem) {
     EXPECT_FALSE(volume_block_offset({.key = bad, .removed = true}, info.size_bytes));
 }
 
+TEST_F(VolumeBackupTest, ARestoredVolumeIsHiddenFromTheHostsOfTheDefaultTarget) {
+  OpenBackup backup = back_up("s");
+  const Manager::Revise<block::HostEntry> as_it_is = [](block::HostEntry host) -> Result<block::HostEntry> {
+    return host;
+  };
+  ASSERT_TRUE(world_.run(&Manager::admit_host, std::string("default"), std::string("iqn.other"), as_it_is));
+  ASSERT_EQ(restore(backup), Errc::ok);
+  ASSERT_EQ(publish(), Errc::ok);
+  EXPECT_TRUE(catalog().places_of(catalog().volumes.at("r").id).empty());
+}
+
 }  // namespace
 }  // namespace cairn::backup

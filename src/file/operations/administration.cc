@@ -34,6 +34,7 @@ FsResult<void> perform(const Call& call, const op::Describe& /*operation*/) {
   const Header& header = call.transaction.header;
   call.transaction.await(header.sequence);
   call.reply.config = call.transaction.settings().config;
+  call.reply.offset = call.transaction.settings().sessions.size();
   const uint64_t quota = call.reply.config->quota_files;
   // Without a quota there is no limit, but programs expect a number.
   const uint64_t available_files = quota == 0 ? INT32_MAX : quota - std::min(quota, header.files);

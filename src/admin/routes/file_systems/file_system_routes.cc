@@ -41,6 +41,7 @@ json file_system_json(const file::FileSystem& file_system) {
       {"smb_only", config.smb_only},
       {"exports", std::move(exports)},
       {"snapshots", std::move(snapshots)}};
+  if (file_system.sessions > 0) answer["sessions"] = file_system.sessions;
   add_labels(answer, file_system.labels);
   return answer;
 }
