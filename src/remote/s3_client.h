@@ -134,6 +134,8 @@ struct ListEntry {
   bool is_latest = true;
   bool is_delete_marker = false;
   int64_t received_unix_s = 0;  // of a replica at a Cairn, whose sender has chosen modified_unix_s
+  // Both listings set this: its storage class allows no reads.
+  bool is_archived = false;
 };
 
 // A page may be short or empty without being the last.

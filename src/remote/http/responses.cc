@@ -75,6 +75,7 @@ Result<ListEntry> parse_entry(pugi::xml_node node, bool versions, const KeyDecod
   const auto size = parse_decimal(text_of(node, "Size"));
   if (!size && !entry.is_delete_marker) return invalid_response("has an invalid <Size>");
   entry.size = size.value_or(0);
+  entry.is_archived = text_of(node, "StorageClass") == "GLACIER" || text_of(node, "StorageClass") == "DEEP_ARCHIVE";
   if (versions) {
     entry.version_id = text_of(node, "VersionId");
     if (entry.version_id.empty()) entry.version_id = "null";

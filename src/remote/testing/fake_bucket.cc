@@ -171,7 +171,8 @@ ListPage FakeBucket::list(const ListOptions& options, bool versions) const {
                                 .version_id = versions ? version->id : "",
                                 .is_latest = is_latest,
                                 .is_delete_marker = version->is_delete_marker,
-                                .received_unix_s = version->received_unix_s});
+                                .received_unix_s = version->received_unix_s,
+                                .is_archived = version->archived});
       }
       after = name;
       after_sequence = versions && !is_folder ? version->sequence : 0;

@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "remote/errors.h"
-
 namespace cairn::remote {
 namespace {
 
@@ -217,7 +215,7 @@ class FakeClient final : public S3Client {
       return std::move(error).with_context(fmt::format("remote '{}': {}/{}", settings_.name, location_.bucket, key));
     };
     const auto apply = [server = &server_, name = location_.bucket, key, run = std::move(effect)]() -> Result<T> {
-      if (!server->buckets_.contains(name)) return Error(Errc::unavailable, kMissingBucketText);
+      if (!server->buckets_.contains(name)) return Error(Errc::unavailable, "the bucket does not exist");
       return run({server->bucket(name), key, server->now_unix_s()});
     };
     const auto fault = co_await arrive(operation, key, uploaded_bytes, cancel);
