@@ -82,8 +82,7 @@ class LeadingBackupManager final : public BackupManager {
     return {{.code = "backup_failed",
              .what = "schedules and backup jobs cannot start: " + job_error_text(loaded_.error()),
              .danger = "no snapshots or backups are made",
-             .cure = "solve the problems of group 0 that cairn health shows",
-             .unhealthy = false}};
+             .cure = "solve the problems of group 0 that cairn health shows"}};
   }
   std::string metrics() const override {
     return is_open() && context_.leads() ? term_->monitor.metrics(term_->queue.counters()) : "";

@@ -30,6 +30,7 @@ struct Protection {
   bool damaged = false;
   std::string last_error{};
   bool group_incomplete = false;  // on some remote, the newest backups of its group are not of one instant
+  bool failing = false;           // its last scheduled backup or verification, or the check of its remote, has failed
 };
 
 class BackupManager {

@@ -201,9 +201,9 @@ TEST_F(BackupManagerTest, CancellingAndReleasingLeaveNoSnapshot) {
 
 TEST_F(BackupManagerTest, AFailedRestoreIsResumedOrDiscarded) {
   const RestoreRequest request{back_up(), {.name = "copy"}};
-  volumes_.restore_error = Errc::no_space;
+  volumes_.restore_error = Errc::io_error;
   const Job first = wait(submit(request));
-  EXPECT_EQ(first.error, Errc::no_space);
+  EXPECT_EQ(first.error, Errc::io_error);
   EXPECT_EQ(volumes_.staged.size(), 1u);
   ASSERT_TRUE(call(&BackupManager::cancel, first.id));
   EXPECT_EQ(wait(first.id).state, JobState::cancelled);

@@ -50,8 +50,9 @@ struct Tuning {
   Duration retry_timeout = seconds(60);  // without progress, after which a job fails
   PlantedBug planted_bug = PlantedBug::none;
   size_t prune_batch_packs = 16384;
-  size_t cache_nodes = 1024;       // of each open tree
-  size_t compression_batches = 8;  // in flight, of 1 MiB each
+  size_t cache_nodes = 1024;                        // of each open tree
+  size_t compression_batches = 8;                   // in flight, of 1 MiB each
+  uint64_t least_share_bytes = uint64_t{16} << 20;  // that a scheduled run reads back of each source
 
   // The defaults suit 8 GiB. Below that they shrink, so that backups fit the sixteenth that a node leaves for its heap.
   static Tuning for_memory(uint64_t memory_bytes) {

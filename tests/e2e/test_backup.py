@@ -193,7 +193,7 @@ class Backups(suite.NodeTest):
         self.s3.delete(self.bucket, pack)
         for source in (self.remote, self.offline):
             self.assertIn(pack.rsplit("/", 1)[1], self.json("backup", "verify", backup, *source, code=1)["damage"][0])
-        self.assertRegex(self.cairn("backup", "status"), r"harmed +damaged")
+        self.assertRegex(self.cairn("backup", "status", code=1), r"harmed +damaged")
         self.cairn("backup", "extract", backup, *self.offline, "--output", self.tmp / "image", code=1)
         self.assertEqual(list(self.tmp.iterdir()), [self.key])
         job = self.json("backup", "restore", backup, *self.remote, "--as", "half", code=1)

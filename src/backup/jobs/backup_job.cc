@@ -165,6 +165,7 @@ class BackupJob {
       const bool waits =
           (in_group(member) && !job_.schedule.empty()) || verifies() || retention_waits_for_repair(member);
       const size_t index = job_.items.size();
+      const uint64_t pruned_before = pruned_bytes();
       co_await upload(member, info, waits ? Expiry::none : Expiry::all, /*has_whole_group=*/together >= group.size);
       if ((waits || retention_waits_for_repair(member)) && member.status) deferred_.push_back(index);
       if (member.status && together < group.size) {
@@ -174,6 +175,10 @@ class BackupJob {
       }
       if (!state_.still_leads() || run_.token().cancelled()) co_return Error(Errc::cancelled);
       CO_TRY(co_await run_.check_remote_url(url_));
+      if (member.status.code() == Errc::no_space) {
+        co_await make_room();
+        CO_TRY(co_await await_freed_space(pruned_bytes() - pruned_before));
+      }
       if (member.status.code() != Errc::unavailable) continue;
       // If the remote is down, each further source would wait for its own timeout.
       auto reopened = co_await run_.connect(run_.token());
@@ -181,6 +186,33 @@ class BackupJob {
       repository_ = *std::move(reopened);
     }
     co_return Result<void>();
+  }
+
+  // What failed jobs and removed backups have left in other chains must not keep the remote full.
+  Task<void> make_room() {
+    if (std::exchange(has_made_room_, true)) co_return;
+    std::vector<Source> sources;
+    for (const auto& [key, copy] : state_.copies) {
+      if (copy.remote_id == run_.remote.id && copy.prune_pending && !state_.chain_locks.in_use(key))
+        sources.push_back(copy.source);
+    }
+    for (const Source& source : sources) {
+      SourceChain chain(run_, *repository_, source);
+      const Result<void> freed = co_await chain.make_room();
+      if (freed.code() == Errc::unavailable || run_.token().cancelled()) co_return;
+    }
+  }
+
+  uint64_t pruned_bytes() const {
+    const auto found = state_.pruned_bytes.find(job_.request.remote);
+    return found == state_.pruned_bytes.end() ? 0 : found->second;
+  }
+
+  // A server frees deleted data with a delay, Cairn after 10 s. Until then the next upload would fail too.
+  Task<Result<void>> await_freed_space(uint64_t deleted_bytes) {
+    if (deleted_bytes < state_.tuning.pack_bytes) co_return Result<void>();
+    job_.progress.phase = "waiting for the remote to free space";
+    co_return co_await state_.loop.sleep(state_.tuning.tick * 15, run_.token());
   }
 
   bool retention_waits_for_repair(const Member& member) const {
@@ -301,11 +333,31 @@ class BackupJob {
     return std::abs(state_.now_unix_ns() - found->second.verified_unix_ns) < interval.ns ? nullptr : &found->second;
   }
 
+  // Each backup reuses the data of the last, so damage that nobody reads would be in all of them.
+  Task<void> read_back(Member& member) {
+    const ScheduleRecord* record = state_.find_schedule(job_.schedule);
+    const auto copy = state_.copies.find(CopyRecord{.remote_id = run_.remote.id, .source = member.source}.key());
+    if (record == nullptr || copy == state_.copies.end() || !copy->second.has_backup_at(url_)) co_return;
+    member.status = co_await read_back_share(run_, *repository_, copy->second, record->schedule.interval_seconds);
+    if (member.status) co_return;
+    // Each member has the item with its index.
+    JobItem& item = job_.items.at(static_cast<size_t>(&member - snapshots_.members().data()));
+    item.state = "failed";
+    item.message = job_error_text(member.status.error());
+  }
+
   // False: an outage or a cancellation has left some unverified.
   Task<bool> verify_due_sources() {
     for (Member& member : snapshots_.members()) {
       const CopyRecord* copy = find_copy_to_verify(member.source);
-      if (!member.status || copy == nullptr) continue;
+      if (!member.status) continue;
+      if (copy == nullptr) {
+        co_await read_back(member);
+        if (run_.token().cancelled()) co_return false;
+        // One pack that keeps failing must not stop the other sources.
+        if (member.status.code() == Errc::unavailable && !co_await repository_->list_chains()) co_return false;
+        continue;
+      }
       // Only a later term sees this record, because the verification's result replaces it.
       CopyRecord interrupted = *copy;
       interrupted.verification_error = "it was interrupted";
@@ -354,6 +406,7 @@ class BackupJob {
   std::vector<Member> selected_;  // including those that turn out to have no snapshot
   std::string url_;               // of the remote, when this attempt began
   std::unique_ptr<Repository> repository_;
+  bool has_made_room_ = false;
   bool omits_backed_up_source_ = false;
   int64_t last_upload_unix_ns_ = 0;  // also of backups that an earlier attempt has completed
 };

@@ -7,7 +7,6 @@
 #include "backup/jobs/live_backups.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/repository/layout.h"
-#include "remote/errors.h"
 #include "remote/settings.h"
 
 namespace cairn::backup {
@@ -21,6 +20,7 @@ bool names_same_bucket(const std::string& stored_url, const std::string& read_ur
 }
 
 void mark_copy_damaged(ManagerState& state, CopyRecord& copy, const Error& cause, bool distrust) {
+  if (!is_lost_object(cause.code())) return;
   copy.last_error = job_error_text(cause);
   if (copy.damaged && (copy.distrust_pending || !distrust)) return;
   copy.damaged = true;
@@ -121,6 +121,10 @@ CopyRecord* find_affected_copy(ManagerState& state, const remote::Remote& remote
 void record_damage(ManagerState& state, const remote::Remote& remote, const std::string& backup, const Error& cause) {
   CopyRecord* const copy = find_affected_copy(state, remote, backup);
   if (copy == nullptr) return;
+  if (!is_lost_object(cause.code())) {
+    if (copy->backup == backup) record_unfinished_verification(state, remote, backup, cause);
+    return;
+  }
   // Uploads after the last known damage share nothing with earlier backups, even while they are still running.
   const bool may_be_reused = copy->sequence_of(backup) > copy->suspect_sequence;
   if (!may_be_reused && copy->sequence_of(copy->backup) > copy->suspect_sequence) return;
@@ -147,7 +151,7 @@ void record_hidden_backups(ManagerState& state, CopyRecord& copy, const Error& c
 void record_unfinished_verification(ManagerState& state, const remote::Remote& remote, const std::string& backup,
                                     const Error& cause) {
   const Errc code = cause.code();
-  if (code == Errc::corrupt || code == Errc::not_found || code == Errc::invalid_argument) return;
+  if (is_lost_object(code)) return;
   CopyRecord* const copy = find_affected_copy(state, remote, backup);
   if (copy == nullptr || (code == Errc::permission_denied && copy->damaged && copy->distrust_pending)) return;
   copy->verification_error = job_error_text(cause);
@@ -163,10 +167,6 @@ Task<Result<void>> save_damage(ManagerState& state) {
     if (found != state.copies.end()) CO_TRY(co_await state.store.save(found->second));
   }
   co_return Result<void>();
-}
-
-bool is_access_lost(const Error& error) {
-  return remote::is_missing_bucket(error) || remote::are_credentials_refused(error);
 }
 
 void set_newest_backup(CopyRecord& copy, const BackupInfo& info, const std::string& url) {

@@ -13,7 +13,8 @@ namespace cairn::backup {
 CopyRecord* find_affected_copy(ManagerState& state, const remote::Remote& remote, const std::string& backup);
 
 // Takes effect at once for retention and the status; save_damage() makes it durable. Ignores chains without a record.
-// Reporting the same backup again causes no further full upload.
+// Reporting the same backup again causes no further full upload. A cause that is no damage (see errors.h) only makes
+// the newest backup unverified.
 void record_damage(ManagerState& state, const remote::Remote& remote, const std::string& backup, const Error& cause);
 // For chains that cannot be listed. Their data stays in use, because a full upload would be hidden too.
 void record_hidden_backups(ManagerState& state, CopyRecord& copy, const Error& cause);
@@ -24,9 +25,6 @@ void record_preferred_damage(ManagerState& state, const remote::Remote& remote, 
 void record_unfinished_verification(ManagerState& state, const remote::Remote& remote, const std::string& backup,
                                     const Error& cause);
 Task<Result<void>> save_damage(ManagerState& state);
-
-// The bucket is missing, or the credentials are refused. That says nothing about the data.
-bool is_access_lost(const Error& error);
 
 // The one place that gives a copy its backup and URL. The caller has uploaded the backup to `url` or checked its packs
 // there, or else marks the copy as damaged. At another URL, a suspect backup is damaged until it is verified there.

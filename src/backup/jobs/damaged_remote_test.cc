@@ -258,15 +258,14 @@ TEST_F(DamagedRemoteTest, AStandbyAppliesNoRemovedBackup) {
   EXPECT_EQ(promoted_text("spare2"), "one");
 }
 
-TEST_F(DamagedRemoteTest, AnUnreadableDescriptorHidesNoDamage) {
+TEST_F(DamagedRemoteTest, AnUnreadableDescriptorMakesNoOutageDamage) {
   const std::string backup = back_up();
   for (const std::string& key : bucket().keys()) {
     if (key != manifest(backup)) failing_.insert(key);
   }
-  EXPECT_EQ(wait(submit(VerifyRequest{backup})).error, Errc::corrupt);
-  EXPECT_TRUE(protection().damaged);
-  EXPECT_TRUE(restores(back_up()));
-  EXPECT_TRUE(written_.contains(repo::kDescriptorName));
+  EXPECT_EQ(wait(submit(VerifyRequest{backup})).error, Errc::unavailable);
+  EXPECT_FALSE(protection().damaged);
+  EXPECT_TRUE(protection().failing);
 }
 
 TEST_F(DamagedRemoteTest, APackThatCannotBeDeletedStopsNoPruning) {
@@ -347,7 +346,7 @@ TEST_F(DamagedRemoteTest, EachSourceAcceptsItsOwnRollbackPastAnUnreadableManifes
   volumes_.add("web", "pages");
   const auto lagging = client_.contents(client_.system_group());
   const BackupRequest web{.selection = {.volumes = {"web"}}};
-  failing_.insert(manifest(wait(submit(web)).items.at(0).backup));
+  bucket().corrupt(manifest(wait(submit(web)).items.at(0).backup), 0);
   client_.recover(client_.system_group(), lagging);
   loop_.run_for(seconds(15));
   EXPECT_EQ(wait(submit(BackupRequest{.selection = {.volumes = {"db"}}, .accept_rollback = true})).error, Errc::ok);
@@ -359,7 +358,7 @@ TEST_F(DamagedRemoteTest, TheConfigurationAcceptsARollbackPastItsUnreadableManif
   managers_[0] = BackupManager::create({environment_, client_, factory_, [] { return true; }});
   configuration_.kind = SourceKind::configuration;
   manager().start({{SourceKind::configuration, &configuration_}}, nullptr);
-  failing_.insert(manifest(wait(submit(BackupRequest())).items.at(0).backup));
+  bucket().corrupt(manifest(wait(submit(BackupRequest())).items.at(0).backup), 0);
   client_.recover(client_.system_group(), client_.contents(client_.system_group()));
   loop_.run_for(seconds(15));
   EXPECT_EQ(wait(submit(BackupRequest())).error, Errc::condition_failed);
@@ -454,9 +453,7 @@ TEST_P(RandomRemoteDamageTest, OnlyGoodBackupsDisplaceOthersAndOkMeansRestorable
     if (rng_.chance(1, 2)) continue;
     story_ += "\ncheck";
     const Protection status = checked_status();
-    // A server that answers no read at all has an outage, which only warns.
-    const bool outage = failing_.contains(repo::kDescriptorName) && alarms().contains("backup_remote_failed");
-    if (status.backup.empty() || status.damaged || outage) continue;
+    if (status.backup.empty() || status.damaged || status.failing) continue;
     EXPECT_TRUE(restores(status.backup)) << story_;
     EXPECT_TRUE(restores("")) << story_;
   }

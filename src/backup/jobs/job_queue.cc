@@ -46,6 +46,10 @@ bool job_may_retry(Errc code) {
 // A failed restore keeps its staged copy for the next try, unless its request was wrong.
 bool job_keeps_staged_copy(const JobRecord& job) {
   if (!job.restores() || job.cancelling || job.discarding) return false;
+  // Nor may it take the space or the quota that others need. A standby stays, because its group relies on it.
+  const auto* restore = job.as<RestoreRequest>();
+  if (restore != nullptr && !restore->target.directory.empty()) return false;
+  if (restore != nullptr && !restore->standby && job.error == Errc::no_space && job.applied.empty()) return false;
   const bool refused =
       job.error == Errc::invalid_argument || job.error == Errc::already_exists || job.error == Errc::not_found;
   return !refused || !job.applied.empty() || !job.items.empty();

@@ -42,7 +42,7 @@ Task<Result<std::unique_ptr<Repository>>> JobRun::connect(CancelToken cancel) {
                                                      .on_damage = damage_recorder(state, remote)});
   has_connected = has_connected || repository.has_value();
   unreachable = !has_connected;
-  const bool refused = !repository && (prevents_restore(repository.code()) || is_access_lost(repository.error()));
+  const bool refused = prevents_restore(repository.code());
   if (refused && job.request.as_of_unix_ns == 0)
     (void)co_await find_missing_backups(state, remote, /*packs=*/false, cancel);
   co_return repository;

@@ -80,6 +80,8 @@ Task<Result<void>> discard_restore_job(JobRun& run);
 
 // Adds the damage to the job's report, and records the result with the source's copy. Errors: corrupt, for damage.
 Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::string backup);
+// Reads the next share of the copy's newest backup, so that the schedule's runs read all of it in a week.
+Task<Result<void>> read_back_share(JobRun& run, Repository& repository, CopyRecord copy, uint64_t interval_seconds);
 // Records the result of reading a backup with the source's copy, and returns it.
 Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<void> result);
 

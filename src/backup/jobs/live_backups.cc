@@ -28,6 +28,7 @@ Task<Result<void>> add_missing_manifests(ManagerState& state, const remote::Remo
     if (after.chain == before.chain && !after.is_live(sequence)) continue;
     const repo::BackupId id{before.chain, sequence};
     listing.unreadable.push_back("the manifest of backup " + id.to_string() + " is missing");
+    listing.has_missing = true;
   }
   co_return Result<void>();
 }

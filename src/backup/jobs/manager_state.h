@@ -14,6 +14,7 @@
 #include "backup/jobs/fenced_store.h"
 #include "backup/jobs/named_locks.h"
 #include "backup/jobs/records.h"
+#include "backup/jobs/standby/shared_listings.h"
 #include "remote/registry.h"
 
 namespace cairn::backup {
@@ -58,6 +59,7 @@ struct ManagerState {
   ClusterRestorer* const restorer;
   FencedStore store;
   NamedLocks chain_locks;  // by the key of the copy
+  SharedListings standby_listings{loop, tuning.standby_poll / 2};
 
   std::map<std::string, ScheduleRecord> schedules;  // by name
   std::map<Id128, JobRecord> jobs;

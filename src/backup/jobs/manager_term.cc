@@ -177,7 +177,8 @@ Task<Result<void>> ManagerTerm::release_remote(std::string name) {
   // Only now, so that a source that is unavailable costs no other its chain.
   for (const CopyRecord& copy : copies) {
     state.copies.erase(copy.key());
-    CO_TRY(co_await state.store.write({FencedStore::erase(copy.key()), FencedStore::erase(copy.chain_key())}));
+    CO_TRY(co_await state.store.write({FencedStore::erase(copy.key()), FencedStore::erase(copy.chain_key()),
+                                       FencedStore::erase(copy.read_back_key())}));
   }
   co_return Result<void>();
 }

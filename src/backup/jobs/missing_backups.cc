@@ -138,9 +138,9 @@ Task<Result<void>> rehearse_restore(ManagerState& state, remote::Remote remote, 
     if (!foreign) CO_TRY(co_await check_preferred_backup(state, *repository, remote, all.backups));
     if (foreign || all.unreadable.empty()) continue;
     std::string text = all.unreadable.front();
-    if (text.ends_with("is missing")) continue;  // It fails no restore of another backup, and the source is damaged.
+    if (all.has_missing) continue;  // It fails no restore of another backup, and the source is damaged.
     // The other errors name their cure.
-    if (text.ends_with("is corrupt") || text.contains("is unreadable")) {
+    if (all.has_corrupt) {
       text +=
           state.find_copy(remote.id, chain) != nullptr
               ? fmt::format("; repair it, or run cairn backup remove ID --remote {}", remote.settings.name)
@@ -189,6 +189,7 @@ Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, 
   set_newest_backup(record, newest, url);
   // The next upload begins a new chain, so it reuses nothing.
   if (!complete) record_hidden_backups(state, record, complete.error());
+  if (!complete && !record.damaged) record.verification_error = job_error_text(complete.error());
   if (!record.damaged) record.last_error = newer_backup_text(newest.id);
   state.newer_backups.insert(newest.id);
   state.protection_changed = true;
@@ -230,7 +231,10 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   }
   if (expected.empty()) co_return Result<void>();
 
-  const Repository::Options options{.cancel = cancel, .on_damage = damage_recorder(state, remote)};
+  bool overwritten = false;  // the key has opened these backups before
+  const Repository::Options options{.cancel = cancel,
+                                    .on_damage = damage_recorder(state, remote),
+                                    .on_wrong_key = [&overwritten] { overwritten = true; }};
   const auto repository = co_await open_remote_repository(state.context, remote, options);
   Result<std::vector<std::string>> chains;
   if (repository) {
@@ -238,12 +242,12 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
   } else {
     chains = repository.error();
   }
-  if (!chains && !prevents_restore(chains.code()) && !is_access_lost(chains.error())) co_return chains.error();
-  // The key has opened these backups before, so a wrong key means that they were overwritten.
-  const bool only_hidden = !chains && chains.code() != Errc::not_found && !is_wrong_key(chains.error());
-
   Result<void> status;
   if (!chains) status = chains.error();
+  if (overwritten) chains = Error(Errc::corrupt, chains.error().message());
+  if (!chains && !is_lost_object(chains.code())) co_return status;
+  const bool only_hidden = chains.code() == Errc::corrupt && !overwritten;
+
   for (auto& [key, backup] : expected) {
     if (chains && state.copies.contains(key)) {
       CO_TRY(const auto newer,
@@ -270,11 +274,11 @@ Task<Result<void>> find_missing_backups(ManagerState& state, remote::Remote remo
           if (!live) status = live.error();
         }
         if (complete) continue;
-        if (!prevents_restore(complete.code())) {
-          status = complete;
-          continue;
-        }
       }
+    }
+    if (!complete && !is_lost_object(complete.code())) {
+      status = complete;
+      continue;
     }
     const auto found = state.copies.find(key);
     if (found == state.copies.end() || found->second.backup != backup) continue;

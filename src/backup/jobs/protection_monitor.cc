@@ -24,7 +24,6 @@ class BackupAlarmCases {
     if (count_ == 0) return;
     alarm.what += ": " + text_;
     if (count_ > kNamed) alarm.what += fmt::format("; and {} more", count_ - kNamed);
-    alarm.unhealthy = false;
     alarms.push_back(std::move(alarm));
   }
 
@@ -127,9 +126,11 @@ void add_remote_errors(const ManagerState& state, const std::vector<remote::Remo
     const auto check = state.remote_checks.find(remote.settings.name);
     if (check == state.remote_checks.end()) continue;
     const std::string& error = check->second.error;
-    if (error.empty() || one.last_error.contains(error)) continue;
+    if (error.empty()) continue;
     const std::string key = CopyRecord{.remote_id = remote.id, .source = one.source}.key();
     if (!one.backup.empty() && !state.copies.contains(key)) continue;
+    one.failing = true;
+    if (one.last_error.contains(error)) continue;
     one.last_error += fmt::format("{}remote {}: {}", one.last_error.empty() ? "" : "; ", remote.settings.name, error);
   }
 }
@@ -262,6 +263,7 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     if (!copy.has_backup_at(remote.settings.url)) continue;
     if (!copy.verification_error.empty())
       result.last_error += (result.last_error.empty() ? "" : "; ") + unfinished_verification_text(copy, remote);
+    result.failing = result.failing || !copy.verification_error.empty();
     copy_times[remote.settings.name] = copy.snapshot_unix_ns;
     result.damaged = result.damaged || copy.damaged;
     if (state_.outdated_configurations.contains(copy.backup)) {
@@ -289,6 +291,8 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     if (copied == 0 && result.snapshot_unix_ns != 0 &&
         is_overdue(record, result.snapshot_unix_ns, state_.now_unix_ns()))
       result.overdue = true;
+    if (!record.last_error().empty() && (copied < record.last_slot_unix_ns || !result.last_error.empty()))
+      result.failing = true;
     if (result.last_error.empty() && copied < record.last_slot_unix_ns) result.last_error = record.last_error();
   }
   return result;
@@ -344,11 +348,11 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
                           .what = "standbys cannot apply new backups",
                           .danger = "a promotion would give old data, or fail",
                           .cure = "remove the cause, or cancel the standby; see cairn backup jobs"});
-  unprotected.raise(alarms,
-                    {.code = "no_offsite_copy",
-                     .what = "some data has no off-site copy",
-                     .danger = "it would be lost with the cluster",
-                     .cure = "see cairn backup status, and run or add a schedule for it: cairn schedule --help"});
+  unprotected.raise(alarms, {.code = "no_offsite_copy",
+                             .what = "some data has no off-site copy",
+                             .danger = "it would be lost with the cluster",
+                             .cure = "see cairn backup status, and run or add a schedule for it: cairn schedule --help",
+                             .unhealthy = false});  // what a schedule has promised fails or is overdue, too
   add_verification_alarm(unverified_, alarms);
   add_remote_alarm(state_, damaged_deleted_, alarms);
   return alarms;

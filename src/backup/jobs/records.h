@@ -103,6 +103,8 @@ struct CopyRecord {
   static constexpr const char* kPrefix = "O/copy/";
   std::string key() const { return kPrefix + suffix(); }
   std::string chain_key() const { return "O/chain/" + suffix(); }
+  // Its value is the tree's key at which the next scheduled run goes on reading the backup back.
+  std::string read_back_key() const { return "O/read-back/" + suffix(); }
   std::string suffix() const;
   // With another URL, the remote may be another bucket.
   bool has_backup_at(const std::string& remote_url) const;

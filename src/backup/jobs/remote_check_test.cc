@@ -25,11 +25,12 @@ TEST_F(BackupRemoteCheckTest, AnOutageWarnsUntilACheckSucceeds) {
   EXPECT_EQ(alarms_after_check(), "");
 }
 
-TEST_F(BackupRemoteCheckTest, RefusedCredentialsAreDamage) {
+TEST_F(BackupRemoteCheckTest, RefusedCredentialsAreNoDamage) {
   const std::string backup = back_up();
   const std::string secret = std::exchange(server_.options().secret_key, "changed");
   wait(submit(VerifyRequest{backup}));
-  EXPECT_EQ(alarms_after_check(), "backup_damaged backup_unverified backup_remote_failed");
+  EXPECT_EQ(alarms_after_check(), "backup_unverified backup_remote_failed");
+  EXPECT_TRUE(protection().failing);
   server_.options().secret_key = secret;
   const std::string newest = back_up();
   EXPECT_EQ(alarms_after_check(), "backup_unverified");
@@ -56,19 +57,6 @@ TEST_F(BackupRemoteCheckTest, ACorruptAbandonedChainWarnsUntilItIsDeleted) {
   EXPECT_TRUE(protection().last_error.contains("--foreign-chain"));
   wait(submit(PruneRequest{.foreign_chain = first.substr(0, 16)}));
   EXPECT_EQ(alarms_after_check(), "");
-}
-
-TEST_F(BackupRemoteCheckTest, APackThatBreaksTheConnectionIsDamage) {
-  using Server = remote::FakeServer;
-  const std::string backup = back_up();
-  const auto packs = server_.bucket("far").keys(repo::packs_prefix(backup.substr(0, 16)));
-  server_.set_fault_hook([packs](Server::Operation /*operation*/, const std::string& key) {
-    return std::ranges::count(packs, key) > 0 ? Server::Fault::lose_response : Server::Fault::none;
-  });
-  EXPECT_EQ(wait(submit(VerifyRequest{backup})).error, Errc::corrupt);
-  EXPECT_TRUE(protection().damaged);
-  EXPECT_EQ(wait(submit(VerifyRequest{back_up()})).state, JobState::done);
-  EXPECT_FALSE(protection().damaged);
 }
 
 TEST_F(BackupRemoteCheckTest, AnErrorOutlastsTheTerm) {

@@ -304,10 +304,13 @@ TEST_F(GroupScheduleTest, AnIncompleteGroupWithoutSuspectBackupsClearsDamage) {
   create({2, 0, 0, 0});
   run();
   const std::string partial = back_up();
-  const std::string secret = std::exchange(server_.options().secret_key, "changed");
-  run();
+  remote::FakeBucket& bucket = server_.bucket("far");
+  bucket.objects_hide_folders = true;
+  ASSERT_TRUE(bucket.put("cairn-backup/chains", "stray", {}, server_.now_unix_s()));
+  leader_ = 1;  // a new leader checks at once
+  loop_.run_for(seconds(15));
   ASSERT_TRUE(protection().damaged);
-  server_.options().secret_key = secret;
+  bucket.lose("cairn-backup/chains");
   wait(submit(VerifyRequest{partial}));
   EXPECT_FALSE(protection().damaged);
 }
@@ -444,7 +447,7 @@ TEST_F(GroupScheduleTest, ASourceThatCannotBeVerifiedStopsNoRetentionOfOthers) {
     for (const std::string& key : server_.bucket("far").keys(packs)) server_.bucket("far").find(key)->archived = true;
   });
   EXPECT_EQ(run().error, Errc::permission_denied);
-  EXPECT_TRUE(protection().damaged);
+  EXPECT_TRUE(protection().failing);
   EXPECT_TRUE(exists(first.items.at(0).backup));
   EXPECT_FALSE(exists(first.items.at(1).backup));
 }

@@ -48,8 +48,14 @@ Task<Result<void>> SourceChain::back_up(BackupInfo& info, bool full, Expiry expi
   copy_.prune_pending = true;  // for the packs after the last checkpoint
   CO_TRY(co_await state_.store.save(copy_));
   // Otherwise neither a shorter retention nor the end of a lock would ever free a full remote.
-  if (result.code() == Errc::no_space) (void)co_await remove_expired(std::max(expiry, Expiry::until_last_success));
+  if (result.code() != Errc::no_space) co_return result;
+  (void)co_await remove_expired(std::max(expiry, Expiry::until_last_success));
+  (void)co_await make_room();
   co_return result;
+}
+
+Task<Result<void>> SourceChain::make_room() {
+  co_return co_await with_chain([this] { return prune_packs(/*remote_is_full=*/true); });
 }
 
 Task<Result<void>> SourceChain::remove_expired(Expiry expiry) {
@@ -316,11 +322,12 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
   co_return co_await prune_packs();
 }
 
-Task<Result<void>> SourceChain::prune_packs() {
+Task<Result<void>> SourceChain::prune_packs(bool remote_is_full) {
   run_.job.progress.phase = "pruning the backups of " + source_title(copy_.source);
-  CO_TRY(const PruneResult pruned, co_await chain_->prune());
+  CO_TRY(const PruneResult pruned, co_await (*chain_.*(remote_is_full ? &Chain::make_room : &Chain::prune))());
   state_.pruned_bytes[run_.job.request.remote] += pruned.deleted_bytes;
-  copy_.prune_pending = pruned.pending;
+  // An upload that was in flight may still arrive.
+  copy_.prune_pending = pruned.pending || remote_is_full;
   copy_.pruned_unix_ns = state_.now_unix_ns();
   co_return co_await state_.store.save(copy_);
 }

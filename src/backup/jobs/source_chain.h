@@ -27,6 +27,8 @@ class SourceChain {
   Task<Result<void>> remove_expired(Expiry expiry);
   // First removes `backup`, unless that is empty.
   Task<Result<void>> prune(std::string backup);
+  // See Chain::make_room().
+  Task<Result<void>> make_room();
 
  private:
   Task<Result<void>> with_chain(std::function<Task<Result<void>>()> step);
@@ -39,7 +41,7 @@ class SourceChain {
   Task<Result<BackupInfo>> upload(BackupInfo info, bool full);
   Task<Result<void>> expire();
   Task<Result<void>> remove_and_prune(std::string backup);
-  Task<Result<void>> prune_packs();
+  Task<Result<void>> prune_packs(bool remote_is_full = false);
   Task<Result<bool>> has_packs(std::string backup);
   Task<Result<std::optional<BackupInfo>>> find_replacement(std::string backup);
 

@@ -1,6 +1,7 @@
 // Reads a backup back, and records whether it is damaged.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "backup/files/file_backup.h"
@@ -15,6 +16,8 @@
 
 namespace cairn::backup {
 namespace {
+
+constexpr uint64_t kReadBackSeconds = uint64_t{7} * 86400;
 
 Task<std::string> describe_damaged_keys(OpenBackup& backup, KeyRange keys) {
   if (!keys.end.empty() && keys.begin == keys.end) co_return "only the list of its packs, which pruning needs";
@@ -77,6 +80,33 @@ Task<Result<void>> verify_for_job(JobRun& run, Repository& repository, std::stri
     co_return Result<void>();
   co_return co_await clear_damage(run.state, repository, run.remote, std::vector<std::string>(1, backup),
                                   IntactBecause::verified);
+}
+
+Task<Result<void>> read_back_share(JobRun& run, Repository& repository, CopyRecord copy, uint64_t interval_seconds) {
+  ManagerState& state = run.state;
+  run.job.progress.phase = "reading back " + source_title(copy.source);
+  CO_TRY(const auto stored, co_await state.store.get(copy.read_back_key()));
+  const std::string first_key = stored.value_or("");
+  const uint64_t shares = std::max<uint64_t>(kReadBackSeconds / interval_seconds, 1);
+  const auto found = co_await repository.verify_share(copy.backup, first_key, shares);
+  if (!found)
+    co_return Error(found.error()).with_context("cannot read the backup back (if that persists, back up with --full)");
+  if (found->damaged > 0) {
+    const Error cause(Errc::corrupt, fmt::format("backup {} is damaged: {}; the next run uploads all data again",
+                                                 copy.backup, found->damage.front().cause));
+    co_return co_await record_backup_check(run, copy.backup, cause);
+  }
+  if (found->next_key != first_key) {
+    std::vector<kv::Mutation> batch{kv::Mutation{copy.read_back_key(), found->next_key}};
+    CO_TRY(co_await state.store.write(std::move(batch)));
+  }
+  const ScheduleRecord* schedule = state.find_schedule(run.job.schedule);
+  // A round of shares takes a week, so it must not postpone a verification that the schedule asks for.
+  const bool counts = first_key.empty() || (schedule != nullptr && schedule->schedule.verify_interval_seconds == 0);
+  if (!found->next_key.empty() || !counts) co_return Result<void>();
+  CopyRecord& current = state.copies.at(copy.key());
+  current.verified_unix_ns = state.now_unix_ns();
+  co_return co_await state.store.save(current);
 }
 
 Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<void> result) {

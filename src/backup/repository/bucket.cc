@@ -7,24 +7,11 @@
 #include <set>
 #include <utility>
 
+#include "backup/repository/errors.h"
 #include "backup/repository/layout.h"
 
 namespace cairn::backup::repo {
 namespace {
-
-// The range is past the end, or the version needs an SSE-C key. Other refusals say nothing about the content.
-bool refusal_proves_wrong_content(const Error& error) {
-  const auto signs = {"HTTP 416", "range starts beyond", "stored using a form of Server Side Encryption", "customer"};
-  return std::ranges::any_of(signs, [&](const char* sign) { return error.message().contains(sign); });
-}
-
-constexpr int kReadsToConfirmDamage = 3;
-
-// Whether a read that ends with this code may have met an outage, or else an object that the server has lost.
-bool is_ambiguous_read_failure(Errc code) {
-  return code != Errc::ok && code != Errc::not_found && code != Errc::permission_denied &&
-         code != Errc::invalid_argument && code != Errc::too_large && code != Errc::cancelled;
-}
 
 // The sender of a replica chooses its modification time, and its place among the versions.
 int64_t arrival_unix_s(const remote::ListEntry& version) {
@@ -98,8 +85,7 @@ Bucket::Bucket(const Environment& environment, std::shared_ptr<remote::S3Client>
       as_of_unix_ns_(options.as_of_unix_ns),
       cancel_(options.cancel),
       progress_(options.progress),
-      on_damage_(options.on_damage),
-      probe_object_(kDescriptorName) {}
+      on_damage_(options.on_damage) {}
 
 Result<void> Bucket::check_writable() const {
   if (as_of_unix_ns_ != 0) return Error(Errc::invalid_argument, "a past state of a remote is read-only; omit --as-of");
@@ -165,25 +151,9 @@ Task<Result<void>> Bucket::put_if_absent(std::string name, std::string body, rem
 }
 
 Task<Result<remote::GetResult>> Bucket::get(std::string name, remote::GetOptions options) {
-  auto result = co_await client_->get(name, options, cancel_);
-  // Servers report bit rot as a broken connection or a 5xx. Unlike an outage, it spares other objects.
-  const bool probes = name != probe_object_ && (on_damage_ || !name.contains("/packs/"));
-  for (int reads = 1; probes && is_ambiguous_read_failure(result.code()) && !cancel_.cancelled(); ++reads) {
-    const auto probe = co_await client_->get(probe_object_, remote::GetOptions(), cancel_);
-    if (!probe && probe.code() != Errc::not_found) break;
-    if (reads == kReadsToConfirmDamage)
-      co_return Error(Errc::io_error,
-                      name + " is unreadable, although the server responds: " + result.error().message());
-    result = co_await client_->get(name, options, cancel_);
-  }
+  auto result = co_await client_->get(std::move(name), std::move(options), cancel_);
   if (result && progress_ != nullptr) progress_->transferred_bytes += result->body.size();
   co_return std::move(result);
-}
-
-Task<Error> Bucket::diagnose(const remote::ListEntry& version, Error failure) {
-  if (failure.code() != Errc::unavailable || version.is_delete_marker) co_return failure;
-  auto read = co_await get(version.key, {.version_id = version.version_id, .length = 1});
-  co_return read.code() == Errc::io_error ? std::move(read).error() : std::move(failure);
 }
 
 Task<Result<remote::ListPage>> Bucket::list_page(remote::ListOptions options) {
@@ -232,13 +202,11 @@ Task<Result<bool>> Bucket::remove(const StoredObject& object) {
     const int64_t asked_unix_s = server_unix_s();
     auto removed = co_await client_->remove(object.name, {.version_id = version.version_id}, cancel_);
     if (removed.code() == Errc::permission_denied && lock_.enabled) {
-      // Most servers name the lock, which saves the requests.
-      if (removed.error().message().contains("object lock protects")) co_return false;
       if (co_await may_be_locked_at(*client_, version, asked_unix_s, cancel_)) co_return false;
       co_return std::move(removed).error().with_context(
           "cannot delete an unlocked version; allow s3:DeleteObjectVersion");
     }
-    if (!removed) co_return co_await diagnose(version, std::move(removed).error());
+    if (!removed) co_return std::move(removed).error();
   }
   co_return true;
 }
@@ -247,7 +215,6 @@ Task<Result<std::optional<remote::Retention>>> Bucket::retention_of(const remote
   auto found = co_await client_->get_retention(version.key, version.version_id, cancel_);
   if (found.code() == Errc::permission_denied)
     co_return std::move(found).error().with_context("object lock needs s3:GetObjectRetention");
-  if (!found) co_return co_await diagnose(version, std::move(found).error());
   co_return std::move(found);
 }
 
@@ -320,16 +287,25 @@ Task<Result<std::optional<std::string>>> VersionReader::next() {
     if (got.code() == Errc::not_found) continue;
     found_ = true;
     if (got) co_return std::optional(std::move(got->body));
-    // Only this version may be corrupt or archived, or have a disabled KMS key.
-    if (got.code() == Errc::permission_denied || got.code() == Errc::io_error) {
-      refusal_ = std::move(got).error();
-      continue;
+    if (got.code() == Errc::too_large) co_return std::optional(std::string());
+    // Only this version may be archived, or need a key that the server lacks.
+    if (!is_refused_object(got.code())) co_return std::move(got).error();
+    if (got.code() == Errc::invalid_argument && options_.length != 0) {
+      CO_TRY(const bool is_short, co_await ends_before_range());
+      if (is_short) co_return std::optional(std::string());
     }
-    if (got.code() != Errc::invalid_argument && got.code() != Errc::too_large) co_return std::move(got).error();
-    if (got.code() == Errc::too_large || refusal_proves_wrong_content(got.error()))
-      co_return std::optional(std::string());
     refusal_ = std::move(got).error();
   }
+}
+
+// A range beyond the end is refused like any other bad request, so the listed size decides.
+Task<Result<bool>> VersionReader::ends_before_range() {
+  CO_TRY(const StoredObject object, co_await bucket_.find(name_));
+  for (const remote::ListEntry& version : object.versions) {
+    if (options_.version_id.empty() || version.version_id == options_.version_id)
+      co_return !version.is_delete_marker && version.size <= options_.offset;
+  }
+  co_return false;
 }
 
 }  // namespace cairn::backup::repo

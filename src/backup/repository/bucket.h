@@ -39,9 +39,6 @@ class Bucket {
     if (on_damage_) on_damage_(backup, cause);
   }
 
-  // Replaces the descriptor as the small, readable object by which reads tell damage from an outage.
-  void set_probe_object(std::string name) { probe_object_ = std::move(name); }
-
   // Must be the first request.
   Task<Result<void>> connect();
   // Reads the server's clock and lock configuration, on which retention and remove() depend.
@@ -61,7 +58,6 @@ class Bucket {
   // Without versions if there is no such object.
   Task<Result<StoredObject>> find(std::string name);
   // Deletes all versions. False: one is still locked.
-  // Errors of these three: io_error, if the version can't be read either, although the server responds.
   Task<Result<bool>> remove(const StoredObject& object);
   // Makes the version's retention last until at least `needed_unix_s`, and returns its mode.
   Task<Result<remote::LockMode>> retain(const remote::ListEntry& version, int64_t needed_unix_s);
@@ -70,8 +66,6 @@ class Bucket {
  private:
   friend class VersionReader;
   Task<Result<remote::GetResult>> get(std::string name, remote::GetOptions options);
-  // For a failed request about the version. Returns io_error if a read shows damage, and otherwise `failure`.
-  Task<Error> diagnose(const remote::ListEntry& version, Error failure);
 
   Environment environment_;
   std::shared_ptr<remote::S3Client> client_;
@@ -80,7 +74,6 @@ class Bucket {
   CancelToken cancel_;
   Progress* progress_;
   Repository::DamageHandler on_damage_;
-  std::string probe_object_;
   bool versioned_ = false;
   bool versioning_denied_ = false;
   remote::LockConfiguration lock_;
@@ -109,11 +102,12 @@ class VersionReader {
   // A `length` of 0 reads all of a small object.
   VersionReader(Bucket& bucket, std::string name, uint64_t offset = 0, uint64_t length = 0);
   // A version that is too short or too large yields fewer bytes, or an empty string.
-  // Errors: io_error, if only this object keeps failing. Unlike corrupt, that proves nothing about its content.
   Task<Result<std::optional<std::string>>> next();
   bool found() const { return found_; }
 
  private:
+  Task<Result<bool>> ends_before_range();
+
   Bucket& bucket_;
   std::string name_;
   remote::GetOptions options_;

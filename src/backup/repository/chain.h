@@ -40,7 +40,7 @@ struct PruneResult {
 };
 
 // Calls do not overlap. After an error, only close() may be called.
-// distrust(), remove() and prune() are refused between begin() and commit().
+// distrust(), remove(), prune() and make_room() are refused between begin() and commit().
 class Chain {
  public:
   virtual ~Chain() = default;
@@ -62,6 +62,8 @@ class Chain {
   virtual Task<Result<void>> remove(std::vector<std::string> ids, std::function<bool()> is_wanted = {}) = 0;
   // Deletes the packs that have been unreferenced for Tuning::prune_grace. Deletes nothing if a manifest is unreadable.
   virtual Task<Result<PruneResult>> prune() = 0;
+  // For a full remote: drops the checkpoint, and prunes without the grace period.
+  virtual Task<Result<PruneResult>> make_room() = 0;
 
   // Cancels and awaits background work. Required before destruction. The last checkpoint stays.
   virtual Task<void> close() = 0;

@@ -274,7 +274,7 @@ TEST_F(BackupChain, ComplianceModeReusesNoPacksInGovernanceMode) {
   EXPECT_EQ(back_up(content).uploaded_bytes, 0U);
 }
 
-TEST_F(BackupChain, ALockedPackForWhichEveryRequestFailsIsNotReused) {
+TEST_F(BackupChain, ALockedPackForWhichEveryRequestFailsIsNoDamage) {
   bucket_.enable_lock(30);
   close_chain();
   int reports = 0;
@@ -287,8 +287,8 @@ TEST_F(BackupChain, ALockedPackForWhichEveryRequestFailsIsNotReused) {
   --bucket_.find(data)->modified_unix_s;  // The lock of the oldest is checked.
   server_.set_fault_hook(
       [data](Operation /*operation*/, const std::string& key) { return key == data ? Fault::refuse : Fault::none; });
-  EXPECT_TRUE(restores(back_up(content)));
-  EXPECT_EQ(reports, 1);
+  EXPECT_EQ(code_of([&] { return try_backup(chain_.get(), content); }), Errc::unavailable);
+  EXPECT_EQ(reports, 0);
 }
 
 TEST_F(BackupChain, EveryReusedPackIsLockedInACopyOfTheBucket) {

@@ -1,12 +1,16 @@
-// What a failed read of the repository says about the object. All other codes may be an outage, and say nothing.
+// What a failed read of the repository says about the object.
+//
+// Invariant: only bytes that were received and are wrong (corrupt), and a definite "no such key" (not_found), are
+// damage. Any other failure means "not now", however often it repeats and whatever its text is. The S3 client never
+// returns corrupt, and jobs/damage.cc records no damage for another code.
 #pragma once
 
 #include "base/status.h"
 
 namespace cairn::backup {
 
-// It exists, but has other content or keeps failing.
-inline bool is_damaged_object(Errc code) { return code == Errc::corrupt || code == Errc::io_error; }
+// It exists, but has other content.
+inline bool is_damaged_object(Errc code) { return code == Errc::corrupt; }
 inline bool is_lost_object(Errc code) { return code == Errc::not_found || is_damaged_object(code); }
 // For example, it is archived, or its KMS key is disabled.
 inline bool is_refused_object(Errc code) { return code == Errc::permission_denied || code == Errc::invalid_argument; }
@@ -20,6 +24,5 @@ inline Error wrong_key() {
           "wrong key: the backups in this bucket were made with another key; use the key file that was saved when the "
           "remote was first created"};
 }
-inline bool is_wrong_key(const Error& error) { return error.message().ends_with(wrong_key().message()); }
 
 }  // namespace cairn::backup

@@ -33,7 +33,8 @@ class FencedChain final : public Chain {
   Task<Result<BackupInfo>> commit(BackupInfo info) override;
   Task<Result<void>> distrust() override;
   Task<Result<void>> remove(std::vector<std::string> ids, std::function<bool()> is_wanted) override;
-  Task<Result<PruneResult>> prune() override;
+  Task<Result<PruneResult>> prune() override { return prune_older_than(bucket_.environment().tuning.prune_grace); }
+  Task<Result<PruneResult>> make_room() override;
   Task<void> close() override;
 
  private:
@@ -51,6 +52,7 @@ class FencedChain final : public Chain {
   Task<Result<int64_t>> last_commit_unix_s();
   Task<Result<void>> check_and_lock(Trees& trees);
   Task<Result<bool>> needs_tombstone(BackupId backup);
+  Task<Result<PruneResult>> prune_older_than(Duration grace);
   Result<void> check_idle() const;
   // Of a backup that completes now, by the server's clock. 0: no lock.
   int64_t lock_end_unix_s() const {
@@ -115,12 +117,6 @@ Task<Result<bool>> FencedChain::matches(const History& history) {
     co_return true;
   }
   if (manifest.code() == Errc::not_found || manifest.code() == Errc::unsupported) co_return false;
-  if (manifest.code() == Errc::io_error) {
-    if (state_.head_pending) co_return false;  // It may be an intact one of a copy of this cluster.
-    const Result<void> repaired = co_await rewrite_manifest(bucket_, state_.head_id(), *state_.head);
-    if (!repaired && repaired.code() != Errc::no_space) co_return repaired.error();
-    co_return true;
-  }
   if (manifest.code() != Errc::corrupt) co_return std::move(manifest).error();
   state_.head_pending = true;
   co_return true;
@@ -182,10 +178,17 @@ Task<Result<bool>> FencedChain::has_packs(const Trees& trees, int64_t retain_unt
 
 // A lock keeps its mode, so packs in governance mode would leave a backup in compliance mode deletable.
 Task<Result<bool>> FencedChain::can_reuse(const Trees& trees) {
-  CO_TRY(const bool complete, co_await has_packs(trees, 0));
-  const std::optional<remote::Retention> wanted = bucket_.pack_retention();
-  if (!complete || !wanted || wanted->mode != remote::LockMode::compliance) co_return complete;
+  const Result<bool> complete = co_await has_packs(trees, 0);
   PackReader reader(bucket_, id(), state_.sequence);
+  if (complete.code() == Errc::permission_denied) {
+    CO_TRY(const bool archived, co_await has_archived_packs(reader));
+    if (archived) {
+      LOG(warn, "backup chain {} uploads all data again, because the remote has archived its packs", id());
+      co_return false;
+    }
+  }
+  const std::optional<remote::Retention> wanted = bucket_.pack_retention();
+  if (!complete || !*complete || !wanted || wanted->mode != remote::LockMode::compliance) co_return complete;
   Result<bool> weaker = co_await has_governance_packs(reader, trees.table);
   if (weaker.code() == Errc::corrupt) co_return false;
   if (!weaker) co_return weaker;
@@ -378,10 +381,17 @@ Task<Result<void>> FencedChain::remove(std::vector<std::string> ids, std::functi
   co_return Result<void>();
 }
 
-Task<Result<PruneResult>> FencedChain::prune() {
+Task<Result<PruneResult>> FencedChain::make_room() {
+  CO_TRY(check_idle());
+  state_.checkpoint.reset();
+  CO_TRY(co_await cell_.store());
+  co_return co_await prune_older_than(Duration());
+}
+
+Task<Result<PruneResult>> FencedChain::prune_older_than(Duration grace) {
   CO_TRY(check_idle());
   CO_TRY(const History history, co_await list_own_history());
-  CO_TRY(PruneResult result, co_await prune_chain(bucket_, cell_, history));
+  CO_TRY(PruneResult result, co_await prune_chain(bucket_, cell_, history, grace));
   CO_TRY(co_await complete_pending());
   result.pending = result.pending || state_.head_pending || !state_.pending_removals.empty();
   co_return result;

@@ -49,8 +49,7 @@ Task<Result<Manifest>> read_again_if_listed(Bucket& bucket, BackupId id, Error m
 Task<Result<Manifest>> read_live_manifest(Bucket& bucket, BackupId id) {
   auto manifest = co_await read_manifest(bucket, id);
   if (manifest.code() == Errc::not_found) manifest = co_await read_again_if_listed(bucket, id, manifest.error());
-  const Errc code = manifest.code();
-  if (is_damaged_object(code) || is_refused_object(code)) bucket.report_damage(id.to_string(), manifest.error());
+  if (is_damaged_object(manifest.code())) bucket.report_damage(id.to_string(), manifest.error());
   co_return std::move(manifest);
 }
 
@@ -65,11 +64,13 @@ Task<Result<void>> add_to_listing(Bucket& bucket, BackupId id, const History& hi
                                                    id.to_string(), id.tombstone_name()));
       bucket.report_damage(id.to_string(), cause);
       listing.unreadable.push_back(cause.message());
+      listing.has_corrupt = true;
     }
     BackupInfo info = co_await describe_backup(bucket, id, *manifest, history.at(id.sequence).manifest);
     listing.backups.push_back(std::move(info));
   } else if (is_damaged_object(manifest.code()) || manifest.code() == Errc::unsupported) {
     listing.unreadable.push_back(manifest.error().message());
+    listing.has_corrupt = listing.has_corrupt || is_damaged_object(manifest.code());
   } else if (is_refused_object(manifest.code()) && on_refusal == OnRefusal::skip) {
     listing.unreadable.push_back(fmt::format("backup {}: {}", id.to_string(), manifest.error().message()));
   } else if (manifest.code() != Errc::not_found) {
@@ -104,8 +105,6 @@ Task<Result<Manifest>> read_manifest(Bucket& bucket, BackupId id) {
   } else if (plain.code() == Errc::not_found) {
     co_return Error(Errc::not_found,
                     fmt::format("the remote has no backup {}; `cairn backup list` shows its backups", id.to_string()));
-  } else if (plain.code() == Errc::io_error) {
-    co_return std::move(plain).error().with_context("backup " + id.to_string());
   } else if (plain.code() != Errc::corrupt) {
     co_return std::move(plain).error();
   }
@@ -127,17 +126,8 @@ Task<Result<void>> write_manifest(Bucket& bucket, BackupId id, const Manifest& m
                               id.to_string()));
 }
 
-Task<Result<void>> rewrite_manifest(Bucket& bucket, BackupId id, const Manifest& manifest) {
-  return write_sealed(bucket, id.manifest_name(), manifest.encode());
-}
-
 Task<Result<std::optional<int64_t>>> read_tombstone(Bucket& bucket, BackupId id) {
   auto plain = co_await read_sealed(bucket, id.tombstone_name());
-  if (plain.code() == Errc::io_error) {
-    const Error cause = std::move(plain).error().with_context("backup " + id.to_string() + " may have been removed");
-    bucket.report_damage(id.to_string(), cause);
-    co_return cause;
-  }
   if (!plain && plain.code() != Errc::not_found && plain.code() != Errc::corrupt) co_return std::move(plain).error();
   uint8_t version = 0;
   int64_t removed_unix_ns = 0;

@@ -20,12 +20,10 @@ using History = std::map<uint64_t, ListedBackup>;  // by sequence
 
 Task<Result<History>> list_history(Bucket& bucket, std::string chain);
 
-// Ignores tombstones. Errors: not_found, corrupt, io_error, unsupported.
+// Ignores tombstones. Errors: not_found, corrupt, unsupported.
 Task<Result<Manifest>> read_manifest(Bucket& bucket, BackupId id);
 // Replaces only a corrupt one. Errors: unavailable, if another writer has used the id.
 Task<Result<void>> write_manifest(Bucket& bucket, BackupId id, const Manifest& manifest);
-// Only for a manifest that this writer is known to have published.
-Task<Result<void>> rewrite_manifest(Bucket& bucket, BackupId id, const Manifest& manifest);
 
 // The time of the removal. None without an authentic tombstone, so hiding a backup takes the key.
 Task<Result<std::optional<int64_t>>> read_tombstone(Bucket& bucket, BackupId id);

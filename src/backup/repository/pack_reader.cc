@@ -53,15 +53,9 @@ Task<Result<void>> PackReader::read_range(std::span<const Wanted> blocks) {
   const BlockRef& first = blocks.front().ref;
   const std::string name = pack_name(chain_, first.pack);
   VersionReader versions(bucket_, name, first.offset, end_of(blocks.back().ref) - first.offset);
-  std::string problem;
   for (size_t left = blocks.size(); left > 0;) {
     auto next = co_await versions.next();
-    if (next.code() == Errc::io_error) {
-      problem = next.error().message();
-      if (problem.starts_with(name)) problem.erase(0, name.size() + 1);
-      break;
-    }
-    // An archived pack, or one whose KMS key is disabled, stops a restore just as a missing one does.
+    // This is no damage, but the backup must not pass for restorable.
     if (is_refused_object(next.code()) && sequence_ != 0)
       bucket_.report_damage(BackupId{chain_, sequence_}.to_string(), next.error());
     if (!next) co_return std::move(next).error();
@@ -90,14 +84,12 @@ Task<Result<void>> PackReader::read_range(std::span<const Wanted> blocks) {
   }
   if (std::ranges::all_of(blocks, [](const Wanted& block) { return block.result->has_value(); }))
     co_return Result<void>();
-  if (problem.empty()) {
-    problem = versions.found() ? "is corrupt" : "is missing";
-    if (!visibility_) {
-      Result<void> visible = co_await bucket_.check_not_hidden(packs_prefix(chain_));
-      visibility_ = std::move(visible);
-    }
-    if (visibility_->code() == Errc::corrupt) problem += "; " + visibility_->error().message();
+  std::string problem = versions.found() ? "is corrupt" : "is missing";
+  if (!visibility_) {
+    Result<void> visible = co_await bucket_.check_not_hidden(packs_prefix(chain_));
+    visibility_ = std::move(visible);
   }
+  if (visibility_->code() == Errc::corrupt) problem += "; " + visibility_->error().message();
   for (const auto& [ref, result] : blocks) {
     if (!result->has_value()) *result = damage(ref.pack, problem);
   }

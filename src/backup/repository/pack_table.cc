@@ -36,14 +36,6 @@ Task<Result<std::set<Id128>>> packs_of_nodes(Walker table) {
   co_return std::move(packs);
 }
 
-// Reports damage if a request about a pack's lock has found the pack unreadable.
-template <typename T>
-Result<T> blame_pack(PackReader& reader, const remote::ListEntry& version, Result<T> result) {
-  if (result.code() != Errc::io_error) return result;
-  const std::optional<Id128> pack = Id128::parse(std::string_view(version.key).substr(version.key.rfind('/') + 1));
-  return reader.damage(pack.value_or(Id128()), "is unreadable, although the server responds");
-}
-
 // Looks up ascending packs in one listing.
 class PackCheck {
  public:
@@ -67,6 +59,11 @@ class PackCheck {
       co_return reader_.damage(pack, "is missing");
     if (size_bytes && object->versions.front().size != *size_bytes)
       co_return reader_.damage(pack, "has the wrong size");
+    if (object->versions.front().is_archived) {
+      co_return Error(
+          Errc::permission_denied,
+          "pack " + name + " is in an archive storage class; remove the bucket's lifecycle rule, then back up again");
+    }
     const remote::ListEntry& version = *object->original();
     if (until_unix_s_ != 0 && !(skips_ && skips_(version))) {
       to_retain_.emplace_back(pack, version);
@@ -92,8 +89,7 @@ class PackCheck {
  private:
   Task<Result<void>> retain(Id128 pack, const remote::ListEntry& version) {
     const remote::LockMode wanted = reader_.bucket().pack_retention()->mode;
-    CO_TRY(const remote::LockMode mode,
-           blame_pack(reader_, version, co_await reader_.bucket().retain(version, until_unix_s_)));
+    CO_TRY(const remote::LockMode mode, co_await reader_.bucket().retain(version, until_unix_s_));
     if (mode == wanted || mode == remote::LockMode::compliance) co_return Result<void>();
     co_return reader_.damage(pack, "is only locked in governance mode; back up again, which uploads all data");
   }
@@ -165,7 +161,7 @@ Task<Result<void>> lock_new_packs(PackReader& reader, std::string root, int64_t 
   CO_TRY(co_await check_table(reader, root, recent));
   const remote::LockMode wanted = reader.bucket().pack_retention()->mode;
   for (const remote::ListEntry& sample : recent.oldest_and_newest()) {
-    CO_TRY(const auto lock, blame_pack(reader, sample, co_await reader.bucket().retention_of(sample)));
+    CO_TRY(const auto lock, co_await reader.bucket().retention_of(sample));
     const bool strong = lock && (lock->mode == wanted || lock->mode == remote::LockMode::compliance);
     if (strong && lock->until_unix_s >= retain_until_unix_s) continue;
     // The sample is locked last, so that the next attempt notices if this one is interrupted.
@@ -181,10 +177,18 @@ Task<Result<bool>> has_governance_packs(PackReader& reader, std::string root) {
   PackCheck check(reader, 0);
   CO_TRY(co_await check_table(reader, std::move(root), check));
   for (const remote::ListEntry& version : check.oldest_and_newest()) {
-    CO_TRY(const auto retention, blame_pack(reader, version, co_await reader.bucket().retention_of(version)));
+    CO_TRY(const auto retention, co_await reader.bucket().retention_of(version));
     if (retention && retention->mode == remote::LockMode::governance) co_return true;
   }
   co_return false;
+}
+
+Task<Result<bool>> has_archived_packs(PackReader& reader) {
+  ObjectLister lister(reader.bucket(), packs_prefix(reader.chain()));
+  for (;;) {
+    CO_TRY(const auto pack, co_await lister.next());
+    if (!pack || pack->versions.front().is_archived) co_return pack.has_value();
+  }
 }
 
 Task<Result<std::set<Id128>>> find_sparse_packs(PackReader& reader, std::string root) {

@@ -37,6 +37,10 @@ Task<Result<void>> lock_new_packs(PackReader& reader, std::string root, int64_t 
 // Whether the oldest or the newest of those packs is locked in governance mode.
 Task<Result<bool>> has_governance_packs(PackReader& reader, std::string root);
 
+// Of the whole chain, since the table may be archived too. The checks above fail with permission_denied for such a
+// pack.
+Task<Result<bool>> has_archived_packs(PackReader& reader);
+
 // Packs that are less than a quarter live. Empty while they waste little of the backup's space.
 Task<Result<std::set<Id128>>> find_sparse_packs(PackReader& reader, std::string root);
 

@@ -19,11 +19,12 @@ namespace {
 
 constexpr Duration kTombstoneLifetime = seconds(int64_t{7} * 86400);
 
-// False: it is locked, or so damaged that the server can't delete it. Neither must stop the pruning of others.
+// False: it is locked, or the server keeps failing to delete it. Neither must stop the pruning of others.
 Task<Result<bool>> try_delete(Bucket& bucket, const StoredObject& object) {
   Result<bool> deleted = co_await bucket.remove(object);
-  if (deleted.code() != Errc::io_error) co_return deleted;
-  LOG(warn, "cannot delete an unused object; repair or delete it at the server: {}", deleted.error().message());
+  if (deleted.code() != Errc::unavailable) co_return deleted;
+  CO_TRY(co_await bucket.refresh());  // fails in an outage
+  LOG(warn, "cannot delete an unused object now: {}", deleted.error().message());
   co_return false;
 }
 
@@ -44,10 +45,11 @@ Task<Result<void>> delete_objects(Bucket& bucket, std::vector<StoredObject> obje
 
 class Pruner {
  public:
-  Pruner(Bucket& bucket, ChainCell& cell, const History& history)
+  Pruner(Bucket& bucket, ChainCell& cell, const History& history, Duration grace)
       : bucket_(bucket),
         cell_(cell),
         history_(history),
+        grace_(grace),
         chain_(cell.state().chain),
         tuning_(bucket.environment().tuning),
         reader_(bucket, chain_) {}
@@ -90,7 +92,6 @@ class Pruner {
   }
 
   Error blocked_by(const Backup& backup, Error error) const {
-    if (is_refused_object(error.code())) bucket_.report_damage(BackupId{chain_, backup.sequence}.to_string(), error);
     if (!is_damaged_object(error.code())) return error;
     bucket_.report_damage(BackupId{chain_, backup.sequence}.to_string(), error);
     return {error.code(), fmt::format("{}; pruning cannot continue until you remove backup {}", error.message(),
@@ -143,7 +144,7 @@ class Pruner {
   Task<Result<void>> expire(Backup& backup) {
     if (!backup.removed_unix_ns) co_return Result<void>();
     bool deleted = false;
-    if (*backup.removed_unix_ns <= earliest_unix_ns(bucket_.environment().wall) - tuning_.prune_grace.ns) {
+    if (grace_.ns == 0 || *backup.removed_unix_ns <= earliest_unix_ns(bucket_.environment().wall) - grace_.ns) {
       CO_TRY(deleted, co_await try_delete(bucket_, history_.at(backup.sequence).manifest));
     }
     if (deleted) backup.table.clear();
@@ -204,7 +205,7 @@ class Pruner {
     std::vector<StoredObject> garbage;
     for (auto& [key, pack] : candidates_) {
       // A young pack may belong to a backup that a copy of this cluster is about to commit.
-      if (is_older(pack, tuning_.prune_grace)) {
+      if (grace_.ns == 0 || is_older(pack, grace_)) {
         garbage.push_back(std::move(pack));
       } else {
         result_.pending = true;
@@ -219,6 +220,7 @@ class Pruner {
   Bucket& bucket_;
   ChainCell& cell_;
   const History& history_;
+  Duration grace_;  // zero: no clock is consulted
   std::string chain_;
   const Tuning& tuning_;
   PackReader reader_;
@@ -230,9 +232,9 @@ class Pruner {
 
 }  // namespace
 
-Task<Result<PruneResult>> prune_chain(Bucket& bucket, ChainCell& cell, const History& history) {
+Task<Result<PruneResult>> prune_chain(Bucket& bucket, ChainCell& cell, const History& history, Duration grace) {
   CO_TRY(co_await bucket.refresh());
-  Pruner pruner(bucket, cell, history);
+  Pruner pruner(bucket, cell, history, grace);
   co_return co_await pruner.run();
 }
 
@@ -255,9 +257,10 @@ Task<Result<void>> delete_whole_chain(Bucket& bucket, std::string chain) {
     }
   }
   if (!result.pending) co_return Result<void>();
-  co_return Error(Errc::condition_failed, fmt::format("objects of chain {} are still locked, or damaged as the node's "
-                                                      "log shows; repeat this when their retention has ended",
-                                                      chain));
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("objects of chain {} are still locked, or the node's log shows why they stay; repeat this later",
+                  chain));
 }
 
 }  // namespace cairn::backup::repo

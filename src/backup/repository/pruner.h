@@ -9,7 +9,7 @@
 namespace cairn::backup::repo {
 
 // The caller has checked that `history` matches the cell, and has no backup in progress.
-Task<Result<PruneResult>> prune_chain(Bucket& bucket, ChainCell& cell, const History& history);
+Task<Result<PruneResult>> prune_chain(Bucket& bucket, ChainCell& cell, const History& history, Duration grace);
 
 Task<Result<void>> delete_whole_chain(Bucket& bucket, std::string chain);
 

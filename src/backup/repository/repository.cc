@@ -57,6 +57,9 @@ class BucketRepository final : public Repository {
                    const Options& options)
       : bucket_(environment, std::move(client), key, options), progress_(options.progress) {}
 
+  // After connect() has failed.
+  bool has_another_key() const { return has_another_key_; }
+
   Task<Result<void>> connect(bool create) {
     CO_TRY(co_await bucket_.connect());
     Result<void> described = co_await check_descriptor();
@@ -64,10 +67,11 @@ class BucketRepository final : public Repository {
     if (described || code == Errc::unsupported || code == Errc::cancelled || code == Errc::unauthenticated)
       co_return std::move(described);
     // The loss of one small object must neither lock the owner out, nor let a second key in.
-    const bool another_key = is_wrong_key(described.error());
+    const bool another_key = has_another_key_;
     Result<void> proven = co_await check_key_on_manifests(another_key ? kManifestsToTry : SIZE_MAX);
     descriptor_suspect_ = proven && !another_key;
     if (another_key && prevents_restore(proven.code())) co_return std::move(described);
+    has_another_key_ = another_key ? proven.code() == Errc::not_found : has_another_key_;
     if (!proven && proven.code() != Errc::not_found) co_return std::move(proven);
     if (create && code == Errc::not_found) co_return co_await create_descriptor();
     co_return proven ? proven : described;
@@ -121,6 +125,11 @@ class BucketRepository final : public Repository {
     co_return co_await verify_backup(bucket_, backup, progress_ != nullptr ? *progress_ : unused);
   }
 
+  Task<Result<Verification>> verify_share(std::string id, std::string first_key, uint64_t shares) override {
+    CO_TRY(const BackupId backup, BackupId::parse(id));
+    co_return co_await verify_backup_share(bucket_, backup, std::move(first_key), shares);
+  }
+
   Task<Result<std::unique_ptr<Chain>>> open_chain(StateCell* state, ChainOwner owner) override {
     if (std::exchange(descriptor_suspect_, false)) co_await repair_descriptor();
     co_return co_await open_fenced_chain(bucket_, *state, owner);
@@ -145,7 +154,10 @@ class BucketRepository final : public Repository {
     VersionReader versions(bucket_, kDescriptorName);
     for (;;) {
       CO_TRY(const auto body, co_await versions.next());
-      if (!body) co_return std::move(error);
+      if (!body) {
+        has_another_key_ = error.code() == wrong_key().code();
+        co_return std::move(error);
+      }
       if (*body == descriptor()) co_return Result<void>();
       error = descriptor_mismatch(*body, descriptor());
       // No format has these numbers, which are one flipped bit away from 1.
@@ -159,7 +171,8 @@ class BucketRepository final : public Repository {
   // One authentic manifest among the first `limit` is enough. Errors: not_found, if there is no manifest.
   Task<Result<void>> check_key_on_manifests(size_t limit) {
     CO_TRY(const auto chains, co_await list_chains());
-    Error failure(Errc::not_found);
+    Result<void> unread;  // a manifest that might have proven the key
+    bool has_foreign = false;
     size_t outages = 0;
     for (const std::string& chain : chains) {
       CO_TRY(const History history, co_await list_history(bucket_, chain));
@@ -167,24 +180,25 @@ class BucketRepository final : public Repository {
         if (backup->second.manifest.original() == nullptr) continue;
         const BackupId id{chain, backup->first};
         const auto manifest = co_await read_manifest(bucket_, id);
-        if (manifest) {
-          bucket_.set_probe_object(id.manifest_name());
-          co_return Result<void>();
-        }
+        if (manifest) co_return Result<void>();
         if (manifest.code() == Errc::not_found) continue;
-        // A manifest that could not be read might have proven the key.
-        if (manifest.code() != Errc::corrupt && outages == 0) failure = manifest.error();
-        if (failure.code() == Errc::not_found) failure = wrong_key();
+        has_foreign = true;
+        if (manifest.code() != Errc::corrupt && outages == 0) unread = manifest.error();
         if (!prevents_restore(manifest.code())) ++outages;
-        if (--limit == 0 || outages == kManifestsToTry) co_return failure;
+        if (--limit == 0 || outages == kManifestsToTry) co_return unread ? reject_key() : unread;
       }
     }
-    co_return failure;
+    if (!has_foreign) co_return Error(Errc::not_found);
+    co_return unread ? reject_key() : unread;
+  }
+
+  Result<void> reject_key() {
+    has_another_key_ = true;
+    return wrong_key();
   }
 
   // Backups and restores work without the descriptor, so a failure stops neither.
   Task<void> repair_descriptor() {
-    // Only now is there another object, by which this read can rule out an outage.
     const Result<void> described = co_await check_descriptor();
     if (!is_lost_object(described.code())) co_return;
     const std::string body = descriptor();
@@ -202,6 +216,7 @@ class BucketRepository final : public Repository {
 
   Bucket bucket_;
   Progress* progress_;
+  bool has_another_key_ = false;
   bool descriptor_suspect_ = false;  // a manifest had to prove the key
 };
 
@@ -215,7 +230,9 @@ Task<Result<std::unique_ptr<Repository>>> Repository::open(Environment environme
                                                            std::shared_ptr<remote::S3Client> client, Options options) {
   CO_TRY(const repo::MasterKey key, repo::MasterKey::parse(options.key));
   auto repository = std::make_unique<repo::BucketRepository>(environment, std::move(client), key, options);
-  CO_TRY(co_await repository->connect(options.create));
+  Result<void> connected = co_await repository->connect(options.create);
+  if (!connected && repository->has_another_key() && options.on_wrong_key) options.on_wrong_key();
+  CO_TRY(std::move(connected));
   co_return std::unique_ptr<Repository>(std::move(repository));
 }
 

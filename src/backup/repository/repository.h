@@ -32,6 +32,8 @@ struct BackupListing {
   std::vector<std::string> unreadable{};  // a message for each corrupt manifest
   // Ascending sequences, of the whole chain. If a listed backup has a tombstone, that tombstone is corrupt.
   std::vector<uint64_t> tombstones{};
+  bool has_corrupt = false;  // `unreadable` names a corrupt manifest or tombstone
+  bool has_missing = false;  // it names only manifests that the cluster knows and the remote lacks
 };
 
 struct Damage {
@@ -42,6 +44,7 @@ struct Damage {
 struct Verification {
   uint64_t damaged = 0;          // blocks and nodes
   std::vector<Damage> damage{};  // the first 100 ranges
+  std::string next_key{};        // at which the next share begins; empty: the end was reached
 };
 
 class Repository {
@@ -55,9 +58,11 @@ class Repository {
     int64_t as_of_unix_ns = 0;
     CancelToken cancel{};          // ends all calls
     Progress* progress = nullptr;  // outlives the repository
-    // Called when a read finds a corrupt manifest or a damaged pack, even if the caller then goes on without it.
+    // Called when a read finds a corrupt manifest, or a damaged or refused pack, even if the caller then goes on.
     // check_packs_of() only returns what it finds in packs.
     DamageHandler on_damage{};
+    // Called before open() fails because the bucket has another key's backups, which its code does not tell.
+    std::function<void()> on_wrong_key{};
   };
 
   // Errors: not_found, if the bucket has no repository; permission_denied, for a wrong key; invalid_argument, for a
@@ -78,6 +83,8 @@ class Repository {
   virtual Result<OpenBackup> reopen_backup(std::string id, std::string root) = 0;
   // Reads and authenticates every node and block, and continues after damage. Updates the progress.
   virtual Task<Result<Verification>> verify(std::string id) = 0;
+  // The same for about one of `shares` equal parts of the content, from `first_key` on.
+  virtual Task<Result<Verification>> verify_share(std::string id, std::string first_key, uint64_t shares) = 0;
   // Reads only the pack table and a listing. Errors: corrupt, if a pack is missing; not_found; the remote's.
   virtual Task<Result<void>> check_packs_of(std::string backup) = 0;
 

@@ -93,40 +93,33 @@ TEST_F(BackupRepository, NoDamagedObjectLosesOtherDataOrGoesUnnoticed) {
   loop_.advance(kDay * 2);
 
   for (const Case& one : cases) {
-    for (const bool breaks_connection : {false, true}) {
-      SCOPED_TRACE(fmt::format("{}, breaks the connection: {}", one.name, breaks_connection));
-      close_chain();
-      bucket_.objects = objects;
-      cell_.stored = state;
-      if (!breaks_connection) bucket_.corrupt(one.name, 0);
-      server_.set_fault_hook(
-          [name = one.name, broken = breaks_connection](Operation operation, const std::string& key) mutable {
-            if (key == name && operation == Operation::put) broken = false;
-            return broken && key == name && operation == Operation::get ? Fault::lose_response : Fault::none;
-          });
-      const auto reported = std::make_shared<std::string>();
-      const auto record = [reported](const std::string& backup, const Error& /*cause*/) { *reported = backup; };
-      repository_ = must([&] { return open({.on_damage = record}); });
-      EXPECT_EQ(must([&] { return repository_->list(head.chain, 0); }).unreadable.empty(), !one.fails_listing);
-      for (const BackupInfo& info : {old, head}) {
-        if (info.id != one.affected) EXPECT_TRUE(restores(info));
-        if (!one.fails_listing) EXPECT_EQ(verified(info).damage.empty(), info.id != one.affected);
-      }
-      EXPECT_EQ(*reported, one.affected);
-
-      chain_ = must([&] { return repository_->open_chain(&cell_, {}); });
-      ASSERT_EQ(chain_->id(), head.chain);
-      (void)code_of([&] { return chain_->prune(); });  // It may refuse.
-      for (const Case& other : cases) {
-        if (!other.affected.empty()) EXPECT_NE(bucket_.find(other.name), nullptr) << other.name;
-      }
-      if (!one.fails_listing) continue;
-      // Opening the chain has repaired its head. For the others, a removal is the way out.
-      if (one.affected != head.id) must([&] { return chain_->remove({one.affected}); });
-      prune_after({});
-      EXPECT_TRUE(must([&] { return repository_->list(head.chain, 0); }).unreadable.empty());
-      EXPECT_TRUE(restores(head));
+    SCOPED_TRACE(one.name);
+    close_chain();
+    bucket_.objects = objects;
+    cell_.stored = state;
+    bucket_.corrupt(one.name, 0);
+    const auto reported = std::make_shared<std::string>();
+    const auto record = [reported](const std::string& backup, const Error& /*cause*/) { *reported = backup; };
+    repository_ = must([&] { return open({.on_damage = record}); });
+    EXPECT_EQ(must([&] { return repository_->list(head.chain, 0); }).unreadable.empty(), !one.fails_listing);
+    for (const BackupInfo& info : {old, head}) {
+      if (info.id != one.affected) EXPECT_TRUE(restores(info));
+      if (!one.fails_listing) EXPECT_EQ(verified(info).damage.empty(), info.id != one.affected);
     }
+    EXPECT_EQ(*reported, one.affected);
+
+    chain_ = must([&] { return repository_->open_chain(&cell_, {}); });
+    ASSERT_EQ(chain_->id(), head.chain);
+    (void)code_of([&] { return chain_->prune(); });  // It may refuse.
+    for (const Case& other : cases) {
+      if (!other.affected.empty()) EXPECT_NE(bucket_.find(other.name), nullptr) << other.name;
+    }
+    if (!one.fails_listing) continue;
+    // Opening the chain has repaired its head. For the others, a removal is the way out.
+    if (one.affected != head.id) must([&] { return chain_->remove({one.affected}); });
+    prune_after({});
+    EXPECT_TRUE(must([&] { return repository_->list(head.chain, 0); }).unreadable.empty());
+    EXPECT_TRUE(restores(head));
   }
 }
 
@@ -237,6 +230,28 @@ TEST_F(BackupRepository, ReadersPassOverAnArchivedVersionAndDoNotCallItCorrupt) 
   EXPECT_TRUE(restores(info));
   bucket_.objects.at(name).front().archived = true;
   EXPECT_EQ(code_of([&] { return repository_->open_backup(info.id); }), Errc::permission_denied);
+}
+
+TEST_F(BackupRepository, OneRoundOfSharesFindsEachDamagedBlockOnce) {
+  tuning_.least_share_bytes = 1;
+  restart();
+  const BackupInfo info = back_up(random_content(100));
+  for (const std::string& name : pack_names()) {
+    if (bucket_.find(name)->body.size() > 7000) bucket_.corrupt(name, 100);
+  }
+  const uint64_t damaged = must([&] { return repository_->verify(info.id); }).damaged;
+  ASSERT_GT(damaged, 0U);
+  uint64_t found = 0;
+  size_t shares = 0;
+  Verification share;
+  do {
+    share = must([&] { return repository_->verify_share(info.id, share.next_key, 10); });
+    found += share.damaged;
+    ++shares;
+  } while (!share.next_key.empty());
+  EXPECT_EQ(found, damaged);
+  EXPECT_GT(shares, 5U);
+  EXPECT_LE(shares, 10U);
 }
 
 TEST_F(BackupRepository, AnArchivedManifestHidesNoOtherBackupFromARestore) {

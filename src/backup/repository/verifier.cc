@@ -1,5 +1,6 @@
 #include "backup/repository/verifier.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,8 @@ namespace cairn::backup::repo {
 namespace {
 
 constexpr size_t kMaxReportedRanges = 100;
+// An estimate of the entries of one file, which Trees::data_bytes does not count.
+constexpr uint64_t kEntryBytesPerFile = 256;
 
 class Verifier {
  public:
@@ -25,9 +28,25 @@ class Verifier {
     co_return std::move(result_);
   }
 
+  // Each backup reads the pack table anyway.
+  Task<Result<Verification>> run_share(const Trees& trees, std::string first_key, uint64_t bytes) {
+    first_key_ = std::move(first_key);
+    limit_bytes_ = bytes;
+    CO_TRY(co_await check_tree(trees.content, false));
+    co_return std::move(result_);
+  }
+
  private:
   Task<Result<void>> check_tree(const std::string& root, bool is_table) {
-    for (Walker walker(reader_, root); !walker.done();) {
+    uint64_t passed_bytes = 0;
+    Walker walker(reader_, root);
+    for (walker.skip_before(first_key_); !walker.done(); walker.skip_before(first_key_)) {
+      if (passed_bytes >= limit_bytes_) {
+        result_.next_key = walker.item().key;
+        break;
+      }
+      if (walker.level() == 0)
+        passed_bytes += walker.item().block ? walker.item().block->plain_bytes : walker.item().encoded_bytes();
       if (walker.level() > 0) {
         Result<void> entered = co_await walker.enter();
         if (entered) {
@@ -79,6 +98,8 @@ class Verifier {
 
   PackReader reader_;
   Progress& progress_;
+  std::string first_key_;
+  uint64_t limit_bytes_ = UINT64_MAX;
   std::vector<std::string> keys_;  // of refs_
   std::vector<BlockRef> refs_;
   size_t batch_bytes_ = 0;
@@ -93,6 +114,18 @@ Task<Result<Verification>> verify_backup(Bucket& bucket, BackupId id, Progress& 
   Verifier verifier(bucket, id, progress);
   CO_TRY(Verification result, co_await verifier.run(manifest.trees));
   // A backup that was removed and pruned meanwhile is not damaged.
+  if (result.damaged > 0) CO_TRY(co_await read_backup(bucket, id));
+  co_return std::move(result);
+}
+
+Task<Result<Verification>> verify_backup_share(Bucket& bucket, BackupId id, std::string first_key, uint64_t shares) {
+  CO_TRY(const Manifest manifest, co_await read_backup(bucket, id));
+  const uint64_t bytes = (manifest.trees.data_bytes + manifest.files * kEntryBytesPerFile) / shares + 1;
+  const uint64_t least_bytes = bucket.environment().tuning.least_share_bytes;
+  Progress unused;
+  Verifier verifier(bucket, id, unused);
+  CO_TRY(Verification result,
+         co_await verifier.run_share(manifest.trees, std::move(first_key), std::max(bytes, least_bytes)));
   if (result.damaged > 0) CO_TRY(co_await read_backup(bucket, id));
   co_return std::move(result);
 }

@@ -36,7 +36,7 @@ struct Schedule {
   Retention keep{};                      // of snapshots and of backups
   bool group = false;                    // all volumes at one instant
   std::string remote{};                  // empty: only snapshots
-  uint64_t verify_interval_seconds = 0;  // 0: never
+  uint64_t verify_interval_seconds = 0;  // of whole verifications; 0: none. Each run reads a share back anyway
   bool paused = false;
 
   bool operator==(const Schedule&) const = default;

@@ -73,6 +73,12 @@ Task<Result<void>> Scheduler::check(const Schedule& schedule, Selection new_name
   if (!schedule.remote.empty()) {
     CO_TRY(co_await find_backup_remote(state_.context, schedule.remote, state_.store.token()));
   }
+  const ScheduleRecord* old = state_.find_schedule(schedule.name);
+  if (schedule.group && (old == nullptr || !old->schedule.group || old->schedule.selection != schedule.selection)) {
+    SnapshotSet group(state_, state_.store.token());
+    co_await group.select(schedule.selection);
+    CO_TRY(group.check_group_size());
+  }
   SnapshotSet named(state_, state_.store.token());
   co_await named.select({.volumes = new_names.volumes, .file_systems = new_names.file_systems});
   co_return named.status();

@@ -7,10 +7,16 @@
 #include <set>
 #include <utility>
 
+#include "backup/files/parallel.h"
 #include "backup/schedules/calendar.h"
 #include "base/log.h"
 
 namespace cairn::backup {
+namespace {
+
+constexpr size_t kParallelFileSnapshots = 256;
+
+}  // namespace
 
 bool snapshot_has_label(const Snapshot& snapshot, const std::string& name, const std::string& value) {
   const auto found = snapshot.labels.find(name);
@@ -106,14 +112,33 @@ Task<void> SnapshotSet::take(std::string name, ResourceLabels labels, bool group
   }
   for (const auto& [number, together] : groups) {
     co_await take_together(together, name, labels);
-    if (group || together.size() == 1 || together[0]->status || cancel_.cancelled()) continue;
-    // This job has not asked for a group, so one broken volume must not leave the others without a backup.
+    const bool outgrown = together.size() > kMaxGroupVolumes && together[0]->status.code() == Errc::too_large;
+    if ((group && !outgrown) || together.size() == 1 || together[0]->status || cancel_.cancelled()) continue;
+    group_is_split_ = group_is_split_ || group;
+    // Neither the size of a group, nor a broken volume of one that the job has not asked for, may leave all without a
+    // backup.
     LOG(warn, "snapshot {} is taken of each volume separately, because their group has failed: {}", name,
         together[0]->status.error().to_string());
     for (Member* member : together) member->status = {};
     separate.insert(separate.end(), together.begin(), together.end());
   }
-  for (Member* member : separate) co_await take_together({member}, name, labels);
+  std::vector<Member*> file_systems;
+  for (Member* member : separate) {
+    if (member->source.kind == SourceKind::file_system) {
+      file_systems.push_back(member);
+    } else {
+      co_await take_together({member}, name, labels);
+    }
+  }
+  // Each waits for its writes in flight, which takes seconds.
+  const auto take_one = [&](size_t i) { return take_alone(file_systems[i], name, labels); };
+  (void)co_await files::run_steps(state_.loop, file_systems.size(), kParallelFileSnapshots, take_one);
+}
+
+// The member gets the error, so that the others go on.
+Task<Result<void>> SnapshotSet::take_alone(Member* member, std::string name, ResourceLabels labels) {
+  co_await take_together({member}, std::move(name), std::move(labels));
+  co_return Result<void>();
 }
 
 Task<void> SnapshotSet::take_together(std::vector<Member*> members, std::string name, ResourceLabels labels) {
@@ -208,7 +233,17 @@ Task<Result<void>> SnapshotSet::prune_source(const Member& member, std::string s
   co_return Result<void>();
 }
 
+Result<void> SnapshotSet::check_group_size() const {
+  const auto is_volume = [](const Member& member) { return member.source.kind == SourceKind::volume; };
+  const auto count = static_cast<size_t>(std::ranges::count_if(members_, is_volume));
+  if (count <= kMaxGroupVolumes) return {};
+  return Error(Errc::too_large, fmt::format("a group can have {} volumes, and this one has {}; leave out --group, or "
+                                            "make a group of each application's volumes",
+                                            kMaxGroupVolumes, count));
+}
+
 Result<void> SnapshotSet::status() const {
+  if (group_is_split_) TRY(check_group_size());
   if (labels_match_nothing_) {
     return Error(Errc::not_found,
                  "no volume or file system has these labels; see cairn volume label and cairn fs label");

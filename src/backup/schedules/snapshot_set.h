@@ -14,6 +14,8 @@ class SnapshotSet {
  public:
   static constexpr const char* kScheduleLabel = "cairn/schedule";
   static constexpr const char* kManualLabel = "cairn/backup";
+  // A group's snapshot is one change of the volume catalog, which has at most 1 MiB.
+  static constexpr size_t kMaxGroupVolumes = 1000;
 
   struct Member {
     Source source{};
@@ -36,6 +38,8 @@ class SnapshotSet {
   std::vector<Member>& members() { return members_; }
   // The volumes of a group that the selection lacks, each as its member_key().
   const std::set<std::string>& left_out(size_t group) { return left_out_[group]; }
+  // Errors: too_large, if the selected volumes cannot be one group.
+  Result<void> check_group_size() const;
   // The first failure, with the number of the others.
   Result<void> status() const;
 
@@ -43,6 +47,7 @@ class SnapshotSet {
   void find_groups(const std::vector<Source>& unselected);
   Task<void> drop_late_volumes(std::string name, ResourceLabels labels);
   Task<void> take_together(std::vector<Member*> members, std::string name, ResourceLabels labels);
+  Task<Result<void>> take_alone(Member* member, std::string name, ResourceLabels labels);
   Task<Result<void>> prune_source(const Member& member, std::string schedule);
 
   ManagerState& state_;
@@ -50,6 +55,7 @@ class SnapshotSet {
   std::vector<Member> members_;
   std::map<size_t, std::set<std::string>> left_out_;  // by group
   bool labels_match_nothing_ = false;
+  bool group_is_split_ = false;  // it was too large
 };
 
 // Its id, or its name if it does not exist.

@@ -42,6 +42,8 @@ struct TextDriver final : Driver {
   Task<Result<std::vector<Snapshot>>> snapshot(std::vector<Source> sources, std::string name, ResourceLabels labels,
                                                CancelToken /*cancel*/) override {
     std::vector<Snapshot> taken;
+    if (snapshot_delay.ns != 0) CO_TRY(co_await loop.sleep(snapshot_delay));
+    if (sources.size() > max_group) co_return Error(Errc::too_large);
     largest_group = std::max(largest_group, sources.size());
     for (const Source& source : sources) {
       Item& item = items.at(source.name);
@@ -125,6 +127,7 @@ struct TextDriver final : Driver {
   std::map<Id128, std::string> completed;     // backup ids, by job
   SourceKind kind = SourceKind::volume;
   Duration delay;
+  Duration snapshot_delay;
   Duration delay_after_restore;
   Errc publish_error = Errc::ok;
   Errc restore_error = Errc::ok;
@@ -133,6 +136,7 @@ struct TextDriver final : Driver {
   bool omits_attributes = false;
   Duration clock_error{};
   size_t largest_group = 0;
+  size_t max_group = SIZE_MAX;
   size_t max_snapshots = SIZE_MAX;
 };
 

@@ -122,8 +122,8 @@ void add_schedule_settings(const BodyOptions& options) {
   options.add("--keep-daily", "keep/daily", "N", "keep the newest of each of N days", Type::count);
   options.add("--keep-weekly", "keep/weekly", "N", "keep the newest of each of N weeks", Type::count);
   options.add("--remote", "remote", "NAME", "also back up to this remote; '': to none");
-  options.add("--verify-every", "verify_interval_seconds", "TIME", "read the newest backups back this often; 0: never",
-              Type::seconds);
+  options.add("--verify-every", "verify_interval_seconds", "TIME",
+              "also verify whole backups this often; each run reads a share back anyway", Type::seconds);
 }
 
 }  // namespace
@@ -133,7 +133,7 @@ void add_schedule_commands(CLI::App& app, Action& chosen) {
   schedule->require_subcommand(1);
   schedule->footer(
       "Without --keep options, a new schedule keeps 24 hourly, 7 daily and 4 weekly snapshots and backups.\n\n"
-      "Examples:\n  cairn schedule create hourly --every 1h --all --remote offsite --verify-every 7d\n"
+      "Examples:\n  cairn schedule create hourly --every 1h --all --remote offsite\n"
       "  cairn schedule create db --every 15m --volume data --volume wal --group --keep-last 8");
   const auto named = [&](const char* verb, const char* help, BodyOptions::Run run) {
     BodyOptions options(*schedule, chosen, verb, help, std::move(run));

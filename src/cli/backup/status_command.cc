@@ -57,6 +57,20 @@ std::string render_offsite_sources(const json& answer, const Style& style) {
   return table.render(style) + (summary.empty() ? "" : "\n" + summary + "\n");
 }
 
+bool lacks_promised_copy(const json& source) {
+  const std::string state = text_of(source, "state");
+  // A bucket's rules may omit objects on purpose.
+  return state != "ok" && state != "none" && (state != "partial" || text_of(source, "kind") != "bucket");
+}
+
+Printed show_offsite_sources(Session& session) {
+  const auto answer = session.client.get("/v1/protection");
+  // A program that asks for JSON reads the states itself.
+  if (answer && !session.json && std::ranges::any_of(list_of(*answer, "sources"), lacks_promised_copy))
+    session.exit = Exit::error;
+  return show(session, answer, &render_offsite_sources);
+}
+
 }  // namespace
 
 Printed with_offsite_line(const Session& session, Printed text) {
@@ -68,9 +82,11 @@ Printed with_offsite_line(const Session& session, Printed text) {
 }
 
 void add_backup_status_command(CLI::App& backup, Action& chosen) {
-  backup.add_subcommand("status", "show what has an off-site copy, and how old it is")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/protection"), &render_offsite_sources); };
-  });
+  backup
+      .add_subcommand(
+          "status",
+          "show what has an off-site copy, and how old it is; exits with 1 if one is damaged, overdue or failing")
+      ->callback([&chosen] { chosen = &show_offsite_sources; });
 }
 
 }  // namespace cairn::cli

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
-#include "remote/errors.h"
 #include "remote/http/responses.h"
 #include "remote/http/text.h"
 
@@ -18,11 +17,12 @@ struct Cause {
 };
 
 constexpr Cause kAbsent{Errc::not_found, "not found"};
-constexpr Cause kNoBucket{Errc::unavailable, kMissingBucketText, "create it, or correct the remote's URL"};
+constexpr Cause kNoBucket{Errc::unavailable, "the bucket does not exist", "create it, or correct the remote's URL"};
 constexpr Cause kBadAccessKey{Errc::unauthenticated, "the access key is not valid", "correct the remote's credentials"};
 constexpr Cause kBadSecret{Errc::unauthenticated, "the secret key is wrong, or a proxy has changed the request",
                            "check the remote's credentials"};
-constexpr Cause kClockSkew{Errc::unauthenticated, kClockSkewText, "synchronize both with NTP"};
+constexpr Cause kClockSkew{Errc::unauthenticated, "the clocks of this machine and the server differ too much",
+                           "synchronize both with NTP"};
 constexpr Cause kWrongRegion{Errc::unavailable, "the bucket has another region or endpoint",
                              "correct the remote's region and URL"};
 constexpr Cause kFull{Errc::no_space, "the remote is full or over its quota", "free space there, or raise the quota"};

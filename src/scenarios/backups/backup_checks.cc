@@ -182,7 +182,7 @@ class BackupChecks {
     return next;
   }
 
-  // MinIO answers every read of a corrupt object with a 5xx, which must not pass for an outage.
+  // A busy server answers reads of some objects with a 5xx, which must not pass for damage.
   Result<void> fail_reads_of_object(const backup::BackupInfo& newest) {
     using Remote = remote::FakeServer;
     const std::vector<std::string> keys = world_.bucket().keys(backup::repo::kChainsPrefix + newest.chain);
@@ -197,10 +197,10 @@ class BackupChecks {
       return refuses ? Remote::Fault::refuse : Remote::Fault::none;
     });
     TRY(const Job verified, run_to_end(request(backup::VerifyRequest{newest.id})));
-    cluster_.check.that(verified.error == Errc::ok || backup::is_damaged_object(verified.error),
-                        "a verification takes the damage of {} for an outage: {}", name, verified.error_message);
-    TRY(const Job next, back_up_after_damage());
-    for (const backup::JobItem& item : next.items) TRY(complete(request(backup::VerifyRequest{item.backup})));
+    cluster_.check.that(!backup::is_lost_object(verified.error),
+                        "a verification takes the failures of {} for damage: {}", name, verified.error_message);
+    world_.server.set_fault_hook({});
+    TRY(complete(request(backup::VerifyRequest{newest.id})));
     world_.audit(Audit::all_backups);
     return {};
   }

@@ -19,7 +19,8 @@ std::string_view protection_state(const backup::Protection& source) {
   if (source.damaged) return "damaged";
   if (source.backup.empty()) return "none";
   if (source.overdue) return "overdue";
-  return source.group_incomplete ? "partial" : "ok";
+  if (source.group_incomplete) return "partial";
+  return source.failing ? "failing" : "ok";
 }
 
 std::string_view protection_state(const object::ReplicationStatus& bucket, int64_t now_unix_ns) {
@@ -78,7 +79,8 @@ class ProtectionTally {
 
   void count_data(std::string_view state, int64_t copy_unix_ns) {
     ++total_;
-    if (state == "none" || state == "partial") ++unprotected_;
+    // An overdue copy can be restored.
+    if (state != "ok" && state != "overdue") ++unprotected_;
     if (copy_unix_ns == 0) return;
     newest_unix_ns_ = std::max(newest_unix_ns_, copy_unix_ns);
     if (oldest_unix_ns_ == 0 || copy_unix_ns < oldest_unix_ns_) oldest_unix_ns_ = copy_unix_ns;

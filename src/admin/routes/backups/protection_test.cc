@@ -26,8 +26,15 @@ TEST(ProtectionReport, DoesNotLetTheConfigurationHideTheAgeOfData) {
   EXPECT_EQ(protection_states(protection_report(sources, {}, kProtectionNowUnixNs, false)),
             "none ok overdue damaged ok ");
   EXPECT_EQ(protection_report(sources, {}, kProtectionNowUnixNs, true), nlohmann::json::parse(R"({"summary": {
-      "total": 4, "unprotected": 1, "overdue": 1, "damaged": 1,
+      "total": 4, "unprotected": 2, "overdue": 1, "damaged": 1,
       "newest_copy_unix_ns": 30, "oldest_copy_unix_ns": 10}})"));
+}
+
+TEST(ProtectionReport, DoesNotCountAFailingBackupAsACopy) {
+  const std::vector<backup::Protection> sources = {{.backup = "a", .failing = true}};
+  const nlohmann::json report = protection_report(sources, {}, kProtectionNowUnixNs, false);
+  EXPECT_EQ(protection_states(report), "failing ");
+  EXPECT_EQ(report.at("summary").at("unprotected"), 1);
 }
 
 TEST(ProtectionReport, PagesKeepNamesakesApartAndSummarizeEverything) {

@@ -26,11 +26,11 @@ std::string applied_instant_text(const JobRecord& job) {
 }
 
 // Each manifest costs a request, so this reads back only to a backup that was completed before the instant.
-Task<Result<std::vector<BackupInfo>>> list_backups_since(Repository& repository, std::string chain, int64_t unix_ns,
+Task<Result<std::vector<BackupInfo>>> list_backups_since(const ChainLister& list, std::string chain, int64_t unix_ns,
                                                          std::string& unreadable) {
   const auto is_older = [unix_ns](const BackupInfo& info) { return info.snapshot.created_unix_ns < unix_ns; };
   for (size_t count = 1;; count *= 4) {
-    CO_TRY(BackupListing listing, co_await repository.list_readable(chain, count));
+    CO_TRY(BackupListing listing, co_await list(chain, count));
     std::vector<BackupInfo>& backups = listing.backups;
     const bool far_enough =
         !backups.empty() && is_older(backups.front()) && backups.front().completed_unix_ns < unix_ns;
@@ -52,8 +52,11 @@ void drop_backups_with_tombstones(BackupListing& listing) {
 Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSearch search) {
   CompleteGroup found;
   std::vector<BackupInfo> own;
+  const ChainLister list_own = [&](std::string chain, size_t newest) {
+    return repository.list_readable(std::move(chain), newest);
+  };
   for (const std::string& chain : search.own_chains) {
-    CO_TRY(const auto backups, co_await list_backups_since(repository, chain, search.since_unix_ns, found.unreadable));
+    CO_TRY(const auto backups, co_await list_backups_since(list_own, chain, search.since_unix_ns, found.unreadable));
     own.insert(own.end(), backups.begin(), backups.end());
   }
   std::ranges::sort(own, std::greater(), &restore_rank);
@@ -63,8 +66,8 @@ Task<Result<CompleteGroup>> find_complete_group(Repository& repository, GroupSea
   for (const auto& [chain, volume] : search.other_chains) {
     if (own.empty()) break;
     if (!census.lacks_members(own.front()) && !census.members(own.front()).contains(volume)) continue;
-    CO_TRY(const auto backups,
-           co_await list_backups_since(repository, chain, own.back().snapshot.created_unix_ns, found.unreadable));
+    CO_TRY(const auto backups, co_await list_backups_since(search.list_other, chain,
+                                                           own.back().snapshot.created_unix_ns, found.unreadable));
     for (const BackupInfo& info : backups) {
       if (!census.members(info).empty()) census.add(info);
       int64_t& last = last_snapshots[volume][group_digest_of(info)];

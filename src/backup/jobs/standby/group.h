@@ -1,6 +1,7 @@
 // Keeps the standbys of a consistency group at one instant.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -14,10 +15,13 @@ namespace cairn::backup {
 // Their tombstones are corrupt, so they may have been removed.
 void drop_backups_with_tombstones(BackupListing& listing);
 
+using ChainLister = std::function<Task<Result<BackupListing>>(std::string chain, size_t newest)>;
+
 struct GroupSearch {
   std::vector<std::string> own_chains{};
   std::vector<std::pair<std::string, Id128>> other_chains{};  // with their volumes; likely members first
   int64_t since_unix_ns = 0;                                  // older snapshots are ignored
+  ChainLister list_other{};
 };
 
 struct CompleteGroup {

@@ -26,17 +26,35 @@ Task<Result<BackupInfo>> find_newest_snapshot(Repository& repository, BackupInfo
 
 }  // namespace
 
+Task<Result<BackupListing>> StandbySearch::list_shared(Repository& repository, std::string chain, size_t newest,
+                                                       CancelToken cancel) {
+  if (job_.promoting) return repository.list_readable(std::move(chain), newest);
+  return run_.state.standby_listings.list(repository, run_.remote.settings.url, std::move(chain), newest, cancel);
+}
+
+// The source's own chains are always read again, since the standby applies what they list.
+Task<Result<BackupListing>> StandbySearch::list_head(Repository& repository, std::string chain, CancelToken cancel) {
+  if (!job_.promoting && chain != repo::chain_of(job_.applied)) {
+    CO_TRY(BackupListing shared, co_await list_shared(repository, chain, 1, cancel));
+    if (shared.backups.empty() || shared.backups.back().source.id != job_.source.id) co_return std::move(shared);
+  }
+  co_return co_await repository.list_readable(chain, 1);
+}
+
 Task<Result<std::string>> StandbySearch::find_newest(CancelToken cancel) {
   CO_TRY(const auto repository, co_await run_.connect(cancel));
   CO_TRY(const auto chains, co_await repository->list_chains());
   std::optional<BackupInfo> newest;
   GroupSearch search;
+  search.list_other = [&](std::string chain, size_t count) {
+    return list_shared(*repository, std::move(chain), count, cancel);
+  };
   std::map<std::string, std::vector<uint64_t>> tombstones;  // by chain
   unreadable_head_.clear();
   skipped_manifest_.clear();
   for (const std::string& chain : chains) {
     if (other_chains_.contains(chain) && !watch_.is_successor(chain)) continue;
-    CO_TRY(const BackupListing listing, co_await repository->list_readable(chain, 1));
+    CO_TRY(const BackupListing listing, co_await list_head(*repository, chain, cancel));
     // A newer backup may still be readable, so the update goes on, and fails afterwards.
     if (!listing.unreadable.empty() && (listing.backups.empty() || listing.backups.back().source.id == job_.source.id))
       unreadable_head_ = listing.unreadable.front();

@@ -31,6 +31,9 @@ class StandbySearch {
   const StandbyWatch& watch() const { return watch_; }
 
  private:
+  // A promotion reads the remote itself.
+  Task<Result<BackupListing>> list_shared(Repository& repository, std::string chain, size_t newest, CancelToken cancel);
+  Task<Result<BackupListing>> list_head(Repository& repository, std::string chain, CancelToken cancel);
   Result<void> note_removal(const std::optional<BackupInfo>& newest, const std::vector<uint64_t>& tombstones);
   bool supersedes_applied(const BackupInfo& info) const;
   Task<Result<void>> search_group(Repository& repository, BackupInfo newest, GroupSearch search);
