@@ -117,6 +117,7 @@ class FakeNode final : public NodeView {
   Errc state = Errc::ok;
   std::string shard_health = "ok";
   uint64_t used = 10;
+  uint64_t available = 53;
   StoreStatus store{.disk_bytes = 33};
   cluster::Health health_in_status;
 
@@ -126,7 +127,7 @@ class FakeNode final : public NodeView {
     s.cluster = health_in_status;
     s.cluster.pools = {
         {.name = "default",
-         .capacity = {.total_bytes = 80, .used_bytes = used + 7, .reserve_bytes = 10, .available_bytes = 53}}};
+         .capacity = {.total_bytes = 80, .used_bytes = used + 7, .reserve_bytes = 10, .available_bytes = available}}};
     s.store = store;
     ShardStatus first;
     first.total_bytes = 40;
