@@ -12,6 +12,7 @@ namespace cairn::admin::configuration {
 
 // The values are stored.
 enum class Section : char {
+  client_key = 'C',
   user_group = 'G',
   identity_provider = 'I',
   named_policy = 'P',

@@ -113,6 +113,7 @@ ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
     const BackupInfo& best = *source.best;
     chosen[key] = {best.id, best.source.name, best.snapshot.created_unix_ns};
     chosen[key].chain = best.chain;
+    chosen[key].data_bytes = best.data_bytes;
     chosen[key].newest_unix_ns = source.newest->snapshot.created_unix_ns;
     std::string& error = chosen[key].group_error;
     if (used.lacks_members(best))

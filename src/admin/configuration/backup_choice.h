@@ -21,6 +21,7 @@ struct ChosenBackup {
   std::string chain{};
   std::string group_error{};   // a newer backup is passed over, or its group is restored to several instants
   int64_t newest_unix_ns = 0;  // of the source's snapshots, chosen or not
+  uint64_t data_bytes = 0;
 };
 using ChosenBackups = std::map<SourceKey, ChosenBackup>;
 

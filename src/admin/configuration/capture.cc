@@ -17,6 +17,7 @@
 #include "block/edit_steps.h"
 #include "client/losses.h"
 #include "client/outages.h"
+#include "client_keys/key_store.h"
 #include "file/catalog.h"
 #include "file/floating/address_store.h"
 #include "gateway/smb/share_catalog.h"
@@ -36,6 +37,7 @@ class Capture {
   Task<Result<Archive>> run(int64_t previous_unix_ns) {
     save_layout();
     CO_TRY(save_volumes());
+    CO_TRY(co_await save_client_keys());
     CO_TRY(co_await save_buckets());
     CO_TRY(co_await save_lost_buckets());
     if (services_.files != nullptr) {
@@ -113,6 +115,19 @@ class Capture {
     }
     for (const auto& [name, target] : manager.catalog().targets) archive_[Section::target][name] = target.encode();
     return {};
+  }
+
+  // Only for the report: a key is bound to this cluster and to the ids of what it opens.
+  Task<Result<void>> save_client_keys() {
+    client_keys::KeyStore store(services_.clock, client_, services_.call());
+    CO_TRY(const auto keys, co_await store.list());
+    for (const client_keys::KeyRecord& key : keys) {
+      std::string& text = archive_[Section::client_key][key.name];
+      for (const client_keys::Resource& volume : key.volumes) text += " --volume " + volume.name;
+      for (const client_keys::Resource& file_system : key.file_systems) text += " --fs " + file_system.name;
+      if (key.read_only) text += " --read-only";
+    }
+    co_return Result<void>();
   }
 
   Task<Result<void>> save_buckets() {

@@ -73,6 +73,7 @@ class RestoreRun {
   std::map<identity::Id, std::string> incomplete_providers;  // each with its first missing user or group
   std::map<SourceKey, Id128> local_ids;                      // of the saved sources that are here; zero if only planned
   std::set<Id128> unshared;  // the saved ids of SMB-only file systems that got none of their shares
+  std::map<std::string, uint64_t> planned_bytes;  // of a dry run's volumes and file systems, by pool
   std::vector<BucketPull> pulls;
   std::map<SourceKey, backup::JobItem> copies;  // the sources that are reported as restored
   const uint64_t first_epoch = services.client.epoch();

@@ -13,6 +13,7 @@
 #include "base/sha256.h"
 #include "block/edit_steps.h"
 #include "client/losses.h"
+#include "control/pool_names.h"
 #include "file/catalog.h"
 
 namespace cairn::admin::configuration {
@@ -196,7 +197,8 @@ class SourceRestore {
       : run_(run),
         key_(kind, saved.id),
         job_(job_for_source(run.job.work.job, key_)),
-        target_{.name = std::move(name), .pool = run.mapped_pool(saved.pool), .attach = false} {}
+        target_{.name = std::move(name), .pool = run.mapped_pool(saved.pool), .attach = false},
+        saved_pool_(saved.pool) {}
 
   // `chosen` has no id if there is no backup, and `opened` no tree if it is yet to be opened.
   Task<Result<Outcome>> run(const ChosenBackup& chosen, backup::OpenBackup opened, bool postpones) {
@@ -247,6 +249,7 @@ class SourceRestore {
     if (postpones) co_return Error(Errc::unavailable, "not tried, because the previous ones have failed");
     if (run_.is_dry()) {
       run_.local_ids[key_] = {};
+      run_.planned_bytes[planned_pool()] += chosen.data_bytes;
       co_return done;
     }
     const StagedCopy wanted{key_.first, job_, target_.name, chosen.id};
@@ -262,6 +265,13 @@ class SourceRestore {
     if (published_by) co_return check_existing(*published_by, chosen, done);
     co_return Error(Errc::condition_failed,
                     "this job's copy was renamed or removed; cancel the job, and restore again");
+  }
+
+  // See RestoreTarget::pool.
+  std::string planned_pool() const {
+    if (!target_.pool.empty()) return target_.pool;
+    const bool keeps = !saved_pool_.empty() && control::replicated_pool_named(run_.services.client.map(), saved_pool_);
+    return keeps ? saved_pool_ : std::string(control::kDefaultPoolName);
   }
 
   // The name is taken. Nothing is overwritten, so other data than the request asks for is a failure.
@@ -345,6 +355,7 @@ class SourceRestore {
   const SourceKey key_;
   const Id128 job_;
   const backup::RestoreTarget target_;
+  const std::string saved_pool_;
   backup::OpenBackup opened_;
   bool is_copy_ = false;  // this job or an earlier one has restored the source under its name
   bool is_original_ = false;

@@ -1,11 +1,13 @@
 // The order of a restore of everything.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "admin/configuration/records.h"
 #include "admin/configuration/restore_run.h"
 #include "admin/configuration_backup.h"
+#include "base/units.h"
 #include "control/pool_names.h"
 
 namespace cairn::admin {
@@ -91,6 +93,41 @@ void report_layout(RestoreRun& run) {
     run.report.add({"node", name}, Outcome::skip(fmt::format("nodes are not restored ({})", text)));
 }
 
+void report_unsaved(RestoreRun& run) {
+  for (const auto& [name, options] : run.archive[Section::client_key]) {
+    run.report.add(
+        {"client_key", name},
+        Outcome::skip(fmt::format("it opens only the old cluster; make a new one with 'cairn client-key create {}{}'",
+                                  name, options)));
+  }
+  run.report.add({"unsaved", "other"},
+                 Outcome::skip("no backup has snapshots, reservations, file locks, client keys, sessions, the audit "
+                               "log, the admin token, or the nodes' settings and TLS certificates"));
+}
+
+// Clones and copies of files share their data in a cluster, but not in backups, so they may need more than they did.
+Task<void> report_space(RestoreRun& run) {
+  if (run.planned_bytes.empty()) co_return;
+  const Result<NodeStatus> status = co_await run.services.node.status();
+  if (!status) co_return run.report.add({"space", "*"}, status.error());
+  const cluster::Health& health = status->cluster;
+  for (const auto& [name, bytes] : run.planned_bytes) {
+    const auto pool = std::ranges::find(health.pools, name, &cluster::PoolSummary::name);
+    if (pool == health.pools.end()) continue;
+    const uint64_t available = pool->capacity.available_bytes;
+    const std::string text = fmt::format("its volumes and file systems need {}, and the pool has {} available",
+                                         format_size(bytes), format_size(available));
+    if (bytes <= available) {
+      run.report.add({"space", name}, Outcome{text});
+    } else {
+      run.report.add(
+          {"space", name},
+          Error(Errc::no_space,
+                text + ", so they do not fit (each clone is restored in full); add devices, or use --map-pool"));
+    }
+  }
+}
+
 // These are not restored unasked, because some may have been revoked before the recovery.
 Result<void> report_rollback(RestoreRun& run) {
   for (const auto& [key, record] : run.archive[Section::rolled_back]) {
@@ -153,6 +190,8 @@ class Restorer final : public backup::ClusterRestorer {
     CO_TRY(co_await recheck_sources(run));
     CO_TRY(report_rollback(run));
     report_layout(run);
+    report_unsaved(run);
+    co_await report_space(run);
     CO_TRY(run.report.status());
     // A source's name may have been taken since an earlier attempt.
     co_return co_await discard_staged_copies(run);

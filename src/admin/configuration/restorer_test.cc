@@ -109,6 +109,21 @@ TEST_F(ClusterRestoreTest, AResumedJobRevivesNothingAlsoAfterSkippingAUser) {
   EXPECT_EQ(new_.records().at("U/bob"), old_.records().at("U/bob"));
 }
 
+TEST_F(ClusterRestoreTest, ADryRunFailsIfTheDataDoesNotFit) {
+  ASSERT_TRUE(new_.restore({.dry_run = true}));
+  EXPECT_EQ(new_.state("space", "default"), "planned");
+  new_.node.available = backup::kBlockBytes;  // for one of the two volumes
+  EXPECT_EQ(new_.restore({.dry_run = true}).code(), Errc::no_space);
+}
+
+TEST_F(ClusterRestoreTest, TheReportNamesClientKeysAndWhatNoBackupHas) {
+  old_.post("/v1/client-keys", {{"name", "hypervisor"}, {"volumes", nlohmann::json::array({"a"})}});
+  old_.back_up();
+  ASSERT_TRUE(new_.restore());
+  EXPECT_EQ(new_.state("client_key", "hypervisor"), "skipped");
+  EXPECT_EQ(new_.state("unsaved", "other"), "skipped");
+}
+
 TEST_F(ClusterRestoreTest, ATokenIsRestoredOnceItsNameIsFree) {
   new_.post("/v1/tokens", {{"name", "ci"}, {"role", "viewer"}});
   ASSERT_TRUE(new_.restore());

@@ -31,6 +31,7 @@ struct ExpiringCell final : backup::StateCell {
 
 struct TestSite {
   TestSite(uint8_t number, remote::FakeServer& server) : world(number), factory(server, world.loop) {
+    node.available = kGiB;
     control::ClusterMap map = world.client.map();
     control::upgrade_format(map);
     map.cluster = Id128{{number}};
