@@ -78,16 +78,6 @@ Error no_file_system(const std::string& name) {
   return {Errc::not_found, fmt::format("there is no file system '{}'; 'cairn fs list' shows all", printable(name))};
 }
 
-Error held_snapshot_error(const std::string& name, const std::string& snapshot, const ResourceLabels& labels) {
-  std::string remote = "a remote";
-  for (const auto& [label, value] : labels) {
-    if (label.starts_with(kHoldLabelPrefix)) remote = fmt::format("remote '{}'", label.substr(kHoldLabelPrefix.size()));
-  }
-  return {Errc::condition_failed,
-          fmt::format("snapshot '{}@{}' is held as the base of backups to {}; the next backup releases it", name,
-                      snapshot, remote)};
-}
-
 Result<void> as_result(Status status, const std::string& name) {
   switch (status) {
     case Status::ok:
@@ -312,14 +302,24 @@ Task<Result<FileSystem>> Catalog::create_snapshot(std::string name, std::string 
 
 Task<Result<FileSystem>> Catalog::remove_snapshot(std::string name, std::string snapshot, CallContext context) {
   CO_TRY(const FileSystem found, co_await find(name, context));
-  const Status status = co_await change(found.id, op::RemoveSnapshot{snapshot}, context);
+  Status status = co_await change(found.id, op::RemoveSnapshot{snapshot}, context);
+  const auto held = std::ranges::find(found.config.snapshots, snapshot, &Snapshot::name);
+  if (status == Status::locked && held != found.config.snapshots.end()) {
+    // A hold only saves the next backup time, so it must not keep an administrator from making room.
+    CO_TRY(auto labels, co_await read_snapshot_labels(stored_records(files_.client(), found.id, context)));
+    for (const auto& [label, value] : labels[held->number]) {
+      if (!label.starts_with(kHoldLabelPrefix)) continue;
+      const op::HoldSnapshot release{
+          .number = held->number, .holder = label.substr(kHoldLabelPrefix.size()), .release = true};
+      CO_TRY(as_result(co_await change(found.id, release, context), name));
+    }
+    status = co_await change(found.id, op::RemoveSnapshot{snapshot}, context);
+  }
   if (status == Status::not_found)
     co_return Error(Errc::not_found, fmt::format("there is no snapshot '{}@{}'", name, printable(snapshot)));
-  if (status == Status::locked) {
-    CO_TRY(auto labels, co_await read_snapshot_labels(stored_records(files_.client(), found.id, context)));
-    const auto held = std::ranges::find(found.config.snapshots, snapshot, &Snapshot::name);
-    co_return held_snapshot_error(name, snapshot, labels[held == found.config.snapshots.end() ? 0 : held->number]);
-  }
+  if (status == Status::locked)
+    co_return Error(Errc::condition_failed,
+                    fmt::format("a backup of '{}@{}' has just begun; try again", name, snapshot));
   CO_TRY(as_result(status, name));
   co_return co_await find(name, context);
 }

@@ -301,10 +301,8 @@ TEST_F(FileBackupTest, WithoutItsBaseABackupComparesEverything) {
   };
   const auto remove = [&] { return run(&file::Catalog::remove_snapshot, &catalog, "source", "one", context); };
   ASSERT_TRUE(hold({"one", "none"}));
-  const auto refused = remove();
-  ASSERT_EQ(refused.code(), Errc::condition_failed);
-  EXPECT_TRUE(refused.error().message().contains("remote 'offsite'"));
-  ASSERT_TRUE(hold({}));
+  ASSERT_EQ(run(&backup::Driver::remove_snapshot, driver.get(), source, "one", CancelToken()).code(),
+            Errc::condition_failed);
   ASSERT_TRUE(remove());
 
   fill(sparse, 0, 4096, 'o');  // in place, which leaves the mapping unchanged
