@@ -86,6 +86,7 @@ export const backups = {
   "Open a bucket to set up its replication.": "打开存储桶即可设置复制。",
   "Open a remote to browse and restore its backups.": "打开远端即可浏览和恢复其中的备份。",
   "Open one to see the earlier ones.": "打开一个备份即可查看更早的备份。",
+  "Backups fail": "备份失败",
   Overdue: "已逾期",
   "Part {number} of the remote": "远端的第 {number} 部分",
   Pause: "暂停",

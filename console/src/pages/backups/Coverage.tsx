@@ -59,6 +59,7 @@ export function OffSiteCard(): ReactNode {
 // The worst state comes first.
 const STATES: Record<ProtectedSource["state"], [Tone, Text]> = {
   damaged: ["bad", "Damaged"],
+  failing: ["bad", "Backups fail"],
   overdue: ["warning", "Overdue"],
   none: ["warning", "No copy"],
   partial: ["warning", "Incomplete"],
