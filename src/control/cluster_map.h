@@ -30,7 +30,9 @@ inline constexpr uint32_t kGrowthFormat = 2;
 inline constexpr uint32_t kRecoveryFormat = 3;
 // Format 4 has what makes the cost of starts, catch-up and maintenance independent of the amount of stored data.
 inline constexpr uint32_t kScaleFormat = 4;
-inline constexpr uint32_t kLatestFormat = 4;
+// Format 5 has fingerprints of pages in chunk maps.
+inline constexpr uint32_t kFingerprintFormat = 5;
+inline constexpr uint32_t kLatestFormat = 5;
 
 struct NodeEntry {
   Id128 id;

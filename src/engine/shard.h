@@ -297,6 +297,8 @@ class Shard {
   virtual void allow_map_deltas(bool /*has_planted_bug*/) {}
   // The shard may store the records of cluster format 4 from now on. It reads them whether this was called or not.
   virtual void allow_scale_formats() {}
+  // Likewise for the fingerprints of cluster format 5 (maps/fingerprints.h).
+  virtual void allow_fingerprints() {}
   // Writes small writes home and the changed maps to the store, then frees journal and units. Runs by itself when the
   // journal fills, when free units run low, by time, and at close().
   virtual Task<Result<void>> checkpoint() = 0;

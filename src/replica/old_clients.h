@@ -19,12 +19,15 @@ namespace cairn::replica {
 inline constexpr uint64_t kFeatureGrowthFormat = uint64_t{1} << 32;
 inline constexpr uint64_t kFeatureRecoveryFormat = uint64_t{1} << 33;
 inline constexpr uint64_t kFeatureScaleFormat = uint64_t{1} << 34;
+inline constexpr uint64_t kFeatureFingerprintFormat = uint64_t{1} << 35;
 // For servers that send cluster maps, and channels that receive them.
 inline constexpr srpc::Protocol kClusterProtocol{.features = srpc::kFeatures | kFeatureGrowthFormat |
-                                                             kFeatureRecoveryFormat | kFeatureScaleFormat};
+                                                             kFeatureRecoveryFormat | kFeatureScaleFormat |
+                                                             kFeatureFingerprintFormat};
 
 // The highest cluster format that a client with these features knows.
 constexpr uint32_t format_of_features(uint64_t features) {
+  if ((features & kFeatureFingerprintFormat) != 0) return control::kFingerprintFormat;
   if ((features & kFeatureScaleFormat) != 0) return control::kScaleFormat;
   if ((features & kFeatureRecoveryFormat) != 0) return control::kRecoveryFormat;
   return (features & kFeatureGrowthFormat) != 0 ? control::kGrowthFormat : control::kFirstFormat;

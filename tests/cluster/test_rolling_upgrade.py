@@ -15,7 +15,7 @@ from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.strict_load import strict_load  # noqa: E402
 
 NEW = str(nodes.bin_folder() / "cairnd")
-LATEST = 4
+LATEST = 5
 
 
 class Restartable(Member):

@@ -123,7 +123,7 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_a_recovery_in_format_3_takes_the_step_and_refuses_them_too(self):
         stale = self.start_node(command=[release.cairnd(release.FORMAT_3_COMMIT)])
         self.assert_a_recovery_refuses_all_guests(release.replace(stale))
-        self.assertEqual(stale.health()["format"]["current"], 4)
+        self.assertEqual(stale.health()["format"]["current"], 5)
 
     def test_daemons_and_a_node_of_the_release_without_tickets(self):
         released = release.cairnd(release.FORMAT_3_COMMIT)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "engine/journal/journal_format.h"
 #include "engine/maps/chunk_pin.h"
@@ -21,7 +22,8 @@ struct PendingEntry {
   // After a replay: the checkpoint has its effects already (kv_batch: in the store; chunk_*: in the chunk's map, which
   // was loaded from a checkpoint that was cut off).
   bool covered = false;
-  uint32_t corrupt_pages = 0;  // after a replay: a bit for each inline page
+  uint32_t corrupt_pages = 0;                     // after a replay: a bit for each inline page
+  std::vector<uint32_t> replayed_fingerprints{};  // after a replay: of each inline page, zero for a corrupt one
   // Its chunks' slots must be there when it is applied.
   ChunkPins pins{};
 

@@ -15,7 +15,9 @@ void Slots::unload() { body_ = std::shared_ptr<Body>(std::shared_ptr<Body>(), co
 uint32_t Slots::memory_bytes() const {
   if (!loaded() || !body_) return 0;
   constexpr size_t kBlocks = 48;  // what malloc and the count of owners add
-  return static_cast<uint32_t>(sizeof(Body) + kBlocks + body_->units.capacity() * sizeof(UnitSlot) +
+  // Each write asks, so the slots are not visited.
+  const size_t slot_bytes = sizeof(UnitSlot) + (body_->has_fingerprints ? sizeof(Fingerprints::Values) : 0);
+  return static_cast<uint32_t>(sizeof(Body) + kBlocks + body_->units.capacity() * slot_bytes +
                                body_->inherited.capacity() * sizeof(Inherited));
 }
 

@@ -18,6 +18,7 @@
 #include "base/assert.h"
 #include "engine/geometry.h"
 #include "engine/maps/chunk_index.h"
+#include "engine/maps/fingerprints.h"
 #include "engine/types.h"
 
 namespace cairn::engine {
@@ -37,12 +38,13 @@ struct UnitSlot {
   uint16_t present = 0;
   uint16_t lost = 0;
   std::array<uint32_t, kPagesPerUnit> crc{};
+  Fingerprints fingerprints{};
 
   bool mapped() const { return unit != kNoUnit; }
   bool is_present(uint32_t page) const { return (present >> page & 1) != 0; }
   bool is_lost(uint32_t page) const { return (lost >> page & 1) != 0; }
 };
-static_assert(sizeof(UnitSlot) == 72);
+static_assert(sizeof(UnitSlot) == 80);
 
 // Pages of a slot that lie in another unit than the slot's: what was there when other chunks had the unit, too, and a
 // small write had to go elsewhere (docs/decisions/0024-clones-share-units.md). Always at the same place within the
@@ -63,6 +65,7 @@ class Slots {
   struct Body {
     std::vector<UnitSlot> units;
     std::vector<Inherited> inherited;  // few, in no order
+    bool has_fingerprints = false;     // some slot has had any
   };
 
   bool loaded() const { return body_.get() != &none_; }

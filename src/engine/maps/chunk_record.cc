@@ -88,50 +88,61 @@ std::optional<GroupId> parse_mark_key(KeySpace space, std::string_view key) {
 namespace {
 
 // Those of the slot's pages that lie in `unit`.
-void append_slot(std::string& value, size_t index, const UnitSlot& slot, Unit unit, uint16_t pages, uint16_t lost) {
+void append_slot(std::string& value, size_t index, const UnitSlot& slot, Unit unit, uint16_t pages, uint16_t lost,
+                 uint16_t fingerprinted) {
   SlotOnDisk disk{};
   disk.index = static_cast<uint8_t>(index);
   disk.present = pages;
   disk.lost = lost;
+  disk.fingerprinted = static_cast<uint16_t>(fingerprinted & pages);
   disk.unit = unit.value;
   append(value, disk);
   std::array<Le32, kPagesPerUnit> crcs;
   size_t count = 0;
   for (uint32_t left = pages; left != 0; left &= left - 1) crcs[count++] = slot.crc[std::countr_zero(left)];
   value.append(reinterpret_cast<const char*>(crcs.data()), count * sizeof(Le32));
+  for (uint32_t left = disk.fingerprinted; left != 0; left &= left - 1)
+    append(value, Le32(slot.fingerprints[std::countr_zero(left)]));
 }
 
-std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask wanted) {
+std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask wanted, bool with_fingerprints) {
   if (chunk.slots.size() < kUnitsPerChunk) wanted &= (SlotMask{1} << chunk.slots.size()) - 1;
   SlotMask mapped = 0;
   for (; wanted != 0; wanted &= wanted - 1) {
     const int index = std::countr_zero(wanted);
     mapped |= SlotMask{chunk.slots[index].mapped()} << index;
   }
+  const auto fingerprinted = [with_fingerprints](const UnitSlot& slot) {
+    return static_cast<uint16_t>(with_fingerprints ? slot.fingerprints.pages() & slot.present : 0);
+  };
   size_t pages = 0;
+  size_t fingerprints = 0;
   for (SlotMask left = mapped; left != 0; left &= left - 1) {
-    pages += std::popcount(chunk.slots[std::countr_zero(left)].present);
+    const UnitSlot& slot = chunk.slots[std::countr_zero(left)];
+    pages += std::popcount(slot.present);
+    fingerprints += std::popcount(fingerprinted(slot));
   }
   size_t units = std::popcount(mapped);
   for (const Inherited& one : chunk.slots.inherited()) units += mapped >> one.slot & 1;
 
   ChunkRecordOnDisk disk{};
   disk.version = chunk.slots.inherited().empty() ? 1 : 2;
+  if (fingerprints > 0) disk.version = 3;
   disk.slot_count = static_cast<uint16_t>(units);
   disk.group = chunk.group.value;
   disk.size = chunk.size;
   disk.last_change = chunk.last_change.value;
   std::string value;
-  value.reserve(header.size() + sizeof disk + units * sizeof(SlotOnDisk) + pages * sizeof(Le32));
+  value.reserve(header.size() + sizeof disk + units * sizeof(SlotOnDisk) + (pages + fingerprints) * sizeof(Le32));
   value += header;
   append(value, disk);
   for (; mapped != 0; mapped &= mapped - 1) {
     const uint32_t index = std::countr_zero(mapped);
     const UnitSlot& slot = chunk.slots[index];
     const auto own = static_cast<uint16_t>(slot.present & ~chunk.inherited_pages(index));
-    append_slot(value, index, slot, slot.unit, own, slot.lost);
+    append_slot(value, index, slot, slot.unit, own, slot.lost, fingerprinted(slot));
     for (const Inherited& one : chunk.slots.inherited()) {
-      if (one.slot == index) append_slot(value, index, slot, one.unit, one.pages, 0);
+      if (one.slot == index) append_slot(value, index, slot, one.unit, one.pages, 0, fingerprinted(slot));
     }
   }
   seal(value, header.size());
@@ -139,7 +150,7 @@ std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask w
 }
 
 size_t stored_bytes_of(const SlotOnDisk& disk) {
-  return sizeof disk + std::popcount(disk.present.get()) * sizeof(Le32);
+  return sizeof disk + (std::popcount(disk.present.get()) + std::popcount(disk.fingerprinted.get())) * sizeof(Le32);
 }
 
 // Returns the slots that follow a record's header, or nothing if they are malformed.
@@ -155,6 +166,7 @@ std::optional<SlotMask> check_slots(const ChunkRecordOnDisk& record, std::span<c
       return std::nullopt;
     const uint32_t pages = disk.present | disk.lost;
     if (disk.unit >= unit_count || (disk.present & disk.lost) != 0 || pages == 0) return std::nullopt;
+    if ((disk.fingerprinted & ~disk.present) != 0) return std::nullopt;
     const bool is_inherited = (slots >> disk.index & 1) != 0;
     if (is_inherited && (disk.lost != 0 || (taken_pages & pages) != 0)) return std::nullopt;
     taken_pages = is_inherited ? taken_pages | pages : pages;
@@ -180,6 +192,11 @@ void add_slots(Slots::Body& body, std::span<const std::byte> rest) {
     slot.present |= disk.present;
     for (uint32_t left = disk.present; left != 0; left &= left - 1) {
       slot.crc[std::countr_zero(left)] = load<Le32>(rest);
+      rest = rest.subspan(sizeof(Le32));
+    }
+    for (uint32_t left = disk.fingerprinted; left != 0; left &= left - 1) {
+      slot.fingerprints.set(std::countr_zero(left), load<Le32>(rest));
+      body.has_fingerprints = true;
       rest = rest.subspan(sizeof(Le32));
     }
   }
@@ -209,7 +226,9 @@ Result<void> decode_into(Chunk& chunk, std::string_view value, SlotMask replaced
 
 }  // namespace
 
-std::string encode_chunk(const Chunk& chunk, SlotMask wanted) { return encode_after({}, chunk, wanted); }
+std::string encode_chunk(const Chunk& chunk, bool with_fingerprints) {
+  return encode_after({}, chunk, kAllSlots, with_fingerprints);
+}
 
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   Chunk chunk;
@@ -217,12 +236,13 @@ Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   return chunk;
 }
 
-std::string encode_delta(const Chunk& chunk, SlotMask slots) {
+std::string encode_delta(const Chunk& chunk, SlotMask slots, bool with_fingerprints) {
   static_assert(offsetof(ChunkDeltaOnDisk, crc) == kCrcOffset);
   ChunkDeltaOnDisk disk{};
   disk.version = ChunkDeltaOnDisk::kVersion;
   disk.slots = slots;
-  std::string value = encode_after({reinterpret_cast<const char*>(&disk), sizeof disk}, chunk, slots);
+  std::string value =
+      encode_after({reinterpret_cast<const char*>(&disk), sizeof disk}, chunk, slots, with_fingerprints);
   seal(value);
   return value;
 }

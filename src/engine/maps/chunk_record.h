@@ -28,8 +28,8 @@
 namespace cairn::engine {
 
 struct ChunkRecordOnDisk {
-  // 1 unless a slot has several units. An older release refuses what it doesn't know.
-  static constexpr uint16_t kVersion = 2;
+  // 2 if a slot has several units, 3 with fingerprints. An older release refuses what it doesn't know.
+  static constexpr uint16_t kVersion = 3;
   Le16 version;
   Le16 slot_count;
   Le32 crc;  // of the whole value, this field as zero
@@ -39,14 +39,14 @@ struct ChunkRecordOnDisk {
 };
 static_assert(sizeof(ChunkRecordOnDisk) == 24);
 
-// Followed by Le32 crc[popcount(present)], lowest page first. A slot whose pages lie in several units has one of these
-// for each of them: the first is its own, the others are inherited.
+// Followed by Le32 crc[popcount(present)] and Le32 fingerprint[popcount(fingerprinted)], lowest page first. A slot
+// whose pages lie in several units has one of these for each of them: the first is its own, the others are inherited.
 struct SlotOnDisk {
   uint8_t index;
   uint8_t reserved;
   Le16 present;
   Le16 lost;
-  Le16 reserved2;
+  Le16 fingerprinted;
   Le32 unit;
 };
 static_assert(sizeof(SlotOnDisk) == 12);
@@ -146,11 +146,12 @@ std::optional<ChunkId> parse_chunk_key(std::string_view key);
 std::optional<ChunkId> parse_delta_key(std::string_view key);
 std::optional<GroupId> parse_mark_key(KeySpace space, std::string_view key);
 
-std::string encode_chunk(const Chunk& chunk, SlotMask wanted = kAllSlots);
+// Fingerprints need cluster format 5.
+std::string encode_chunk(const Chunk& chunk, bool with_fingerprints = false);
 // Errors (all decoders): corrupt, unsupported (a newer version).
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count);
 
-std::string encode_delta(const Chunk& chunk, SlotMask slots);
+std::string encode_delta(const Chunk& chunk, SlotMask slots, bool with_fingerprints);
 Result<SlotMask> slots_of_delta(std::string_view value);
 Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_count);
 

@@ -1,6 +1,6 @@
 // SlotCache: which chunks have their slots in memory.
 //
-// Slots take 72 bytes a unit, that is 1.1 GiB for each TiB of data. Those of chunks that are in use stay, the others
+// Slots take 80 bytes a unit, that is 1.25 GiB for each TiB of data. Those of chunks that are in use stay, the others
 // are read from the store when somebody wants them: one look-up there, before the reading or writing itself.
 //
 //   admit: pin, load ──▶ append ──▶ apply: changed, unpin ──▶ checkpoint: saved ──▶ unloaded, when there is no room

@@ -53,6 +53,10 @@ void Planner::add_device(const UnitSlot& slot, HomePage home, uint32_t chunk_pag
   plan_.device_bytes += uint64_t{pages} * kPageBytes;
   const auto crc_at = static_cast<uint32_t>(plan_.crcs.size());
   plan_.crcs.insert(plan_.crcs.end(), slot.crc.begin() + from, slot.crc.begin() + to);
+  if (!slot.fingerprints.empty()) {
+    plan_.fingerprints.resize(crc_at);
+    for (uint32_t page = from; page < to; ++page) plan_.fingerprints.push_back(slot.fingerprints[page]);
+  }
   if (!plan_.pieces.empty()) {
     ReadPiece& last = plan_.pieces.back();
     if (last.source == ReadPiece::Source::device && last.home + last.pages == home) {
@@ -175,7 +179,8 @@ bool is_current(const ShardState& state, const Chunk& chunk, const ReadPlan& pla
   const HomePage home = chunk.home(page);
   const DirtyPage* dirty = state.dirty.find(home);
   if (piece.source == ReadPiece::Source::journal) return dirty != nullptr && dirty->lsn == piece.lsn;
-  return dirty == nullptr && home == piece.home + index;
+  return dirty == nullptr && home == piece.home + index &&
+         slot->fingerprints[of_unit] == plan.fingerprint(piece.crc_at + index);
 }
 
 // A checkpoint writes a superblock before it writes pages back.

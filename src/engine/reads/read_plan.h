@@ -26,11 +26,14 @@ struct ReadPlan {
   boost::container::small_vector<ReadPiece, 2> pieces;  // in order, without gaps
   boost::container::small_vector<uint32_t, 16> crcs;
   boost::container::small_vector<uint32_t, 16> memory_crcs;
-  uint64_t device_bytes = 0;  // of memory that has to be read into
+  std::vector<uint32_t> fingerprints;  // beside `crcs`, as far as device pieces have any
+  uint64_t device_bytes = 0;           // of memory that has to be read into
   // When the plan was made:
   Index last_change{};
   uint64_t superblock_generation = 0;
   uint64_t unshared_units = 0;  // Space::came_to_one_name()
+
+  uint32_t fingerprint(size_t at) const { return at < fingerprints.size() ? fingerprints[at] : 0; }
 };
 
 // Of whole pages [first, first + count) of the chunk. corrupt: one of them is lost.

@@ -193,7 +193,8 @@ Reader::Finding Reader::check(ChunkId id, const ReadPlan& plan, const mem::BufCh
   uint32_t page = 0;
   for (mem::Buf slice : memory.slices()) {
     for (size_t at = 0; at < slice.size(); at += kPageBytes, ++page) {
-      if (crc32c(slice.bytes().subspan(at, kPageBytes)) == plan.crcs[page]) {
+      const auto bytes = slice.bytes().subspan(at, kPageBytes);
+      if (crc32c(bytes) == plan.crcs[page] && matches_fingerprint(bytes, plan.fingerprint(page))) {
         mem::note_compared(slice, at, kPageBytes, plan.crcs[page], turn);
         continue;
       }

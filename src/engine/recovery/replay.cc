@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "engine/journal/payload_digest.h"
 #include "engine/journal/ring_reader.h"
+#include "engine/maps/fingerprints.h"
 
 namespace cairn::engine {
 namespace {
@@ -170,12 +171,15 @@ Task<Result<void>> Replayer::add_batch(const BatchHeader& header, std::vector<Re
       const uint32_t page = i < plan.head_pages ? i : i + plan.unit_count * kPagesPerUnit;
       const auto bytes = ring_.page(at);
       digest.add(bytes);
+      entry.fingerprints.push_back(0);
       if (bytes.empty()) {
         // Not rotten: whoever needs the page will try again.
         batch.inline_payload = Payload::unreadable;
       } else if (crc32c(bytes) != entry.record.page_crcs[page]) {
         entry.rotten_pages |= uint32_t{1} << i;
         if (batch.inline_payload == Payload::whole) batch.inline_payload = Payload::bad;
+      } else {
+        entry.fingerprints.back() = fingerprint_of(bytes);
       }
     }
     if (wanted && batch.inline_payload == Payload::whole && !digest.matches(entry.record.inline_digest))

@@ -40,7 +40,8 @@ struct ReplayedEntry {
   Record record;
   Lsn batch{};
   Lsn inline_lsn{};
-  uint32_t rotten_pages = 0;  // a bit per inline page
+  uint32_t rotten_pages = 0;             // a bit per inline page
+  std::vector<uint32_t> fingerprints{};  // of the inline pages; zero for one that is corrupt or unreadable
 };
 
 struct Replay {

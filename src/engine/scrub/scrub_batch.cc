@@ -45,11 +45,13 @@ void ScrubBatch::add(ChunkId chunk) {
     for (const UnitSlot& place : places_of(state_, chunk, index)) {
       const uint16_t pages = pages_at_home(state_, place);
       if (!is_damaged && state_.space.is_shared(place.unit) && verified_.contains(place.unit, pages)) continue;
-      entries_.push_back({.unit = place.unit,
-                          .digest = digest_of_pages(pages, [&](uint32_t page) { return place.crc[page]; }),
-                          .chunk = static_cast<uint32_t>(chunks_.size()),
-                          .pages = pages,
-                          .index = static_cast<uint16_t>(index)});
+      entries_.push_back(
+          {.unit = place.unit,
+           .digest = digest_of_pages(pages, [&](uint32_t page) { return place.crc[page] ^ place.fingerprints[page]; }),
+           .chunk = static_cast<uint32_t>(chunks_.size()),
+           .pages = pages,
+           .index = static_cast<uint16_t>(index),
+           .fingerprinted = place.fingerprints.pages()});
     }
   }
   chunks_.push_back({chunk, last_change_of(chunk)});
@@ -128,8 +130,9 @@ bool ScrubBatch::verify(const Planned& entry, std::span<const std::byte> bytes) 
     evict_differing_pages(state_.cache, entry.unit, entry.pages, bytes);
   // Only a check against the current map may take a page off the list of corrupt ones.
   if (state_.damaged.has_pages_of(chunk.id)) return false;
-  const auto checksum_of = [bytes](uint32_t page) {
-    return crc32c(bytes.subspan(size_t{page} * kPageBytes, kPageBytes));
+  const auto checksum_of = [&](uint32_t page) {
+    const auto content = bytes.subspan(size_t{page} * kPageBytes, kPageBytes);
+    return crc32c(content) ^ ((entry.fingerprinted >> page & 1) != 0 ? fingerprint_of(content) : 0);
   };
   if (digest_of_pages(entry.pages, checksum_of) != entry.digest) return false;
   if (state_.space.is_shared(entry.unit)) verified_.add(entry.unit, entry.pages);

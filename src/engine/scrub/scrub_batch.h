@@ -1,6 +1,6 @@
 // ScrubBatch: the units of some chunks, which the scrub verifies in the order of their places on the device.
 //
-// It keeps a digest of each unit's checksums, in 16 bytes for each 64 KiB, so the maps need not stay in memory. The
+// It keeps a digest of each unit's checksums, in 20 bytes for each 64 KiB, so the maps need not stay in memory. The
 // digests go stale as chunks change. A mismatch therefore only makes a unit suspect, and the current map decides.
 #pragma once
 
@@ -62,6 +62,7 @@ class ScrubBatch {
     uint32_t chunk = 0;  // in chunks_
     uint16_t pages = 0;
     uint16_t index = 0;  // of the unit in the chunk
+    uint16_t fingerprinted = 0;
   };
 
   Task<void> read_runs(Shape shape, Findings* findings, CancelToken token);

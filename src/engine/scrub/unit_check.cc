@@ -37,7 +37,8 @@ uint16_t mismatches(const UnitSlot& slot, uint16_t pages, std::span<const std::b
   uint16_t bad = 0;
   for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
     if ((pages >> page & 1) == 0) continue;
-    if (crc32c(memory.subspan(size_t{page} * kPageBytes, kPageBytes)) != slot.crc[page]) bad |= 1u << page;
+    const auto bytes = memory.subspan(size_t{page} * kPageBytes, kPageBytes);
+    if (crc32c(bytes) != slot.crc[page] || !matches_fingerprint(bytes, slot.fingerprints[page])) bad |= 1u << page;
   }
   return bad;
 }
@@ -49,7 +50,8 @@ uint16_t still_spoiled(const ShardState& state, ChunkId chunk, uint32_t index, c
   if (now == places.end()) return 0;
   uint16_t still = spoiled & pages_at_home(state, *now);
   for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
-    if (now->crc[page] != before.crc[page]) still = static_cast<uint16_t>(still & ~(1u << page));
+    if (now->crc[page] != before.crc[page] || now->fingerprints[page] != before.fingerprints[page])
+      still = static_cast<uint16_t>(still & ~(1u << page));
   }
   return still;
 }

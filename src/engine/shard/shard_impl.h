@@ -105,6 +105,7 @@ class ShardImpl final : public Shard,
   const std::set<GroupId>& split_children() const override { return state_.splits.children(); }
   void allow_map_deltas(bool has_planted_bug) override { state_.image.allow_deltas(has_planted_bug); }
   void allow_scale_formats() override;
+  void allow_fingerprints() override { state_.image.allow_fingerprints(); }
   Task<Result<void>> checkpoint() override;
   Task<void> close() override;
 

@@ -134,6 +134,7 @@ void SlotUnits::share(Chunk& chunk, uint32_t slot, const Chunk& source, uint32_t
   const UnitSlot* from = source.find_slot(source_slot);
   if (from == nullptr || !from->mapped()) return;
   chunk.slot(slot) = *from;
+  chunk.slots.change().has_fingerprints |= !chunk.slots[slot].fingerprints.empty();
   state_.space.share(from->unit);
   for (const Inherited& one : source.slots.inherited()) {
     if (one.slot != source_slot) continue;

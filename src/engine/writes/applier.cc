@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "engine/space/group_units.h"
@@ -16,6 +17,22 @@ SlotMask slots_changed_by(const Record& record) {
   const uint32_t last = (record.reach() - 1) / kUnitBytes;
   const uint32_t first = (record.extents.empty() ? record.offset : record.extents.front().offset) / kUnitBytes;
   return (kAllSlots << first) & (kAllSlots >> (kUnitsPerChunk - 1 - last));
+}
+
+// Zero if the payload has been given up for its memory.
+uint32_t fingerprint_in(const mem::BufChain& payload, uint32_t page) {
+  return payload.empty()
+             ? 0
+             : fingerprint_of(payload.slice(size_t{page} * kPageBytes, kPageBytes).slices().front().bytes());
+}
+
+// The pages of `old` that `crcs` would not tell from those that replace them.
+uint16_t pages_with_same_crc(const UnitSlot* old, std::span<const uint32_t> crcs) {
+  uint16_t same = 0;
+  for (uint32_t page = 0; old != nullptr && page < crcs.size(); ++page) {
+    if (old->crc[page] == crcs[page]) same |= 1U << page;
+  }
+  return same;
 }
 
 }  // namespace
@@ -113,6 +130,8 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     const uint32_t pages = std::min(kPagesPerUnit, end - page);
     const UnitSlot* old = chunk.find_slot(first_unit + i);
     if (old != nullptr && old->mapped() && state_.space.is_shared(old->unit)) state_.fragmented.on_redirect();
+    // The new unit may be the one that an earlier version was in.
+    const uint16_t same = pages_with_same_crc(old, {record.page_crcs.data() + page, pages});
     units_.clear(chunk, first_unit + i, entry.batch);
     UnitSlot& slot = chunk.slot(first_unit + i);
     slot.unit = record.units[i];
@@ -121,6 +140,11 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     state_.cache.erase_unit(slot.unit);  // what a checkpoint kept of its former contents
     slot.present = static_cast<uint16_t>((1u << pages) - 1);
     std::copy_n(record.page_crcs.begin() + page, pages, slot.crc.begin());  // cairn-allow(memcpy): checksums
+    for (uint32_t left = same; left != 0; left &= left - 1) {
+      const uint32_t of_unit = std::countr_zero(left);
+      slot.fingerprints.set(of_unit, fingerprint_in(entry.direct_payload, i * kPagesPerUnit + of_unit));
+      chunk.slots.change().has_fingerprints = true;
+    }
     page += pages;
 
     // Written data is in memory anyway; a unit that lies in two blocks would cost two entries, and memory of another
@@ -177,6 +201,12 @@ void Applier::write_inline(PendingEntry& entry, Chunk& chunk) {
     UnitSlot& slot = chunk.slot(of_chunk / kPagesPerUnit);
     slot.present |= bit;
     slot.lost = static_cast<uint16_t>(slot.lost & ~bit);
+    uint32_t fingerprint = 0;
+    if (slot.crc[of_unit] == record.page_crcs[of_write]) {
+      fingerprint = entry.replayed_fingerprints.empty() ? fingerprint_in(payload, i) : entry.replayed_fingerprints[i];
+      chunk.slots.change().has_fingerprints = true;
+    }
+    slot.fingerprints.set(of_unit, fingerprint);
     slot.crc[of_unit] = record.page_crcs[of_write];
     DirtyPage page{.lsn = entry.inline_lsn + uint64_t{i} * kPageBytes, .crc = record.page_crcs[of_write], .buf = {}};
     // A rotten one keeps its checksum, which no bytes on the device match now: so it is found, and can be repaired.

@@ -211,6 +211,7 @@ void GroupHost::follow_format(engine::Shard& shard) const {
   if (map_.format < control::kRecoveryFormat) return;
   shard.allow_map_deltas(peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots);
   if (map_.format >= control::kScaleFormat) shard.allow_scale_formats();
+  if (map_.format >= control::kFingerprintFormat) shard.allow_fingerprints();
 }
 
 void GroupHost::give_up(void* self) {

@@ -147,7 +147,7 @@ void ClusterScenario::storm() {
     const bool stays_idle = idles && rng.chance(2, 3);
     // Writes are at every stage of their way when it strikes.
     if (!stays_idle) workload_.fire(4 + rng.below(8));
-    if (world_.map.format == control::kLatestFormat - 1 && !world_.input.fixed_shape && rng.chance(1, 4)) upgrade();
+    if (world_.map.format == control::kRecoveryFormat && !world_.input.fixed_shape && rng.chance(1, 4)) upgrade();
     world_.sim.run_for(microseconds(static_cast<int64_t>(rng.below(600))));
     troubles_.strike();
     // A quiet group has to notice by itself.

@@ -92,8 +92,8 @@ void ClusterWorld::count_formats() {
     return first == last ? fmt::format("format.{}", first) : fmt::format("format.{}_to_{}", first, last);
   };
   constexpr uint32_t kLatest = control::kLatestFormat;
-  coverage.expect(name(kLatest - 1, kLatest - 1));
-  coverage.expect(name(kLatest - 1, kLatest));
+  coverage.expect(name(control::kRecoveryFormat, control::kRecoveryFormat));
+  coverage.expect(name(control::kRecoveryFormat, kLatest));
   coverage.expect(name(kLatest, kLatest));
   coverage.hit(name(shape.format, map.format));
 }

@@ -50,7 +50,7 @@ uint32_t draw_recent_format(const RunInput& input) {
   // In later formats, the chunk index rejects such a map before a client can see its data.
   if (input.bug == raft::PlantedBug::delta_forgets_slots) return control::kRecoveryFormat;
   const bool is_older = !input.fixed_shape && Simulator(input.seed).make_rng("cluster format").chance(1, 4);
-  return control::kLatestFormat - (is_older ? 1 : 0);
+  return is_older ? control::kRecoveryFormat : control::kLatestFormat;
 }
 
 }  // namespace cairn::scenarios

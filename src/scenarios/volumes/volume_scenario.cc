@@ -74,7 +74,7 @@ uint32_t VolumeScenario::pick_victim() {
 // The nodes learn of the new format one after another, while hosts write.
 void VolumeScenario::maybe_upgrade() {
   ClusterWorld& cluster = world_.cluster;
-  if (cluster.map.format != control::kLatestFormat - 1 || !rng_.chance(1, 3)) return;
+  if (cluster.map.format != control::kRecoveryFormat || !rng_.chance(1, 3)) return;
   control::upgrade_format(cluster.map);
   ++cluster.map.epoch;
   for (const auto& machine : cluster.machines) {

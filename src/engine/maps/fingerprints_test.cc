@@ -1,0 +1,99 @@
+// A device drops the write of a page that its checksum can't tell from the older one.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "base/crc32c.h"
+#include "engine/maps/chunk_record.h"
+#include "engine/testing/rig.h"
+
+namespace cairn::engine {
+namespace {
+
+class DroppedWriteTest : public testing::Test {
+ protected:
+  DroppedWriteTest() {
+    rig.start();
+    rig.shard->allow_fingerprints();
+  }
+
+  // Each page ends in its own CRC32C, under a seed that the engine does not know.
+  static std::vector<std::byte> sealed_pages(uint64_t version, size_t pages = 1) {
+    std::vector<std::byte> bytes = test::pattern(pages * kPageBytes, version);
+    for (size_t end = kPageBytes; end <= bytes.size(); end += kPageBytes) {
+      const uint32_t crc = crc32c(&bytes[end - kPageBytes], kPageBytes - 4, 0x1234);
+      for (size_t i = 0; i < 4; ++i) bytes[end - 4 + i] = static_cast<std::byte>(crc >> (8 * i));
+    }
+    return bytes;
+  }
+
+  // Closes the shard, puts `older` wherever `newer` is, and opens it again.
+  void revert(const std::vector<std::byte>& newer, const std::vector<std::byte>& older) {
+    rig.close();
+    while (const auto found = std::ranges::search(*rig.contents, newer)) std::ranges::copy(older, found.begin());
+    rig.open();
+  }
+
+  const ChunkId chunk = test::chunk_id(1);
+  test::Rig rig;
+};
+
+TEST_F(DroppedWriteTest, FailsTheReadOfASmallWrite) {
+  for (uint64_t version = 1; version <= 3; ++version) {
+    ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(version, 2)));
+    ASSERT_TRUE(rig.checkpoint());
+  }
+  ASSERT_TRUE(rig.write(chunk, kPageBytes, sealed_pages(4)));
+  revert(sealed_pages(4), sealed_pages(5));
+  EXPECT_TRUE(rig.read(chunk, 0, kPageBytes));
+  EXPECT_EQ(rig.read(chunk, kPageBytes, kPageBytes).code(), Errc::corrupt);
+  ASSERT_TRUE(rig.write(chunk, kPageBytes, sealed_pages(6)));
+  rig.reopen();
+  EXPECT_TRUE(rig.read(chunk, kPageBytes, kPageBytes).value() == sealed_pages(6));
+}
+
+TEST_F(DroppedWriteTest, FailsTheReadOfALargeWrite) {
+  for (uint64_t version = 1; version <= 2; ++version) ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(version, 16)));
+  revert(sealed_pages(2, 16), sealed_pages(1, 16));
+  EXPECT_EQ(rig.read(chunk).code(), Errc::corrupt);
+}
+
+TEST_F(DroppedWriteTest, IsFoundAfterAReplayAndInAClone) {
+  ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(1)));
+  ASSERT_TRUE(rig.checkpoint());
+  ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(2)));
+  rig.crash();
+  rig.open();
+  rig.shard->allow_fingerprints();
+  Entry clone = test::Rig::simple_entry(EntryKind::chunk_clone, test::chunk_id(2));
+  clone.source = chunk;
+  ASSERT_TRUE(rig.run(std::move(clone)));
+  revert(sealed_pages(2), sealed_pages(1));
+  EXPECT_EQ(rig.read(test::chunk_id(2)).code(), Errc::corrupt);
+}
+
+TEST_F(DroppedWriteTest, IsFoundByAScrub) {
+  for (uint64_t version = 1; version <= 2; ++version) ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(version)));
+  ASSERT_TRUE(rig.checkpoint());
+  const auto scrub = [this] {
+    rig.shard->start_scrub();
+    rig.loop.run_until([this] { return !rig.shard->scrub_status().asked; });
+    return rig.shard->scrub_status().damaged_pages;
+  };
+  EXPECT_EQ(scrub(), 0U);
+  revert(sealed_pages(2), sealed_pages(1));
+  EXPECT_EQ(scrub(), 1U);
+}
+
+TEST(Fingerprints, AreStoredOnlyWhenAllowed) {
+  Chunk chunk{.size = kPageBytes, .slots = {}};
+  chunk.slot(0) = {.unit = Unit(1), .present = 1};
+  const std::string plain = encode_chunk(chunk);
+  chunk.slot(0).fingerprints.set(0, 7);
+  EXPECT_EQ(encode_chunk(chunk), plain);
+  EXPECT_EQ(decode_chunk(encode_chunk(chunk, true), 2).value().slots[0].fingerprints[0], 7U);
+}
+
+}  // namespace
+}  // namespace cairn::engine
