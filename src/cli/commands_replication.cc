@@ -178,6 +178,10 @@ std::expected<std::string, Failure> send_replication_request(Session& session, c
                                    : session.client.remove(path + request.route + (request.force ? "?force=true" : ""));
   if (answer && request.wait) answer = follow_replication(session, path, request.route == "/pull", *answer);
   auto printed = show(session, answer, &render_replication_status);
+  if (printed && !session.json && request.method == Method::post && request.route.empty())
+    *printed +=
+        "Versioning is on: deleted and replaced objects keep their space until a lifecycle rule expires noncurrent "
+        "versions\n";
   if (printed && !session.json && request.method != Method::get && request.route.empty())
     *printed += request.method == Method::post
                     ? "A restore uses these settings once the configuration is backed up; see cairn backup status\n"

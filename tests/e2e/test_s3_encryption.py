@@ -36,6 +36,14 @@ class Encryption(tenants.TenantTest):
         super().setUpClass()
         tenants.answer(cls.node, "kms", "create", "archive")
 
+    def test_a_customers_key_needs_tls_up_to_the_proxy(self):
+        plain, secure = ({**CUSTOMER, "x-forwarded-proto": scheme} for scheme in ("http", "https"))
+        self.owner.put(self.bucket, "k", b"data", secure)
+        source = {"x-amz-copy-source": f"{self.bucket}/k", "x-forwarded-proto": "http",
+                  **customer_headers(CUSTOMER_KEY, "x-amz-copy-source-server-side-encryption")}
+        for method, headers in (("GET", plain), ("PUT", plain), ("PUT", source)):
+            self.assert_code(self.owner.request(method, self.bucket, "k", headers=headers), 400, "InvalidRequest")
+
     def upload_parts(self, key, parts, creating, using):
         upload = self.owner.ok("POST", self.bucket, key, query=[("uploads", "")], headers=creating)
         upload_id = upload.xml.findtext("UploadId")

@@ -324,6 +324,19 @@ class Permissions(tenants.TenantTest):
         self.assert_code(user.request("PUT", "their-second"), 403, "AccessDenied")
         self.assertEqual({"nobodys", "their-own", "their-second"} & set(listed(self.admin)), {"their-own"})
 
+    def test_a_bucket_is_listed_for_whoever_may_list_its_top_folder(self):
+        user = self.new_user()
+        top = {"StringEquals": {"s3:prefix": ["", "home/"], "s3:delimiter": "/"}}
+        self.set_user_policy(user, statement("Allow", "s3:ListBucket", self.bucket, Condition=top))
+        self.assertEqual([name.text for name in user.ok("GET").xml.iterfind("Buckets/Bucket/Name")], [self.bucket])
+
+    def test_links_have_the_scheme_that_a_proxy_names(self):
+        body = tenants.form_body(self.owner.form_fields(self.bucket, "k"), b"data")
+        posted = self.owner.unsigned("POST", f"/{self.bucket}", {
+            "content-type": f"multipart/form-data; boundary={tenants.FORM_BOUNDARY}", "x-forwarded-proto": "https"},
+            body)
+        self.assertRegex(posted.headers["location"], "^https://")
+
     def test_a_preflight_needs_a_cors_rule_and_grants_nothing(self):
         asking = {"origin": "http://page.example", "access-control-request-method": "GET"}
         self.owner.put(self.bucket, "key", b"private")

@@ -112,13 +112,12 @@ class Swift(suite.NodeTest):
         self.s3.ok("PUT", "held", headers={"x-amz-bucket-object-lock-enabled": "true"})
         self.ann.ok("PUT", segment, {"X-Delete-At": "9000000000"}, b"data")
         self.ann.ok("PUT", path, body=json.dumps([{"path": segment}]).encode(), query="multipart-manifest=put")
-        self.s3.ok("PUT", "held", "large", query=[("legal-hold", "")],
-                   body=b"<LegalHold><Status>ON</Status></LegalHold>")
-        version = self.ann.listing("held", "versions")[0]["version_id"]
-        for headers, query in (({}, f"&version-id={version}"), ({"If-Match": "other"}, ""),
-                               ({"X-If-Delete-At": "9000000000"}, "")):
-            self.ann.request("DELETE", path, headers, query=f"multipart-manifest=delete{query}")
-            self.assertEqual(self.ann.names(self.bucket), ["segment"], (headers, query))
+        hold = self.s3.request("PUT", "held", "large", query=[("legal-hold", "")],
+                               body=b"<LegalHold><Status>ON</Status></LegalHold>")
+        self.assertEqual(hold.status, 400, "a lock would not protect the segments")
+        for headers in ({"If-Match": "other"}, {"X-If-Delete-At": "9000000000"}):
+            self.ann.request("DELETE", path, headers, query="multipart-manifest=delete")
+            self.assertEqual(self.ann.names(self.bucket), ["segment"], headers)
 
     def test_a_restore_does_not_undo_a_concurrent_write(self):
         self.archive_by("X-Versions-Location")

@@ -23,10 +23,26 @@ S3Result<void> authorize_in_account(const Call& call, access::Action action) {
   return S3Error(Code::AccessDenied, call.user().empty() ? "Anonymous access is not allowed: sign the request." : "");
 }
 
+// Those of the request with which a client opens a bucket: a listing of its top folder.
+class TopFolderFacts final : public objects::RequestFacts {
+ public:
+  using RequestFacts::RequestFacts;
+
+  std::vector<std::string> values(std::string_view key) const override {
+    if (key == "s3:prefix") return {""};
+    if (key == "s3:delimiter") return {"/"};
+    return RequestFacts::values(key);
+  }
+};
+
 // Own buckets, and those that the user's policy lets it list. The administrator sees all.
 bool is_listed(const Call& call, const object::BucketInfo& bucket) {
-  return bucket.user == call.user() ||
-         call.requester.may_in_account(access::Action::list_bucket, bucket.user, bucket.name);
+  if (bucket.user == call.user() ||
+      call.requester.may_in_account(access::Action::list_bucket, bucket.user, bucket.name))
+    return true;
+  const TopFolderFacts facts(call.request, call.environment.wall_clock);
+  return access::authorize(call.requester.principal(), access::Action::list_bucket,
+                           {.account = bucket.user, .bucket_name = bucket.name}, facts) == access::Decision::allowed;
 }
 
 Task<S3Result<object::BucketConfig>> config_of_new_bucket(Call& call) {

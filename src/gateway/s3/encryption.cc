@@ -1,8 +1,10 @@
 #include "gateway/s3/encryption.h"
 
 #include "base/base64.h"
+#include "gateway/http/scheme.h"
 #include "gateway/s3/digest.h"
 #include "object/cipher.h"
+#include "reactor/address.h"
 
 namespace cairn::s3 {
 namespace {
@@ -74,6 +76,19 @@ S3Result<std::optional<std::string>> key_for_reading(const http::Headers& header
     return S3Error(Code::InvalidArgument, "x-amz-server-side-encryption is for requests that write an object.");
   }
   return customer_key_of(headers);
+}
+
+S3Result<void> check_customer_key_transport(const Call& call) {
+  const http::Request& request = call.request;
+  const bool has_key = call.headers().has("x-amz-server-side-encryption-customer-key") ||
+                       call.headers().has("x-amz-copy-source-server-side-encryption-customer-key");
+  if (!has_key || http::client_uses_tls(request)) return {};
+  // The client of a proxy on this machine may be anywhere.
+  const bool is_forwarded = request.headers().has("x-forwarded-proto") || request.headers().has("x-forwarded-for");
+  if (!is_forwarded && Address::parse(request.peer()).value_or(Address()).is_loopback()) return {};
+  return S3Error(Code::InvalidRequest,
+                 "A customer's key must be sent over HTTPS. A proxy that terminates TLS must set "
+                 "X-Forwarded-Proto: https.");
 }
 
 S3Result<void> unlock(const object::Encryption& encryption, const std::optional<std::string>& key,

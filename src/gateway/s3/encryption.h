@@ -16,6 +16,8 @@ S3Result<std::optional<std::string>> customer_key_of(const http::Headers& header
 S3Result<object::EncryptionChoice> encryption_of(const http::Headers& headers, std::string_view usual_key);
 // Of a GET or HEAD, which can bring a key and choose nothing.
 S3Result<std::optional<std::string>> key_for_reading(const http::Headers& headers);
+// Refuses a customer's key that has crossed a network without TLS.
+S3Result<void> check_customer_key_transport(const Call& call);
 
 // Errors: InvalidArgument, unless `key` is the customer's key of the object, or neither has one. `reader` may be null.
 S3Result<void> unlock(const object::Encryption& encryption, const std::optional<std::string>& key,

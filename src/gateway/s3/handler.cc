@@ -12,6 +12,7 @@
 #include "gateway/s3/bucket_operations.h"
 #include "gateway/s3/cors.h"
 #include "gateway/s3/delete_operations.h"
+#include "gateway/s3/encryption.h"
 #include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/multipart_operations.h"
@@ -219,6 +220,7 @@ Task<S3Result<Operation>> Handler::admit(Call& call) {
     add_cors_headers(call);
   CO_TRY(co_await authenticator_.authenticate(call));
   CO_TRY(call.query_headers.merge(call.request.headers(), call.query));
+  CO_TRY(check_customer_key_transport(call));
   const Target target{.method = call.request.head().method_text,
                       .has_bucket = !call.bucket.empty(),
                       .has_key = !call.key.empty(),

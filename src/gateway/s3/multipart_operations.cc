@@ -7,6 +7,7 @@
 
 #include "base/hex.h"
 #include "gateway/http/date.h"
+#include "gateway/http/scheme.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/checksum.h"
 #include "gateway/s3/conditions.h"
@@ -200,7 +201,7 @@ Task<S3Result<std::string>> run_completion(Completing* work) {
                                                           std::move(work->completion), call.context());
   if (!info) co_return completion_error(info.error());
   CO_TRY(work->expected.confirm(call, *info));
-  const std::string location = call.request.origin().append(call.request.path());
+  const std::string location = http::origin_of(call.request).append(call.request.path());
   co_return render_complete_upload(location, call.bucket, call.key, info->etag, info->checksum, true);
 }
 

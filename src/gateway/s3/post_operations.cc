@@ -8,12 +8,14 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "gateway/http/form_data.h"
+#include "gateway/http/scheme.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/auth/form_policy.h"
 #include "gateway/s3/auth/sigv2.h"
 #include "gateway/s3/conditions.h"
 #include "gateway/s3/config/documents.h"
+#include "gateway/s3/encryption.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/new_object.h"
 #include "gateway/s3/put_operations.h"
@@ -122,8 +124,8 @@ Answer answer_form(Call& call, const FormFields& fields, const object::ObjectInf
     co_return co_await send_nothing(call, 303);
   }
   const std::string_view path = call.request.path();
-  const std::string location =
-      fmt::format("{}{}{}{}", call.request.origin(), path, path.ends_with('/') ? "" : "/", uri_encode(call.key, true));
+  const std::string location = fmt::format("{}{}{}{}", http::origin_of(call.request), path,
+                                           path.ends_with('/') ? "" : "/", uri_encode(call.key, true));
   call.response.set_header("Location", location);
   const std::string_view status = form_field(fields, "success_action_status");
   if (status != "201") co_return co_await send_nothing(call, status == "200" ? 200 : 204);
@@ -142,6 +144,7 @@ Answer store_form(Call& call, http::FormData& form, const FormFields& fields, Si
   if (fields.contains("tagging")) {
     CO_TRY(call.body_tags, parse_tagging(form_field(fields, "tagging"), kMaxObjectTags));
   }
+  CO_TRY(check_customer_key_transport(call));
   CO_TRY(authorize(call, access::Action::put_object));
   CO_TRY(check_unsupported_headers(call.headers(), kNewObjectTakes));
   object::Writer::Commit commit{.event = object::EventKind::post};

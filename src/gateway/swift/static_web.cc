@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "gateway/http/scheme.h"
 #include "gateway/s3/xml_writer.h"
 #include "gateway/swift/containers.h"
 #include "gateway/swift/limits.h"
@@ -53,7 +54,7 @@ std::string render_web_listing(const Call& call, const std::vector<ListingEntry>
 }
 
 Answer redirect_to_folder(Call& call) {
-  call.response.set_header("Location", call.request.origin().append(call.request.path()).append("/"));
+  call.response.set_header("Location", http::origin_of(call.request).append(call.request.path()).append("/"));
   return send(call, 301);
 }
 

@@ -54,8 +54,7 @@ Alarm unreadable_master_keys_alarm(size_t count) {
   return {.code = kMasterKeysUnreadable,
           .what = fmt::format("{} master keys have versions that the key server could not decrypt", count),
           .danger = "objects that were written with those versions fail with 503",
-          .cure = "restore the old transit key, and run cairn kms server set for the server that has it",
-          .unhealthy = false};
+          .cure = "restore the old transit key, and run cairn kms server set for the server that has it"};
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, Usa
               "split bucket indexes");
   if (options.caller == nullptr) return;
   sender_.emplace(core, store.directory(), *options.caller, std::move(options.region));
-  scope.spawn(&BucketWorker::send_events, this);
+  scope.spawn(&BucketWorker::send_events, this, options.replication.alarms);
 }
 
 Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, const char* what) {
@@ -159,7 +159,7 @@ Task<Result<void>> BucketWorker::maintain_bucket(BucketRecord record) {
   co_return Result<void>{};
 }
 
-Task<void> BucketWorker::send_events() {
+Task<void> BucketWorker::send_events(Alarms* alarms) {
   std::map<engine::GroupId, Time> busy_until;
   Time next_full_poll{};
   for (bool delivered = false; !context().cancel.cancelled();) {
@@ -175,6 +175,7 @@ Task<void> BucketWorker::send_events() {
       delivered = true;
       busy_until[group] = core_.loop.now() + kBusyFor;
     }
+    if (alarms != nullptr) sender_->report(*alarms);
   }
 }
 

@@ -50,7 +50,7 @@ class BucketWorker {
     return for_each_bucket(group, &BucketWorker::maintain_bucket);
   }
   Task<Result<void>> maintain_bucket(BucketRecord record);
-  Task<void> send_events();
+  Task<void> send_events(Alarms* alarms);
   bool defers_expiry();
   CallContext context() const { return {.cancel = core_.background.token()}; }
 

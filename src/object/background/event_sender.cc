@@ -7,6 +7,7 @@
 
 #include "base/bounded_clock.h"
 #include "base/log.h"
+#include "base/printable.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 
@@ -18,6 +19,8 @@ constexpr size_t kEventsPerRequest = 100;
 constexpr Duration kWebhookTurn = seconds(1);
 constexpr Duration kFirstWebhookPause = seconds(1);
 constexpr Duration kLongestWebhookPause = seconds(60);
+// That after the fourth failure in a row.
+constexpr Duration kReportedWebhookPause = seconds(8);
 
 }  // namespace
 
@@ -36,10 +39,29 @@ Task<Result<bool>> EventSender::send(engine::GroupId group, CallContext context)
   }
 }
 
+void EventSender::report(Alarms& alarms) const {
+  const std::string code = "webhook_failing";
+  std::string what;
+  for (const auto& [webhook, backoff] : failing_) {
+    // Without a recent attempt, its events are gone, or another reactor sends them.
+    if (backoff.pause < kReportedWebhookPause || backoff.until + kLongestWebhookPause < core_.loop.now()) continue;
+    what += fmt::format("{}webhook {} takes no events: {}", what.empty() ? "" : "; ", webhook, backoff.error);
+  }
+  if (what.empty()) {
+    alarms.clear(code);
+    return;
+  }
+  alarms.raise(code, {.code = code,
+                      .what = printable(what),
+                      .danger = "events that wait for 7 days are dropped",
+                      .cure = "repair the receiver, or remove the webhook; see cairn webhook list"});
+}
+
 Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
                                           CallContext context) {
   const Result<Secret> target = co_await directory_.find_webhook(webhook, context);
   if (!target && target.code() != Errc::not_found) co_return target.error();
+  if (!target) failing_.erase(webhook);
   kv::Batch dropped;
   kv::Batch sent;
   std::vector<StoredEvent> events;
@@ -66,6 +88,7 @@ Task<Result<bool>> EventSender::send_page(engine::GroupId group, std::string web
     if (backoff.pause.ns == 0)
       LOG(warn, "webhook {}: {}; its events are kept and sent again", webhook, posted.error().message());
     backoff.pause = std::clamp(backoff.pause * 2, kFirstWebhookPause, kLongestWebhookPause);
+    backoff.error = posted.error().message();
     backoff.until = core_.loop.now() + backoff.pause;
   }
   if (sent.mutations.empty()) co_return false;

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/alarms.h"
 #include "object/background/event_message.h"
 #include "object/core.h"
 #include "object/directory.h"
@@ -23,6 +24,8 @@ class EventSender {
 
   // One request to each webhook that has events in the group. True: something was delivered.
   Task<Result<bool>> send(engine::GroupId group, CallContext context);
+  // Names the webhooks that keep failing.
+  void report(Alarms& alarms) const;
 
  private:
   Task<Result<bool>> send_page(engine::GroupId group, std::string webhook, std::vector<kv::KeyValue> items,
@@ -34,6 +37,7 @@ class EventSender {
   struct Backoff {
     Duration pause{};
     Time until{};
+    std::string error{};
   };
 
   Core& core_;

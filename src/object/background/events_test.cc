@@ -13,7 +13,7 @@ class EventsTest : public ConfiguredTest, public HttpCaller {
     EXPECT_TRUE(configure([](BucketConfig& config) {
       config.notifications = {{.webhook = "hook", .events = {"s3:ObjectCreated:*"}, .prefix = "in/", .suffix = ".txt"}};
     }));
-    store->start_worker({.caller = this, .region = "region"});
+    store->start_worker({.caller = this, .region = "region", .replication = {.alarms = &alarms}});
   }
   void TearDown() override {
     loop.run(&Store::close, store.get());
@@ -24,6 +24,7 @@ class EventsTest : public ConfiguredTest, public HttpCaller {
     co_return Response{.status = requests.size() == refused_request ? 500 : status};
   }
 
+  Alarms alarms{loop};
   int status = 200;
   size_t refused_request = 0;  // counted from 1
   std::vector<Request> requests;
@@ -38,6 +39,17 @@ TEST_F(EventsTest, OnlyMatchingChangesAreSent) {
   EXPECT_TRUE(body.contains(R"("key":"in/a+b.txt","size":3)") && body.contains("ObjectCreated:Put")) << body;
   EXPECT_FALSE(body.contains("other") || body.contains("ObjectRemoved")) << body;
   EXPECT_EQ(std::ranges::count(requests[0].headers, "Authorization: Bearer token"), 1);
+}
+
+TEST_F(EventsTest, AWebhookThatKeepsFailingIsUnhealthy) {
+  status = 500;
+  write("in/a.txt", "x");
+  loop.run_for(seconds(60));
+  ASSERT_EQ(alarms.list().size(), 1U);
+  EXPECT_TRUE(alarms.list()[0].unhealthy && alarms.list()[0].what.contains("webhook hook"));
+  status = 200;
+  loop.run_for(seconds(70));
+  EXPECT_TRUE(alarms.list().empty());
 }
 
 TEST_F(EventsTest, AnEventIsKeptUntilItIsAcceptedOrTooOld) {

@@ -227,6 +227,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (ready && !is_pulled)
       ready = apply_lock_settings(bucket.config(), record.attributes, latest_unix_ns(core_.wall),
                                   disagreement_of(core_.wall));
+    if (ready && !is_pulled) ready = check_lock_covers_bytes({}, record.attributes, earliest_unix_ns(core_.wall));
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     if (replacement.sink != nullptr) record.data = replacement.sink->data();

@@ -7,6 +7,7 @@
 #include "object/keys.h"
 #include "object/replication/marks.h"
 #include "object/replication/nested_keys.h"
+#include "object/replication/prefix_owner.h"
 #include "object/replication/remote_versions.h"
 
 namespace cairn::object {
@@ -38,6 +39,8 @@ class ReplicaAudit {
   // Returns whether a replica is missing.
   Task<Result<bool>> run(BucketPtr bucket) {
     CO_TRY(link_, co_await context_.connect(bucket, bucket->config.replication.remote, context_.call(bucket->id)));
+    // Earlier releases wrote no record. A full remote can still be audited.
+    (void)co_await claim_prefix(&link_, /*takes_over=*/false);
     for (size_t i = 0; i < kAuditedPages; ++i) {
       CO_TRY(ListResult page,
              co_await context_.store.list_versions(link_.name(), {.start_after = last_key_}, link_.call));

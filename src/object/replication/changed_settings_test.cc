@@ -205,5 +205,61 @@ TEST_F(ReplicationTest, APullRepairsAVersionWhoseKeyWasReplaced) {
   EXPECT_EQ(contents("b"), before);
 }
 
+TEST_F(ReplicationTest, ATagThatIsSetLaterSelectsTheVersion) {
+  replicate({{.enabled = true, .tags = {{"keep", "yes"}}}});
+  write("k", "abc");
+  edit(ObjectName("k"), [](Attributes& attributes) { attributes.tags = {{"keep", "yes"}}; });
+  drain();
+  EXPECT_EQ(arrived("k"), Lines{"abc"});
+}
+
+TEST_F(ReplicationTest, AnUnreachableRemoteIsUnhealthyWithoutWrites) {
+  replicate();
+  write("k", "abc");
+  drain();
+  server.options().reachable = false;
+  loop.run_for(seconds(480));
+  EXPECT_TRUE(std::ranges::any_of(
+      alarms.list(), [](const Alarm& alarm) { return alarm.code == "replication_unchecked" && alarm.unhealthy; }));
+}
+
+TEST_F(ReplicationTest, AResyncDoesNotListAKeyForEachDeleteMarker) {
+  constexpr uint64_t kCycles = 40;
+  replicate();
+  for (uint64_t i = 0; i < kCycles; ++i) {
+    write("lock", "held");
+    ASSERT_TRUE(erase("lock"));
+  }
+  drain();
+  server.counters() = {};
+  ASSERT_TRUE(ask(&Replication::resync, "b"));
+  drain();
+  // The whole key takes two pages, and its last arrivals one.
+  EXPECT_LT(server.calls(Operation::list), 2 * kCycles);
+}
+
+TEST_F(ReplicationTest, ALinkTakesNoLock) {
+  set_versioning(Versioning::enabled);
+  const auto enable = [](BucketInfo& /*info*/, BucketConfig& config) {
+    config.object_lock = true;
+    return Result<void>();
+  };
+  ASSERT_TRUE(run(&Store::update_bucket, store.get(), "b", enable, CallContext{}));
+  for (const Link::Kind kind : {Link::Kind::symlink, Link::Kind::static_segments, Link::Kind::dynamic_segments}) {
+    const auto commit = [&](bool held) {
+      const auto writer = run(&Store::put, store.get(), "b", "k", CallContext{}).value();
+      const Attributes attributes{.legal_hold = held, .link = {.kind = kind, .target = "c/o"}};
+      return run(&Writer::commit, writer.get(), Writer::Commit{.etag = etag_of(""), .attributes = attributes});
+    };
+    EXPECT_EQ(commit(true).code(), Errc::invalid_argument);
+    ASSERT_TRUE(commit(false));
+    const auto hold = [](ObjectInfo& info) {
+      info.attributes.legal_hold = true;
+      return Result<void>();
+    };
+    EXPECT_EQ(wait(&Store::update_object, ObjectName("k"), ObjectEdit{hold}).code(), Errc::invalid_argument);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::object

@@ -43,6 +43,9 @@ struct ReplicationLink {
   const std::string& name() const { return bucket->info.name; }
 };
 
+// Each has a connection and a listing, whatever the size of its object.
+inline constexpr uint64_t kKeysInFlight = 128;
+
 struct ReplicationContext {
   Core& core;
   ObjectStore& store;
@@ -50,6 +53,7 @@ struct ReplicationContext {
   Objects& objects;
   ReplicationMetrics metrics;
   ReplicationOptions options{};
+  Semaphore key_slots{core.loop, kKeysInFlight};  // for the senders and pulls of all buckets
   Semaphore buffer_bytes{core.loop, 0};
   std::map<std::string, Semaphore> remote_buffer_bytes{};                     // by remote
   mutable std::optional<std::pair<uint64_t, uint64_t>> last_loss_at_epoch{};  // it takes a walk over all groups

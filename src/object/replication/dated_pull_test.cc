@@ -162,7 +162,7 @@ TEST_F(ReplicationTest, AfterAPullWithADateOnlyAnEmptyRemoteIsAccepted) {
   pull("restored", {.before_unix_ns = date});
   const Result<void> refused = ask(&Replication::configure, "restored", to("moved"));
   ASSERT_EQ(refused.code(), Errc::condition_failed);
-  EXPECT_TRUE(refused.error().message().contains("restored to an earlier date")) << refused.error().message();
+  EXPECT_TRUE(refused.error().message().contains("belongs to another bucket")) << refused.error().message();
   ASSERT_TRUE(ask(&Replication::configure, "restored", to("empty")));
   loop.run_for(seconds(10));
   ASSERT_EQ(server.bucket("empty").keys(), Lines{"k"});

@@ -1,5 +1,6 @@
 // The part of Objects that takes in versions from other buckets, and changes the replication state of its own.
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/bounded_clock.h"
@@ -23,6 +24,21 @@ Result<void> check_replica_date(const ImportedVersion& version, int64_t now_unix
                "If they are right, the key has kept a wrong date: save the versions that you need and verify them, "
                "then delete all versions and delete "
                "markers of its key at the source by their ids, and write it again.");
+}
+
+// The source's, which a copy in other parts could not yield. It ends up in headers, so it must be well-formed.
+std::optional<Checksum> checksum_of_source(std::string_view key, const ObjectRecord& replica) {
+  remote::ObjectInfo object{.size = replica.data.size};
+  object.headers.emplace(kReplicaOriginHeader, replica.replication.origin);
+  const std::optional<VersionOrigin> origin = VersionOrigin::of_replica(key, object);
+  if (!origin) return std::nullopt;
+  std::optional<Checksum> checksum = origin->parse_details().value_or(VersionDetails()).checksum;
+  constexpr std::array<std::string_view, 5> kAlgorithms{"CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"};
+  const auto is_printable = [](char c) { return c > ' ' && c <= '~'; };
+  if (!checksum || std::ranges::count(kAlgorithms, checksum->algorithm) == 0 ||
+      !std::ranges::all_of(checksum->value, is_printable))
+    return std::nullopt;
+  return checksum;
 }
 
 // A source that has been taken over must not weaken a lock, nor change the metadata that it protects.
@@ -96,6 +112,7 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
     TRY(check_replica_date(imported, record.replication.received_unix_ns));
     if (auto origin = record.attributes.user_metadata.extract(std::string(kOriginMetadata)))
       record.replication.origin = std::move(origin.mapped());
+    if (auto checksum = checksum_of_source(key, record)) record.checksum = std::move(checksum);
   } else {
     const bool is_there =
         imported.pulled_from == config.replication.remote && imported.pulled_at_scan == config.replication.scan;

@@ -178,8 +178,7 @@ Task<Result<void>> KeySender::replicate(const ObjectRecord* record, const Replic
     CO_TRY(co_await upload(&info, rule, std::move(origin)));
     co_return co_await restore_newer_than(info.sequence);
   }
-  // What a marker needs depends on the last arrival.
-  if (!listed_ || info.delete_marker) {
+  if (!listed_) {
     CO_TRY(listed_, co_await list_remote_key(&link_, key_));
   }
   // Or each retry of a hidden key would add a copy.
@@ -315,15 +314,18 @@ Task<Result<bool>> KeySender::update_copies(const ObjectInfo* info, VersionOrigi
 }
 
 Task<Result<bool>> KeySender::has_marker(const ObjectInfo* marker) {
-  if (listed_->versions.empty()) co_return false;
   const std::string id = format_version(marker->version);
-  if (std::ranges::any_of(listed_->versions, [&](const RemoteVersion& version) {
-        return version.entry.is_delete_marker && version.entry.version_id == id;
-      }))
-    co_return true;
-  if (parse_version(listed_->versions.front().entry.version_id).value_or(kNullVersion) != kNullVersion) co_return false;
+  const auto is_its_copy = [&](const RemoteVersion& version) {
+    return version.entry.is_delete_marker && version.entry.version_id == id;
+  };
+  if (std::ranges::any_of(listed_->versions, is_its_copy)) co_return true;
+  // The last arrival may be later than the listing.
+  CO_TRY(RemoteKey last, co_await list_remote_key(&link_, key_, Listed::last_arrivals));
+  if (last.versions.empty()) co_return false;
+  if (parse_version(last.versions.front().entry.version_id).value_or(kNullVersion) != kNullVersion)
+    co_return std::ranges::any_of(last.versions, is_its_copy);
   // Other servers' markers have no identity, and a new one would hide whatever is newer.
-  CO_TRY(const RemoteVersion* const top, co_await last_arrival(&link_, &*listed_));
+  CO_TRY(const RemoteVersion* const top, co_await last_arrival(&link_, &last));
   if (top == nullptr) co_return false;
   if (top->origin) co_return top->origin->sequence > marker->sequence;
   co_return top->entry.is_delete_marker || seconds(top->entry.modified_unix_s).ns > marker->modified_unix_ns;
@@ -362,6 +364,7 @@ Task<Result<void>> KeySender::upload(const ObjectInfo* info, const ReplicationRu
   // The remote then has no version that a marker would have to hide.
   if (info->delete_marker && hides_nothing.code() == Errc::unsupported) co_return Result<void>();
   CO_TRY(hides_nothing);
+  has_uploaded_ = true;
   CO_TRY(const remote::WriteResult written,
          co_await upload_replica(&context_, &link_, rule, info, std::move(origin), {group_, mark_key_}));
   // The response names no id for a null version.

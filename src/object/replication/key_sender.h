@@ -32,6 +32,10 @@ class KeySender {
   // After an error the mark is still there, and the key's later versions must wait.
   Task<Result<void>> process(const StoredMark* mark);
 
+  // Hands the key's listing from one sender to the next. None: an upload has outdated it.
+  std::optional<RemoteKey> take_listing() { return has_uploaded_ ? std::nullopt : std::exchange(listed_, {}); }
+  void adopt_listing(RemoteKey listed) { listed_ = std::move(listed); }
+
  private:
   Task<Result<void>> recheck(const StoredMark* mark, const ObjectRecord* record, const ReplicationRule* rule);
   Task<Result<void>> replicate(const ObjectRecord* record, const ReplicationRule* rule, bool may_exist);
@@ -65,8 +69,9 @@ class KeySender {
   std::optional<RemoteKey> listed_;          // may lack the copies that this sender has made
   std::optional<RemoteKey> before_markers_;  // listed once for all delayed markers
   std::string mark_key_;                     // of the mark at hand
-  bool needs_recheck_ = false;               // for the mark at hand
-  bool only_checks_ = false;                 // the mark at hand is a recheck or a read-back, and no change
+  bool has_uploaded_ = false;
+  bool needs_recheck_ = false;  // for the mark at hand
+  bool only_checks_ = false;    // the mark at hand is a recheck or a read-back, and no change
 };
 
 // Replaces the mark, or erases it, unless it has changed.

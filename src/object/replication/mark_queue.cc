@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kMarksPerPage = 128;
 constexpr Duration kBusyMarkPoll = milliseconds(200);
 constexpr Duration kFailedRetryInterval = seconds(3600);
+constexpr Duration kLongListingLifetime = seconds(60);
 // In polls.
 constexpr int64_t kLongestMarkBackoff = 4;
 
@@ -137,6 +138,10 @@ Task<Result<bool>> MarkQueue::start_page(std::vector<kv::KeyValue> items) {
   }
   for (auto& [key, marks] : due) {
     CO_TRY(co_await slots_.take(1, context_.call().cancel));
+    if (const Result<void> taken = co_await context_.key_slots.take(1, context_.call().cancel); !taken) {
+      slots_.give();
+      co_return taken.error();
+    }
     senders_.spawn(&MarkQueue::send_key, this, bucket_, key, std::move(marks));
   }
   co_return true;
@@ -166,6 +171,7 @@ Task<void> MarkQueue::send_key(BucketPtr bucket, std::string key, std::vector<St
     co_await send_marks(bucket, key, std::move(marks));
     busy_.erase({bucket->id, key});
   }
+  context_.key_slots.give();
   slots_.give();
 }
 
@@ -173,6 +179,9 @@ Task<void> MarkQueue::send_marks(BucketPtr bucket, std::string key, std::vector<
   LinkPtr link;
   CopyFinder copies;
   std::optional<KeySender> sender;
+  std::optional<LongListing> earlier;
+  if (long_listing_ && long_listing_->listed.key == key) earlier = std::exchange(long_listing_, {});
+  Time listed_until = context_.core.loop.now() + kLongListingLifetime;
   for (const StoredMark& mark : marks) {
     const Result<LinkPtr> renewed = co_await renew_link(bucket);
     if (!renewed) co_return co_await note_error(mark, renewed.error(), false);
@@ -180,11 +189,21 @@ Task<void> MarkQueue::send_marks(BucketPtr bucket, std::string key, std::vector<
     if (!sender || link != *renewed) {
       sender.emplace(context_, **renewed, copies, group_, key);
       link = *renewed;
+      // Only a scan's mark: any other may follow a change at the remote.
+      if (earlier && earlier->bucket == link->bucket && context_.core.loop.now() < earlier->until &&
+          mark.mark.revision != 0 && mark.mark.error.empty()) {
+        sender->adopt_listing(std::move(earlier->listed));
+        listed_until = earlier->until;
+      }
+      earlier.reset();
     }
     const Result<void> done = co_await sender->process(&mark);
     if (!done) co_return co_await note_error(mark, done.error(), true);
     has_progressed_ = true;
   }
+  std::optional<RemoteKey> listed = sender ? sender->take_listing() : std::nullopt;
+  if (listed && listed->versions.size() > kMarksPerPage)
+    long_listing_ = LongListing{link->bucket, *std::move(listed), listed_until};
 }
 
 Task<void> MarkQueue::note_error(StoredMark mark, Error error, bool may_have_sent) {

@@ -55,6 +55,13 @@ class MarkQueue {
   BucketPtr bucket_;  // as of the last page
   uint64_t revision_ = 0;
   uint64_t first_revision_ = 0;  // of the last pass
+  // Of a key with more versions than a page has marks, so that a scan does not list it for each page.
+  struct LongListing {
+    BucketPtr bucket{};
+    RemoteKey listed{};
+    Time until{};
+  };
+  std::optional<LongListing> long_listing_;
   LinkPtr link_;
   Time link_until_{};
   // Since the last page.

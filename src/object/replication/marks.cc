@@ -111,7 +111,9 @@ void mark_edited(Commit& commit, const Buckets::Ref& ref, std::string_view key, 
   VersionReplication& replication = record.replication;
   const ReplicationRule* const rule = replication_rule_for(ref.config(), key, record);
   if (replication.state == ReplicationState::replica) return;
-  if (replication.state == ReplicationState::none && (rule == nullptr || rule->existing_objects != true)) {
+  // A version may get the tag of a filter only after its upload.
+  const bool is_selected = rule != nullptr && (rule->existing_objects == true || !rule->tags.empty());
+  if (replication.state == ReplicationState::none && !is_selected) {
     if (may_have_copies(record)) ++replication.edits;
     return;
   }

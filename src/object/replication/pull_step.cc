@@ -118,7 +118,12 @@ class PullStep {
 
   Task<void> pull_keys() {
     while (outcome_ && next_ < keys_.size()) {
-      Result<void> pulled = co_await pull_key(&keys_[next_++]);
+      RemoteKey* const key = &keys_[next_++];
+      Result<void> pulled = co_await context_.key_slots.take(1, link_.call.cancel);
+      if (pulled) {
+        pulled = co_await pull_key(key);
+        context_.key_slots.give();
+      }
       if (!pulled) outcome_ = std::move(pulled);
     }
   }

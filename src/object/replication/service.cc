@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "object/keys.h"
-#include "object/replication/foreign_replicas.h"
 #include "object/replication/nested_keys.h"
+#include "object/replication/prefix_owner.h"
 #include "object/replication/remote_versions.h"
 #include "remote/overlap.h"
 #include "remote/registry.h"
@@ -194,22 +194,31 @@ Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std:
   co_return Result<void>();
 }
 
+Task<Result<bool>> ReplicationService::has_pulled(BucketPtr bucket, std::string remote, CallContext context) {
+  CO_TRY(const auto pull, co_await pull_of(bucket->info.name, context));
+  CO_TRY(const auto job, co_await last_pull(bucket->id, context));
+  remote::Registry registry(core_.client);
+  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  // The remote's URL may have changed since.
+  co_return pull && pull->remote == remote&& job && job->remote_path == path_of_remote(remotes, remote);
+}
+
+Task<Result<void>> ReplicationService::claim_remote(BucketPtr bucket, std::string remote, CallContext context) {
+  CO_TRY(const bool pulled, co_await has_pulled(bucket, remote, context));
+  CO_TRY(const ReplicationLink link, co_await context_.connect(std::move(bucket), std::move(remote), context));
+  co_return co_await claim_prefix(&link, pulled);
+}
+
 Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::string remote, CallContext context) {
   CO_TRY(const ReplicationLink link, co_await context_.connect(bucket, remote, context));
   if (bucket->config.replication.allowed_remote != remote)
     CO_TRY(co_await require_unshared(link.name(), remote, context));
   CO_TRY(require_unreserved_prefix(link));
+  CO_TRY(const bool pulled, co_await has_pulled(bucket, remote, context));
   Result<void> fits = co_await require_remote_versioning(&link);
   if (fits) fits = co_await require_prefix_unused(&link);
-  if (fits && bucket->config.replication.allowed_remote != remote) {
-    CO_TRY(const auto pull, co_await pull_of(link.name(), context));
-    CO_TRY(const auto job, co_await last_pull(bucket->id, context));
-    remote::Registry registry(core_.client);
-    CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
-    // The remote's URL may have changed since.
-    const bool pulled = pull && pull->remote == remote && job && job->remote_path == path_of_remote(remotes, remote);
-    fits = co_await require_no_foreign_replicas(&context_, &link, pulled, !remotes_ahead_after(job).empty());
-  }
+  if (fits && !pulled)
+    fits = co_await require_no_other_owner(&link, bucket->config.replication.allowed_remote == remote);
   if (fits && bucket->config.object_lock) {
     const auto lock = co_await link.client->lock_configuration(context.cancel);
     if (!lock) fits = lock.error();
@@ -290,6 +299,11 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     if (unshared.code() == Errc::condition_failed && !rules.by_administrator) co_return remote_not_allowed(bucket);
     CO_TRY(unshared);
   }
+  const ReplicationConfig& before = found->config.replication;
+  // A restore leaves disabled rules. If the remote is down or full, the audit writes the missing record later.
+  if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled) &&
+      (before.remote != remote || std::ranges::none_of(before.rules, &ReplicationRule::enabled)))
+    (void)co_await claim_remote(found, remote, context);
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
   const bool asks = std::ranges::any_of(

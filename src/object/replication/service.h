@@ -40,6 +40,9 @@ class ReplicationService final : public Replication {
   // The name of the remote that the rules mean, if their author may use it.
   Task<Result<std::string>> choose_remote(BucketPtr bucket, const Rules* rules, CallContext context);
   Task<Result<void>> require_unshared(std::string bucket, std::string remote, CallContext context);
+  Task<Result<bool>> has_pulled(BucketPtr bucket, std::string remote, CallContext context);
+  // Records the bucket as the prefix's owner, in place of another only after a pull.
+  Task<Result<void>> claim_remote(BucketPtr bucket, std::string remote, CallContext context);
   Task<Result<void>> check_remote(BucketPtr bucket, std::string remote, CallContext context);
   // Allows the remote before any rule uses it. Of two buckets that race for one, at least one fails.
   // `checked` is the place_of() that its checks have seen.

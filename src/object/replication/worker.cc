@@ -185,8 +185,7 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
     alarms->raise(code, {.code = code,
                          .what = printable(what),
                          .danger = "these versions have no up-to-date off-site copy",
-                         .cure = printable(cure),
-                         .unhealthy = false});
+                         .cure = printable(cure)});
   };
   const auto lost = std::ranges::find(statuses, kRemoteLossError, &ReplicationStatus::last_error);
   if (lost == statuses.end()) {
@@ -194,6 +193,17 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   } else {
     warn("replication_missing", fmt::format("remote {} has lost versions of bucket {}", lost->remote, lost->bucket),
          "check the remote's lifecycle rules, then: cairn replication resync " + lost->bucket);
+  }
+  // With nothing pending, failed or lost, an error is that of the audit.
+  const auto unchecked = std::ranges::find_if(statuses, [](const ReplicationStatus& one) {
+    return one.configured && one.pending + one.failed == 0 && !one.scanning && !one.last_error.empty() &&
+           one.last_error != kRemoteLossError;
+  });
+  if (unchecked == statuses.end()) {
+    alarms->clear("replication_unchecked");
+  } else {
+    warn("replication_unchecked", fmt::format("bucket {}: {}", unchecked->bucket, unchecked->last_error),
+         "repair the remote, then: cairn replication resync " + unchecked->bucket);
   }
   if (failing == nullptr) {
     alarms->clear("replication_failed");

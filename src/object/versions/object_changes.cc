@@ -103,6 +103,7 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
     ObjectRecord record = *state.target();
     CO_TRY(check_retention_change(record.attributes.retention, info.attributes.retention, edit.bypass_governance,
                                   earliest_unix_ns(core_.wall)));
+    CO_TRY(check_lock_covers_bytes(record.attributes, info.attributes, earliest_unix_ns(core_.wall)));
     if (!ref.config().object_lock) CO_TRY(apply_lock_settings(ref.config(), info.attributes, 0));
     info.attributes.storage_class = edit.storage_class.value_or(record.attributes.storage_class);
     if (!edit.storage_class && may_have_copies(record)) remember_state(record);

@@ -28,6 +28,16 @@ Result<void> check_retention_change(const Retention& before, const Retention& af
   return {};
 }
 
+Result<void> check_lock_covers_bytes(const Attributes& before, const Attributes& after, int64_t now_unix_ns) {
+  const auto is_locked_link = [&](const Attributes& version) {
+    return version.link.kind != Link::Kind::none && !check_may_remove(version, false, now_unix_ns);
+  };
+  if (!is_locked_link(after) || is_locked_link(before)) return {};
+  return Error(Errc::invalid_argument,
+               "Object lock can't protect the bytes of a large object or a symlink. Upload the object in one piece, "
+               "or with S3's multipart upload.");
+}
+
 Result<void> apply_lock_settings(const BucketConfig& config, Attributes& version, int64_t now_unix_ns,
                                  Duration clock_disagreement) {
   if (!config.object_lock && (version.retention.mode != LockMode::none || version.legal_hold)) {

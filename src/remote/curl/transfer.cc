@@ -44,6 +44,11 @@ Error curl_failure(CURLcode code, std::string_view details) {
   }
 }
 
+// libcurl allocates both buffers for each transfer, however little it moves.
+long buffer_bytes_for(uint64_t body_bytes) {
+  return static_cast<long>(std::clamp<uint64_t>(body_bytes, CURL_MAX_WRITE_SIZE, kCurlBufferBytes));
+}
+
 }  // namespace
 
 template <typename T>
@@ -70,8 +75,8 @@ void Transfer::set_connection_options() {
   // Otherwise the end of a transfer waits for a hung name lookup, and with it all other transfers.
   set(CURLOPT_QUICK_EXIT, 1L);
   set(CURLOPT_CONNECTTIMEOUT, kConnectTimeoutS);
-  set(CURLOPT_BUFFERSIZE, kCurlBufferBytes);
-  set(CURLOPT_UPLOAD_BUFFERSIZE, kCurlBufferBytes);
+  set(CURLOPT_BUFFERSIZE, buffer_bytes_for(request_.method == "GET" ? request_.max_response_bytes : 0));
+  set(CURLOPT_UPLOAD_BUFFERSIZE, buffer_bytes_for(request_.body.size()));
   // Even when empty, these two override the environment.
   set(CURLOPT_PROXY, settings_.proxy.c_str());
   set(CURLOPT_NOPROXY, "");

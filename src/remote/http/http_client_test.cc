@@ -74,6 +74,13 @@ class HttpClient : public ::testing::Test, private WallClock {
   const HttpResponse stored_{200, {{"etag", "\"e\""}, {"x-amz-version-id", "v"}}};
 };
 
+TEST_F(HttpClient, AdoptsVirtualHostsIfTheServerDemandsThem) {
+  respond({s3_error(403, "SecondLevelDomainForbidden"), stored_});
+  ASSERT_TRUE(put());
+  EXPECT_EQ(url(), "http://b.s3.invalid/p/k");
+  EXPECT_EQ(sent("host"), "b.s3.invalid");
+}
+
 TEST_F(HttpClient, SignsAsBotocoreDoes) {
   respond({Error(Errc::closed), stored_});
   const PutOptions options{.headers = {{"X-Amz-Meta-A", " x  y "}},

@@ -45,6 +45,12 @@ std::string crc_of(const Body& body) {
   return to_base64(std::bit_cast<std::array<std::byte, 4>>(std::byteswap(crc)));
 }
 
+// The refusals of path-style requests by Alibaba's, Tencent's, Huawei's and Volcengine's services.
+bool demands_virtual_host(const Failure& failure) {
+  return failure.code == "SecondLevelDomainForbidden" || failure.code == "PathStyleDomainForbidden" ||
+         failure.code == "VirtualHostDomainRequired" || failure.code == "InvalidPathAccess";
+}
+
 Requester::Outcome fail(Error error) { return std::unexpected(Failure{.error = std::move(error)}); }
 
 Requester::Outcome outcome_of(const S3Request& request, Result<HttpResponse> response) {
@@ -114,6 +120,7 @@ Task<Requester::Outcome> Requester::retry(const S3Request& request, Checksums ch
   int timeouts = 0;
   for (int attempt = 1; !cancel.cancelled(); ++attempt) {
     const std::string region = settings_.region.empty() ? context_.traits.region : settings_.region;
+    const bool is_path_style = !context_.traits.needs_virtual_host;
     sign(request, region, *http);
     auto response = co_await transport_->send(*http, cancel);
     if (!response && cancel.cancelled()) break;
@@ -124,6 +131,10 @@ Task<Requester::Outcome> Requester::retry(const S3Request& request, Checksums ch
     const Failure& failure = outcome.error();
     if (settings_.region.empty() && !failure.region.empty() && failure.region != region) {
       context_.traits.region = failure.region;
+      continue;
+    }
+    if (is_path_style && demands_virtual_host(failure)) {
+      context_.traits.needs_virtual_host = true;
       continue;
     }
     if (!failure.is_transient || !request.retries) co_return outcome;
@@ -162,15 +173,20 @@ Task<Result<HttpRequest>> Requester::prepare(const S3Request& request, Checksums
 }
 
 void Requester::sign(const S3Request& request, const std::string& region, HttpRequest& http) const {
-  const std::string path = "/" + uri_encode(path_of(request), true);
+  std::string host = location_.host;
+  std::string path = "/" + uri_encode(path_of(request), true);
+  if (context_.traits.needs_virtual_host) {
+    host = lower_case(location_.bucket) + "." + host;
+    path = request.key ? path.substr(1 + location_.bucket.size()) : "/";
+  }
   std::string query;
   append_canonical_query(query, request.query, false);
-  http.url = fmt::format("{}://{}{}{}{}", location_.tls ? "https" : "http", location_.host, path,
-                         query.empty() ? "" : "?", query);
+  http.url =
+      fmt::format("{}://{}{}{}{}", location_.tls ? "https" : "http", host, path, query.empty() ? "" : "?", query);
 
   const std::string timestamp = format_amz_timestamp(context_.wall_clock.unix_ns() / seconds(1).ns);
   http.headers.erase("authorization");
-  http.headers["host"] = location_.host;
+  http.headers["host"] = host;
   http.headers["x-amz-date"] = timestamp;
   std::string canonical = fmt::format("{}\n{}\n{}\n", http.method, path, query);
   std::string names;

@@ -19,7 +19,8 @@ struct ServerTraits {
 
   std::string region = "us-east-1";  // unless the settings name one
   Crc crc = Crc::unknown;
-  bool lists_partially = false;  // MinIO, at the last check of its pools
+  bool needs_virtual_host = false;  // the bucket is addressed as BUCKET.HOST
+  bool lists_partially = false;     // MinIO, at the last check of its pools
 };
 
 struct S3Request {

@@ -57,14 +57,28 @@ Result<void> revise_remote(remote::Remote& remote, const json& body) {
   return remote::validate(settings);
 }
 
+Task<Result<void>> probe_backup_writes(remote::S3Client* bucket, CancelToken cancel) {
+  const std::string key = "cairn-backup/check";
+  const std::string body = "written by cairn remote check";
+  CO_TRY(co_await bucket->put(key, remote::Body(body), {.authenticated = true}, cancel));
+  CO_TRY(co_await bucket->remove(key, {}, cancel));
+  co_return Result<void>();
+}
+
 JsonTask probe_remote_bucket(const backup::Environment& environment, std::shared_ptr<remote::S3Client> bucket,
-                             backup::Repository::Options options) {
+                             backup::Repository::Options options, bool must_write) {
   CO_TRY(co_await bucket->server_time_unix_s(options.cancel));
-  // Credentials that are limited to objects may not read these two.
+  // Credentials that may not read these two are enough to restore.
   const auto versioning = co_await bucket->versioning(options.cancel);
+  if (versioning.code() == Errc::permission_denied && must_write)
+    co_return Error(versioning.error()).with_context("backups and replication need s3:GetBucketVersioning");
   if (!versioning && versioning.code() != Errc::permission_denied) co_return versioning.error();
   const auto lock = co_await bucket->lock_configuration(options.cancel);
   if (!lock && lock.code() != Errc::permission_denied) co_return lock.error();
+  const bool backs_up = must_write && !options.key.empty();
+  if (!lock && backs_up && *versioning != remote::Versioning::off)
+    co_return Error(lock.error()).with_context("backups need s3:GetBucketObjectLockConfiguration");
+  if (backs_up) CO_TRY(co_await probe_backup_writes(bucket.get(), options.cancel));
   // Last, because it may bind the bucket to a key that the client discards after a refusal.
   if (!options.key.empty()) CO_TRY(co_await backup::Repository::open(environment, bucket, options));
   json features{{"versioning", versioning && *versioning == remote::Versioning::enabled},
@@ -143,14 +157,14 @@ std::vector<Route> RemoteRoutes::routes() {
   };
 }
 
-JsonTask RemoteRoutes::probe(const Call& call, const remote::Remote& remote, bool create_repository) {
+JsonTask RemoteRoutes::probe(const Call& call, const remote::Remote& remote, bool create_repository, bool must_write) {
   CO_TRY(require_backups(backups_));
   const backup::Environment& environment = backups_->environment();
   Deadline deadline(environment.loop, environment.loop.now() + kRemoteCallTimeout, call.cancel);
   CO_TRY(auto bucket, factory_->open(remote.settings));
   auto features = co_await probe_remote_bucket(
       environment, std::move(bucket),
-      {.key = remote.sealing_key, .create = create_repository, .cancel = deadline.token()});
+      {.key = remote.sealing_key, .create = create_repository, .cancel = deadline.token()}, must_write);
   if (!features) co_return error_of_remote(remote.settings.name, features.error());
   co_return features;
 }
@@ -210,7 +224,7 @@ JsonTask RemoteRoutes::update_remote(const Call& call) {
 
 JsonTask RemoteRoutes::check_remote(const Call& call) {
   CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
-  co_return co_await probe(call, remote, /*create_repository=*/false);
+  co_return co_await probe(call, remote, /*create_repository=*/false, /*must_write=*/true);
 }
 
 JsonTask RemoteRoutes::delete_remote(const Call& call) {

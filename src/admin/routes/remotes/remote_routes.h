@@ -28,7 +28,7 @@ class RemoteRoutes final : public RouteGroup {
   JsonTask delete_remote(const Call& call);
 
   // Checks the server, the credentials and the key, and returns the bucket's features.
-  JsonTask probe(const Call& call, const remote::Remote& remote, bool create_repository);
+  JsonTask probe(const Call& call, const remote::Remote& remote, bool create_repository, bool must_write = false);
 
   remote::Registry registry_;
   object::ObjectStore& objects_;

@@ -3,10 +3,10 @@
 namespace cairn::object {
 namespace {
 
-// "b" has sent "folder/k" to far/b/, and no bucket has that version any more.
-class ForeignReplicasTest : public ReplicationTest {
+// "b" has sent "folder/k" to far/b/ without an owner record, as earlier releases did.
+class PrefixOwnerTest : public ReplicationTest {
  public:
-  ForeignReplicasTest() {
+  PrefixOwnerTest() {
     move_remote("far/b");
     replicate();
     write("folder/k", "");
@@ -14,6 +14,7 @@ class ForeignReplicasTest : public ReplicationTest {
     const VersionId version = wait(&Store::head, ObjectName("folder/k"))->version;
     EXPECT_TRUE(wait(&Store::remove, ObjectName("folder/k", version), WriteConditions{}));
     EXPECT_TRUE(ask(&Replication::allow, "b", ""));
+    EXPECT_EQ(far.objects.erase("b/cairn-replication/owner"), 1U);
     EXPECT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
   }
   void move_remote(const std::string& path) {
@@ -29,10 +30,10 @@ class ForeignReplicasTest : public ReplicationTest {
   remote::Registry registry{world.client};
 };
 
-TEST_F(ForeignReplicasTest, AreFoundFromAboveAndBelow) {
+TEST_F(PrefixOwnerTest, ReplicasAreFoundFromAboveAndBelow) {
   for (const char* path : {"far", "far/b", "far/b/folder"}) {
     move_remote(path);
-    EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks")) << path;
+    EXPECT_TRUE(refusal().contains("a restore would add them")) << path;
   }
   move_remote("far/c/cairn-backup");
   EXPECT_TRUE(refusal().contains("Cairn's own data"));
@@ -40,30 +41,18 @@ TEST_F(ForeignReplicasTest, AreFoundFromAboveAndBelow) {
   EXPECT_EQ(refusal(), "");
 }
 
-TEST_F(ForeignReplicasTest, AreFoundBehindCairnsFoldersAndOwnReplicas) {
+TEST_F(PrefixOwnerTest, ReplicasAreFoundBehindCairnsFolders) {
   for (int i = 0; i < 17'000; ++i) ASSERT_TRUE(far.put(fmt::format("b/cairn-replication/{}", i), "", {}, 1));
-  EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks"));
-  server.set_fault_hook([](Operation operation, const std::string& key) {
-    return operation == Operation::head && key.ends_with("/k") ? Fault::refuse : Fault::none;
-  });
-  EXPECT_NE(refusal(), "");
-  server.set_fault_hook({});
-  write("a", "");
-  move_remote("far/own");
-  replicate({{.enabled = true, .existing_objects = true}});
-  drain();
-  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
-  far.objects["own/inner/folder/k"] = far.objects.at("b/folder/k");
-  EXPECT_FALSE(ask(&Replication::allow, "b", "far"));
+  EXPECT_TRUE(refusal().contains("a restore would add them"));
 }
 
-TEST_F(ForeignReplicasTest, AreFoundByTheirAttributesAlone) {
+TEST_F(PrefixOwnerTest, TheOwnerOfALongerPrefixIsFound) {
   ASSERT_TRUE(far.put("outer/inner/cairn-replication/1", "", {}, 1));
   move_remote("far/outer");
-  EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks"));
+  EXPECT_TRUE(refusal().contains("a restore would add them"));
 }
 
-TEST_F(ForeignReplicasTest, AReusedNameAdmitsNoPullOfAnotherBucket) {
+TEST_F(PrefixOwnerTest, AReusedNameAdmitsNoPullOfAnotherBucket) {
   write("own", "");
   move_remote("far/unused");
   pull("b");
@@ -84,7 +73,7 @@ TEST_F(ReplicationTest, AnEqualObjectFromBeforeVersioningOwnsNoPrefix) {
   EXPECT_TRUE(ask(&Replication::allow, "b", "far"));
 }
 
-TEST_F(ForeignReplicasTest, TwoBucketsThatRaceDoNotShareARemote) {
+TEST_F(PrefixOwnerTest, TwoBucketsThatRaceDoNotShareARemote) {
   move_remote("far/empty");
   size_t allowed = 0;
   const auto allow = [](Replication* replication, std::string bucket, size_t* count) -> Task<void> {
@@ -99,7 +88,7 @@ TEST_F(ForeignReplicasTest, TwoBucketsThatRaceDoNotShareARemote) {
   EXPECT_EQ(assigned, allowed);
 }
 
-TEST_F(ForeignReplicasTest, ARemoteThatMovesDuringItsCheckIsRefused) {
+TEST_F(PrefixOwnerTest, ARemoteThatMovesDuringItsCheckIsRefused) {
   move_remote("far/empty");
   server.options().latency_max = seconds(2);
   std::optional<Result<void>> allowed;
@@ -116,7 +105,7 @@ TEST_F(ForeignReplicasTest, ARemoteThatMovesDuringItsCheckIsRefused) {
   EXPECT_EQ(ask(&Replication::status, "c")->allowed_remote, "");
 }
 
-TEST_F(ForeignReplicasTest, ACancelledPullVouchesForNoNewUrl) {
+TEST_F(PrefixOwnerTest, ACancelledPullVouchesForNoNewUrl) {
   for (int i = 0; i < 10; ++i) {
     ASSERT_TRUE(far.put(fmt::format("b/{}", i), "abc", {}, server.now_unix_s()));
     far.find(fmt::format("b/{}", i))->etag = "900150983cd24fb0d6963f7d28e17f72";
@@ -136,22 +125,40 @@ TEST_F(ForeignReplicasTest, ACancelledPullVouchesForNoNewUrl) {
   for (int i = 0; i < 10; ++i) EXPECT_EQ(arrived(fmt::format("new/{}", i)), Lines{"abc"});
 }
 
-TEST_F(ForeignReplicasTest, APullCountsOnlyForTheUrlThatItRead) {
+TEST_F(PrefixOwnerTest, APullCountsOnlyForTheUrlThatItRead) {
   move_remote("far/unused");
   pull("c");
   move_remote("far/b");
-  EXPECT_TRUE(refusal().contains("has replicas that this bucket lacks"));
+  EXPECT_TRUE(refusal().contains("a restore would add them"));
   EXPECT_EQ(pull("c").versions, 1U);
   EXPECT_EQ(refusal(), "");
 }
 
-TEST_F(ForeignReplicasTest, AnotherHostMayBeTheSameServer) {
+TEST_F(PrefixOwnerTest, AnotherHostMayBeTheSameServer) {
   move_remote("far/empty");
   ASSERT_TRUE(ask(&Replication::allow, "b", "far"));
   remote::Remote alias{Id128{{2}}, remote::FakeServer::settings("alias")};
   alias.settings.url = "http://alias.invalid/far/empty";
   ASSERT_TRUE(run(&remote::Registry::create, &registry, alias, client::CallContext{}));
   EXPECT_TRUE(refusal("alias").contains("is assigned to bucket 'b'"));
+}
+
+TEST_F(ReplicationTest, AnEmptyPrefixHasOneOwnerUntilAPullTakesItOver) {
+  replicate();
+  ASSERT_TRUE(ask(&Replication::allow, "b", ""));
+  ASSERT_TRUE(run(&Store::create_bucket, store.get(), "c", std::string(), CallContext{}));
+  EXPECT_EQ(ask(&Replication::allow, "c", "far").code(), Errc::condition_failed);
+  pull("c");
+  ASSERT_TRUE(ask(&Replication::configure, "c", Replication::Rules{"far", "", {{.enabled = true}}, true}));
+  ASSERT_TRUE(ask(&Replication::allow, "c", ""));
+  EXPECT_EQ(ask(&Replication::allow, "b", "far").code(), Errc::condition_failed);
+}
+
+TEST_F(ReplicationTest, TheAuditWritesAMissingOwnerRecord) {
+  replicate();
+  ASSERT_EQ(far.objects.erase("cairn-replication/owner"), 1U);
+  loop.run_for(seconds(230));
+  EXPECT_EQ(arrived("cairn-replication/owner").size(), 1U);
 }
 
 }  // namespace
