@@ -79,7 +79,7 @@ class Backups(suite.NodeTest):
         first = self.back_up("--volume", "disk")
         host.write(MIB, payload.make(2, PAGE))
         second = self.back_up("--volume", "disk")
-        self.assertEqual(self.protection("disk"), "ok")
+        self.assertEqual(self.protection("disk"), "local")
         self.assertRegex(self.cairn("status"), r"Off-site: [1-9]\d* of .* the newest is ")
         for source in (self.remote, self.offline):
             self.assertEqual(self.listed("--volume", "disk", *source), [first, second])

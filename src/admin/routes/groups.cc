@@ -103,7 +103,7 @@ void add_route_groups(RouteTable& table, const Api::Context& context, FanOut& fa
   table.add(std::make_unique<ScheduleRoutes>(context.backups));
   table.add(std::make_unique<RepositoryRoutes>(context.backups, context.clock));
   table.add(std::make_unique<BackupJobRoutes>(context.backups));
-  table.add(std::make_unique<ProtectionRoutes>(context.backups, context.objects, context.wall_clock));
+  table.add(std::make_unique<ProtectionRoutes>(context.client, context.backups, context.objects, context.wall_clock));
 }
 
 }  // namespace cairn::admin

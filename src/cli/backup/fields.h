@@ -26,7 +26,8 @@ inline Table::Cell state_field(const nlohmann::json& object) {
   const std::string state = text_of(object, "state");
   if (state == "done" || state == "ok") return {state, Tone::good};
   if (state == "failed" || state == "failing" || state == "damaged") return {state, Tone::bad};
-  const bool warns = state == "none" || state == "partial" || state == "overdue" || state == "skipped";
+  const bool warns =
+      state == "none" || state == "local" || state == "partial" || state == "overdue" || state == "skipped";
   return {state, warns ? Tone::warning : Tone::plain};
 }
 

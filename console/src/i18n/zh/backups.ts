@@ -41,6 +41,7 @@ export const backups = {
   "Finished backups are not affected.": "已完成的备份不受影响。",
   "For example 15m, 6h or 1d.": "例如 15m、6h 或 1d。",
   "Has a copy": "已有副本",
+  "Copy in this cluster": "副本在本集群内",
   "I have saved the key outside this cluster": "我已将密钥保存在本集群之外",
   "If this cluster is lost, nobody can read its backups without this key. It is shown only now.":
     "如果本集群丢失，没有此密钥任何人都无法读取其备份。密钥仅在此时显示。",

@@ -62,6 +62,7 @@ const STATES: Record<ProtectedSource["state"], [Tone, Text]> = {
   failing: ["bad", "Backups fail"],
   overdue: ["warning", "Overdue"],
   none: ["warning", "No copy"],
+  local: ["warning", "Copy in this cluster"],
   partial: ["warning", "Incomplete"],
   ok: ["good", "Has a copy"],
 };

@@ -33,9 +33,11 @@ std::string_view protection_state(const object::ReplicationStatus& bucket, int64
 
 class ProtectionTally {
  public:
-  explicit ProtectionTally(bool summary_only) : summary_only_(summary_only) {}
+  ProtectionTally(bool summary_only, const std::set<std::string>& local_remotes)
+      : summary_only_(summary_only), local_remotes_(local_remotes) {}
 
   void add(std::string_view kind, std::string_view state, const backup::Protection& copy) {
+    if (state == "ok" && local_remotes_.contains(copy.remote)) state = "local";
     if (state == "overdue") ++overdue_;
     if (state == "damaged") ++damaged_;
     // Every job also saves the configuration, whose fresh copy would hide the age of the data's.
@@ -87,6 +89,7 @@ class ProtectionTally {
   }
 
   bool summary_only_;
+  const std::set<std::string>& local_remotes_;
   std::vector<Row> rows_;
   uint64_t total_ = 0;
   uint64_t unprotected_ = 0;
@@ -99,8 +102,8 @@ class ProtectionTally {
 }  // namespace
 
 json protection_report(std::span<const backup::Protection> sources, std::span<const object::ReplicationStatus> buckets,
-                       int64_t now_unix_ns, bool summary_only, Page page) {
-  ProtectionTally tally(summary_only);
+                       int64_t now_unix_ns, bool summary_only, Page page, const std::set<std::string>& local_remotes) {
+  ProtectionTally tally(summary_only, local_remotes);
   for (const backup::Protection& source : sources)
     tally.add(source_kind_name(source.source.kind), protection_state(source), source);
   for (const object::ReplicationStatus& bucket : buckets) {
@@ -117,6 +120,18 @@ std::vector<Route> ProtectionRoutes::routes() {
   return {{"GET", "/v1/protection", kViewers, handler(&ProtectionRoutes::get_protection), Input::page, Trait::volumes}};
 }
 
+// The host says nothing, since a cluster has many names. The key alone doesn't either: a migration imports keys.
+Task<Result<bool>> ProtectionRoutes::is_local(const remote::Settings* remote, object::CallContext context) {
+  const auto key = co_await objects_.get_access_key(remote->access_key, context);
+  if (!key && key.code() != Errc::not_found) co_return key.error();
+  if (!key || key->secret_key != remote->secret_key) co_return false;
+  CO_TRY(const remote::Location place, remote::parse_url(remote->url));
+  object::ListQuery own_folders{.prefix = place.prefix + "cairn-", .max_keys = 1};
+  const auto found = co_await objects_.list(place.bucket, std::move(own_folders), context);
+  if (!found && found.code() != Errc::not_found) co_return found.error();
+  co_return found && !found->objects.empty();
+}
+
 JsonTask ProtectionRoutes::get_protection(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request, {"summary"}, Page::OtherQuery::check));
   CO_TRY(const bool summary_only, page.flag("summary"));
@@ -126,7 +141,13 @@ JsonTask ProtectionRoutes::get_protection(const Call& call) {
   if (object::Replication* const replication = objects_.replication()) {
     CO_TRY(buckets, co_await replication->statuses(call.within(kRemoteCallTimeout)));
   }
-  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only, std::move(page));
+  CO_TRY(const auto remotes, co_await registry_.list(call.client_context()));
+  std::set<std::string> local_remotes;
+  for (const remote::Remote& remote : remotes) {
+    CO_TRY(const bool local, co_await is_local(&remote.settings, call.within()));
+    if (local) local_remotes.insert(remote.settings.name);
+  }
+  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only, std::move(page), local_remotes);
 }
 
 }  // namespace cairn::admin
