@@ -174,7 +174,7 @@ TEST_F(ApiTest, BadBodiesAreRefused) {
 }
 
 TEST_F(ApiTest, SecretsAreShownOnce) {
-  const auto created = json::parse(call("POST", "/v1/keys", R"({"note": "for backups"})").body);
+  const auto created = json::parse(call("POST", "/v1/keys", R"({"user": "admin", "note": "for backups"})").body);
   EXPECT_EQ(created["access_key"].get<std::string>().size(), 20u);
   EXPECT_EQ(created["secret_key"].get<std::string>().size(), 40u);
   EXPECT_EQ(created["created_unix_ns"], 42);
@@ -187,9 +187,13 @@ TEST_F(ApiTest, SecretsAreShownOnce) {
 }
 
 TEST_F(ApiTest, GivenKeysAreChecked) {
-  EXPECT_EQ(call("POST", "/v1/keys", R"({"access_key": "alice", "secret_key": "correct horse"})").status, 400);
-  EXPECT_EQ(call("POST", "/v1/keys", R"({"access_key": "alice", "secret_key": "correct-horse"})").status, 201);
-  EXPECT_EQ(outcome(call("POST", "/v1/keys", R"({"access_key": "alice"})")), "409 already_exists");
+  EXPECT_EQ(
+      call("POST", "/v1/keys", R"({"user": "admin", "access_key": "alice", "secret_key": "correct horse"})").status,
+      400);
+  EXPECT_EQ(
+      call("POST", "/v1/keys", R"({"user": "admin", "access_key": "alice", "secret_key": "correct-horse"})").status,
+      201);
+  EXPECT_EQ(outcome(call("POST", "/v1/keys", R"({"user": "admin", "access_key": "alice"})")), "409 already_exists");
   for (const char* body : {R"({"access_key": "a/b"})", R"({"access_key": "ab"})", R"({"access_key": "a b c"})",
                            R"({"access_key": "alice2", "secret_key": "short"})", R"({"access_key": ["x"]})"}) {
     EXPECT_EQ(outcome(call("POST", "/v1/keys", body)), "400 invalid_argument") << body;

@@ -162,7 +162,7 @@ int run(int argc, char** argv) {
   completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
 
   try {
-    app.parse(argc, HiddenArguments(argc, argv, {"--secret", "--target-secret", "--tls-key"}).argv());
+    app.parse(argc, HiddenArguments(argc, argv, {"--secret", "--target-secret", "--tls-key", "--secret-key"}).argv());
   } catch (const CLI::ParseError& error) {
     const auto code = static_cast<CLI::ExitCodes>(error.get_exit_code());
     const bool is_about_words = code == CLI::ExitCodes::RequiredError || code == CLI::ExitCodes::ExtrasError;

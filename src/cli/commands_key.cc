@@ -38,7 +38,7 @@ std::string render_new_key(const json& answer, const Style& style) {
 }
 
 std::string render_keys(const json& answer, const Style& style) {
-  if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create\n";
+  if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create --user NAME\n";
   Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"EXPIRES"}, {"LAST USED"}, {"NOTE"}});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
@@ -57,7 +57,8 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   auto* key = app.add_subcommand("key", "create, list and remove access keys for S3 clients");
   key->require_subcommand(1);
   key->footer(
-      "Examples:\n  cairn key create --user alice --note 'backups of host a'\n  cairn --json key create | jq -r "
+      "Examples:\n  cairn key create --user alice --note 'backups of host a'\n  cairn --json key create --user alice | "
+      "jq -r "
       ".secret_key\n"
       "  cairn key remove CAXXXXXXXXXXXXXXXXXX");
 
@@ -76,13 +77,10 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   const auto values = std::make_shared<Values>();
   auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
   create->add_option("--access-key", values->access_key, "the access key")->type_name("KEY");
-  create
-      ->add_option("--secret-key", values->secret_key,
-                   "the secret key; other local users can see command-line arguments")
-      ->type_name("SECRET");
+  create->add_option("--secret-key", values->secret_key, "the secret key")->type_name("SECRET");
   create->add_option("--note", values->note, "a description of the key's purpose")->type_name("TEXT");
   add_member_option(*create, "--user", values->user, "user",
-                    "whose key it is; default: the administrator, who can do everything")
+                    "whose key it is (required); a key of the user admin can do everything")
       ->type_name("NAME");
   create->add_flag("--restricted", values->restricted,
                    "the key has none of the user's rights, only those that Swift ACLs grant to it");

@@ -109,7 +109,9 @@ void add_token_commands(CLI::App& app, Action& chosen) {
   add_named("remove", "revoke a token on all nodes")->alias("revoke")->callback([&chosen, path] {
     chosen = [path](Session& s) {
       return show(s, s.client.remove(path()), [](const json& answer, const Style&) {
-        return fmt::format("removed token {}\n", text_of(answer, "deleted"));
+        std::string text = fmt::format("removed token {}\n", text_of(answer, "deleted"));
+        for (const json& line : list_of(answer, "warnings")) text += line.get<std::string>() + "\n";
+        return text;
       });
     };
   });

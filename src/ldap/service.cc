@@ -124,6 +124,7 @@ void Service::report(const std::string& directory, const Result<Summary>& outcom
         directory);
   } else {
     alarm.code = "ldap_sync_failed";
+    alarm.unhealthy = true;
     alarm.what = fmt::format("directory {} can't be synced: {}", directory, outcome.error().message());
     alarm.cure = fmt::format("remove the cause, and check with: cairn ldap test {}", directory);
   }

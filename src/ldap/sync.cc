@@ -7,10 +7,13 @@
 #include <set>
 #include <utility>
 
+#include "base/printable.h"
+
 namespace cairn::ldap {
 namespace {
 
 constexpr size_t kGroupsPerChange = 500;
+constexpr size_t kMaxOwnNameBytes = 256;
 
 // One that the listing lacks is disabled.
 object::OutsidePerson listed_person(const Listing& listing, const std::string& subject) {
@@ -220,7 +223,14 @@ Task<Result<void>> add_listed_groups(object::Directory& directory, const identit
     };
     for (const ListedGroup& group : listing.groups()) {
       if (changes.groups.size() == kGroupsPerChange) break;
-      if (!catalog.linked_groups(provider, {group.subject}).empty()) continue;
+      // People must be able to tell which of the directory's groups it is.
+      const std::string own_name = group.name.size() <= kMaxOwnNameBytes ? printable(group.name) : "";
+      if (const identity::Ids linked = catalog.linked_groups(provider, {group.subject}); !linked.empty()) {
+        const identity::Group& known = *catalog.group_with(linked.front());
+        if (known.description.empty() && !object::is_plain_outside_name(provider.name, group.name) && !own_name.empty())
+          changes.groups.emplace_back(known).description = own_name;
+        continue;
+      }
       std::string name = object::outside_name(provider, group.subject, group.name, false);
       if (!claim(name)) {
         name = object::outside_name(provider, group.subject, group.name, true);
@@ -230,6 +240,7 @@ Task<Result<void>> add_listed_groups(object::Directory& directory, const identit
                                 .name = std::move(name),
                                 .created_unix_ns = listing.as_of_unix_ns(),
                                 .outside_id = provider.outside_id(group.subject)});
+      if (!object::is_plain_outside_name(provider.name, group.name)) changes.groups.back().description = own_name;
     }
     has_more = changes.groups.size() == kGroupsPerChange;
     return changes;

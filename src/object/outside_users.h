@@ -25,6 +25,10 @@ struct OutsidePerson {
   int64_t latest_plausible_unix_ns = INT64_MAX;
 };
 
+// Whether `wanted` is a valid name as it is, with '_' for a space.
+bool is_plain_outside_name(std::string_view provider, std::string_view wanted);
+// NAME@PROVIDER. Any other name gets '=' and its digest, so that it never becomes the name of another.
+std::string encode_outside_name(std::string_view provider, std::string_view wanted, std::string_view mark = "");
 // A valid name for a user or group. `is_taken`: the first choice belongs to another.
 std::string outside_name(const identity::Provider& provider, std::string_view subject, std::string_view wanted,
                          bool is_taken);

@@ -40,8 +40,10 @@ Task<Result<std::string>> request_tokens(Issuer& issuer, const LoginCode& login)
     if (!settings.client_secret.empty()) request.body += "&client_secret=" + form_value(settings.client_secret);
   }
   CO_TRY(auto response, co_await issuer.call(std::move(request)));
+  const json refusal = response.status == 200 ? json() : parse_object(response.body);
+  if (response.status < 500)
+    issuer.note_client(response.status == 401 || text_claim(refusal, "error") == "invalid_client");
   if (response.status == 200) co_return std::move(response.body);
-  const json refusal = parse_object(response.body);
   if (text_claim(refusal, "error") == "invalid_grant")
     co_return Error(Errc::unauthenticated,
                     "the provider has refused the login's code, which may have expired; log in again");

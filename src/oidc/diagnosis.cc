@@ -34,12 +34,25 @@ Task<Result<std::string>> describe_token(Issuer& issuer, const Probe& probe) {
                                   fmt::join(token.audiences, ", "), fmt::join(groups, ", ")));
 }
 
-Alarm provider_alarm(const std::string& name, const Issuer::Fault& fault) {
+Alarm provider_alarm(const std::string& name, const Issuer::Fault& fault, bool fails_logins) {
   return {.code = "oidc_unavailable",
           .what = fmt::format("identity provider '{}' fails at the step '{}': {}", name, fault.step, fault.cause),
           .danger = "new logins through it may fail; sessions, access keys and local logins still work",
           .cure = "cairn oidc test " + name,
-          .unhealthy = false};
+          .unhealthy = fails_logins};
+}
+
+Task<std::optional<Alarm>> check_provider(Federation::Source source, bool fetches_keys) {
+  Issuer& issuer = *source.issuer;
+  if (fetches_keys) {
+    const bool has_keys = (co_await issuer.load()).has_value();
+    if (issuer.fault()) co_return provider_alarm(source.provider->name, *issuer.fault(), !has_keys);
+  }
+  // Only after a failed login, since each try is in the provider's log of attacks.
+  if (!issuer.refuses_client()) co_return std::nullopt;
+  const Result<void> client = co_await check_client(source.issuer, "http://localhost/");
+  if (client || !issuer.refuses_client()) co_return std::nullopt;
+  co_return provider_alarm(source.provider->name, {"client", client.error().message()}, true);
 }
 
 }  // namespace
@@ -67,7 +80,7 @@ Task<std::vector<Step>> test_provider(Federation::Source source, identity::Catal
   co_return steps;
 }
 
-Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, CancelToken cancel) {
+Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, bool fetches_keys, CancelToken cancel) {
   std::set<std::string> raised;
   while (co_await loop->sleep(kWatchInterval, cancel)) {
     const auto sources = co_await federation->sources({.deadline = loop->now() + kWatchInterval, .cancel = cancel});
@@ -75,10 +88,10 @@ Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, C
     std::set<std::string> failing;
     for (const Federation::Source& source : *sources) {
       if (cancel.reason() != Errc::ok) co_return;
-      (void)co_await source.issuer->load();
-      if (!source.issuer->fault()) continue;
+      std::optional<Alarm> alarm = co_await check_provider(source, fetches_keys);
+      if (!alarm) continue;
       const std::string key = "oidc/" + source.provider->name;
-      alarms->raise(key, provider_alarm(source.provider->name, *source.issuer->fault()));
+      alarms->raise(key, *std::move(alarm));
       failing.insert(key);
     }
     for (const std::string& key : raised) {

@@ -25,7 +25,7 @@ struct Probe {
 // Asks the server afresh, and changes no user. The steps end with the first that fails.
 Task<std::vector<Step>> test_provider(Federation::Source source, identity::CatalogPtr catalog, Probe probe);
 
-// Keeps the keys fresh, and a warning raised for each provider whose last fetch has failed.
-Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, CancelToken cancel);
+// Keeps an alarm raised for each provider that fails on this reactor. One reactor `fetches_keys`, to keep them fresh.
+Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, bool fetches_keys, CancelToken cancel);
 
 }  // namespace cairn::oidc

@@ -85,16 +85,33 @@ Task<Result<std::vector<Federation::Source>>> Federation::signers_of(const Token
   co_return signers;
 }
 
+Task<Result<bool>> Federation::has_linked_groups(identity::ProviderPtr provider, std::string subject,
+                                                 object::CallContext context) {
+  const auto user = co_await store_.directory().find_outside_user(provider->outside_id(subject), context);
+  if (user.code() == Errc::not_found) co_return false;
+  if (!user) co_return user.error();
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_catalog(context));
+  co_return std::ranges::any_of((*user)->groups, [&](identity::Id id) {
+    const identity::Group* const group = catalog->group_with(id);
+    return group != nullptr && provider->subject_of(group->outside_id).has_value();
+  });
+}
+
 Task<Result<Admission>> Federation::admit_person(const Token& token, object::CallContext context) {
   CO_TRY(const std::vector<Source> signers, co_await signers_of(token, context));
   for (const Source& source : signers) {
     const Settings& settings = source.issuer->settings();
     if (!is_id_token_of(token, settings)) continue;
-    // It may only have been asked for with fewer scopes, which must not take the user out of its groups.
+    // Keycloak omits an empty list. But so does a token with fewer scopes, which must not take a user out of its
+    // groups.
     if (!settings.groups_claim.empty() && find_claim(token.claims, settings.groups_claim) == nullptr) {
-      co_return Error(Errc::permission_denied,
-                      fmt::format("the token lacks the claim '{}'; have the provider put it into ID tokens",
-                                  excerpt(settings.groups_claim)));
+      CO_TRY(const bool has_groups, co_await has_linked_groups(source.provider, token.subject, context));
+      if (has_groups) {
+        co_return Error(Errc::permission_denied,
+                        fmt::format("the token lacks the claim '{}'; have the provider put it into ID tokens, or log "
+                                    "in to the console if you have left all groups",
+                                    excerpt(settings.groups_claim)));
+      }
     }
     co_return co_await admit_verified(source, token, context);
   }

@@ -50,6 +50,8 @@ class Federation {
 
  private:
   Task<Result<identity::CatalogPtr>> read_catalog(object::CallContext context);
+  Task<Result<bool>> has_linked_groups(identity::ProviderPtr provider, std::string subject,
+                                       object::CallContext context);
   // Several Kubernetes clusters can have one issuer's name, and several clients one issuer. Never empty.
   Task<Result<std::vector<Source>>> signers_of(const Token& token, object::CallContext context);
 

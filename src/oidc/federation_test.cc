@@ -3,8 +3,10 @@
 #include <cjose/jws.h>
 
 #include <cstdlib>
+#include <set>
 
 #include "control/pools.h"
+#include "object/outside_users.h"
 #include "object/testing/store_test_fixture.h"
 #include "oidc/issuer.h"
 
@@ -133,6 +135,21 @@ TEST_F(FederationTest, AnOlderTokenDoesNotBringGroupsBack) {
   EXPECT_EQ(admit(older).code(), Errc::permission_denied);
 }
 
+TEST_F(FederationTest, OnlyAMemberOfALinkedGroupNeedsTheGroupsClaim) {
+  const std::string without_groups = token_with({{"groups", nullptr}});
+  EXPECT_FALSE(admit(without_groups).error().message().contains("lacks the claim"));
+  ASSERT_TRUE(admit(token_with()));
+  EXPECT_TRUE(admit(without_groups).error().message().contains("lacks the claim"));
+}
+
+TEST(OutsideNames, NeverBecomeTheNameOfAnother) {
+  std::set<std::string> names;
+  for (const char* wanted : {"财务", "运维", "ops-财务", "ops-运维", "ops-", "ops-_", "a/b", "a_b", "a=b"})
+    EXPECT_TRUE(names.insert(object::encode_outside_name("corp", wanted)).second) << wanted;
+  for (const std::string& name : names) EXPECT_TRUE(object::check_directory_name("", name)) << name;
+  EXPECT_EQ(object::encode_outside_name("corp", "Domain Users"), "Domain_Users@corp");
+}
+
 TEST_F(FederationTest, ALoginThatChangesNothingOutdatesOlderTokensAndKeepsTheCaches) {
   const identity::CatalogStore::Edit edit = [](const identity::Catalog& catalog) -> Result<identity::Changes> {
     return identity::Changes{
@@ -172,7 +189,7 @@ TEST_F(FederationTest, ALoginEndsASuspension) {
 TEST_F(FederationTest, APersonNeverBecomesAnotherUser) {
   object::Directory* const directory = &store->directory();
   ASSERT_TRUE(run(&object::Directory::add_user, directory, object::User{.name = "a_b@corp"}, object::CallContext{}));
-  const object::UserPtr user = admit(token_with({{"preferred_username", "/a b"}})).value().user;
+  const object::UserPtr user = admit(token_with({{"preferred_username", "a b"}})).value().user;
   EXPECT_TRUE(user->name.starts_with("a_b-") && user->limited) << user->name;
   EXPECT_EQ(admit(token_with({{"preferred_username", "admin"}})).value().user->id, user->id);
   ASSERT_TRUE(run(&object::Directory::remove_user, directory, user->name, object::CallContext{}));

@@ -29,6 +29,7 @@ Result<Endpoints> Endpoints::parse(std::string_view text, const Settings& settin
   found.takes_basic = methods.empty() || std::ranges::count(methods, std::string("client_secret_basic")) > 0;
   const nlohmann::json* const flag = find_claim(document, "authorization_response_iss_parameter_supported");
   found.names_issuer = flag != nullptr && flag->is_boolean() && flag->get<bool>();
+  found.has_public_subjects = list_claim(document, "subject_types_supported") == std::vector<std::string>{"public"};
   return found;
 }
 

@@ -29,8 +29,9 @@ struct Endpoints {
   std::string token{};
   std::string userinfo{};  // may be empty
   std::string keys{};
-  bool takes_basic = true;    // or else the client's secret in the body
-  bool names_issuer = false;  // in its redirects (RFC 9207)
+  bool takes_basic = true;           // or else the client's secret in the body
+  bool names_issuer = false;         // in its redirects (RFC 9207)
+  bool has_public_subjects = false;  // Otherwise it may give a person another `sub` for each client.
 
   // Errors: invalid_argument.
   static Result<Endpoints> parse(std::string_view text, const Settings& settings);
@@ -44,7 +45,7 @@ class Issuer {
   static constexpr Duration kStaleFetchInterval = seconds(30);
 
   struct Fault {
-    std::string step;  // "discovery" or "keys"
+    std::string step;  // "discovery", "keys" or "client"
     std::string cause;
   };
 
@@ -63,6 +64,10 @@ class Issuer {
   const KeySet& keys() const { return keys_; }
   // Of the last fetch.
   const std::optional<Fault>& fault() const { return fault_; }
+
+  // Whether the token endpoint has refused Cairn's client id or secret the last time.
+  bool refuses_client() const { return refuses_client_; }
+  void note_client(bool is_refused) { refuses_client_ = is_refused; }
 
   // Checks its issuer, signature and times, but not its audience. Errors: unauthenticated, unavailable.
   Task<Result<void>> verify(const Token& token, int64_t now_unix_ns);
@@ -85,6 +90,7 @@ class Issuer {
   std::optional<Time> loaded_at_;
   std::optional<Time> tried_at_;
   std::optional<Fault> fault_;
+  bool refuses_client_ = false;
 };
 using IssuerPtr = std::shared_ptr<Issuer>;
 

@@ -272,6 +272,22 @@ class People(Federated):
         self.assertEqual(refusal, {"InvalidIdentityToken"})
         eventually(lambda: "oidc_unavailable" not in health.problems(self.first), "the warning ends")
 
+    def test_health_names_a_refused_client_secret(self):
+        self.cairn("oidc", "update", "corp", self.secret[0], self.file("expired", "expired"))
+        eventually(lambda: "name" not in Tab(self.first).log_in(ANN), "logins fail")
+        health.wait_for(self.first, "oidc_unavailable", "step 'client'")
+        self.assertEqual(self.first.cli("health").returncode, 1)
+        self.cairn("oidc", "update", "corp", *self.secret)
+        eventually(lambda: "oidc_unavailable" not in health.problems(self.first), "the alarm ends")
+
+    def test_a_provider_with_pairwise_subjects_keeps_its_client(self):
+        self.assume(self.provider.id_token(ANN))
+        self.cairn("oidc", "update", "corp", "--client-id", "other")
+        self.provider.stop()
+        self.provider.subject_types.append("pairwise")
+        self.provider.start()
+        self.assert_refused("pairwise", "oidc", "update", "corp", "--client-id", "cairn")
+
     def test_the_life_of_a_provider(self):
         token = self.provider.id_token(ANN)
         self.assertIn("/staff", self.api.ok("POST", "/v1/oidc-providers/corp/test", {"token": token})

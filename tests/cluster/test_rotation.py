@@ -148,7 +148,7 @@ class Rotation(vhost.VhostMixin, unittest.TestCase):
         first.answer("fs", "create", "f")
         for volume in ("guest", "limited"):
             first.answer("volume", "create", volume, "64MiB")
-        own_key = first.answer("key", "create")
+        own_key = first.answer("key", "create", "--user", "admin")
         for node in cluster.nodes:
             node.s3 = functools.partial(s3_client, node, own_key)
         load = CheckedLoad(cluster)
@@ -386,7 +386,7 @@ def secrets_on(path, secrets):
 
 def secrets_of(node):
     """Three from the node record, and a new one that only the system group has."""
-    stored = node.answer("key", "create")["secret_key"]
+    stored = node.answer("key", "create", "--user", "admin")["secret_key"]
     return {(node.data / "cluster_key").read_text().strip(), node.ready["admin_token"], node.secret_key, stored}
 
 

@@ -124,7 +124,7 @@ class Cli(suite.NodeTest):
         self.cairn("bucket", "create", "Not_Valid", code=1)
 
     def test_keys_open_and_close_the_door(self):
-        key = json.loads(self.cairn("--json", "key", "create", "--note", "a test"))
+        key = json.loads(self.cairn("--json", "key", "create", "--user", "admin", "--note", "a test"))
         self.assertIn("a test", self.cairn("key", "list"))
         self.assertNotIn(key["secret_key"], self.cairn("--json", "key", "list"))
         other = s3.Client(self.node.endpoint(), key["access_key"], key["secret_key"])
@@ -139,9 +139,9 @@ class Cli(suite.NodeTest):
             time.sleep(0.2)
 
     def test_given_keys(self):
-        self.cairn("key", "create", "--access-key", "alice", "--secret-key", "wonderland")
-        self.cairn("key", "create", "--access-key", "alice", "--secret-key", "wonderland", code=5)
-        self.cairn("key", "create", "--access-key", "a/b", code=1)
+        self.cairn("key", "create", "--user", "admin", "--access-key", "alice", "--secret-key", "wonderland")
+        self.cairn("key", "create", "--user", "admin", "--access-key", "alice", "--secret-key", "wonderland", code=5)
+        self.cairn("key", "create", "--user", "admin", "--access-key", "a/b", code=1)
 
     def test_config(self):
         rows = {row["name"]: row for row in json.loads(self.cairn("--json", "config"))["settings"]}

@@ -67,7 +67,7 @@ class CommandLine(VolumeTest):
 
     def test_text_of_users_stays_text(self):
         text = "red\x1b[31m\nforged line\x9b"
-        key = self.json("key", "create", "--note", text)
+        key = self.json("key", "create", "--user", "admin", "--note", text)
         self.assertEqual(key["note"], text)
         for shown in (self.cairn("key", "list"), self.cairn("volume", "show", text, code=4),
                       self.cairn("volume", text, code=2)):
@@ -75,8 +75,8 @@ class CommandLine(VolumeTest):
         self.assertNotRegex(self.node.log(), "\x1b|\x9b|\nforged")
 
     def test_every_change_is_logged_without_its_secrets(self):
-        key = self.json("key", "create")
-        self.cairn("key", "create", "--access-key", "mine", "--secret-key", "my-secret-key")
+        key = self.json("key", "create", "--user", "admin")
+        self.cairn("key", "create", "--user", "admin", "--access-key", "mine", "--secret-key", "my-secret-key")
         self.cairn("volume", "create", "logged", "1GiB")
         self.cairn("target", "admit", "default", "iqn.host", "--secret", "open sesame!")
         self.cairn("target", "admit", "none", "iqn.host", "--secret", "open sesame!", code=4)

@@ -151,7 +151,7 @@ class Sessions(suite.NodeTest):
         self.assertEqual(self.admin.status("GET", path), 404)
 
     def test_a_link_ends_with_its_key(self):
-        key = tenants.answer(self.node, "key", "create", "--valid", "1h")
+        key = tenants.answer(self.node, "key", "create", "--user", "admin", "--valid", "1h")
         visitor = Visitor(self.node).log_in(access_key=key["access_key"], secret_key=key["secret_key"])
         link = {"host": self.node.endpoint(), "bucket": self.bucket, "key": "k", "valid_seconds": 86400}
         for who, longest in ((visitor, 3600), (self.admin, 86400)):

@@ -62,7 +62,8 @@ class AuditLog(unittest.TestCase):
 
     def test_entries_need_no_log_level_and_outlast_a_stop(self):
         node = self.enterContext(nodes.Node("256MiB", {"log.level": "warn"}))
-        AdminApi(node).ok("POST", "/v1/keys", {"access_key": "AUDITEDKEY", "secret_key": "never-in-the-log"})
+        AdminApi(node).ok("POST", "/v1/keys", {"user": "admin", "access_key": "AUDITEDKEY",
+                                               "secret_key": "never-in-the-log"})
         node.stop()
         node.start()
         entry, = AdminApi(node).ok("GET", "/v1/audit?contains=AUDITEDKEY")["entries"]

@@ -9,6 +9,7 @@ import pathlib
 import subprocess
 import sys
 import unittest
+import urllib.parse
 import zipfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -168,6 +169,23 @@ class Identity(tenants.TenantTest, smb.Assertions):
                  f"created bucket audited {origin}", f"deleted bucket audited {origin}")
         eventually(lambda: all(any(line in node.log() for node in self.nodes) for line in lines), "all is logged")
 
+    def test_the_audit_log_finds_a_console_change_by_its_key_as_typed(self):
+        console = ConsoleSession(self.node, {"access_key": self.owner.access_key, "secret_key": self.owner.secret_key})
+        query = urllib.parse.urlencode({"bucket": self.bucket, "key": "proj/报告.txt"})
+        self.assertEqual(console.send("PUT", f"/console/s3?{query}", "x")[0].status, 200)
+        entry, = eventually(lambda: self.cairn("audit", "--contains", "proj/报告")["entries"], "the entry is found")
+        self.assertIn("console PUT", entry["text"])
+
+    def test_removing_a_token_ends_those_that_it_has_created(self):
+        api = AdminApi(self.node)
+        for name in ("first", "second", "third"):
+            api.token = api.new_token(name, "administrator")
+        self.assertRegex(self.node.cli("token", "remove", "first").stdout, "'third'.*\n.*'second'")
+        self.assertEqual(api.call("GET", "/v1/volumes").status, 401)
+
+    def test_a_key_needs_a_user(self):
+        self.assertIn("--user", self.refusal("key", "create"))
+
     def test_users_manage_their_own_keys(self):
         user, api = self.person()
         made = json.loads(cli_as(self.node, api.token, "--json", "self", "key", "create", "--valid", "1h").stdout)
@@ -230,13 +248,17 @@ class Identity(tenants.TenantTest, smb.Assertions):
         listing = f"/console/s3?bucket={self.bucket}"
         self.assertEqual([console.status(path) for path in ("/v1/volumes", "/v1/tokens", listing)], [200, 403, 403])
         self.cairn("group", "update", "ops", "--role", "administrator")
-        api.new_token("left-behind", "viewer")
+        derived = AdminApi(self.nodes[0])
+        derived.token = api.new_token("left-behind", "administrator")
+        derived.token = derived.new_token("grandchild", "viewer")
+        derived.ok("GET", "/v1/volumes")
         self.cairn("fs", "create", "kept")
         api.ok("POST", "/v1/client-keys", {"name": "laptop", "file_systems": ["kept"]})
         self.assertIn(f"login {user.name} at", self.nodes[0].log())
         self.assertEqual(console.status(listing), 200)
         self.cairn("group", "remove-user", "ops", user.name)
         self.assertEqual([console.status(path) for path in ("/console/s3", listing)], [200, 403])
+        self.assertEqual(derived.call("GET", "/v1/volumes").status, 401)
 
         self.assertRegex(self.node.cli("user", "disable", user.name).stdout, r"left-behind.*\n.*client key 'laptop'")
         self.assertEqual([user.request("GET").status, temporary.request("GET").status, swift("GET", "").status,

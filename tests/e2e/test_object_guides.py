@@ -165,7 +165,7 @@ class Guides(unittest.TestCase):
 
     def test_users(self):
         self.open("users", user=None)
-        spare = tenants.answer(self.node, "key", "create")["access_key"]
+        spare = tenants.answer(self.node, "key", "create", "--user", "admin")["access_key"]
         self.assertIn("host a", self.follow("Manage users and keys", KEY=spare))
         self.user, bob = self.new_user("alice"), self.new_user("bob")
         anonymous = tenants.User(self.node.endpoint())

@@ -101,8 +101,9 @@ class OneNode(CommandTest):
 
     def test_keys_have_their_user_s_rights(self):
         self.user_with_bucket("carol")
-        self.assertIn("administrator and can do everything", self.cairn("key", "create"))
+        self.assertIn("administrator and can do everything", self.cairn("key", "create", "--user", "admin"))
         self.cairn("key", "create", "--user", "", code=1)
+        self.assertIn("--user", self.cairn("key", "create", code=1))
         self.cairn("key", "create", "--user", "nobody", code=4)
         second = self.json("key", "create", "--user", "carol")
         self.assertEqual(buckets_of(client(self.node, second)), ["carol"])

@@ -46,10 +46,10 @@ Task<Result<Principal>> Authenticator::authenticate(const Request* request, InOu
                     "token from the data directory");
   }
   if (!record || !record->matches(*text)) {
-    co_return Error(
-        Errc::unauthenticated,
-        "the token is mistyped, has been removed, or belongs to another cluster; 'cairn token create' makes "
-        "a new one");
+    co_return Error(Errc::unauthenticated,
+                    "the token is mistyped, has been removed, belongs to another cluster, or was created by a user who "
+                    "is no longer "
+                    "an administrator; 'cairn token create' makes a new one");
   }
   if (wall_clock_.unix_ns() >= record->principal.expires_unix_ns) {
     co_return Error(Errc::unauthenticated,
@@ -68,6 +68,10 @@ Task<Result<TokenRecord>> Authenticator::find_token(std::string name, InOutage i
   const Time asked = clock_.now();
   TokenStore store(client_, asked + (recall() != nullptr ? kRememberedReadTimeout : kTokenReadTimeout));
   Result<TokenRecord> record = co_await store.find(name);
+  if (record && !record->created_by.empty()) {
+    const Result<bool> is_valid = co_await has_valid_creator(*record, &store);
+    if (!is_valid || !*is_valid) record = is_valid ? Error(Errc::not_found) : is_valid.error();
+  }
   if (record) {
     if (!remembered_.contains(name))
       std::erase_if(remembered_, [&](const auto& item) { return item.second.until <= asked; });
@@ -78,6 +82,19 @@ Task<Result<TokenRecord>> Authenticator::find_token(std::string name, InOutage i
     co_return *remembered;
   }
   co_return record;
+}
+
+Task<Result<bool>> Authenticator::has_valid_creator(TokenRecord token, TokenStore* store) {
+  while (!token.created_by.empty()) {
+    if (const std::string user = Principal{.name = token.created_by}.user(); !user.empty())
+      co_return co_await logins_.is_administrator(user, token.created_unix_ns);
+    Result<TokenRecord> creator = co_await store->find(token.created_by);
+    if (!creator && creator.code() != Errc::not_found) co_return creator.error();
+    // Earlier releases kept a token when its creator was removed, and clients rely on it.
+    if (!creator || !creator->has_created(token)) break;
+    token = *std::move(creator);
+  }
+  co_return true;
 }
 
 bool Authenticator::is_admin_token(std::string_view token) const {

@@ -1,7 +1,8 @@
 // Authenticator: turns a request's credential into its Principal. It is the only place that looks at credentials.
 //
 // The admin token is compared in memory, and works whatever has failed. A named token is read from the system group for
-// each request, so that a removal takes effect on all nodes at once.
+// each request, so that a removal takes effect on all nodes at once. One that a login has created, directly or through
+// other tokens, is valid only while that user is an administrator.
 #pragma once
 
 #include <map>
@@ -58,6 +59,7 @@ class Authenticator {
   };
 
   Task<Result<TokenRecord>> find_token(std::string name, InOutage in_outage);
+  Task<Result<bool>> has_valid_creator(TokenRecord token, TokenStore* store);
   bool is_admin_token(std::string_view token) const;
 
   std::string admin_token_;

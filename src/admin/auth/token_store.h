@@ -22,10 +22,14 @@ struct TokenRecord {
   Principal principal{};
   std::string hash{};
   int64_t created_unix_ns = 0;
-  std::string created_by{};  // a token's name; empty: the admin token
+  std::string created_by{};  // a principal's name; empty: the admin token
 
   auto fields(this auto& self) { return std::tie(self.principal, self.hash, self.created_unix_ns, self.created_by); }
   bool matches(std::string_view text) const;
+  // A later token may have the name of the creator.
+  bool has_created(const TokenRecord& other) const {
+    return other.created_by == principal.name && created_unix_ns < other.created_unix_ns;
+  }
   std::string seal() const;
   // Errors: corrupt, unsupported.
   static Result<TokenRecord> unseal(std::string_view sealed);

@@ -100,4 +100,13 @@ Task<Result<Principal>> UserLogins::verify(std::string token) const {
                       .expires_unix_ns = claims->expires_unix_ns};
 }
 
+Task<Result<bool>> UserLogins::is_administrator(std::string name, int64_t existed_at_unix_ns) const {
+  const auto found = co_await objects_.directory().find_user(name, {.deadline = clock_.now() + kLoginReadTimeout});
+  if (found.code() == Errc::not_found) co_return false;
+  if (!found) co_return unverified_login();
+  const object::User& user = **found;
+  co_return user.created_unix_ns <= existed_at_unix_ns && !user.disabled && objects_.directory().is_active(user) &&
+      user.rights.role == identity::AdminRole::administrator;
+}
+
 }  // namespace cairn::admin

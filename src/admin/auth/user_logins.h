@@ -45,6 +45,8 @@ class UserLogins {
   // Errors of both: unauthenticated, unavailable, busy.
   Task<Result<std::string>> log_in(std::string name, std::string password) const;
   Task<Result<Principal>> verify(std::string token) const;
+  // Whether this user, and not an earlier one of its name, is an active administrator. Errors: unavailable.
+  Task<Result<bool>> is_administrator(std::string name, int64_t existed_at_unix_ns) const;
 
  private:
   Task<Result<std::string>> log_in_locally(std::string name, std::string password) const;

@@ -10,6 +10,7 @@
 #include "admin/http_handler.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
+#include "admin/serving/audit.h"
 #include "base/audit_log.h"
 #include "base/log.h"
 #include "version/build_version.h"
@@ -95,9 +96,9 @@ Task<Result<std::optional<Response>>> Console::serve(http::Request* request, htt
     const Login login = session->login;
     response->set_header("Cache-Control", "no-store");
     CO_TRY(co_await browser_.forward(&login, request, response));
-    if (request->method() != http::Method::get && request->method() != http::Method::head && !login.is_user()) {
+    if (request->method() != http::Method::get && request->method() != http::Method::head) {
       log::audit(fmt::format("admin: {} at {}: console {} {} ({})", login.describe(), request->peer(),
-                             request->head().method_text, request->query().substr(0, kMaxCredentialBytes),
+                             request->head().method_text, as_typed(request->query()).substr(0, kMaxLoggedBytes),
                              response->status()));
     }
     co_return std::optional<Response>();
@@ -139,8 +140,7 @@ Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, 
     CO_TRY(co_await authorize_objects(session));
     const int64_t expiry_unix_ns = co_await browser_.key_expiry_unix_ns(&session->login);
     CO_TRY(const nlohmann::json link, browser_.presign(session->login, expiry_unix_ns, call));
-    if (!session->login.is_user())
-      log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
+    log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
     co_return json_response(link);
   }
   if (session->login.is_user())

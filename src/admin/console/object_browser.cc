@@ -123,7 +123,8 @@ Task<Result<void>> ObjectBrowser::choose_key(Login* login) {
   if (keys.empty()) {
     co_return Error(Errc::condition_failed,
                     is_administrator
-                        ? "the object browser needs an access key of the user admin; create one with 'cairn key create'"
+                        ? "the object browser needs an access key of the user admin; create one with 'cairn key create "
+                          "--user admin'"
                         : "the object browser needs an access key of yours that has no policy; create one first");
   }
   // Links end with the key that has signed them. Of those that last longest, the oldest is the least likely to go.

@@ -68,7 +68,7 @@ TEST_F(RepetitionTest, AKeyedRequestCreatesOneWhicheverBatchFails) {
     for (int failing = 1; failing <= 3; ++failing) {
       const std::string name = fmt::format("t{}", ++made);
       for (const auto& [path, body] : {std::pair("/v1/tokens", json{{"name", name}, {"role", "viewer"}}),
-                                       std::pair("/v1/keys", json{{"note", name}})}) {
+                                       std::pair("/v1/keys", json{{"user", "admin"}, {"note", name}})}) {
         world_.client.set_fault_hook([fault, failing, batches = 0](Cluster::Operation operation) mutable {
           return operation == Cluster::Operation::kv_batch && ++batches == failing ? fault : Cluster::Fault::none;
         });
@@ -92,19 +92,19 @@ TEST_F(RepetitionTest, AKeyRevealsAndRevivesNoOtherSecret) {
   ASSERT_EQ(keyed("/v1/tokens", body, "k").status, 201);
   EXPECT_EQ(outcome(keyed("/v1/tokens", body, "k", other)), "409 already_exists");
   EXPECT_EQ(outcome(keyed("/v1/tokens", body, "l")), "409 already_exists");
-  EXPECT_THAT(keyed("/v1/keys", json::object(), "k").body, HasSubstr("was used for another path or body"));
+  EXPECT_THAT(keyed("/v1/keys", json{{"user", "admin"}}, "k").body, HasSubstr("was used for another path or body"));
   ASSERT_EQ(call("DELETE", "/v1/tokens/ci").status, 200);
   EXPECT_THAT(keyed("/v1/tokens", body, "k").body, HasSubstr("has been removed"));
   EXPECT_EQ(count("tokens"), 1U);
-  EXPECT_EQ(outcome(keyed("/v1/keys", json::object(), "a b")), "400 invalid_argument");
+  EXPECT_EQ(outcome(keyed("/v1/keys", json{{"user", "admin"}}, "a b")), "400 invalid_argument");
   EXPECT_THAT(keyed("/v1/targets", {{"name", "t"}}, "m").body, HasSubstr("idempotent"));
 }
 
 TEST_F(RepetitionTest, KeysExpireAndAreErased) {
-  const Response first = keyed("/v1/keys", json::object(), "k");
-  for (const char* key : {"l", "m", "n"}) ASSERT_EQ(keyed("/v1/keys", json::object(), key).status, 201);
+  const Response first = keyed("/v1/keys", json{{"user", "admin"}}, "k");
+  for (const char* key : {"l", "m", "n"}) ASSERT_EQ(keyed("/v1/keys", json{{"user", "admin"}}, key).status, 201);
   wall_clock_.now_unix_ns += KeyedRequest::kLifetime.ns;
-  EXPECT_NE(json::parse(keyed("/v1/keys", json::object(), "k").body)["secret_key"],
+  EXPECT_NE(json::parse(keyed("/v1/keys", json{{"user", "admin"}}, "k").body)["secret_key"],
             json::parse(first.body)["secret_key"]);
   EXPECT_LT(std::ranges::count_if(world_.client.contents(world_.client.system_group()),
                                   [](const auto& item) { return item.first.starts_with("T/request/"); }),

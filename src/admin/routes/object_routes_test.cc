@@ -75,7 +75,8 @@ TEST_F(ObjectRoutesTest, AUserIsCreatedWithAKeyOrNotAtAll) {
 }
 
 TEST_F(ObjectRoutesTest, OnlyAKeyWithoutAUserIsTheAdministrators) {
-  EXPECT_EQ(json::parse(call("POST", "/v1/keys").body)["user"], "admin");
+  EXPECT_EQ(call("POST", "/v1/keys").status, 400);
+  EXPECT_EQ(json::parse(post("/v1/keys", {{"user", "admin"}}).body)["user"], "admin");
   const json key = json::parse(post("/v1/keys", {{"user", "alice"}, {"restricted", true}}).body);
   EXPECT_EQ(key["user"], "alice");
   EXPECT_EQ(key["restricted"], true);
@@ -89,7 +90,7 @@ TEST_F(ObjectRoutesTest, OnlyAKeyWithoutAUserIsTheAdministrators) {
 }
 
 TEST_F(ObjectRoutesTest, TheAdministratorCannotBeRestrained) {
-  EXPECT_EQ(call("POST", "/v1/keys").status, 201);
+  EXPECT_EQ(post("/v1/keys", {{"user", "admin"}}).status, 201);
   EXPECT_EQ(call("DELETE", "/v1/users/admin").status, 400);
   EXPECT_EQ(post("/v1/users/admin/update", {{"disabled", true}}).status, 400);
   EXPECT_EQ(post("/v1/users/admin/quota", {{"bytes", 1}}).status, 400);
@@ -111,7 +112,7 @@ TEST_F(ObjectRoutesTest, WhatAnEarlierReleaseWouldIgnoreWaitsForTheFormatStep) {
       {"/v1/users", {{"name", "bob"}, {"limited", true}}},
       {"/v1/users/alice/update", {{"limited", true}}},
       {"/v1/users/alice/policy", {{"policy", kUserPolicy}, {"limited", true}}},
-      {"/v1/keys", {{"policy", kUserPolicy}}},
+      {"/v1/keys", {{"user", "admin"}, {"policy", kUserPolicy}}},
       {"/v1/migrate/minio/user", {{"name", "carol"}, {"secret_key", "long enough"}, {"dry_run", true}}}};
   for (const auto& [path, body] : limits)
     EXPECT_THAT(post(path, body).body, HasSubstr("cairn cluster upgrade")) << path;

@@ -1,4 +1,5 @@
 #include "admin/serving/audit.h"
+#include "remote/uri.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +11,6 @@
 namespace cairn::admin {
 namespace {
 
-constexpr size_t kMaxLoggedBytes = 2048;
 // So that labels or a policy leave room for the names behind them.
 constexpr size_t kMaxLoggedMemberBytes = 384;
 constexpr size_t kMaxLoggedUserBytes = 128;
@@ -54,10 +54,15 @@ std::string sender_of(const Request& request) {
 
 }  // namespace
 
+std::string as_typed(std::string_view encoded) {
+  return remote::uri_decode(encoded, false).value_or(std::string(encoded));
+}
+
 std::string describe_change(const Request& request, const Response& response) {
   const bool done = response.status < 300;
-  std::string what = fmt::format("{} {}{}{}{}", request.method, request.path, request.query.empty() ? "" : "?",
-                                 request.query, done ? loggable_body(request, response) : "");
+  std::string what =
+      fmt::format("{} {}{}{}{}", request.method, as_typed(request.path), request.query.empty() ? "" : "?",
+                  as_typed(request.query), done ? loggable_body(request, response) : "");
   if (what.size() > kMaxLoggedBytes) what = what.substr(0, kMaxLoggedBytes) + "...";
   return fmt::format("{} at {}: {}: {} ({})", sender_of(request), request.peer, what, done ? "done" : "failed",
                      response.status);

@@ -8,6 +8,7 @@
 #include "admin/serving/audit.h"
 #include "base/audit_log.h"
 #include "gateway/s3/uri.h"
+#include "object/outside_users.h"
 
 namespace cairn::admin {
 namespace {
@@ -62,6 +63,17 @@ Error manager_moved_during(const Request& request) {
                                          request.method == "GET" ? "try again" : "check whether the change was made")};
 }
 
+// Users and groups are also found by the names that their provider gives them.
+std::string stored_name(const Route& route, const std::string& name) {
+  const std::string_view path = route.path;
+  const size_t at = name.rfind('@');
+  if ((!path.starts_with("/v1/users/") && !path.starts_with("/v1/groups/")) || at == std::string::npos ||
+      object::check_directory_name("", name) || !object::check_directory_name("", name.substr(at + 1))) {
+    return name;
+  }
+  return object::encode_outside_name(name.substr(at + 1), name.substr(0, at));
+}
+
 }  // namespace
 
 Task<Response> Dispatcher::dispatch(Request request) {
@@ -102,7 +114,8 @@ Task<Response> Dispatcher::serve(const Route* route, const Request* request, std
   if (const auto within = stages_.access.authorize_scope(*request, *decoded); !within)
     co_return error_response(within.error());
   if (route->recall && !request->idempotency_key.empty()) co_return co_await stages_.idempotent.serve(route, request);
-  const Call call{*request, *decoded, rng_, clock_, cancel_};
+  const std::string name = stored_name(*route, *decoded);
+  const Call call{*request, name, rng_, clock_, cancel_};
   Response response = co_await run_route_handler(route, call);
   // A handler that has waited may have read the empty catalog, and clients take "not found" for a completed removal.
   if (route->trait == Trait::volumes && response.status < 500 && has_dropped_catalog(node_.volumes()))

@@ -216,7 +216,7 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
   return render_findings(surprises, "omissions", session.style(Tone::warning, "Different from the plan:")) +
          fmt::format(
              "Created {}, updated {}, removed {}, skipped {}. Objects are not part of an export: copy them with "
-             "rclone, with a key of this cluster (cairn key create).\n",
+             "rclone, with a key of this cluster (cairn key create --user admin).\n",
              count_changes(*steps, "create"), count_changes(*steps, "update"), count_changes(*steps, "remove"),
              count_changes(*steps, "skip"));
 }

@@ -1,5 +1,6 @@
 #include "node/client_keys/client_key_monitor.h"
 
+#include "admin/auth/token_alarm.h"
 #include "client_keys/key_alarms.h"
 
 namespace cairn::node {
@@ -30,7 +31,11 @@ Task<void> ClientKeyMonitor::watch() {
     client_keys::KeyStore store(node_.home(), node_.parts.first().storage().files().client(),
                                 {.cancel = scope_.token()});
     const auto keys = co_await store.list();
-    if (keys) alarms_ = client_keys::key_alarms(*keys, node_.wall_clock.unix_ns(), store.last_loss());
+    admin::TokenStore token_store(node_.parts.first().storage().files().client(), node_.home().now() + seconds(2));
+    const auto tokens = co_await token_store.list();
+    if (!keys || !tokens) continue;
+    alarms_ = client_keys::key_alarms(*keys, node_.wall_clock.unix_ns(), store.last_loss());
+    if (auto alarm = admin::token_alarm(*tokens, node_.wall_clock.unix_ns())) alarms_.push_back(*std::move(alarm));
   }
 }
 

@@ -45,7 +45,7 @@ void SmbService::add_health(cluster::NodeReport& report) const {
                              .what = smb::kControllerAdvice,
                              .danger = "users of the domain may be unable to log in to SMB through that node",
                              .cure = "remove the cause; winbind keeps trying",
-                             .unhealthy = false});
+                             .unhealthy = true});
   }
   const std::string& problem = server_.status().problem;
   if (!node_.serving.load() || problem.empty()) return;

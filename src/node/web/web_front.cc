@@ -106,10 +106,9 @@ Result<void> WebFront::open(const Address& at) {
     background_.spawn(&WebFront::follow_certificate, this);
   }
   if (access_log_) background_.spawn(&WebFront::write_access_log, this);
-  if (context_.first) {
-    Loop* const loop = &context_.reactor;
-    background_.spawn(&oidc::watch_providers, &federation_, loop, &context_.alarms, background_.token());
-  }
+  // A login can fail on any reactor.
+  Loop* const loop = &context_.reactor;
+  background_.spawn(&oidc::watch_providers, &federation_, loop, &context_.alarms, context_.first, background_.token());
   return front_.open(at);
 }
 

@@ -14,6 +14,7 @@
 namespace cairn::object {
 namespace {
 
+constexpr size_t kNameDigestChars = 12;
 constexpr size_t kMaxOutsideName = 64;
 constexpr size_t kMaxOutsideDisplayName = 128;
 
@@ -53,19 +54,31 @@ Task<Result<void>> update_outside_user(Directory& directory, const User& cached,
 
 }  // namespace
 
-std::string outside_name(const identity::Provider& provider, std::string_view subject, std::string_view wanted,
-                         bool is_taken) {
-  const std::string mark = is_taken ? "-" + to_hex(sha256(provider.outside_id(subject))).substr(0, 8) : "";
-  const std::string suffix = fmt::format("{}@{}", mark, provider.name);
+bool is_plain_outside_name(std::string_view provider, std::string_view wanted) {
+  std::string name(wanted);
+  std::ranges::replace(name, ' ', '_');
+  return check_directory_name("", name) && !name.contains('=') && name.size() + 1 + provider.size() <= kMaxOutsideName;
+}
+
+std::string encode_outside_name(std::string_view provider, std::string_view wanted, std::string_view mark) {
+  const std::string digest =
+      is_plain_outside_name(provider, wanted) ? "" : "=" + to_hex(sha256(wanted)).substr(0, kNameDigestChars);
+  const std::string suffix = fmt::format("{}{}@{}", digest, mark, provider);
   std::string name;
   for (const char c : wanted.substr(0, kMaxOutsideName - suffix.size())) {
     if (check_directory_name("", name + c)) {
       name += c;
-    } else if (!name.empty()) {
+    } else if (!name.empty() && (digest.empty() || !name.ends_with('_'))) {
       name += '_';
     }
   }
-  return (name.empty() ? "user" : name) + suffix;
+  return (name.empty() ? "x" : name) + suffix;
+}
+
+std::string outside_name(const identity::Provider& provider, std::string_view subject, std::string_view wanted,
+                         bool is_taken) {
+  const std::string mark = is_taken ? "-" + to_hex(sha256(provider.outside_id(subject))).substr(0, 8) : "";
+  return encode_outside_name(provider.name, wanted, mark);
 }
 
 bool apply_person(User& user, const identity::Provider& provider, const identity::Catalog& catalog,
@@ -86,6 +99,9 @@ bool apply_person(User& user, const identity::Provider& provider, const identity
   if (has_too_many) std::erase_if(groups, [&](identity::Id id) { return std::ranges::binary_search(linked, id); });
   const bool disabled = person.disabled || has_too_many;
   std::string display_name = printable(person.display_name);
+  if (!person.name.empty() && person.name != person.display_name && !is_plain_outside_name(provider.name, person.name))
+    display_name =
+        display_name.empty() ? printable(person.name) : fmt::format("{} ({})", display_name, printable(person.name));
   if (display_name.empty() || display_name.size() > kMaxOutsideDisplayName) display_name = user.display_name;
   // Each login outdates the earlier tokens. A sync records only changes, or it would rewrite all users each time.
   const bool is_due =

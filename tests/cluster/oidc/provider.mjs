@@ -5,12 +5,13 @@ import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
 const settings = () => JSON.parse(readFileSync(process.argv[2], "utf8"));
-const { issuer, clients } = settings();
+const { issuer, clients, subjectTypes } = settings();
 const newKey = (type, options) => generateKeyPairSync(type, options).privateKey.export({ format: "jwk" });
 const PROFILE = ["preferred_username", "name", "groups"];
 
 const provider = new Provider(issuer, {
   clients,
+  subjectTypes,
   jwks: { keys: [newKey("rsa", { modulusLength: 2048 }), newKey("ec", { namedCurve: "P-256" })] },
   cookies: { keys: [randomUUID()] },
   claims: { openid: ["sub"], profile: PROFILE, email: ["email"] },

@@ -40,10 +40,11 @@ class Provider:
         self.issuer = f"http://localhost:{free_ports()}"
         self.file, self.log = folder / "provider.json", folder / "provider.log"
         self.redirect_uris, self.accounts = redirect_uris, dict(accounts)
-        self.clients, self.process = [], None
+        self.clients, self.process, self.subject_types = [], None, ["public"]
 
     def save(self):
-        self.file.write_text(json.dumps({"issuer": self.issuer, "clients": self.clients, "accounts": self.accounts}))
+        self.file.write_text(json.dumps({"issuer": self.issuer, "clients": self.clients, "accounts": self.accounts,
+                                         "subjectTypes": self.subject_types}))
 
     def set_account(self, account, **claims):
         self.accounts[account] = {**self.accounts.get(account, {}), **claims}

@@ -159,6 +159,8 @@ JsonTask AccessKeyRoutes::create_key(const Call& call) {
   CO_TRY(const json body, parse_new_key(call.request));
   CO_TRY(auto key, new_access_key(wall_clock_, call, body));
   CO_TRY(key.restricted, flag_member(body, "restricted"));
+  if (!has_member(body, "user"))
+    co_return Error(Errc::invalid_argument, "name the key's user (--user); a key of the user admin can do everything");
   CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
   key.user = user->name;
   key.user_id = user->id;

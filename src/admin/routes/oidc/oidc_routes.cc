@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "admin/routes/oidc/unlinked_users.h"
 #include "base/printable.h"
 #include "oidc/diagnosis.h"
+#include "oidc/issuer.h"
 #include "oidc/settings.h"
 
 namespace cairn::admin {
@@ -146,12 +148,33 @@ JsonTask OidcRoutes::create_provider(const Call& call) {
   co_return oidc_provider_json(provider);
 }
 
+// Cairn knows a person by `sub`. If that changed, a disabled user would return as a new, enabled one.
+Task<Result<void>> OidcRoutes::check_new_client(const Call& call, const json& body) {
+  CO_TRY(const json shown, co_await show_provider(call));
+  CO_TRY(const std::string client, text_member(body, "client_id", kMaxBodyBytes));
+  if (client.empty() || shown.at("client_id") == client || shown.at("users").empty()) co_return Result<void>();
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::ProviderPtr stored, catalog->find_provider(call.name, kOidcKind));
+  identity::Provider changed = *stored;
+  CO_TRY(apply_oidc_settings(body, *catalog, changed));
+  if (federation_ == nullptr) co_return Error(Errc::unsupported, "this process can't call identity providers");
+  CO_TRY(const auto source, federation_->source_of(std::make_shared<const identity::Provider>(std::move(changed))));
+  CO_TRY(co_await source.issuer->load());
+  if (source.issuer->endpoints().has_public_subjects) co_return Result<void>();
+  co_return Error(
+      Errc::condition_failed,
+      fmt::format("provider '{0}' may give each client other subjects (pairwise), so its people would become "
+                  "new users; keep the client, or add a new provider and run 'cairn oidc disable {0}'",
+                  call.name));
+}
+
 JsonTask OidcRoutes::update_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"disabled", "issuer", "client_id", "client_secret", "scopes",
                                                     "name_claim", "groups_claim", "allow_anyone", "keys_url", "keys",
                                                     "ca_pem", "proxy", "suspend_after_seconds"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give a setting to change");
   CO_TRY(const std::optional<bool> disabled, optional_flag_member(body, "disabled"));
+  if (has_member(body, "client_id")) CO_TRY(co_await check_new_client(call, body));
   identity::Provider provider;
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     TRY(const identity::ProviderPtr stored, catalog.find_provider(call.name, kOidcKind));

@@ -20,6 +20,7 @@ class OidcRoutes final : public RouteGroup {
   JsonTask list_providers(const Call& call);
   JsonTask show_provider(const Call& call);
   JsonTask create_provider(const Call& call);
+  Task<Result<void>> check_new_client(const Call& call, const nlohmann::json& body);
   JsonTask update_provider(const Call& call);
   JsonTask delete_provider(const Call& call);
   JsonTask test_provider(const Call& call);

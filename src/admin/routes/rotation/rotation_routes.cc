@@ -198,7 +198,7 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
     note_replacement(answer, "the first access key", key);
   } else if ((co_await objects_.get_access_key(first_key, call.within(seconds(3)))).code() != Errc::not_found) {
     note_not_replaced(answer, "the first access key, which is on every device",
-                      "cairn key create, then cairn key remove " + first_key);
+                      "cairn key create --user admin, then cairn key remove " + first_key);
   }
   const Result<bool> logins = co_await rotate_login_secrets(objects_.directory(), call);
   note_replacement(answer, "the keys that sign users' logins", logins);

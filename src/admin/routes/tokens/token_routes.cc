@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <ranges>
 #include <utility>
+#include <vector>
 
 #include "admin/auth/scope.h"
 #include "admin/auth/token_store.h"
@@ -120,9 +122,26 @@ JsonTask TokenRoutes::show_token(const Call& call) {
 }
 
 JsonTask TokenRoutes::delete_token(const Call& call) {
-  CO_TRY(co_await tokens_of(call).remove(call.name));
+  TokenStore store = tokens_of(call);
+  CO_TRY(const TokenRecord first, co_await store.find(call.name));
+  CO_TRY(const auto all, co_await store.list());
+  std::vector<const TokenRecord*> doomed = {&first};
+  for (size_t i = 0; i < doomed.size(); ++i) {
+    for (const TokenRecord& token : all) {
+      if (doomed[i]->has_created(token)) doomed.push_back(&token);
+    }
+  }
+  json answer = {{"deleted", call.name}};
+  // A creator goes last, so that a repetition finds what is left.
+  for (const TokenRecord* token : doomed | std::views::reverse) {
+    const Result<void> removed = co_await store.remove(token->principal.name);
+    if (!removed && removed.code() != Errc::not_found) co_return removed.error();
+    if (token != &first)
+      answer["warnings"].push_back(
+          fmt::format("also removed token '{}', which derives from it", token->principal.name));
+  }
   co_await client_.await_copies(client_.system_group(), call.clock.now(), call.cancel);
-  co_return json{{"deleted", call.name}};
+  co_return answer;
 }
 
 JsonTask TokenRoutes::show_identity(const Call& call) { co_return principal_json(*call.request.principal); }

@@ -19,8 +19,9 @@ JsonTask warnings_about_credentials(Loop& loop, client::Client& client, const Ca
   CO_TRY(const auto tokens, co_await token_store.list());
   for (const TokenRecord& token : tokens) {
     if (token.created_by != creator) continue;
-    warnings.push_back(fmt::format("this user has created the token '{0}', which stays; see 'cairn token remove {0}'",
-                                   token.principal.name));
+    warnings.push_back(
+        fmt::format("the token '{}', which this user has created, is refused now; replace it where it is in use",
+                    token.principal.name));
   }
   client_keys::KeyStore key_store(loop, client, call.client_context());
   CO_TRY(const auto keys, co_await key_store.list());
