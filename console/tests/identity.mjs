@@ -61,6 +61,29 @@ story("identity", (it) => {
     assert.deepEqual((await read("groups/staff")).policies, ["readers"]);
   });
 
+  it("does not undo what somebody else has changed while a form was open", async () => {
+    const race = async (name, change) => {
+      await button(page, name).click();
+      const dialog = page.getByRole("dialog");
+      await dialog.waitFor();
+      await change();
+      await button(dialog, "Save").click();
+      await sees(dialog.getByRole("alert"), "Somebody else has changed this");
+      await button(dialog, "Cancel").click();
+      await dialog.waitFor({ state: "detached" });
+    };
+    await api("POST", "groups", { name: "demoted", role: "administrator" });
+    await open(page, "groups", "demoted");
+    await race("Edit", () => api("POST", "groups/demoted/update", { role: "none" }));
+    assert.equal((await read("groups/demoted")).role, "none");
+    await api("DELETE", "groups/demoted");
+    await api("POST", "policies", { name: "narrowed", policy: policyFor("s3:*") });
+    await open(page, "policies", "narrowed");
+    await race("Edit policy", () => api("POST", "policies/narrowed/update", { policy: policyFor("s3:GetObject") }));
+    assert.match((await read("policies/narrowed")).policy, /GetObject/);
+    await api("DELETE", "policies/narrowed");
+  });
+
   it("creates a user and a service account", async () => {
     await go(page, "users");
     await perform(page, "Create user", { Name: "alice" });

@@ -8,6 +8,7 @@ import { Sentence } from "./Code";
 import { Field, type FieldSpec, Values } from "./Field";
 import { Notice } from "./Status";
 import { toast } from "./Toasts";
+import type { Precondition } from "./unchanged";
 
 export interface Outcome {
   /** One sentence about what has been done. */
@@ -33,6 +34,8 @@ interface FormSpec {
   /** Has to be typed, for steps that destroy data. */
   confirmWith?: string;
   fields?: FieldSpec[];
+  /** Every form that edits existing values has one. */
+  requires?: Precondition;
   submit: string;
   run: (values: Values, progress: Progress) => Promise<Outcome>;
 }
@@ -84,7 +87,9 @@ function Form({ form, onBusy, onDone, onCancel }: FormProps): ReactNode {
     setError("");
     stop.current = new AbortController();
     try {
-      onDone(await form.run(read(), { report: setProgress, signal: stop.current.signal }));
+      const entered = read();
+      await form.requires?.();
+      onDone(await form.run(entered, { report: setProgress, signal: stop.current.signal }));
     } catch (failure) {
       setError(messageOf(failure));
     }

@@ -103,6 +103,8 @@ export const common = {
   "SMB shares": "SMB 共享",
   Save: "保存",
   Saved: "已保存",
+  "Somebody else has changed this meanwhile, so nothing was saved. Cancel, and edit it again.":
+    "其他人在此期间做了更改，因此未保存。请取消后重新编辑。",
   "Search by name": "按名称搜索",
   "Secret key": "私有密钥",
   "See what to do": "查看处理方法",

@@ -12,7 +12,7 @@ export const volumes = {
     "此卷（{size}）上的所有数据都将被销毁。此操作无法撤销。",
   "Allow host": "允许主机",
   "Allowed hosts": "允许的主机",
-  "Any host on the node's machine or in an open network may connect.": "节点本机或开放网络中的任何主机都可以连接。",
+  "Root on a node, and any host in an open network, may connect.": "节点上的 root 以及开放网络中的任何主机都可以连接。",
   Attach: "挂接",
   Attached: "已挂接",
   Authentication: "认证",
@@ -48,8 +48,6 @@ export const volumes = {
   "Host secret (shown only once)": "主机密钥（仅显示一次）",
   "Hosts may still be reconnecting after a restart or failover.": "重启或故障切换后，主机可能仍在重新连接。",
   "IOPS in a burst": "突发 IOPS",
-  "It is the last allowed host, so the target opens to all local hosts.":
-    "这是最后一台允许的主机，此目标将对所有本地主机开放。",
   "It takes space only for what is written.": "只有写入的数据才占用空间。",
   "Its hosts lose their disks at once, and their secrets are deleted. The volumes are kept.":
     "其主机将立即失去磁盘，主机的密钥将被删除。卷会保留。",
@@ -68,9 +66,9 @@ export const volumes = {
   "No host may connect.": "没有主机可以连接。",
   "On the host, it is in /etc/nvme/hostnqn or /etc/iscsi/initiatorname.iscsi.":
     "见主机上的 /etc/nvme/hostnqn 或 /etc/iscsi/initiatorname.iscsi。",
-  "Open to local hosts": "对本地主机开放",
-  "Refuses all hosts while none is allowed. Otherwise local hosts may connect then.":
-    "没有允许任何主机时，拒绝所有主机。否则此时本地主机可以连接。",
+  "Open to root on a node": "对节点上的 root 开放",
+  "Refuses all hosts while none is allowed. Otherwise root on a node may connect then.":
+    "未允许任何主机时拒绝所有主机。否则此时节点上的 root 可以连接。",
   Rename: "重命名",
   "Rename {name}": "重命名 {name}",
   "Roll back": "回滚",

@@ -10,6 +10,7 @@ import { Action } from "../../ui/Action";
 import { ask, warningsOf } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/Status";
+import { unchangedAt } from "../../ui/unchanged";
 import { BucketTable } from "../buckets/Buckets";
 import { newPassword, passwordFields, READ_A_BUCKET } from "./fields";
 import { AttachedPolicies } from "./groups/Attachments";
@@ -31,6 +32,7 @@ function editUser(user: User): void {
       { name: "email", label: t("Email address"), initial: user.email, optional: true },
       ...(user.service_account ? [] : [limitedField(user.limited)]),
     ],
+    requires: unchangedAt(pathOf(user.user), user, "display_name", "email", "limited"),
     submit: t("Save"),
     run: async (values) => {
       const changed = await post(`${pathOf(user.user)}/update`, {

@@ -1,7 +1,8 @@
-import { post } from "../../api/client";
+import { get, post } from "../../api/client";
 import { t } from "../../i18n";
 import { exactBytes } from "../../text/format";
 import { ask } from "../../ui/Dialog";
+import { unchanged } from "../../ui/unchanged";
 
 /** Users, buckets and file systems have a limit on bytes, and one on the number of their `items`. */
 export function askForQuota(
@@ -16,6 +17,10 @@ export function askForQuota(
       { name: "bytes", label: t("Size"), initial: exactBytes(bytes), optional: true, placeholder: "500GiB" },
       { name: "items", label: items.label, initial: String(items.limit ?? ""), optional: true },
     ],
+    requires: unchanged([bytes, items.limit], async () => {
+      const { quota } = await get<{ quota: Record<string, number | null> }>(path);
+      return [quota.bytes, quota[items.name]];
+    }),
     submit: t("Save"),
     run: async (values) => {
       await post(`${path}/quota`, { bytes: values.size("bytes"), [items.name]: values.count("items") });

@@ -12,6 +12,7 @@ import { saveFile } from "../../ui/download";
 import type { FieldSpec, Values } from "../../ui/Field";
 import { Facts } from "../../ui/Page";
 import { Notice } from "../../ui/Status";
+import { unchangedAt } from "../../ui/unchanged";
 
 export const remotePath = (name: string): string => url`/v1/remotes/${name}`;
 
@@ -115,6 +116,14 @@ export function editRemote(remote: Remote): void {
   ask({
     title: t("Edit {name}", { name: remote.name }),
     fields: connectionFields(remote),
+    requires: unchangedAt(
+      remotePath(remote.name),
+      remote,
+      "url",
+      "access_key",
+      "region",
+      "rate_limit_bytes_per_second",
+    ),
     submit: t("Save"),
     run: async (values) => {
       await post(`${remotePath(remote.name)}/update`, connectionOf(values, remote));

@@ -4,6 +4,7 @@ import type { Schedule } from "../../api/types";
 import { t, type Text } from "../../i18n";
 import { ask, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
+import { unchangedAt } from "../../ui/unchanged";
 import { remoteOptions, selectionFields, selectionOf } from "./fields";
 import { startJob } from "./jobActions";
 
@@ -23,6 +24,18 @@ function parseInterval(text: string): number {
   if (!length) throw new Error(t("“{text}” is not an interval. Write 15m, 6h or 1d, for example.", { text }));
   return Number(count) * length;
 }
+
+const SETTINGS: (keyof Schedule)[] = [
+  "interval_seconds",
+  "verify_interval_seconds",
+  "remote",
+  "keep",
+  "all",
+  "volumes",
+  "file_systems",
+  "labels",
+  "group",
+];
 
 const RETENTION: [name: keyof Schedule["keep"], label: Text, initial: number][] = [
   ["last", "Keep latest", 1],
@@ -94,6 +107,7 @@ export async function editSchedule(schedule: Schedule): Promise<void> {
     title: t("Edit {name}", { name: schedule.name }),
     consequences: [t("If you keep fewer copies, the surplus snapshots and backups are deleted.")],
     fields: await fieldsOf(schedule),
+    requires: unchangedAt(pathOf(schedule.name), schedule, ...SETTINGS),
     submit: t("Save"),
     run: async (values) => {
       await post(`${pathOf(schedule.name)}/update`, bodyOf(values, schedule));

@@ -3,6 +3,7 @@ import type { BucketDetails } from "../../api/types";
 import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { ask, reserveDialog, warningsOf } from "../../ui/Dialog";
+import { unchangedAt } from "../../ui/unchanged";
 import { USERS } from "../access/Users";
 import { poolField } from "../pools/rules";
 
@@ -46,6 +47,7 @@ export function changeOwner(bucket: BucketDetails): void {
     title: t("Change owner"),
     about: t("The bucket's policy and the ACLs of its objects stay as they are."),
     fields: [{ name: "user", label: t("Owner"), initial: bucket.user, suggest: USERS }],
+    requires: unchangedAt(pathOf(bucket.name), bucket, "user"),
     submit: t("Save"),
     run: async (values) => {
       await post(`${pathOf(bucket.name)}/owner`, { user: values.text("user") });

@@ -13,6 +13,7 @@ import { ask } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Badge, Loaded, Notice } from "../../ui/Status";
 import { LongTable } from "../../ui/Table";
+import { unchangedAt } from "../../ui/unchanged";
 import { GROUPS } from "../access/fields";
 import { setPassword } from "../access/UserPage";
 import { USERS } from "../access/Users";
@@ -50,6 +51,7 @@ function allow(share: Share, kind: Member["kind"], earlier?: Member): void {
       ...(earlier ? [] : [who]),
       { name: "access", label: t("Access"), initial: earlier?.access, options: Object.entries(accessNames()) },
     ],
+    requires: earlier && unchangedAt(url`/v1/shares/${share.name}`, share, "users", "groups"),
     submit: earlier ? t("Save") : t("Allow"),
     run: async (values) => {
       const name = earlier?.name ?? values.text("name");

@@ -4,6 +4,7 @@ import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { formatBytes, formatUnixNs } from "../../text/format";
 import { ask, reserveDialog } from "../../ui/Dialog";
+import { unchanged } from "../../ui/unchanged";
 import { askForQuota } from "../access/quota";
 import { poolField } from "../pools/rules";
 
@@ -80,6 +81,11 @@ export function allowNetwork(system: FileSystem, earlier?: FileSystem["exports"]
         hint: t("The cluster looks up each user's groups, in place of the list that the client sends."),
       },
     ],
+    requires:
+      earlier &&
+      unchanged(earlier, async () =>
+        (await get<FileSystem>(pathOf(system))).exports.find(({ network }) => network === earlier.network),
+      ),
     submit: earlier ? t("Save") : t("Allow"),
     run: async (values) => {
       const network = earlier?.network ?? values.text("network");

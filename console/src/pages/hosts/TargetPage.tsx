@@ -25,9 +25,7 @@ function AllowedHosts({ target }: { target: Target }): ReactNode {
         rows={target.hosts}
         rowKey={(host) => host.name}
         empty={
-          target.closed
-            ? t("No host may connect.")
-            : t("Any host on the node's machine or in an open network may connect.")
+          target.closed ? t("No host may connect.") : t("Root on a node, and any host in an open network, may connect.")
         }
         columns={[
           { title: t("Host"), kind: "name", cell: (host) => <code>{host.name}</code> },

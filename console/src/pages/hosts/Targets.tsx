@@ -13,7 +13,7 @@ import { createTarget } from "./actions";
 export function TargetAccess({ target }: { target: Target }): ReactNode {
   const count = target.hosts.length;
   if (count > 0) return <Badge tone="good">{t("{count} allowed host|{count} allowed hosts", { count })}</Badge>;
-  return target.closed ? <Badge>{t("No host")}</Badge> : <Badge tone="warning">{t("Open to local hosts")}</Badge>;
+  return target.closed ? <Badge>{t("No host")}</Badge> : <Badge tone="warning">{t("Open to root on a node")}</Badge>;
 }
 
 export function Targets(): ReactNode {

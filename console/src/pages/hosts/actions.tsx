@@ -6,6 +6,7 @@ import { shell } from "../../text/addresses";
 import { Code } from "../../ui/Code";
 import { ask, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec } from "../../ui/Field";
+import { unchangedAt } from "../../ui/unchanged";
 import { inUseBy, TARGETS, VOLUMES } from "../volumes/actions";
 import { newChapSecret, newNvmeSecret } from "./secrets";
 
@@ -15,7 +16,7 @@ function closedField(initial: boolean): FieldSpec {
     kind: "checkbox",
     label: t("Closed"),
     initial,
-    hint: t("Refuses all hosts while none is allowed. Otherwise local hosts may connect then."),
+    hint: t("Refuses all hosts while none is allowed. Otherwise root on a node may connect then."),
   };
 }
 
@@ -35,6 +36,7 @@ export function editTarget(target: Target): void {
   ask({
     title: t("Edit {name}", { name: target.name }),
     fields: [closedField(target.closed ?? false)],
+    requires: unchangedAt(url`/v1/targets/${target.name}?brief=true`, target, "closed"),
     submit: t("Save"),
     run: async (values) => {
       await post(url`/v1/targets/${target.name}/update`, { closed: values.flag("closed") });
@@ -104,12 +106,7 @@ export function allowHost(target: Target): void {
 export function revokeHost(target: Target, host: string): void {
   ask({
     title: t("Revoke {name}?", { name: host }),
-    consequences: [
-      t("The host loses the volumes of this target at once, and its secret is deleted."),
-      target.hosts.length === 1 &&
-        !target.closed &&
-        t("It is the last allowed host, so the target opens to all local hosts."),
-    ],
+    consequences: [t("The host loses the volumes of this target at once, and its secret is deleted.")],
     submit: t("Revoke"),
     run: async () => {
       await post(url`/v1/targets/${target.name}/expel`, { host });

@@ -6,6 +6,7 @@ import { shell } from "../../text/addresses";
 import { exactBytes, formatBytes, formatTime } from "../../text/format";
 import { Code } from "../../ui/Code";
 import { ask, reserveDialog } from "../../ui/Dialog";
+import { unchanged } from "../../ui/unchanged";
 
 export function addNode(health: Health): void {
   ask({
@@ -50,6 +51,10 @@ export function placeNode(node: Node): void {
       { name: "rack", label: t("Rack"), initial: node.rack, optional: true },
       { name: "zone", label: t("Zone"), initial: node.zone, optional: true },
     ],
+    requires: unchanged([node.rack, node.zone], async () => {
+      const now = (await get<{ nodes: Node[] }>("/v1/nodes")).nodes.find(({ id }) => id === node.id);
+      return [now?.rack, now?.zone];
+    }),
     submit: t("Save"),
     run: async (values) => {
       await post(url`/v1/nodes/${node.id}/update`, { rack: values.text("rack"), zone: values.text("zone") });
@@ -191,6 +196,10 @@ export function setClass(device: Device): void {
     title: t("Set class"),
     about: t("A pool with a class uses only the devices of that class."),
     fields: [{ name: "class", label: t("Class"), initial: device.class, optional: true, placeholder: "nvme" }],
+    requires: unchanged(device.class, async () => {
+      const { nodes } = await get<{ nodes: { devices: Device[] }[] }>("/v1/cluster/devices");
+      return nodes.flatMap(({ devices }) => devices).find(({ id }) => id === device.id)?.class;
+    }),
     submit: t("Save"),
     run: async (values) => {
       await post(url`/v1/devices/${device.id}/update`, { class: values.text("class") });

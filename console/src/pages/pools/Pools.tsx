@@ -11,6 +11,7 @@ import type { FieldSpec, Values } from "../../ui/Field";
 import { Page } from "../../ui/Page";
 import { Badge, Meter } from "../../ui/Status";
 import { Table } from "../../ui/Table";
+import { unchangedAt } from "../../ui/unchanged";
 import { domainName, protectionText, toleranceText } from "./rules";
 
 const DOMAINS = ["device", "node", "rack", "zone"] as const;
@@ -82,6 +83,7 @@ function editPool(pool: Pool): void {
     title: t("Edit {name}", { name: pool.name }),
     about: t("Existing data moves in the background to match the new rule."),
     fields: [...(pool.erasure ? [] : [replicas]), ...ruleFields(pool.failure_domain, pool)],
+    requires: unchangedAt(url`/v1/pools/${pool.name}`, pool, "replicas", "failure_domain", "class"),
     submit: t("Save"),
     run: async (values) => {
       const changed = await post(url`/v1/pools/${pool.name}/update`, ruleOf(values, pool));

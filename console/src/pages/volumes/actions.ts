@@ -6,6 +6,7 @@ import { t } from "../../i18n";
 import { exactBytes, formatBytes, formatUnixNs } from "../../text/format";
 import { ask, type Outcome, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
+import { unchangedAt } from "../../ui/unchanged";
 import { poolField } from "../pools/rules";
 
 export const VOLUMES = { path: "/v1/volumes", member: "volumes" };
@@ -33,11 +34,11 @@ export function inUseBy(used: Pick<Volume, "connected" | "connected_incomplete">
   );
 }
 
-function targetField(): FieldSpec {
+function targetField(initial?: string): FieldSpec {
   return {
     name: "target",
     label: t("Target"),
-    initial: "default",
+    initial,
     optional: true,
     suggest: TARGETS,
     hint: t("The hosts of this target see the volume. A new name creates a target."),
@@ -58,7 +59,7 @@ export async function createVolume(): Promise<void> {
       { name: "name", label: t("Name") },
       { name: "bytes", label: t("Size"), placeholder: "100GiB", hint: t("It takes space only for what is written.") },
       await poolField("other"),
-      targetField(),
+      targetField("default"),
       {
         name: "block_bytes",
         label: t("Block size"),
@@ -149,6 +150,7 @@ export function limitVolume(volume: Volume): void {
         optional: true,
       },
     ],
+    requires: unchangedAt(pathOf(volume), volume, "limits"),
     submit: t("Save"),
     run: async (values) => {
       await post(`${pathOf(volume)}/limit`, {
