@@ -47,7 +47,7 @@ class CommandLine(VolumeTest):
                 self.cairn(noun, create, name, *more)
                 self.assertIn(name, self.cairn(noun, show, name))
                 self.assertIn(name, self.cairn(noun, listing))
-            key = self.json("key", create)["access_key"]
+            key = self.json("key", create, "--user", "admin")["access_key"]
             self.assertEqual(self.json("key", show, key)["access_key"], key)
             for noun, name in (("bucket", "photos"), ("target", "db"), ("snapshot", "ls@s"), ("volume", "ls"),
                                ("key", key)):
@@ -84,7 +84,7 @@ class CommandLine(VolumeTest):
         user = os.environ.get("SUDO_USER") or pwd.getpwuid(os.getuid()).pw_name
         log = self.node.log()
         self.assertRegex(log, rf"\dZ info .* admin: {user} at 127\.0\.0\.1:\d+: DELETE /v1/volumes/logged: done")
-        self.assertIn(f'POST /v1/keys {{"access_key":"{key["access_key"]}"}}: done', log)
+        self.assertIn(f'POST /v1/keys {{"access_key":"{key["access_key"]}","user":"admin"}}: done', log)
         self.assertIn("POST /v1/targets/none/admit: failed (404)", log)
         self.assertIn(f"created bucket {self.bucket}", log)
         for secret in (key["secret_key"], "my-secret-key", "sesame"):

@@ -10,6 +10,7 @@
 #include "backup/jobs/records.h"
 #include "backup/repository/layout.h"
 #include "base/hex.h"
+#include "client_keys/key_store.h"
 #include "object/store.h"
 #include "remote/registry.h"
 #include "remote/testing/fake_server.h"
@@ -117,7 +118,9 @@ TEST_F(ClusterRestoreTest, ADryRunFailsIfTheDataDoesNotFit) {
 }
 
 TEST_F(ClusterRestoreTest, TheReportNamesClientKeysAndWhatNoBackupHas) {
-  old_.post("/v1/client-keys", {{"name", "hypervisor"}, {"volumes", nlohmann::json::array({"a"})}});
+  client_keys::KeyStore keys(old_.world.loop, old_.world.client, {});
+  const client_keys::KeyRecord key{.name = "hypervisor", .volumes = {{.name = "a"}}};
+  ASSERT_TRUE(old_.world.loop.run(&client_keys::KeyStore::add, &keys, key));
   old_.back_up();
   ASSERT_TRUE(new_.restore());
   EXPECT_EQ(new_.state("client_key", "hypervisor"), "skipped");

@@ -165,7 +165,7 @@ TEST_F(ReplicationTest, AfterAPullWithADateOnlyAnEmptyRemoteIsAccepted) {
   EXPECT_TRUE(refused.error().message().contains("belongs to another bucket")) << refused.error().message();
   ASSERT_TRUE(ask(&Replication::configure, "restored", to("empty")));
   loop.run_for(seconds(10));
-  ASSERT_EQ(server.bucket("empty").keys(), Lines{"k"});
+  ASSERT_EQ(sent_keys(server.bucket("empty")), Lines{"k"});
   ASSERT_TRUE(ask(&Replication::allow, "restored", ""));
   EXPECT_TRUE(ask(&Replication::configure, "restored", to("empty")));
 }

@@ -322,7 +322,7 @@ TEST_F(ReplicationTest, ADefaultRetentionProtectsEveryReplicaAndIsNotPulled) {
   EXPECT_EQ(far.find("later")->retention.value().mode, remote::LockMode::compliance);
   ASSERT_TRUE(ask(&Replication::resync, "b"));
   drain();
-  EXPECT_EQ(far.last_sequence, 6U);  // four versions, the attributes of "wordy", and "later" again
+  EXPECT_EQ(far.last_sequence, 7U);  // the owner, four versions, the attributes of "wordy", and "later" again
   pull("c");
   EXPECT_EQ(contents("c"), contents("b"));
 }
@@ -414,7 +414,7 @@ TEST_F(ReplicationTest, ANewRemoteGetsAVersionFromAClockThatWasAhead) {
   const Replication::Rules rules{"other", "", {{.enabled = true, .existing_objects = true}}, true};
   ASSERT_TRUE(ask(&Replication::configure, "b", rules));
   drain();
-  EXPECT_EQ(other.keys(), Lines{"k"});
+  EXPECT_EQ(sent_keys(other), Lines{"k"});
 }
 
 TEST_F(ReplicationTest, APullOfSeveralStepsTakesEachKeyOnce) {

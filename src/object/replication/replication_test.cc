@@ -154,7 +154,7 @@ TEST_F(ReplicationTest, AnUploadIsAbandonedOnceItsMarkIsGone) {
   world.client.recover(group, std::move(left));
   loop.run_for(seconds(12));
   EXPECT_EQ(server.calls(Operation::upload_part), 7U);
-  EXPECT_TRUE(far.objects.empty());
+  EXPECT_TRUE(sent_keys(far).empty());
   EXPECT_TRUE(far.uploads.empty());
 }
 
@@ -319,7 +319,7 @@ TEST_F(ReplicationTest, TheMatchingRuleWithTheHighestPriorityDecides) {
   hide("a/gone");
   hide("a/kept");
   drain();
-  EXPECT_EQ(far.keys(), (Lines{"a/kept", "tagged"}));
+  EXPECT_EQ(sent_keys(far), (Lines{"a/kept", "tagged"}));
   EXPECT_EQ(state_of("other"), State::none);
   EXPECT_FALSE(status().covers_all);
 }
@@ -365,7 +365,7 @@ TEST_F(ReplicationTest, MarksMoveWithASplitAndHoldOffLifecycleRules) {
   drain();
   EXPECT_EQ(expire(), 30U);
   drain();
-  EXPECT_EQ(far.keys().size(), 30U);
+  EXPECT_EQ(sent_keys(far).size(), 30U);
 }
 
 TEST_F(ReplicationTest, AResyncSendsNoMarkerOfAnExpiry) {
@@ -376,7 +376,7 @@ TEST_F(ReplicationTest, AResyncSendsNoMarkerOfAnExpiry) {
   ASSERT_TRUE(erase("expired", {.by_lifecycle = true}));
   ASSERT_TRUE(ask(&Replication::resync, "b"));
   drain();
-  EXPECT_EQ(far.keys(), Lines{"expired"});
+  EXPECT_EQ(sent_keys(far), Lines{"expired"});
   EXPECT_EQ(arrived("expired"), Lines{"x"});
 }
 
@@ -418,7 +418,7 @@ TEST_F(ReplicationTest, AFailedVersionBlocksNothingAndItsRetryDoesNotBecomeCurre
   ASSERT_TRUE(ask(&Replication::retry, "b"));
   drain();
   EXPECT_EQ(arrived("k"), (Lines{"2", "1", "2"}));
-  EXPECT_EQ(far.keys(), Lines{"k"});
+  EXPECT_EQ(sent_keys(far), Lines{"k"});
   loop.run_for(seconds(16));
   EXPECT_EQ(alarms.list().at(0).code, "replication_failed");
 }
@@ -493,7 +493,7 @@ TEST_F(ReplicationTest, ADestinationPutsEachReplicaInItsPlaceOnceAndSendsNoneOn)
   reap_for(seconds(30));
   EXPECT_EQ(world.client.chunks().size(), 1U);
   EXPECT_EQ(read({"k", 10}).value(), large);
-  EXPECT_TRUE(far.objects.empty());
+  EXPECT_TRUE(sent_keys(far).empty());
 }
 
 TEST_F(ReplicationTest, ABucketWithReplicasIsNotCovered) {

@@ -56,6 +56,12 @@ class ReplicationTest : public SplitTest {
     };
     ASSERT_TRUE(wait(&Store::update_object, std::move(name), ObjectEdit{apply}));
   }
+  // All but the record of the prefix's owner.
+  static Lines sent_keys(const remote::FakeBucket& bucket) {
+    Lines keys = bucket.keys();
+    std::erase(keys, "cairn-replication/owner");
+    return keys;
+  }
   // In the order of their arrival.
   Lines arrived(const std::string& key) {
     Lines lines;

@@ -83,7 +83,7 @@ class ProtectionTally {
     ++total_;
     // An overdue copy can be restored.
     if (state != "ok" && state != "overdue") ++unprotected_;
-    if (copy_unix_ns == 0) return;
+    if (copy_unix_ns == 0 || state == "local") return;
     newest_unix_ns_ = std::max(newest_unix_ns_, copy_unix_ns);
     if (oldest_unix_ns_ == 0 || copy_unix_ns < oldest_unix_ns_) oldest_unix_ns_ = copy_unix_ns;
   }

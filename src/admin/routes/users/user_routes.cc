@@ -146,7 +146,8 @@ bool gets_first_key(const User& user, const json& body) {
 }  // namespace
 
 Task<Result<object::UserPtr>> user_member(object::ObjectStore& objects, const Call& call, const json& body) {
-  if (!body.contains("user")) co_return std::make_shared<User>(User{.name = std::string(access::kAdministrator)});
+  if (!body.contains("user") || body.at("user") == access::kAdministrator)
+    co_return std::make_shared<User>(User{.name = std::string(access::kAdministrator)});
   CO_TRY(std::string name, text_member(body, "user", kMaxNameBytes));
   // Not the administrator: a script's unset variable must not yield a key that can do everything.
   if (name.empty()) co_return Error(Errc::invalid_argument, "the user's name is empty");
