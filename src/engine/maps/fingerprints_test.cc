@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "engine/maps/chunk_record.h"
+#include "engine/repair_source.h"
 #include "engine/testing/rig.h"
 
 namespace cairn::engine {
@@ -84,6 +85,25 @@ TEST_F(DroppedWriteTest, IsFoundByAScrub) {
   EXPECT_EQ(scrub(), 0U);
   revert(sealed_pages(2), sealed_pages(1));
   EXPECT_EQ(scrub(), 1U);
+}
+
+TEST_F(DroppedWriteTest, IsNotRepairedFromAStaleReplica) {
+  struct OnePage final : RepairSource {
+    Task<Result<mem::BufChain>> fetch(ChunkId /*chunk*/, uint32_t /*first_page*/, std::vector<uint32_t> /*crcs*/,
+                                      CancelToken /*token*/) override {
+      co_return rig->payload(page);
+    }
+    test::Rig* rig = nullptr;
+    std::vector<std::byte> page = sealed_pages(1);
+  } replica;
+  replica.rig = &rig;
+  rig.options.shard.repair = &replica;
+  for (uint64_t version = 1; version <= 2; ++version) ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(version)));
+  revert(sealed_pages(2), sealed_pages(1));
+  EXPECT_EQ(rig.read(chunk).code(), Errc::corrupt);
+  replica.page = sealed_pages(2);
+  EXPECT_TRUE(rig.read(chunk).value() == sealed_pages(2));
+  rig.close();
 }
 
 TEST(Fingerprints, AreStoredOnlyWhenAllowed) {

@@ -209,8 +209,10 @@ Reader::Finding Reader::check(ChunkId id, const ReadPlan& plan, const mem::BufCh
         continue;
       }
       report(id, *piece, index);
-      finding.spoiled.push_back(
-          {.page = piece->first_page + index, .crc = plan.crcs[page], .bytes = slice.writable() + at});
+      finding.spoiled.push_back({.page = piece->first_page + index,
+                                 .crc = plan.crcs[page],
+                                 .bytes = slice.writable() + at,
+                                 .fingerprint = plan.fingerprint(page)});
     }
   }
   return finding;

@@ -182,8 +182,10 @@ Task<Result<void>> Replayer::add_batch(const BatchHeader& header, std::vector<Re
         entry.fingerprints.back() = fingerprint_of(bytes);
       }
     }
-    if (wanted && batch.inline_payload == Payload::whole && !digest.matches(entry.record.inline_digest))
+    if (wanted && batch.inline_payload == Payload::whole && !digest.matches(entry.record.inline_digest)) {
       batch.inline_payload = Payload::bad;
+      std::ranges::fill(entry.fingerprints, 0);  // Some page is not the one that was written.
+    }
     if (wanted) batch.entries.push_back(std::move(entry));
   }
   batches_.push_back(std::move(batch));

@@ -36,8 +36,10 @@ Task<bool> has_irreplaceable_page(ShardState* state, ChunkId chunk, uint32_t ind
     if (!slot.is_present(page) || dirty == nullptr || dirty->settled || !dirty->buf.empty()) continue;
     const uint64_t offset = Journal::device_offset(state->layout, dirty->lsn);
     if (co_await read(state->context.device, offset, *memory) && crc32c(memory->bytes()) == slot.crc[page]) continue;
-    std::vector<SpoiledPage> wanted{
-        {.page = index * kPagesPerUnit + page, .crc = slot.crc[page], .bytes = memory->writable()}};
+    std::vector<SpoiledPage> wanted{{.page = index * kPagesPerUnit + page,
+                                     .crc = slot.crc[page],
+                                     .bytes = memory->writable(),
+                                     .fingerprint = slot.fingerprints[page]}};
     if (!co_await refetch(*state, chunk, std::move(wanted), token)) co_return true;
   }
   co_return false;
@@ -161,14 +163,17 @@ Task<uint16_t> Mender::fill_in(ChunkId chunk, uint32_t index, std::vector<UnitSl
     const mem::Buf cached = offered != nullptr && offered->contains(number)
                                 ? offered->at(number)
                                 : state_.cache.find_page(home_page(place->unit, page));
-    if (cached && crc32c(cached.bytes()) == crc) {
+    const SpoiledPage wanted{
+        .page = number, .crc = crc, .bytes = bytes.data(), .fingerprint = place->fingerprints[page]};
+    if (cached && wanted.is_matched_by(cached.bytes())) {
       mem::copy_payload(state_.context.pool.copied(), bytes, cached.bytes());
     } else if (!co_await read_journal_copy(&state_, &journal_, home_page(place->unit, page), crc,
-                                           memory.slice(size_t{page} * kPageBytes, kPageBytes))) {
+                                           memory.slice(size_t{page} * kPageBytes, kPageBytes)) ||
+               !wanted.is_matched_by(bytes)) {
       // What a failed read has left here must not pass for the page.
       std::ranges::fill(bytes, std::byte{0});
       if (crc32c(bytes.data(), bytes.size()) == crc) bytes.front() = std::byte{1};
-      missing.push_back({.page = number, .crc = crc, .bytes = bytes.data()});
+      missing.push_back(wanted);
     }
   }
   if (!missing.empty()) (void)co_await refetch(state_, chunk, std::move(missing), token);

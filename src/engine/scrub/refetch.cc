@@ -6,6 +6,10 @@
 
 namespace cairn::engine {
 
+bool SpoiledPage::is_matched_by(std::span<const std::byte> content) const {
+  return crc32c(content) == crc && matches_fingerprint(content, fingerprint);
+}
+
 Task<bool> refetch(ShardState& state, ChunkId chunk, std::vector<SpoiledPage> pages, CancelToken token) {
   if (state.options.repair == nullptr) co_return false;
   bool all = true;
@@ -22,7 +26,7 @@ Task<bool> refetch(ShardState& state, ChunkId chunk, std::vector<SpoiledPage> pa
       for (size_t i = 0; i < count; ++i) {
         const SpoiledPage& page = pages[first + i];
         const mem::BufChain bytes = fetched->slice(i * kPageBytes, kPageBytes);
-        if (bytes.slices().size() != 1 || crc32c(bytes.slices().front().bytes()) != page.crc) continue;
+        if (bytes.slices().size() != 1 || !page.is_matched_by(bytes.slices().front().bytes())) continue;
         mem::copy_payload(state.context.pool.copied(), {page.bytes, kPageBytes}, bytes.slices().front().bytes());
         ++got;
       }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "engine/shard/shard_state.h"
@@ -14,6 +15,9 @@ struct SpoiledPage {
   uint32_t page = 0;  // of the chunk
   uint32_t crc = 0;   // what its bytes must have
   std::byte* bytes = nullptr;
+  uint32_t fingerprint = 0;
+
+  bool is_matched_by(std::span<const std::byte> content) const;
 };
 
 // Fills in the pages (ascending) that the source has; true when these were all. Their memory stays in place meanwhile.
