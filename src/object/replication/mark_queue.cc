@@ -7,6 +7,7 @@
 
 #include "kv/prefix_store.h"
 #include "object/keys.h"
+#include "object/replication/prefix_owner.h"
 
 namespace cairn::object {
 namespace {
@@ -154,6 +155,7 @@ Task<Result<MarkQueue::LinkPtr>> MarkQueue::open_link(BucketPtr bucket) {
     CO_TRY(link, co_await context_.connect(bucket, bucket->config.replication.remote, link.call));
     // It also finds a wrong key or an outage before any data is read, and before versions are blamed for it.
     CO_TRY(co_await require_remote_versioning(&link));
+    CO_TRY(co_await require_not_taken_over(&link));
   }
   link_ = std::make_shared<ReplicationLink>(std::move(link));
   link_until_ = context_.core.loop.now() + context_.options.poll;

@@ -154,6 +154,25 @@ TEST_F(ReplicationTest, AnEmptyPrefixHasOneOwnerUntilAPullTakesItOver) {
   EXPECT_EQ(ask(&Replication::allow, "b", "far").code(), Errc::condition_failed);
 }
 
+TEST_F(PrefixOwnerTest, APrefixWithinAnOwnedOneIsRefused) {
+  ASSERT_TRUE(far.put("theirs/cairn-replication/owner", "1 other", {}, 1));
+  move_remote("far/theirs/deep/inner");
+  EXPECT_TRUE(refusal().contains("lies within '/theirs/'"));
+}
+
+TEST_F(ReplicationTest, AFormerOwnerStopsSendingAndSaysSo) {
+  replicate();
+  ASSERT_TRUE(far.put("cairn-replication/owner", "1 other", {}, server.now_unix_s()));
+  loop.run_for(seconds(480));
+  EXPECT_TRUE(std::ranges::any_of(alarms.list(), [](const Alarm& alarm) {
+    return alarm.unhealthy && alarm.what.contains("belongs to another bucket");
+  }));
+  write("k", "abc");
+  loop.run_for(seconds(30));
+  EXPECT_TRUE(arrived("k").empty());
+  EXPECT_TRUE(status().last_error.contains("belongs to another bucket"));
+}
+
 TEST_F(ReplicationTest, TheAuditWritesAMissingOwnerRecord) {
   replicate();
   ASSERT_EQ(far.objects.erase("cairn-replication/owner"), 1U);

@@ -205,8 +205,11 @@ Task<Result<bool>> ReplicationService::has_pulled(BucketPtr bucket, std::string 
 
 Task<Result<void>> ReplicationService::claim_remote(BucketPtr bucket, std::string remote, CallContext context) {
   CO_TRY(const bool pulled, co_await has_pulled(bucket, remote, context));
-  CO_TRY(const ReplicationLink link, co_await context_.connect(std::move(bucket), std::move(remote), context));
-  co_return co_await claim_prefix(&link, pulled);
+  const auto link = co_await context_.connect(std::move(bucket), std::move(remote), context);
+  // If the remote is down or full, the audit writes the missing record later.
+  if (!link) co_return Result<void>();
+  (void)co_await claim_prefix(&*link, pulled);
+  co_return co_await require_not_taken_over(&*link);
 }
 
 Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::string remote, CallContext context) {
@@ -300,10 +303,11 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     CO_TRY(unshared);
   }
   const ReplicationConfig& before = found->config.replication;
-  // A restore leaves disabled rules. If the remote is down or full, the audit writes the missing record later.
+  // A restore leaves disabled rules.
   if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled) &&
-      (before.remote != remote || std::ranges::none_of(before.rules, &ReplicationRule::enabled)))
-    (void)co_await claim_remote(found, remote, context);
+      (rules.by_administrator || before.remote != remote ||
+       std::ranges::none_of(before.rules, &ReplicationRule::enabled)))
+    CO_TRY(co_await claim_remote(found, remote, context));
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
   const bool asks = std::ranges::any_of(
