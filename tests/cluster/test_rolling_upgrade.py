@@ -153,5 +153,9 @@ class FromFormat3(FromFormat1):
         self.assertEqual(load.failures(), {})
 
 
+class FromFormat4(FromFormat1):
+    commit, format = release.FORMAT_4_COMMIT, 4
+
+
 if __name__ == "__main__":
     suite.main()
