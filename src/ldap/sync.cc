@@ -225,9 +225,10 @@ Task<Result<void>> add_listed_groups(object::Directory& directory, const identit
       if (changes.groups.size() == kGroupsPerChange) break;
       // People must be able to tell which of the directory's groups it is.
       const std::string own_name = group.name.size() <= kMaxOwnNameBytes ? printable(group.name) : "";
+      const auto is_altered = [&](const std::string& name) { return name != group.name + "@" + provider.name; };
       if (const identity::Ids linked = catalog.linked_groups(provider, {group.subject}); !linked.empty()) {
         const identity::Group& known = *catalog.group_with(linked.front());
-        if (known.description.empty() && !object::is_plain_outside_name(provider.name, group.name) && !own_name.empty())
+        if (known.description.empty() && is_altered(known.name) && !own_name.empty())
           changes.groups.emplace_back(known).description = own_name;
         continue;
       }
@@ -240,7 +241,7 @@ Task<Result<void>> add_listed_groups(object::Directory& directory, const identit
                                 .name = std::move(name),
                                 .created_unix_ns = listing.as_of_unix_ns(),
                                 .outside_id = provider.outside_id(group.subject)});
-      if (!object::is_plain_outside_name(provider.name, group.name)) changes.groups.back().description = own_name;
+      if (is_altered(changes.groups.back().name)) changes.groups.back().description = own_name;
     }
     has_more = changes.groups.size() == kGroupsPerChange;
     return changes;

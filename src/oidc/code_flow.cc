@@ -41,10 +41,12 @@ Task<Result<std::string>> request_tokens(Issuer& issuer, const LoginCode& login)
   }
   CO_TRY(auto response, co_await issuer.call(std::move(request)));
   const json refusal = response.status == 200 ? json() : parse_object(response.body);
-  if (response.status < 500)
-    issuer.note_client(response.status == 401 || text_claim(refusal, "error") == "invalid_client");
+  // A refused code says nothing about the client: Entra ID checks the code first.
+  const std::string error(text_claim(refusal, "error"));
+  const bool refuses_client = response.status == 401 || error == "invalid_client" || error == "unauthorized_client";
+  if (refuses_client || response.status == 200) issuer.note_client(refuses_client);
   if (response.status == 200) co_return std::move(response.body);
-  if (text_claim(refusal, "error") == "invalid_grant")
+  if (error == "invalid_grant")
     co_return Error(Errc::unauthenticated,
                     "the provider has refused the login's code, which may have expired; log in again");
   co_return Error(Errc::unavailable, fmt::format("the token endpoint responds with HTTP status {}: {} {}",

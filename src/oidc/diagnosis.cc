@@ -51,8 +51,10 @@ Task<std::optional<Alarm>> check_provider(Federation::Source source, bool fetche
   // Only after a failed login, since each try is in the provider's log of attacks.
   if (!issuer.refuses_client()) co_return std::nullopt;
   const Result<void> client = co_await check_client(source.issuer, "http://localhost/");
-  if (client || !issuer.refuses_client()) co_return std::nullopt;
-  co_return provider_alarm(source.provider->name, {"client", client.error().message()}, true);
+  if (!issuer.refuses_client()) co_return std::nullopt;
+  const std::string cause =
+      client ? "it has refused the client id or secret at a recent login" : client.error().message();
+  co_return provider_alarm(source.provider->name, {"client", cause}, true);
 }
 
 }  // namespace

@@ -43,6 +43,7 @@ class Issuer {
   static constexpr Duration kStaleTime = seconds(24L * 3600);
   static constexpr Duration kFetchInterval = seconds(5);
   static constexpr Duration kStaleFetchInterval = seconds(30);
+  static constexpr Duration kRefusalMemory = seconds(900);
 
   struct Fault {
     std::string step;  // "discovery", "keys" or "client"
@@ -65,9 +66,9 @@ class Issuer {
   // Of the last fetch.
   const std::optional<Fault>& fault() const { return fault_; }
 
-  // Whether the token endpoint has refused Cairn's client id or secret the last time.
-  bool refuses_client() const { return refuses_client_; }
-  void note_client(bool is_refused) { refuses_client_ = is_refused; }
+  // Whether the token endpoint has lately refused Cairn's client id or secret, and issued no token since.
+  bool refuses_client() const { return client_refused_at_ && loop_.now() < *client_refused_at_ + kRefusalMemory; }
+  void note_client(bool is_refused) { client_refused_at_ = is_refused ? std::optional(loop_.now()) : std::nullopt; }
 
   // Checks its issuer, signature and times, but not its audience. Errors: unauthenticated, unavailable.
   Task<Result<void>> verify(const Token& token, int64_t now_unix_ns);
@@ -90,7 +91,7 @@ class Issuer {
   std::optional<Time> loaded_at_;
   std::optional<Time> tried_at_;
   std::optional<Fault> fault_;
-  bool refuses_client_ = false;
+  std::optional<Time> client_refused_at_;
 };
 using IssuerPtr = std::shared_ptr<Issuer>;
 

@@ -180,6 +180,7 @@ class Identity(tenants.TenantTest, smb.Assertions):
         api = AdminApi(self.node)
         for name in ("first", "second", "third"):
             api.token = api.new_token(name, "administrator")
+        self.assertEqual(api.call("DELETE", "/v1/tokens/first").status, 409)
         self.assertRegex(self.node.cli("token", "remove", "first").stdout, "'third'.*\n.*'second'")
         self.assertEqual(api.call("GET", "/v1/volumes").status, 401)
 

@@ -17,12 +17,13 @@ std::optional<Alarm> token_alarm(const std::vector<TokenRecord>& tokens, int64_t
       names.push_back(token.principal.name);
   }
   if (names.empty()) return std::nullopt;
-  return Alarm{.code = "token_expiring",
-               .what = fmt::format("{} tokens expire within 14 days or have expired: {}", names.size(),
-                                   fmt::join(names | std::views::take(10), ", ")),
-               .danger = "the admin API refuses the programs that use them",
-               .cure = "give those programs tokens from cairn token create, then: cairn token remove NAME",
-               .unhealthy = false};
+  return Alarm{
+      .code = "token_expiring",
+      .what = fmt::format("{} tokens expire within 14 days or have expired: {}", names.size(),
+                          fmt::join(names | std::views::take(10), ", ")),
+      .danger = "the admin API refuses the programs that use them",
+      .cure = "create their successors with the admin token, switch the programs over, then: cairn token remove NAME",
+      .unhealthy = false};
 }
 
 }  // namespace cairn::admin

@@ -71,7 +71,10 @@ std::string stored_name(const Route& route, const std::string& name) {
       object::check_directory_name("", name) || !object::check_directory_name("", name.substr(at + 1))) {
     return name;
   }
-  return object::encode_outside_name(name.substr(at + 1), name.substr(0, at));
+  const std::string provider = name.substr(at + 1);
+  const std::string wanted = name.substr(0, at);
+  // Only a digest makes the result unique: "a b" would find the group that the provider calls "a_b".
+  return object::is_plain_outside_name(provider, wanted) ? name : object::encode_outside_name(provider, wanted);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <ranges>
 #include <utility>
 #include <vector>
@@ -130,6 +131,15 @@ JsonTask TokenRoutes::delete_token(const Call& call) {
     for (const TokenRecord& token : all) {
       if (doomed[i]->has_created(token)) doomed.push_back(&token);
     }
+  }
+  const auto is_caller = [&](const TokenRecord* token) {
+    return token->principal.name == call.request.principal->name;
+  };
+  if (std::ranges::any_of(doomed | std::views::drop(1), is_caller)) {
+    co_return Error(Errc::condition_failed,
+                    fmt::format("your token derives from '{}', and would be removed with it; create its successor "
+                                "with the admin token or after 'cairn login'",
+                                call.name));
   }
   json answer = {{"deleted", call.name}};
   // A creator goes last, so that a repetition finds what is left.
