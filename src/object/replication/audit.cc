@@ -40,8 +40,8 @@ class ReplicaAudit {
   Task<Result<bool>> run(BucketPtr bucket) {
     CO_TRY(link_, co_await context_.connect(bucket, bucket->config.replication.remote, context_.call(bucket->id)));
     // Earlier releases wrote no record. A full remote can still be audited.
-    (void)co_await claim_prefix(&link_, /*takes_over=*/false);
-    CO_TRY(co_await require_not_taken_over(&link_));
+    const Result<void> owned = co_await claim_prefix(&link_, /*takes_over=*/false);
+    if (owned.code() == Errc::condition_failed) co_return owned.error();
     for (size_t i = 0; i < kAuditedPages; ++i) {
       CO_TRY(ListResult page,
              co_await context_.store.list_versions(link_.name(), {.start_after = last_key_}, link_.call));

@@ -155,7 +155,7 @@ Task<Result<MarkQueue::LinkPtr>> MarkQueue::open_link(BucketPtr bucket) {
     CO_TRY(link, co_await context_.connect(bucket, bucket->config.replication.remote, link.call));
     // It also finds a wrong key or an outage before any data is read, and before versions are blamed for it.
     CO_TRY(co_await require_remote_versioning(&link));
-    CO_TRY(co_await require_not_taken_over(&link));
+    CO_TRY(co_await claim_prefix(&link, /*takes_over=*/false));
   }
   link_ = std::make_shared<ReplicationLink>(std::move(link));
   link_until_ = context_.core.loop.now() + context_.options.poll;

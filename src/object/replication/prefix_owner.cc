@@ -99,15 +99,10 @@ Task<Result<void>> require_no_other_owner(const ReplicationLink* link, bool is_a
   co_return co_await require_empty_prefix(link);
 }
 
-Task<Result<void>> require_not_taken_over(const ReplicationLink* link) {
-  const auto owner = co_await read_owner_record(link->client.get(), "", link->call.cancel);
-  co_return check_owner_record(*link, owner.value_or(std::nullopt));
-}
-
 Task<Result<void>> claim_prefix(const ReplicationLink* link, bool takes_over) {
   CO_TRY(const auto owner, co_await read_owner_record(link->client.get(), "", link->call.cancel));
   const std::string record = owner_record_of(*link);
-  if (owner && (*owner == record || !takes_over)) co_return Result<void>();
+  if (owner && (*owner == record || !takes_over)) co_return check_owner_record(*link, owner);
   CO_TRY(co_await link->client->put(kOwnerKey, remote::Body(record), {}, link->call.cancel));
   co_return Result<void>();
 }

@@ -173,6 +173,20 @@ TEST_F(ReplicationTest, AFormerOwnerStopsSendingAndSaysSo) {
   EXPECT_TRUE(status().last_error.contains("belongs to another bucket"));
 }
 
+TEST_F(ReplicationTest, NothingIsSentWithoutTheOwnerRecord) {
+  replicate();
+  ASSERT_EQ(far.objects.erase("cairn-replication/owner"), 1U);
+  server.set_fault_hook([](Operation operation, const std::string& key) {
+    return operation == Operation::put && key.ends_with("/owner") ? Fault::refuse : Fault::none;
+  });
+  write("k", "abc");
+  loop.run_for(seconds(30));
+  EXPECT_TRUE(arrived("k").empty());
+  server.set_fault_hook({});
+  drain();
+  EXPECT_EQ(arrived("k"), Lines{"abc"});
+}
+
 TEST_F(ReplicationTest, TheAuditWritesAMissingOwnerRecord) {
   replicate();
   ASSERT_EQ(far.objects.erase("cairn-replication/owner"), 1U);

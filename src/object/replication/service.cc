@@ -206,10 +206,11 @@ Task<Result<bool>> ReplicationService::has_pulled(BucketPtr bucket, std::string 
 Task<Result<void>> ReplicationService::claim_remote(BucketPtr bucket, std::string remote, CallContext context) {
   CO_TRY(const bool pulled, co_await has_pulled(bucket, remote, context));
   const auto link = co_await context_.connect(std::move(bucket), std::move(remote), context);
-  // If the remote is down or full, the audit writes the missing record later.
-  if (!link) co_return Result<void>();
-  (void)co_await claim_prefix(&*link, pulled);
-  co_return co_await require_not_taken_over(&*link);
+  Result<void> claimed;
+  if (link) claimed = co_await claim_prefix(&*link, pulled);
+  // If the remote is down or full, the first sender writes a missing record.
+  if (claimed.code() != Errc::condition_failed && claimed.code() != Errc::permission_denied) co_return Result<void>();
+  co_return Error(Errc::condition_failed, claimed.error().message());
 }
 
 Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::string remote, CallContext context) {

@@ -129,16 +129,23 @@ Task<Result<void>> ReplicationWorker::run_job(engine::GroupId group, std::string
 
 Task<void> ReplicationWorker::watch() {
   remote::Registry registry(core_.client);
-  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerReport),
-                                         context_.call().cancel)) {
+  Time next_report;
+  bool has_reported_as_leader = false;
+  while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll), context_.call().cancel)) {
+    // A new leader reports at once, or health would call a failing replication healthy meanwhile.
+    const bool is_leader = leads(core_.client.system_group());
+    if (is_leader == has_reported_as_leader && core_.loop.now() < next_report) continue;
+    next_report = core_.next_tick(context_.options.poll * kPollsPerReport);
     Result<std::vector<ReplicationStatus>> statuses;
-    if (leads(core_.client.system_group())) {
+    if (is_leader) {
       // A cluster without remotes is spared the reading of all its buckets.
       const auto remotes = co_await registry.list(core_.background_call());
       if (!remotes) continue;
       if (!remotes->empty()) statuses = co_await replication_.statuses(context_.call());
     }
-    if (statuses) report(*statuses);
+    if (!statuses) continue;
+    report(*statuses);
+    has_reported_as_leader = is_leader;
   }
 }
 
