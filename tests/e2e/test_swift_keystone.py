@@ -15,7 +15,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import guide, s3, suite, swift  # noqa: E402
+from cairntest import guide, health, s3, suite, swift  # noqa: E402
 
 PASSWORD = "only for this test"
 DOMAIN = {"id": "default"}
@@ -147,6 +147,7 @@ class KeystoneTokens(suite.NodeTest):
         new = self.client("ann", "lab")
         self.keystone.stop()
         self.assertEqual(new.request("HEAD").status, 503)
+        health.wait_for(self.node, "keystone_unavailable")
         swift.User(self.node, "local").ok("HEAD")
 
 

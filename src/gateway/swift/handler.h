@@ -33,6 +33,7 @@ class Handler final : public http::Handler {
   Task<void> refuse(int status, std::string_view reason, http::ResponseWriter& response) override {
     return s3_.refuse(status, reason, response);
   }
+  const Keystone& keystone() const { return keystone_; }
 
  private:
   Task<void> handle_swift(http::Request& request, http::ResponseWriter& response);

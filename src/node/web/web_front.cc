@@ -107,6 +107,7 @@ Result<void> WebFront::open(const Address& at) {
   }
   if (access_log_) background_.spawn(&WebFront::write_access_log, this);
   // A login can fail on any reactor.
+  if (keystone_) background_.spawn(&WebFront::watch_keystone, this);
   Loop* const loop = &context_.reactor;
   background_.spawn(&oidc::watch_providers, &federation_, loop, &context_.alarms, context_.first, background_.token());
   return front_.open(at);
@@ -134,6 +135,21 @@ Task<void> WebFront::follow_certificate() {
       }
     }
     use_certificate();
+  }
+}
+
+Task<void> WebFront::watch_keystone() {
+  while (co_await context_.reactor.sleep(seconds(1), background_.token())) {
+    const std::optional<Time> failed_at = swift_.keystone().failed_at();
+    // This reactor may get no further request that would show a recovery.
+    if (!failed_at || context_.reactor.now() - *failed_at > seconds(60)) {
+      context_.alarms.clear("keystone");
+      continue;
+    }
+    context_.alarms.raise("keystone", {.code = "keystone_unavailable",
+                                       .what = "Keystone does not validate tokens",
+                                       .danger = "Swift requests with its tokens fail",
+                                       .cure = "repair Keystone or swift.keystone_url; the node's log has the cause"});
   }
 }
 

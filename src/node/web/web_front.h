@@ -64,6 +64,7 @@ class WebFront {
  private:
   void use_certificate();
   Task<void> follow_certificate();
+  Task<void> watch_keystone();
   Task<void> write_access_log();
 
   Context context_;

@@ -52,6 +52,8 @@ Task<Outcome<KeystoneIdentity>> Keystone::validate(Call& call, std::string_view 
     const auto response = co_await caller_->call(
         {tokens_url(url), {fmt::format("X-Auth-Token: {}", token), fmt::format("X-Subject-Token: {}", token)}});
     const int status = response ? response->status : 0;
+    // Any client can cause a status below 500.
+    failed_at_ = status == 0 || status >= 500 ? std::optional(call.environment.loop.now()) : std::nullopt;
     if (status != 200 && status != 401 && status != 403 && status != 404) {
       LOG(warn, "swift: Keystone at {} can't validate tokens: {}", url,
           response ? fmt::format("status {}", status) : response.error().message());

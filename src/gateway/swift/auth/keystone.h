@@ -35,6 +35,8 @@ class Keystone {
   explicit Keystone(object::HttpCaller* caller) : caller_(caller) {}
   // Sets the call's principal. Errors: 401; 503, if Keystone doesn't answer.
   Answer sign_in(Call& call, std::string_view token);
+  // When it last failed to respond, if it has not responded since.
+  std::optional<Time> failed_at() const { return failed_at_; }
 
  private:
   Task<Outcome<KeystoneIdentity>> validate(Call& call, std::string_view token);
@@ -45,6 +47,7 @@ class Keystone {
   };
   object::HttpCaller* caller_;
   std::map<Sha256, Cached> cache_;
+  std::optional<Time> failed_at_;
 };
 
 }  // namespace cairn::swift
