@@ -181,7 +181,7 @@ class Identity(tenants.TenantTest, smb.Assertions):
         for name in ("first", "second", "third"):
             api.token = api.new_token(name, "administrator")
         self.assertEqual(api.call("DELETE", "/v1/tokens/first").status, 409)
-        self.assertRegex(self.node.cli("token", "remove", "first").stdout, "'third'.*\n.*'second'")
+        self.assertRegex(self.node.cli("token", "remove", "first").stdout, "'second'.*\n.*'third'")
         self.assertEqual(api.call("GET", "/v1/volumes").status, 401)
 
     def test_a_key_needs_a_user(self):
@@ -261,11 +261,13 @@ class Identity(tenants.TenantTest, smb.Assertions):
         self.assertEqual([console.status(path) for path in ("/console/s3", listing)], [200, 403])
         self.assertEqual(derived.call("GET", "/v1/volumes").status, 401)
 
-        self.assertRegex(self.node.cli("user", "disable", user.name).stdout, r"left-behind.*\n.*client key 'laptop'")
+        self.assertRegex(self.node.cli("user", "disable", user.name).stdout,
+                         r"(?s)left-behind.*grandchild.*key 'laptop'")
         self.assertEqual([user.request("GET").status, temporary.request("GET").status, swift("GET", "").status,
                           console.status("/v1/self"), log_in(self.node, user.name).returncode], [403, 403, 401, 401, 6])
         self.cairn("user", "enable", user.name)
         self.assertEqual((user.request("GET").status, api.call("GET", "/v1/self").status), (200, 401))
+        self.assertEqual(self.api.call("GET", "/v1/tokens/grandchild").status, 404)
 
     @unittest.skipUnless(smb.can_serve(), "Samba needs root and /dev/fuse")
     def test_a_group_carries_a_share(self):

@@ -115,4 +115,20 @@ Task<Result<void>> TokenStore::remove(std::string name) {
   co_return no_token(name);
 }
 
+Task<Result<void>> TokenStore::remove_all(std::vector<TokenRecord> tokens) {
+  for (; !tokens.empty(); tokens.pop_back()) {
+    const Result<void> removed = co_await remove(tokens.back().principal.name);
+    if (!removed && removed.code() != Errc::not_found) co_return removed;
+  }
+  co_return Result<void>();
+}
+
+void add_derived_tokens(std::vector<TokenRecord>& tokens, const std::vector<TokenRecord>& all) {
+  for (size_t i = 0; i < tokens.size(); ++i) {
+    for (const TokenRecord& token : all) {
+      if (tokens[i].has_created(token)) tokens.push_back(token);
+    }
+  }
+}
+
 }  // namespace cairn::admin

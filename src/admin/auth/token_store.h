@@ -41,6 +41,9 @@ std::string new_token_text(std::string_view name, Rng& secrets);
 std::optional<std::string_view> name_in_token(std::string_view text);
 std::string hash_of_token(std::string_view text);
 
+// Appends to `tokens` those of `all` that they have created, directly or not. Each comes after its creator.
+void add_derived_tokens(std::vector<TokenRecord>& tokens, const std::vector<TokenRecord>& all);
+
 // Nothing is cached: each call sees all changes that were acknowledged before it, on any node.
 class TokenStore {
  public:
@@ -56,6 +59,8 @@ class TokenStore {
   Task<Result<void>> add(TokenRecord record);
   // Errors: not_found.
   Task<Result<void>> remove(std::string name);
+  // The last goes first, so that a repetition finds what is left through its creator.
+  Task<Result<void>> remove_all(std::vector<TokenRecord> tokens);
 
  private:
   client::Client& client_;

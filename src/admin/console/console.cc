@@ -140,7 +140,8 @@ Task<Result<Response>> Console::serve_session(SessionPtr session, Request call, 
     CO_TRY(co_await authorize_objects(session));
     const int64_t expiry_unix_ns = co_await browser_.key_expiry_unix_ns(&session->login);
     CO_TRY(const nlohmann::json link, browser_.presign(session->login, expiry_unix_ns, call));
-    log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer, call.body));
+    log::audit(fmt::format("admin: {} at {}: console link {}", session->login.describe(), call.peer,
+                           nlohmann::json::parse(call.body).dump()));
     co_return json_response(link);
   }
   if (session->login.is_user())

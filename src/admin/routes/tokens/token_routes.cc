@@ -126,15 +126,9 @@ JsonTask TokenRoutes::delete_token(const Call& call) {
   TokenStore store = tokens_of(call);
   CO_TRY(const TokenRecord first, co_await store.find(call.name));
   CO_TRY(const auto all, co_await store.list());
-  std::vector<const TokenRecord*> doomed = {&first};
-  for (size_t i = 0; i < doomed.size(); ++i) {
-    for (const TokenRecord& token : all) {
-      if (doomed[i]->has_created(token)) doomed.push_back(&token);
-    }
-  }
-  const auto is_caller = [&](const TokenRecord* token) {
-    return token->principal.name == call.request.principal->name;
-  };
+  std::vector<TokenRecord> doomed = {first};
+  add_derived_tokens(doomed, all);
+  const auto is_caller = [&](const TokenRecord& token) { return token.principal.name == call.request.principal->name; };
   if (std::ranges::any_of(doomed | std::views::drop(1), is_caller)) {
     co_return Error(Errc::condition_failed,
                     fmt::format("your token derives from '{}', and would be removed with it; create its successor "
@@ -142,14 +136,9 @@ JsonTask TokenRoutes::delete_token(const Call& call) {
                                 call.name));
   }
   json answer = {{"deleted", call.name}};
-  // A creator goes last, so that a repetition finds what is left.
-  for (const TokenRecord* token : doomed | std::views::reverse) {
-    const Result<void> removed = co_await store.remove(token->principal.name);
-    if (!removed && removed.code() != Errc::not_found) co_return removed.error();
-    if (token != &first)
-      answer["warnings"].push_back(
-          fmt::format("also removed token '{}', which derives from it", token->principal.name));
-  }
+  for (const TokenRecord& token : doomed | std::views::drop(1))
+    answer["warnings"].push_back(fmt::format("also removed token '{}', which derives from it", token.principal.name));
+  CO_TRY(co_await store.remove_all(std::move(doomed)));
   co_await client_.await_copies(client_.system_group(), call.clock.now(), call.cancel);
   co_return answer;
 }

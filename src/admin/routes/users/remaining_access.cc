@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include <string>
 
 #include "admin/auth/token_store.h"
@@ -12,24 +14,29 @@
 
 namespace cairn::admin {
 
-JsonTask warnings_about_credentials(Loop& loop, client::Client& client, const Call& call) {
-  const std::string creator = std::string(kLoginPrefix) + call.name;
-  nlohmann::json warnings = nlohmann::json::array();
+JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& call) {
+  std::set<std::string> creators{std::string(kLoginPrefix) + call.name};
   TokenStore token_store(client, call.within().deadline);
-  CO_TRY(const auto tokens, co_await token_store.list());
+  CO_TRY(const auto all, co_await token_store.list());
+  std::vector<TokenRecord> tokens;
+  for (const TokenRecord& token : all) {
+    if (creators.contains(token.created_by)) tokens.push_back(token);
+  }
+  add_derived_tokens(tokens, all);
+  nlohmann::json warnings = nlohmann::json::array();
   for (const TokenRecord& token : tokens) {
-    if (token.created_by != creator) continue;
-    warnings.push_back(
-        fmt::format("the token '{}', which this user has created, is refused now; replace it where it is in use",
-                    token.principal.name));
+    creators.insert(token.principal.name);
+    warnings.push_back(fmt::format("removed token '{}', which derives from this user; replace it where it is in use",
+                                   token.principal.name));
   }
   client_keys::KeyStore key_store(loop, client, call.client_context());
   CO_TRY(const auto keys, co_await key_store.list());
   for (const client_keys::KeyRecord& key : keys) {
-    if (key.created_by != creator) continue;
+    if (!creators.contains(key.created_by)) continue;
     warnings.push_back(fmt::format(
         "this user has created the client key '{0}', which stays; see 'cairn client-key remove {0}'", key.name));
   }
+  CO_TRY(co_await token_store.remove_all(std::move(tokens)));
   co_return warnings;
 }
 

@@ -14,8 +14,9 @@ class Service;
 
 namespace cairn::admin {
 
-// The tokens and client keys that the call's user has created. Programs depend on them, so they stay.
-JsonTask warnings_about_credentials(Loop& loop, client::Client& client, const Call& call);
+// Removes the tokens that derive from the call's user. Returns warnings that name them, and the client keys that the
+// user or they have created. Those stay, because other machines' mounts depend on them.
+JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& call);
 
 // A person's user may have another name than its login. Adds to the answer's "warnings", and sets "logs_in_as" if a
 // directory admits the call's name as another user. `directories` may be null.

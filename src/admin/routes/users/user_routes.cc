@@ -329,7 +329,7 @@ JsonTask UserRoutes::delete_user(const Call& call) {
                                                 "repeat this once the cause is gone: {}",
                                                 call.name, revoked.error().message()));
   }
-  CO_TRY(json warnings, co_await warnings_about_credentials(clock_, client_, call));
+  CO_TRY(json warnings, co_await revoke_created_tokens(clock_, client_, call));
   if (user->provider) {
     warnings.push_back(
         fmt::format("the user is created again if provider '{}' admits the person", user->provider->name));
@@ -362,7 +362,7 @@ JsonTask UserRoutes::update_user(const Call& call) {
   });
   if (answer && disabled.has_value()) CO_TRY(co_await shares_.update_account(call.name, false));
   if (answer && disabled.value_or(false)) {
-    CO_TRY((*answer)["warnings"], co_await warnings_about_credentials(clock_, client_, call));
+    CO_TRY((*answer)["warnings"], co_await revoke_created_tokens(clock_, client_, call));
     CO_TRY(co_await report_namesakes(objects_, directories_, call, *answer));
   }
   co_return answer;
