@@ -25,15 +25,16 @@ std::expected<void, Failure> check_copy_source(const Session& session, const std
                                  fmt::format("there is no snapshot {}; see cairn fs snapshot list", source)});
 }
 
-// An existing file system keeps its exports, and the node decides whether it can take the copy.
-std::expected<void, Failure> prepare_copy_destination(const Session& session, const json& wanted) {
+// An existing file system keeps its exports, and the node decides whether it can take the copy. Returns whether it is
+// new.
+std::expected<bool, Failure> prepare_copy_destination(const Session& session, const json& wanted) {
   const std::string path = file_system_path(text_of(wanted, "name"));
   const auto found = session.client.get(path);
   if (found && wanted.contains("pool") && text_of(wanted, "pool") != text_of(*found, "pool")) {
     return std::unexpected(
         Failure{Exit::conflict, "already_exists", "the destination exists in another pool; choose a new name"});
   }
-  if (found) return {};
+  if (found) return false;
   if (found.error().exit != Exit::not_found) return std::unexpected(found.error());
   const auto created = session.client.post("/v1/file-systems", wanted);
   if (!created) return std::unexpected(created.error());
@@ -41,18 +42,23 @@ std::expected<void, Failure> prepare_copy_destination(const Session& session, co
     const auto revoked = session.client.post(path + "/revoke", json{{"network", text_of(rule, "network")}});
     if (!revoked) return std::unexpected(revoked.error());
   }
-  return {};
+  return true;
 }
 
 Printed copy_file_system(Session& session, json given) {
   const std::string source = take_member(given, "source");
   const std::string name = text_of(given, "name");
   if (const auto checked = check_copy_source(session, source); !checked) return std::unexpected(checked.error());
-  if (const auto ready = prepare_copy_destination(session, given); !ready) return std::unexpected(ready.error());
+  const auto is_new = prepare_copy_destination(session, given);
+  if (!is_new) return std::unexpected(is_new.error());
   const ProgressLine progress(!session.json);
   for (;;) {
     auto part = session.client.post(file_system_path(name) + "/copy", json{{"source", source}});
     if (!part) {
+      // It would keep the pool full for everybody.
+      if (*is_new && part.error().code == "no_space" && session.client.remove(file_system_path(name) + "?force=true"))
+        return std::unexpected(
+            Failure{part.error().exit, "no_space", part.error().message + "; the partial copy was removed"});
       if (part.error().exit == Exit::unreachable || part.error().code == "unavailable" ||
           part.error().code == "no_space")
         part.error().message += "; the same command resumes the copy";

@@ -10,7 +10,7 @@ import struct
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, suite  # noqa: E402
+from cairntest import files, nfs, suite  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 
 MIB = 1 << 20
@@ -148,6 +148,22 @@ class FileCopyTest(files.FileTest):
         for verb in ("remove", "create"):
             self.fs("snapshot", verb, self.source)
         assert_refused(other, self.source, "has been replaced")
+
+
+class FullPool(suite.NodeTest):
+    needs_process = True
+    device_size = "256MiB"
+
+    def test_a_copy_that_does_not_fit_is_removed(self):
+        self.node.cli("fs", "create", "large")
+        client = self.enterContext(nfs.Client(self.node.endpoint("nfs")))
+        file = client.create(client.mount("/large"), "file")
+        for offset in range(0, 140 * MIB, MIB):
+            client.write(file, offset, b"x" * MIB)
+        self.node.cli("fs", "snapshot", "create", "large@s")
+        done = self.node.cli("fs", "copy", "large@s", "twin", timeout=200)
+        self.assertIn("the partial copy was removed", done.stderr)
+        self.assertEqual(self.node.cli("fs", "show", "twin").returncode, 4)
 
 
 if __name__ == "__main__":
