@@ -71,6 +71,13 @@ class LeadingBackupManager final : public BackupManager {
   Task<Result<void>> release_remote(std::string remote, CallContext context) override {
     return call<void>(Access::change, context, [=](ManagerTerm& term) { return term.release_remote(remote); });
   }
+  void suspect_remote(const std::string& remote) override {
+    if (!is_open()) return;
+    RemoteCheck& check = term_->state.remote_checks[remote];
+    check.is_suspect = true;
+    check.next = Time();
+    term_->state.protection_changed = true;
+  }
   Task<Result<std::vector<Protection>>> protection(CallContext context) override {
     return call<std::vector<Protection>>(Access::read, context, &ManagerTerm::protection);
   }

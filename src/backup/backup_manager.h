@@ -82,6 +82,9 @@ class BackupManager {
   // condition_failed, if a schedule or an unfinished job uses it.
   virtual Task<Result<void>> release_remote(std::string remote, CallContext context) = 0;
 
+  // Somebody's check of the remote has failed. If this node leads, it checks at once, so that health follows.
+  virtual void suspect_remote(const std::string& remote) = 0;
+
   // Of every source. Contacts no remote.
   virtual Task<Result<std::vector<Protection>>> protection(CallContext context) = 0;
   // Both are empty unless it leads. The metrics are Prometheus text.

@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "base/decimal.h"
+#include "base/internal_labels.h"
 #include "base/rng.h"
 #include "base/time.h"
 #include "base/typed_text.h"
@@ -18,8 +19,6 @@ namespace {
 
 using nlohmann::json;
 
-// Its value is the time of the creation, in seconds.
-constexpr const char* kImageCopyLabel = "image-copy";
 constexpr const char* kImageCopyHost = "iqn.2026-12.io.cairn:image-copy";
 // qemu-img connects well within this time, so a target without a session has then been abandoned.
 constexpr int64_t kAbandonedAfterSeconds = 600;
@@ -51,7 +50,7 @@ void ImageAccess::remove_abandoned() {
   for (const json& listed : list_of(targets, "targets")) {
     const std::string name = text_of(listed, "name");
     const auto created = parse_decimal<int64_t>(text_of(part_of(listed, "labels"), kImageCopyLabel));
-    if (!created || !name.contains(".copy-") || unix_seconds() - *created < kAbandonedAfterSeconds) continue;
+    if (!created || !name.contains(kImageCopyInfix) || unix_seconds() - *created < kAbandonedAfterSeconds) continue;
     const auto target = client_.get("/v1/targets/" + name);
     if (target && list_of(*target, "connected").empty() && !is_set(*target, "connected_incomplete")) remove(name);
   }
@@ -63,7 +62,7 @@ std::expected<void, Failure> ImageAccess::create_target(const std::string& volum
   std::string name = lower_case(volume.substr(0, 48));
   std::ranges::replace_if(
       name, [](char c) { return std::isalnum(static_cast<unsigned char>(c)) == 0 && c != '.'; }, '-');
-  name += fmt::format(".copy-{:08x}", static_cast<uint32_t>(SystemRng().next()));
+  name += fmt::format("{}{:08x}", kImageCopyInfix, static_cast<uint32_t>(SystemRng().next()));
   const json labels = {{kImageCopyLabel, std::to_string(unix_seconds())}};
   const auto created = client_.post("/v1/targets", {{"name", name}, {"closed", true}, {"labels", labels}});
   if (!created) return std::unexpected(created.error());
@@ -90,7 +89,9 @@ std::expected<IscsiDisk, Failure> ImageAccess::open_clone(const std::string& sou
   const size_t at = source.find('@');
   if (const auto created = create_target(source.substr(0, at)); !created) return std::unexpected(created.error());
   const char* member = at == std::string::npos ? "clone_of" : "source";
-  const auto clone = client_.post("/v1/volumes", {{"name", name_}, {member, source}, {"target", nullptr}});
+  const json labels = {{kImageCopyLabel, std::to_string(unix_seconds())}};
+  const auto clone =
+      client_.post("/v1/volumes", {{"name", name_}, {member, source}, {"target", nullptr}, {"labels", labels}});
   if (!clone) return std::unexpected(clone.error());
   return attach(name_, portal);
 }

@@ -90,9 +90,6 @@ class Backups(suite.NodeTest):
         job = self.json("backup", "restore", first, *self.remote, "--as", "copy")
         self.assertEqual(self.api.ok("GET", f"/v1/backup-jobs/{job['id']}")["state"], "done")
         self.assertEqual(self.host("copy").read(MIB, PAGE), payload.make(1, PAGE))
-        self.json("backup", "restore", first, *self.remote, "--as", "private", "--no-target")
-        attached = str(self.json("target", "show", "default"))
-        self.assertEqual(("'copy'" in attached, "'private'" in attached), (True, False))
 
         image, wanted = self.tmp / "image", bytes(MIB) + payload.make(2, PAGE) + bytes(3 * MIB - PAGE)
         self.assertEqual(self.json("backup", "extract", second, *self.offline, "--output", image)["bytes"], 4 * MIB)
@@ -103,6 +100,24 @@ class Backups(suite.NodeTest):
         self.assertTrue(self.execute("backup", "extract", second, *self.offline, "--output", "-").stdout == wanted)
         self.cairn("backup", "remove", first, *self.remote)
         self.assertEqual(self.listed("--volume", "disk", *self.remote), [second])
+
+    def test_a_restore_is_not_more_open_than_its_source(self):
+        self.cairn("volume", "create", "open", "4MiB")
+        self.cairn("volume", "create", "closed", "4MiB", "--no-target")
+        for source, name, *more in (("open", "open-2"), ("open", "open-3", "--no-target"), ("closed", "closed-2")):
+            self.cairn("backup", "restore", self.back_up("--volume", source), *self.remote, "--as", name, *more)
+        self.assertEqual([len(self.json("volume", "show", name)["targets"])
+                          for name in ("open-2", "open-3", "closed-2")], [1, 0, 0])
+        self.cairn("fs", "create", "kept")
+        self.cairn("backup", "restore", self.back_up("--fs", "kept"), *self.remote, "--as", "kept-2")
+        for network in ("127.0.0.0/8", "::1/128"):
+            self.cairn("fs", "revoke", "kept", network)
+        self.cairn("backup", "restore", self.back_up("--fs", "kept"), *self.remote, "--as", "kept-3")
+        self.assertEqual([len(self.json("fs", "show", name)["exports"]) for name in ("kept-2", "kept-3")], [2, 0])
+
+    def test_the_clone_of_an_export_is_no_source(self):
+        self.api.ok("POST", "/v1/volumes", {"name": "v.copy-1", "bytes": MIB, "labels": {"image-copy": "1"}})
+        self.assertNotIn("v.copy-1", self.cairn("backup", "status"))
 
     def test_files_are_listed_restored_and_extracted(self):
         self.cairn("fs", "create", "home")

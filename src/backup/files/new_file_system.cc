@@ -15,6 +15,7 @@
 #include "backup/files/destination.h"
 #include "backup/files/import.h"
 #include "backup/files/path_copy.h"
+#include "base/internal_labels.h"
 #include "control/pool_names.h"
 #include "file/catalog.h"
 #include "file/snapshots/stored_records.h"
@@ -282,7 +283,9 @@ Task<Result<void>> NewFileSystem::fill(size_t slot, FileAccess access, const Res
   CO_TRY(co_await access.apply({}, file::op::SetQuota{settings.quota_bytes, settings.quota_files}));
 
   ResourceLabels labels = from.backup->info.source.labels;
-  std::erase_if(labels, [](const auto& label) { return label.first.starts_with("cairn/"); });
+  std::erase_if(labels, [](const auto& label) {
+    return label.first.starts_with("cairn/") && label.first != kPrivateSourceLabel;
+  });
   labels[kCompleteLabel] =
       fmt::format("{} {} {}", access.revision(), checkpoint.position.last_loss, from.backup->info.id);
   // The labels are read before leadership is proved, so a deposed leader cannot replace its successor's.
@@ -310,6 +313,7 @@ Task<Result<void>> NewFileSystem::move_entry(size_t slot, file::FileSystem publi
   if (context_.target.paths.empty()) published.labels["cairn/restored-from"] = backup;
   if (loss != 0) published.labels["cairn/restored-after-loss"] = std::to_string(loss);
   published.labels.erase(kCompleteLabel);
+  published.labels.erase(kPrivateSourceLabel);
   published.labels[kJobLabel] = context_.work.job.to_string();
   return catalog_.move_entry(name_of(slot), std::move(published), call_);
 }
@@ -353,7 +357,8 @@ Task<Result<void>> NewFileSystem::publish() {
     }
     CO_TRY(co_await remove_snapshots(*staged));
     file::op::Publish operation{.name = context_.target.name};
-    if (context_.target.attach) operation.exports = file::default_exports();
+    if (context_.target.attach && !staged->labels.contains(kPrivateSourceLabel))
+      operation.exports = file::default_exports();
     FileAccess access = open(*staged);
     Result<void> renamed = co_await access.apply({}, std::move(operation));
     // A request that was sent twice meets its own fence.

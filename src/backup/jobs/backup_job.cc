@@ -315,9 +315,13 @@ class BackupJob {
     job_.progress.phase = "backing up " + source_title(member.source);
     SourceChain chain(run_, *repository_, member.source);
     if (has_whole_group) chain.regroup();
+    const CopyRecord& copy = chain.copy();
+    const uint64_t suspect_before = copy.suspect_sequence;
     member.status = co_await chain.back_up(info, request_.full, expiry);
     last_upload_unix_ns_ = std::max(last_upload_unix_ns_, info.completed_unix_ns);
     report(member, info.id);
+    if (member.status && copy.suspect_sequence > suspect_before)
+      job_.items.back().message = "its earlier backups on this remote may be damaged; see cairn backup verify";
     if (member.status && may_precede_loss) job_.items.back().message = kUploadedAfterLossWarning;
   }
 

@@ -30,7 +30,8 @@ struct RemoteCheck {
   std::string error;  // of the last check, or of a later job
   uint64_t failed_jobs = 0;
   bool requested = false;
-  Time not_before;  // limits the rate of requested checks
+  bool is_suspect = false;  // The next check also writes, as each does after an error.
+  Time not_before;          // limits the rate of requested checks
   Time next;
   Time next_with_packs;
 };

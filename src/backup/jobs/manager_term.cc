@@ -10,6 +10,15 @@
 #include "backup/jobs/source_chain.h"
 
 namespace cairn::backup {
+namespace {
+
+// A remote that can be read may still refuse every backup.
+Task<Result<void>> check_remote_write(ManagerState& state, remote::Remote remote, CancelToken cancel) {
+  CO_TRY(const auto repository, co_await open_remote_repository(state.context, std::move(remote), {.cancel = cancel}));
+  co_return co_await repository->check_write();
+}
+
+}  // namespace
 
 Task<void> ManagerTerm::run() {
   queue.resume();
@@ -86,17 +95,19 @@ Task<void> ManagerTerm::check_remote(remote::Remote remote) {
   const bool used =
       std::ranges::any_of(state.copies, [&](const auto& entry) { return entry.second.remote_id == remote.id; });
   const bool rehearse = std::exchange(check.requested, false) || !check.error.empty() || (packs && used);
+  const bool writes = (std::exchange(check.is_suspect, false) || !check.error.empty()) && used;
 
   const Result<void> moved = co_await find_moved_backups(state, remote, cancel);
   Result<void> result = co_await find_missing_backups(state, remote, packs, cancel);
   if (result && packs) check.next_with_packs = start + seconds(86400);
   if (result) result = moved;
   if (result && rehearse) result = co_await rehearse_restore(state, remote, cancel);
+  if (result && writes) result = co_await check_remote_write(state, remote, cancel);
   if (cancel.cancelled()) co_return;
 
   const Time end = state.loop.now();
   check.not_before = end + std::min((end - start) * 10, seconds(3600));
-  check.next = std::max(check.not_before, end + seconds(result ? 3600 : 300));
+  check.next = check.is_suspect ? end : std::max(check.not_before, end + seconds(result ? 3600 : 300));
   const std::string error = result ? "" : job_error_text(result.error());
   if (error != check.error && (!result || failed_jobs == check.failed_jobs)) {
     std::vector<kv::Mutation> batch{check.set_error(remote.settings.name, error)};

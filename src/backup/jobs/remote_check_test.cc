@@ -25,6 +25,28 @@ TEST_F(BackupRemoteCheckTest, AnOutageWarnsUntilACheckSucceeds) {
   EXPECT_EQ(alarms_after_check(), "");
 }
 
+TEST_F(BackupRemoteCheckTest, ARemoteThatRefusesWritesWarnsUntilItTakesThem) {
+  using Server = remote::FakeServer;
+  back_up();
+  server_.set_fault_hook([](Server::Operation operation, const std::string& /*key*/) {
+    return operation == Server::Operation::put ? Server::Fault::refuse : Server::Fault::none;
+  });
+  managers_.at(leader_)->suspect_remote("far");
+  loop_.run_for(seconds(700));
+  EXPECT_EQ(alarms(), "backup_remote_failed");
+  server_.set_fault_hook({});
+  loop_.run_for(seconds(700));
+  EXPECT_EQ(alarms(), "");
+}
+
+TEST_F(BackupRemoteCheckTest, ABackupThatMissesPacksSaysSo) {
+  back_up();
+  std::erase_if(server_.bucket("far").objects, [](const auto& object) { return object.first.contains("/packs/"); });
+  const Job job = wait(submit(BackupRequest{.selection = {.all = true}}));
+  EXPECT_EQ(job.items.at(0).state, "done");
+  EXPECT_TRUE(job.items.at(0).message.contains("earlier backups")) << job.items.at(0).message;
+}
+
 TEST_F(BackupRemoteCheckTest, RefusedCredentialsAreNoDamage) {
   const std::string backup = back_up();
   const std::string secret = std::exchange(server_.options().secret_key, "changed");
@@ -105,7 +127,7 @@ TEST_F(BackupRemoteCheckTest, AnUnfinishedVerificationStopsRetentionOfItsGroup) 
     server_.bucket("far").capacity_bytes = full ? 0 : UINT64_MAX;
     EXPECT_EQ(run().error, full ? Errc::no_space : Errc::ok);
     for (const JobItem& item : second.items) EXPECT_EQ(count_backups(item.backup), full ? 2U : 1U);
-    EXPECT_EQ(alarms_after_check(), full ? "backup_failed backup_unverified" : "");
+    EXPECT_EQ(alarms_after_check(), full ? "backup_failed backup_unverified backup_remote_failed" : "");
   }
 }
 

@@ -13,6 +13,7 @@
 #include "backup/jobs/retention.h"
 #include "backup/repository/layout.h"
 #include "backup/schedules/snapshot_set.h"
+#include "base/internal_labels.h"
 #include "control/cluster_map.h"
 
 namespace cairn::backup {
@@ -255,6 +256,7 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
   info.attributes = std::move(captured.attributes);
   info.size_bytes = captured.size_bytes;
   info.files = captured.files;
+  if (captured.is_private) info.source.labels[kPrivateSourceLabel] = "true";
   co_return co_await chain_->commit(std::move(info));
 }
 

@@ -19,6 +19,7 @@ class SourceChain {
 
   // For a job that has its whole group: neither an upload with other members nor a later backup replaces this one.
   void regroup() { regroups_ = true; }
+  const CopyRecord& copy() const { return copy_; }
 
   // Each locks, opens and closes the chain. An instance serves one call.
   //

@@ -44,7 +44,7 @@ class FencedChain final : public Chain {
   void repeat_lost_removals(const History& history);
   Task<Result<History>> list_own_history();
   Task<Result<bool>> has_packs(const Trees& trees, int64_t retain_until_unix_s);
-  Task<Result<bool>> can_reuse(const Trees& trees);
+  Task<Result<bool>> can_reuse(const Trees& trees, bool is_head);
   Task<Result<void>> publish_head();
   Task<Result<void>> publish_removal(BackupId backup);
   Task<Result<void>> complete_pending();
@@ -177,8 +177,11 @@ Task<Result<bool>> FencedChain::has_packs(const Trees& trees, int64_t retain_unt
 }
 
 // A lock keeps its mode, so packs in governance mode would leave a backup in compliance mode deletable.
-Task<Result<bool>> FencedChain::can_reuse(const Trees& trees) {
+Task<Result<bool>> FencedChain::can_reuse(const Trees& trees, bool is_head) {
   const Result<bool> complete = co_await has_packs(trees, 0);
+  if (is_head && complete && !*complete)
+    bucket_.report_damage(state_.head_id().to_string(),
+                          Error(Errc::corrupt, "the remote has lost packs of its backups"));
   PackReader reader(bucket_, id(), state_.sequence);
   if (complete.code() == Errc::permission_denied) {
     CO_TRY(const bool archived, co_await has_archived_packs(reader));
@@ -232,13 +235,13 @@ Task<Result<void>> FencedChain::complete_pending() {
 
 Task<Result<Checkpoint>> FencedChain::choose_start(std::string identity, bool full) {
   if (const auto& last = state_.checkpoint; last && (!full || (last->is_full && last->identity == identity))) {
-    CO_TRY(const bool usable, co_await can_reuse(last->trees));
+    CO_TRY(const bool usable, co_await can_reuse(last->trees, /*is_head=*/false));
     if (usable && last->identity == identity) co_return *last;
     if (usable) co_return Checkpoint{.trees = last->trees, .identity = identity};
   }
   state_.checkpoint.reset();
   if (state_.head && !state_.head_distrusted && !full) {
-    CO_TRY(const bool usable, co_await can_reuse(state_.head->trees));
+    CO_TRY(const bool usable, co_await can_reuse(state_.head->trees, /*is_head=*/true));
     if (usable) co_return Checkpoint{.trees = state_.head->trees, .identity = identity, .base = state_.head->snapshot};
   }
   co_return Checkpoint{.identity = identity, .is_full = true};

@@ -144,6 +144,12 @@ class BucketRepository final : public Repository {
     co_return co_await check_packs(reader, manifest.trees.table, 0);
   }
 
+  Task<Result<void>> check_write() override {
+    const std::string body = descriptor();
+    CO_TRY(co_await bucket_.put(kDescriptorName, remote::Body(body), {}, bucket_.cancel()));
+    co_return Result<void>();
+  }
+
  private:
   std::string descriptor() const {
     return fmt::format("{}{}\n{}\n", kDescriptorMagic, kRepositoryVersion, bucket_.key().check());

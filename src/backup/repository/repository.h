@@ -87,6 +87,8 @@ class Repository {
   virtual Task<Result<Verification>> verify_share(std::string id, std::string first_key, uint64_t shares) = 0;
   // Reads only the pack table and a listing. Errors: corrupt, if a pack is missing; not_found; the remote's.
   virtual Task<Result<void>> check_packs_of(std::string backup) = 0;
+  // Writes the descriptor again: unlike a new object, that is harmless, and within the narrowest policy for backups.
+  virtual Task<Result<void>> check_write() = 0;
 
   // `state` belongs to one source and this remote, outlives the chain, and has one user at a time. A new chain begins
   // if it is empty, is from another repository, or has another `owner`. Completes an interrupted commit or removal.

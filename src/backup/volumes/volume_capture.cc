@@ -246,7 +246,10 @@ Task<Result<Captured>> capture_volume(VolumeAccess access, Source source, Snapsh
       co_await access.retry([&](client::CallContext context) { return staged.remove(clone, context); });
   CO_TRY(std::move(captured));
   CO_TRY(std::move(removed));
-  co_return Captured{.attributes = attributes.encode(), .size_bytes = attributes.bytes};
+  const auto is_default = [](const auto& place) { return place.first == "default"; };
+  co_return Captured{.attributes = attributes.encode(),
+                     .size_bytes = attributes.bytes,
+                     .is_private = std::ranges::none_of(access.manager.catalog().places_of(source.id), is_default)};
 }
 
 }  // namespace cairn::backup

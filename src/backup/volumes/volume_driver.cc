@@ -9,6 +9,7 @@
 #include "backup/volumes/volume_capture.h"
 #include "backup/volumes/volume_format.h"
 #include "backup/volumes/volume_restore.h"
+#include "base/internal_labels.h"
 #include "block/changed_chunks.h"
 #include "block/edit_steps.h"
 #include "block/volume_manager.h"
@@ -29,7 +30,9 @@ class VolumeDriver final : public Driver {
     CO_TRY(manager_.known());
     std::vector<Source> sources;
     for (const auto& [name, volume] : manager_.catalog().volumes) {
-      if (!block::is_staged(volume)) sources.push_back({SourceKind::volume, volume.id, name, volume.labels});
+      const bool is_being_exported = name.contains(kImageCopyInfix) && volume.labels.contains(kImageCopyLabel);
+      if (!block::is_staged(volume) && !is_being_exported)
+        sources.push_back({SourceKind::volume, volume.id, name, volume.labels});
     }
     co_return sources;
   }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "backup/volumes/volume_format.h"
+#include "base/internal_labels.h"
 #include "block/edit_steps.h"
 #include "block/parallel_calls.h"
 #include "block/volume_manager.h"
@@ -156,7 +157,9 @@ Result<block::StagedContent> plan_volume_restore(const VolumeAccess& access, con
   if (target.pool.empty() && control::replicated_pool_named(access.client.map(), attributes.pool))
     content.pool = attributes.pool;
   if (attributes.width != 0) content.width = attributes.width;
-  std::erase_if(content.labels, [](const auto& label) { return label.first.starts_with("cairn/"); });
+  std::erase_if(content.labels, [](const auto& label) {
+    return label.first.starts_with("cairn/") && label.first != kPrivateSourceLabel;
+  });
   return content;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/decimal.h"
+#include "base/internal_labels.h"
 #include "base/log.h"
 #include "block/edit_steps.h"
 #include "block/manager/requests.h"
@@ -240,11 +241,12 @@ Task<Result<void>> StagedVolumes::publish(Id128 job, std::string name, bool atta
     volume.labels = complete->labels;
     volume.labels["cairn/restored-from"] = label_or_empty(complete->labels, kRestoreBackupLabel);
     volume.labels.erase(kRestoreBackupLabel);
+    const bool is_private = volume.labels.erase(kPrivateSourceLabel) > 0;
     volume.labels[kRestoredByLabel] = job.to_string();
     TRY(volume.layer, add_layer(edit, volume.layer.family, complete->layer));
     erase_staged(edit, *staged);
     edit.put(std::move(volume));
-    if (!attach) return {};
+    if (!attach || is_private) return {};
     const auto existing = edit.next().targets.find(target);
     const bool exists = existing != edit.next().targets.end();
     if (has_open_networks_ || (exists && !existing->second.hosts.empty())) {

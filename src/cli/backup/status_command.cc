@@ -60,7 +60,8 @@ std::string render_offsite_sources(const json& answer, const Style& style) {
 bool lacks_promised_copy(const json& source) {
   const std::string state = text_of(source, "state");
   // A bucket's rules may omit objects on purpose.
-  return state != "ok" && state != "none" && (state != "partial" || text_of(source, "kind") != "bucket");
+  return state != "ok" && state != "none" && state != "local" &&
+         (state != "partial" || text_of(source, "kind") != "bucket");
 }
 
 Printed show_offsite_sources(Session& session) {

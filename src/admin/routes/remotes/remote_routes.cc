@@ -57,14 +57,6 @@ Result<void> revise_remote(remote::Remote& remote, const json& body) {
   return remote::validate(settings);
 }
 
-Task<Result<void>> probe_backup_writes(remote::S3Client* bucket, CancelToken cancel) {
-  const std::string key = "cairn-backup/check";
-  const std::string body = "written by cairn remote check";
-  CO_TRY(co_await bucket->put(key, remote::Body(body), {.authenticated = true}, cancel));
-  CO_TRY(co_await bucket->remove(key, {}, cancel));
-  co_return Result<void>();
-}
-
 JsonTask probe_remote_bucket(const backup::Environment& environment, std::shared_ptr<remote::S3Client> bucket,
                              backup::Repository::Options options, bool must_write) {
   CO_TRY(co_await bucket->server_time_unix_s(options.cancel));
@@ -78,9 +70,11 @@ JsonTask probe_remote_bucket(const backup::Environment& environment, std::shared
   const bool backs_up = must_write && !options.key.empty();
   if (!lock && backs_up && *versioning != remote::Versioning::off)
     co_return Error(lock.error()).with_context("backups need s3:GetBucketObjectLockConfiguration");
-  if (backs_up) CO_TRY(co_await probe_backup_writes(bucket.get(), options.cancel));
   // Last, because it may bind the bucket to a key that the client discards after a refusal.
-  if (!options.key.empty()) CO_TRY(co_await backup::Repository::open(environment, bucket, options));
+  if (!options.key.empty()) {
+    CO_TRY(const auto repository, co_await backup::Repository::open(environment, bucket, options));
+    if (backs_up) CO_TRY(co_await repository->check_write());
+  }
   json features{{"versioning", versioning && *versioning == remote::Versioning::enabled},
                 {"object_lock_days", lock && lock->enabled ? lock->default_days : 0}};
   if (lock && lock->enabled && lock->default_days > 0)
@@ -153,7 +147,7 @@ std::vector<Route> RemoteRoutes::routes() {
       {"GET", "/v1/remotes/{}", kViewers, handler(&RemoteRoutes::get_remote)},
       {"DELETE", "/v1/remotes/{}", kAdministrators, handler(&RemoteRoutes::delete_remote), Input::none, Trait::volumes},
       {"POST", "/v1/remotes/{}/update", kAdministrators, handler(&RemoteRoutes::update_remote), Input::body},
-      {"POST", "/v1/remotes/{}/check", kOperators, handler(&RemoteRoutes::check_remote)},
+      {"POST", "/v1/remotes/{}/check", kOperators, handler(&RemoteRoutes::check_remote), Input::none, Trait::volumes},
   };
 }
 
@@ -224,7 +218,9 @@ JsonTask RemoteRoutes::update_remote(const Call& call) {
 
 JsonTask RemoteRoutes::check_remote(const Call& call) {
   CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
-  co_return co_await probe(call, remote, /*create_repository=*/false, /*must_write=*/true);
+  auto features = co_await probe(call, remote, /*create_repository=*/false, /*must_write=*/true);
+  if (!features && backups_ != nullptr) backups_->suspect_remote(call.name);
+  co_return features;
 }
 
 JsonTask RemoteRoutes::delete_remote(const Call& call) {
