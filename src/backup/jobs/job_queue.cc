@@ -257,13 +257,16 @@ Task<Result<void>> JobQueue::attempt_with_retries(JobRun& run) {
   }
   const Tuning& tuning = state_.tuning;
   Time give_up_at;
+  uint64_t repeated_bytes = 0;  // A verification starts over, so reading the same again is no progress.
   for (int retries = 0;; ++retries) {
     const uint64_t transferred_bytes = job.progress.transferred_bytes;
     auto result = co_await std::visit([&run](const auto& request) { return run_job(run, request); }, job.request.what);
     if (!job_may_retry(result.code()) || !state_.still_leads()) co_return result;
     // A remote that is down from the start is reported at once.
     if (run.unreachable && job.attempts == 1) co_return result;
-    const bool progressed = job.progress.transferred_bytes - transferred_bytes >= tuning.checkpoint_bytes;
+    const uint64_t moved_bytes = job.progress.transferred_bytes - transferred_bytes;
+    const bool progressed = moved_bytes >= repeated_bytes + tuning.checkpoint_bytes;
+    if (job.as<VerifyRequest>() != nullptr) repeated_bytes = std::max(repeated_bytes, moved_bytes);
     if (retries == 0 || progressed) give_up_at = state_.loop.now() + tuning.retry_timeout;
     const Time next = state_.loop.now() + tuning.tick * (int64_t{1} << std::min(retries, 4));
     if (next > give_up_at || retries == kJobRetries) co_return result;
