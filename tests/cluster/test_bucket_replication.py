@@ -21,6 +21,7 @@ from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
 BUCKET = "photos"
+OWNER = "cairn-replication/owner"
 UNTIL = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc)
 
 
@@ -66,6 +67,12 @@ class ToAnyServer:
         self.near, self.far = root_of(self.node), self.start_remote()
         self.far.ok("PUT", "copy", headers={"x-amz-bucket-object-lock-enabled": "true"})
         self.register(self.node)
+
+    def replicas(self):
+        return [version for version in self.far.versions("copy") if not version[0].endswith(OWNER)]
+
+    def replica_keys(self):
+        return [key for key in self.far.list_keys("copy") if not key.endswith(OWNER)]
 
     def new_node(self):
         return self.enterContext(nodes.make(device_size="1GiB"))
@@ -131,9 +138,9 @@ class ToAnyServer:
         self.assertEqual(anonymous.request("GET", BUCKET, "shared").status, 403)
         boto(root_of(self.node)).delete_public_access_block(Bucket=BUCKET)
         self.assertEqual(anonymous.request("GET", BUCKET, "shared").status, 200)
-        replicas = self.far.versions("copy")
+        replicas = self.replicas()
         self.command("enable", "--remote", "far", "--wait")
-        self.assertEqual(self.far.versions("copy"), replicas)
+        self.assertEqual(self.replicas(), replicas)
 
     def test_an_owner_replicates_only_where_the_administrator_allows(self):
         owner = tenants.User.create(self.node, "owner")
@@ -156,7 +163,7 @@ class ToAnyServer:
         self.command("status", "--wait")
         self.assertEqual(swift("POST", f"/{BUCKET}/sent/swift", {"x-object-meta-colour": "red"}).status, 202)
         self.assertFalse(self.command("status", "--wait")["covers_all"])
-        self.assertEqual(list(self.far.list_keys("copy")), ["sent/swift"])
+        self.assertEqual(self.replica_keys(), ["sent/swift"])
         self.assertEqual(self.far.head("copy", "sent/swift").headers["x-amz-meta-colour"], "red")
         client.delete_bucket_replication(Bucket=BUCKET)
         with self.assertRaisesRegex(ClientError, "ReplicationConfigurationNotFoundError"):
@@ -173,7 +180,7 @@ class ToAnyServer:
         listed, = AdminApi(self.node).ok("GET", "/v1/replication")["buckets"]
         self.assertEqual((listed["pending"], listed["failed"]), (0, 1))
         self.near.ok("DELETE", BUCKET, "private", query=[("versionId", made["VersionId"])])
-        (key, version, _), = self.far.versions("copy")
+        (key, version, _), = self.replicas()
         self.far.ok("DELETE", "copy", key, query=[("versionId", version)])
         self.command("resync", "--wait")
         self.assertEqual(self.far.get("copy", "key").body, b"data")
@@ -271,7 +278,7 @@ class ToCairn(ToAnyServer, unittest.TestCase):
         self.assertEqual(self.status_of("key"), "PENDING")
         tenants.answer(self.far_node, "bucket", "quota", "copy", "--size", "1GiB")
         self.command("status", "--wait")
-        self.assertEqual(self.far.versions("copy"), self.near.versions(BUCKET))
+        self.assertEqual(self.replicas(), self.near.versions(BUCKET))
         self.assertEqual(self.far.ok("GET", "copy", query=[("versions", "")]).body.count(b"<CairnReceived>"), 3)
         replica = boto(self.far).head_object(Bucket="copy", Key="key")
         original = boto(self.near).head_object(Bucket=BUCKET, Key="key")
@@ -312,13 +319,14 @@ class ToCairn(ToAnyServer, unittest.TestCase):
     def test_a_bucket_is_not_its_own_copy(self):
         self.near.create_bucket(BUCKET)
         self.near.set_versioning(BUCKET)
-        self.near.put(BUCKET, "key", b"x")
         AdminApi(self.node).ok("POST", "/v1/remotes", {
             "name": "self", "url": f"http://{self.near.netloc}/{BUCKET}",
             "access_key": self.near.access_key, "secret_key": self.near.secret_key})
-        done = self.node.cli("replication", "enable", BUCKET, "--remote", "self", "--wait")
+        self.command("enable", "--remote", "self")
+        self.near.put(BUCKET, "key", b"x")
+        done = self.node.cli("replication", "status", BUCKET, "--wait")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("the remote is this bucket", done.stdout)
+        self.assertIn("can't replicate to itself", done.stdout)
 
     def test_making_a_replica_needs_its_own_right(self):
         writer = tenants.User.create(self.far_node, "writer")
@@ -361,7 +369,7 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.command("status", "--wait")
         self.near.put(BUCKET, ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/system.xml", b"mine")
         self.assertIn("Veeam", self.node.cli("replication", "status", BUCKET, "--wait").stdout)
-        self.assertEqual(list(self.far.list_keys("copy")), ["archive"])
+        self.assertEqual(self.replica_keys(), ["archive"])
         tenants.answer(self.node, "replication", "pull", "again", "--remote", "far")
         got = self.near.get("again", "archive")
         self.assertEqual((got.body, got.headers["x-amz-meta-snowball-auto-extract"]), (archive, "true"))
@@ -398,7 +406,7 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.node.cli("replication", "status", BUCKET, "--wait")
         self.assertEqual([failure["key"] for failure in self.command("status")["failures"]],
                          ["a/b", "a/x/", "a/y/z", "c", "g/h"])
-        self.assertEqual(list(self.far.list_keys("copy")), ["a", "c/d", "e/", "e/f", "g", "g/"])
+        self.assertEqual(self.replica_keys(), ["a", "c/d", "e/", "e/f", "g", "g/"])
 
     def test_keys_fail_below_an_object_that_hides_only_its_own_erasure_set(self):
         self.use_erasure_sets(2)
@@ -434,7 +442,7 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.near = root_of(self.node)
         self.near.put(BUCKET, "docs")
         self.node.cli("replication", "status", BUCKET, "--wait")
-        self.assertEqual(list(self.far.list_keys("copy")), ["docs/2026/", "docs/2026/a"])
+        self.assertEqual(self.replica_keys(), ["docs/2026/", "docs/2026/a"])
 
     def test_an_object_with_the_name_of_the_remotes_prefix_is_reported(self):
         api = AdminApi(self.node)
@@ -468,7 +476,7 @@ class ToMinio(ToAnyServer, unittest.TestCase):
         self.near.put(BUCKET, "report", os.urandom(20 * MIB))
         self.near.put(BUCKET, "report/notes", b"x")
         self.node.cli("replication", "enable", BUCKET, "--remote", "far", "--wait")
-        listed, = self.far.list_keys("copy")
+        listed, = self.replica_keys()
         self.assertEqual([key for key in ("report", "report/notes") if self.status_of(key) != "FAILED"], [listed])
 
 

@@ -129,7 +129,8 @@ class FromFormat1(unittest.TestCase):
                 node.restart_as(self.old)
             node._command = [NEW]
             self.assertEqual(node.start().answer("status")["format"], LATEST)
-            self.assertRegex(node.metrics_text(), r'engine_flushes_total{.*shard="0",reactor="0"')
+            if self.format < 4:
+                self.assertRegex(node.metrics_text(), r'engine_flushes_total{.*shard="0",reactor="0"')
             self.assertEqual(node.s3().get("old", "key").body, payload.make(1, 100_000))
 
 

@@ -102,6 +102,8 @@ class RestoreOfEverything(unittest.TestCase):
         schedule = AdminApi(new.node, token).ok("GET", "/v1/schedules/daily")
         self.assertEqual((schedule["paused"], schedule["labels"]), (True, {"app": "none"}))
 
+        # A revocation that widens access is refused, so the export is widened first.
+        new.ok("POST", "/v1/file-systems/home/allow", {"network": "127.9.0.0/16", "read_only": False})
         new.ok("POST", "/v1/file-systems/home/revoke", {"network": "127.9.0.0/16"})
         self.assert_restore_fails(new, "127.9.0.0/16 allow more")
         new.ok("POST", "/v1/file-systems/home/allow", {"network": "127.8.0.0/15", "read_only": True})
