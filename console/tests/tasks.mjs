@@ -114,6 +114,8 @@ story("an administrator's tasks", (it) => {
   });
 
   it("manages targets and their hosts", async () => {
+    assert.deepEqual((await read("volumes/staging")).targets, [], "a clone is not offered to the open target");
+    await api("POST", "targets/default/attach", { volume: "staging" });
     await go(page, "hosts");
     await perform(page, "Create target", { Name: "databases" });
     await perform(page, "Attach", { Volume: "staging" });

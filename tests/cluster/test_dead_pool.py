@@ -148,7 +148,8 @@ class DeadPool(unittest.TestCase):
                 return {disk.read(chunk << 22, 512) for chunk in range(64)}
 
         self.assertRaises(iscsi.ScsiError, read_all)
-        self.assertEqual(health.run_cure(node, health.wait_for(node, "data_lost"))["volumes"], ["tmp"])
+        self.assertIn("cairn check lost", health.wait_for(node, "data_lost")["cure"])
+        self.assertEqual(node.check_lost()["volumes"], ["tmp"])
         self.assertFalse(node.health()["healthy"])
         health.run_cure(node, health.wait_for(node, "volume_data_lost", "tmp"), after="then")
         self.assertEqual(read_all(), {bytes(512)})

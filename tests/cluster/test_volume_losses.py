@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import socket
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -22,6 +23,12 @@ def create_volume_on_second_disk(node):
     node.answer("device", "set", node.disks[1], "--class", "two")
     node.answer("pool", "create", "fast", "--class", "two")
     node.answer("volume", "create", "v", "8MiB", "--pool", "fast")
+
+
+def accepts_connections(endpoint):
+    host, port = endpoint.rsplit(":", 1)
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
 
 
 def lose_first_disk(node):
@@ -131,6 +138,7 @@ class VolumeLossTest(suite.unittest.TestCase):
                 successor.preempt(2, 1)
             lose_first_disk(node)
             eventually(lambda: node.cli("volume", "show", "v").returncode == 0, "the catalog is back", 30)
+            eventually(lambda: accepts_connections(node.endpoint("iscsi")), "iSCSI listens", 30)
             with connect(1) as victim, self.assertRaises(iscsi.ScsiError) as refused:
                 victim.write(0, bytes(PAGE))
             self.assertTrue(refused.exception.is_conflict)

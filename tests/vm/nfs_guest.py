@@ -25,7 +25,7 @@ def mount():
     if VERSION == "3":
         sh("mkdir -p /run/rpcbind && rpcbind && rpc.statd --no-notify")
     printed = re.search(r"mount -t nfs .*", cairn("fs create projects"))[0]
-    cairn(f"fs allow projects {NETWORK} --no-root-squash")
+    cairn(f"fs allow projects {NETWORK} --no-root-squash --any-port")  # for the host's test client
     options = "3" if VERSION == "3" else f"{VERSION},nconnect=2"
     for directory, address in zip((FIRST, SECOND), ADDRESSES):
         directory.mkdir()
