@@ -19,7 +19,7 @@ class KernelNfs(run.CoherenceTest):
     def test_version_42(self):
         suite.need("mount.nfs")
         node, subnet = self.cluster.nodes[1], f"{network.SUBNET}.0/24"
-        node.answer("fs", "allow", run.FILE_SYSTEM, subnet, "--no-root-squash")
+        node.answer("fs", "allow", run.FILE_SYSTEM, subnet, "--no-root-squash", "--any-port")  # QEMU is a NAT
         address, _, port = node.endpoint("nfs").rpartition(":")
         script = (f"ip route replace {subnet} via {HOST}; mkdir /tmp/nfs; "
                   f'mount -t nfs -o {OPTIONS},port={port} {address}:/{run.FILE_SYSTEM} /tmp/nfs; exec "$@"')
