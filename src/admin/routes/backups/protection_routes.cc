@@ -128,8 +128,8 @@ Task<Result<bool>> ProtectionRoutes::is_local(const remote::Settings* remote, ob
   CO_TRY(const remote::Location place, remote::parse_url(remote->url));
   object::ListQuery own_folders{.prefix = place.prefix + "cairn-", .max_keys = 1};
   const auto found = co_await objects_.list(place.bucket, std::move(own_folders), context);
-  if (!found && found.code() != Errc::not_found) co_return found.error();
-  co_return found && !found->objects.empty();
+  // A bucket in a failed pool must not fail the whole report, which is needed most on that day.
+  co_return found ? !found->objects.empty() : found.code() != Errc::not_found;
 }
 
 JsonTask ProtectionRoutes::get_protection(const Call& call) {
