@@ -99,28 +99,40 @@ Errc errc_from_wire(uint16_t value) noexcept {
   return value < kNames.size() ? static_cast<Errc>(value) : Errc::unknown;
 }
 
-Error::Error(Errc code, std::string message) noexcept
-    : code_(code), message_(message.empty() ? nullptr : std::make_unique<std::string>(std::move(message)).release()) {}
+struct Error::Body {
+  std::string message;
+  ErrorDetails details;
+};
 
-Error::Error(const Error& other) : Error(other.code_, other.message()) {}
+Error::Error(Errc code, std::string message) noexcept : Error(code, Reason{}, std::move(message)) {}
 
-void Error::Delete::operator()(const std::string* message) const noexcept { delete message; }
+Error::Error(Errc code, Reason reason, std::string message, ErrorDetails details) noexcept
+    : code_(code), reason_(reason) {
+  if (!message.empty() || details != ErrorDetails{})
+    body_.reset(std::make_unique<Body>(std::move(message), details).release());
+}
+
+Error::Error(const Error& other) : Error(other.code_, other.reason_, other.message(), other.details()) {}
+
+void Error::Delete::operator()(const Body* body) const noexcept { delete body; }
+
+ErrorDetails Error::details() const noexcept { return body_ ? body_->details : ErrorDetails{}; }
 
 const std::string& Error::message() const noexcept {
   static const std::string kNone;
-  return message_ ? *message_ : kNone;
+  return body_ ? body_->message : kNone;
 }
 
 std::string Error::to_string() const {
   std::string text(errc_name(code_));
-  if (message_) text.append(": ").append(*message_);
+  if (!message().empty()) text.append(": ").append(message());
   return text;
 }
 
 Error Error::with_context(std::string_view context) && {
   std::string text(context);
-  if (message_) text.append(": ").append(*message_);
-  return Error(code_, std::move(text));
+  if (!message().empty()) text.append(": ").append(message());
+  return {code_, reason_, std::move(text), details()};
 }
 
 Error error_from_errno(int errno_value, std::string_view what) {

@@ -11,6 +11,7 @@
 // In a coroutine use CO_TRY(auto x, co_await f()), which differs only in co_return.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <expected>
 #include <memory>
@@ -52,12 +53,19 @@ std::string_view errc_name(Errc code) noexcept;
 // Codes received from outside: out-of-range values become Errc::unknown.
 Errc errc_from_wire(uint16_t value) noexcept;
 
-// A code and a sentence for people: what happened to what, and where there is a cure, the cure.
+// Why, for callers that must tell errors of one code apart. reason.h has the values.
+enum class Reason : uint16_t;
+// Numbers that belong to a reason, which says what they mean.
+using ErrorDetails = std::array<uint64_t, 3>;
+
+// A code and a reason for programs, and a sentence for people: what happened to what, and where there is a cure, the
+// cure. No behaviour may depend on the sentence.
 class [[nodiscard]] Error {
  public:
   // Cold: the compiler then keeps what leads to an error out of the way of what doesn't.
   [[gnu::cold]] explicit Error(Errc code) noexcept : code_(code) {}
   [[gnu::cold]] Error(Errc code, std::string message) noexcept;
+  [[gnu::cold]] Error(Errc code, Reason reason, std::string message, ErrorDetails details = {}) noexcept;
   [[gnu::cold]] Error(const Error& other);
   Error(Error&&) noexcept = default;
   Error& operator=(const Error& other) { return *this = Error(other); }
@@ -65,20 +73,25 @@ class [[nodiscard]] Error {
   ~Error() = default;
 
   Errc code() const noexcept { return code_; }
+  Reason reason() const noexcept { return reason_; }
+  ErrorDetails details() const noexcept;
   const std::string& message() const noexcept;
   // "no_space: device 'd0' is full"
   std::string to_string() const;
-  // The same code, with "context: " put before the message.
+  // The same error, with "context: " put before the message.
   Error with_context(std::string_view context) &&;
 
  private:
+  struct Body;
   struct Delete {
-    [[gnu::cold]] void operator()(const std::string* message) const noexcept;
+    [[gnu::cold]] void operator()(const Body* body) const noexcept;
   };
 
   Errc code_;
-  // Null: none. Not in place, because each Result that is handed on would bring the code that moves a string.
-  std::unique_ptr<const std::string, Delete> message_;
+  Reason reason_{};
+  // Null: no message or details. Not in place, because each Result that is handed on would bring the code that moves
+  // a string.
+  std::unique_ptr<const Body, Delete> body_;
 };
 
 template <typename T>
@@ -97,6 +110,7 @@ class [[nodiscard]] Result : public std::expected<T, Error> {
 
   // Errc::ok when there is a value.
   Errc code() const noexcept { return this->has_value() ? Errc::ok : this->error().code(); }
+  Reason reason() const noexcept { return this->has_value() ? Reason{} : this->error().reason(); }
 };
 
 template <>
@@ -109,6 +123,7 @@ class [[nodiscard]] Result<void> : public std::expected<void, Error> {
   Result(Errc code) noexcept : Result(Error(code)) {}
 
   Errc code() const noexcept { return this->has_value() ? Errc::ok : this->error().code(); }
+  Reason reason() const noexcept { return this->has_value() ? Reason{} : this->error().reason(); }
 };
 
 // The error of errno, with the call's name: "io_error: open /dev/x: Permission denied".

@@ -27,6 +27,16 @@ Result<int> sum(int a, int b, bool ok) {
   return *first + *second;
 }
 
+TEST(Error, CopiesAndContextKeepTheReasonAndItsDetails) {
+  static_assert(sizeof(Error) == 16);
+  const Error original(Errc::busy, Reason{7}, "", {1, 2, 3});
+  const Error wrapped = Error(original).with_context("writing");
+  EXPECT_EQ(wrapped.reason(), Reason{7});
+  EXPECT_EQ(wrapped.details(), (ErrorDetails{1, 2, 3}));
+  EXPECT_EQ(wrapped.to_string(), "busy: writing");
+  EXPECT_EQ(original.to_string(), "busy");
+}
+
 TEST(Error, ACopyOutlivesItsOriginal) {
   Error copy(Errc::busy);
   EXPECT_EQ(Error(copy).message(), "");

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
-#include "block/catalog/pagers.h"
+#include "client/pagers.h"
 #include "engine/geometry.h"
 
 namespace cairn::block {
@@ -276,7 +276,7 @@ std::set<std::string> Catalog::targets_in(const CatalogChange& change) const {
 
 Task<Result<Catalog>> Catalog::load(client::Client& client, client::CallContext context) {
   CatalogChange stored;
-  KeyPager pages(client, client.system_group(), {.begin = "v", .end = "w"});
+  client::KeyPager pages(client, client.system_group(), {.begin = "v", .end = "w"});
   while (pages.more()) {
     CO_TRY(const auto items, co_await pages.next(context));
     for (const auto& [key, value] : items) {

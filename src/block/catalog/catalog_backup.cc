@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/log.h"
-#include "block/catalog/pagers.h"
 #include "block/targets/member_numbers.h"
 #include "client/losses.h"
+#include "client/pagers.h"
 #include "kv/batch.h"
 #include "kv/prefix_store.h"
 
@@ -47,7 +47,7 @@ std::vector<kv::Batch> in_batches(std::vector<kv::Mutation> mutations) {
 Task<Result<LooseRecords>> read_records(client::Client& client, engine::GroupId group, std::string prefix,
                                         client::CallContext context) {
   LooseRecords records;
-  for (KeyPager pages(client, group, {.begin = prefix + "v", .end = prefix + "w"}); pages.more();) {
+  for (client::KeyPager pages(client, group, {.begin = prefix + "v", .end = prefix + "w"}); pages.more();) {
     CO_TRY(const auto items, co_await pages.next(context));
     for (const kv::KeyValue& item : items) {
       const std::string key = item.key.substr(prefix.size());

@@ -2,8 +2,8 @@
 
 #include <fmt/core.h>
 
-#include "block/catalog/pagers.h"
 #include "block/catalog/records.pb.h"
+#include "client/pagers.h"
 #include "control/sealed_message.h"
 
 namespace cairn::block {
@@ -71,7 +71,7 @@ bool Roster::grants_lease(uint16_t gateway, const SessionId& id) const {
 
 Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext context) {
   const std::string prefix = ManagerRecord::key();
-  KeyPager pages(client, client.system_group(), {.begin = prefix, .end = prefix + '~'});
+  client::KeyPager pages(client, client.system_group(), {.begin = prefix, .end = prefix + '~'});
   Roster roster;
   // It fits one page, but a page ends early before a corrupt block.
   while (pages.more()) {
@@ -101,7 +101,8 @@ Task<Result<Roster>> Roster::load_for(Gateway owner, client::Client& client, cli
 }
 
 Task<Result<std::vector<SessionRecord>>> load_direct_sessions(client::Client& client, client::CallContext context) {
-  KeyPager pages(client, client.system_group(), {.begin = kDirectPrefix, .end = std::string(kDirectPrefix) + '~'});
+  client::KeyPager pages(client, client.system_group(),
+                         {.begin = kDirectPrefix, .end = std::string(kDirectPrefix) + '~'});
   std::vector<SessionRecord> sessions;
   while (pages.more()) {
     CO_TRY(const auto items, co_await pages.next(context));

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/crc32c.h"
-#include "block/catalog/pagers.h"
 #include "block/paths.h"
+#include "client/pagers.h"
 #include "control/sealed_message.h"
 
 namespace cairn::block {
@@ -24,8 +24,8 @@ std::string gateway_number_key(uint16_t number) { return fmt::format("{}{:05}", 
 
 Task<Result<std::map<uint16_t, Id128>>> gateway_numbers(client::Client& client, client::CallContext context) {
   std::map<uint16_t, Id128> numbers;
-  KeyPager pages(client, client.system_group(),
-                 {.begin = gateway_number_key(1), .end = gateway_number_key(Paths::kMostGateways + 1)});
+  client::KeyPager pages(client, client.system_group(),
+                         {.begin = gateway_number_key(1), .end = gateway_number_key(Paths::kMostGateways + 1)});
   while (pages.more()) {
     CO_TRY(const auto items, co_await pages.next(context));
     for (const auto& [key, value] : items) {

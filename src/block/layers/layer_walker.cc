@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "block/catalog/pagers.h"
 #include "block/layers/pool_groups.h"
 #include "block/parallel_calls.h"
+#include "client/pagers.h"
 
 namespace cairn::block {
 namespace {
@@ -45,7 +45,7 @@ Task<Result<std::vector<engine::ChunkId>>> LayerWalker::list(engine::GroupId gro
                                                              CancelToken token) {
   std::vector<engine::ChunkId> found;
   const engine::ChunkId after = LayerId{first.family, first.number - 1}.chunk(UINT32_MAX);
-  for (ChunkPager pages(client_, group, after, kChunksCleanedPerList); pages.more();) {
+  for (client::ChunkPager pages(client_, group, after, kChunksCleanedPerList); pages.more();) {
     const client::CallContext listing{.deadline = loop_.now() + kCleanerListTimeout, .cancel = token};
     CO_TRY(const auto chunks, co_await pages.next(listing));
     const auto end = std::ranges::upper_bound(chunks, last.chunk(UINT32_MAX));

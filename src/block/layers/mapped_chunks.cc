@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "block/catalog/pagers.h"
 #include "block/layers/pool_groups.h"
+#include "client/pagers.h"
 
 namespace cairn::block {
 namespace {
@@ -26,7 +26,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
   std::vector<uint32_t> found;
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (!may_hold(client, group, layers.front().id)) continue;
-    for (ChunkPager pages(client, group, before(layers.front().id, range.first), kPageOfChunks);;) {
+    for (client::ChunkPager pages(client, group, before(layers.front().id, range.first), kPageOfChunks);;) {
       CO_TRY(const auto chunks, co_await pages.next(context));
       for (const engine::ChunkId& chunk : chunks) {
         const uint32_t number = LayerId::number_of_chunk(chunk);

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <iterator>
 
-#include "block/catalog/pagers.h"
 #include "block/edit_steps.h"
 #include "block/layers/layer_walker.h"
 #include "block/layers/pool_groups.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 
 namespace cairn::block {
 namespace {
@@ -40,7 +40,7 @@ bool VolumeSalvage::is_selected(LayerId layer) const {
 bool VolumeSalvage::is_forgotten(LayerId layer) const { return !manager_.catalog().layers.contains(layer); }
 
 Task<Result<void>> VolumeSalvage::survey(engine::GroupId group, uint64_t family, Plan* plan) {
-  for (ChunkPager pages(client_, group, chunk_id_before({family, 1}, 0), kChunksPerStep); pages.more();) {
+  for (client::ChunkPager pages(client_, group, chunk_id_before({family, 1}, 0), kChunksPerStep); pages.more();) {
     CO_TRY(const auto chunks, co_await pages.next(context_));
     CO_TRY(find(request_.source));  // The manager may have lost its catalog meanwhile.
     for (const engine::ChunkId chunk : chunks) {
