@@ -38,7 +38,7 @@ std::string render_token(const json& answer, const Style& style) {
         "The token is valid for any number of nodes until {}. Keep it secret: it gives access to all data.\n{}\n",
         token, until,
         is_set(answer, "encrypted")
-            ? "TCP between machines is encrypted; RDMA is not."
+            ? "Traffic between machines is encrypted, so it does not use RDMA."
             : "Traffic between machines is not encrypted, unless the nodes have srpc.tls=required.");
   }
   return fmt::format(

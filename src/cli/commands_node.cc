@@ -57,9 +57,7 @@ std::string network_line(const json& status) {
   const auto& links = list_of(status, "links");
   if (encryption == "all") return "network  all TCP is encrypted, and RDMA is not used\n";
   if (encryption != "tcp") return encryption.empty() || links.empty() ? "" : "network  encryption is not required\n";
-  const auto rdma = std::ranges::count_if(links, [](const json& link) { return text_of(link, "transport") == "rdma"; });
-  return fmt::format("network  TCP between machines is encrypted; RDMA is not ({} of {} links to nodes)\n", rdma,
-                     links.size());
+  return "network  traffic between machines is encrypted, so it does not use RDMA\n";
 }
 
 }  // namespace

@@ -92,7 +92,7 @@ class WireEncryption(vhost.VhostMixin, unittest.TestCase):
         first.restart()
         self.cluster.wait_healthy()
         self.assert_status("tcp", "tls")
-        self.assertIn("RDMA is not", first.cli("status").stdout)
+        self.assertIn("encrypted, so it does not use RDMA", first.cli("status").stdout)
         ping = ("srpc-ping", first.endpoint("srpc"), "-c", 1, "--key-file", first.data / "cluster_key")
         refused = srpc.run(*ping)
         self.assertIn("--tls", refused.stdout + refused.stderr)

@@ -323,13 +323,13 @@ const Setting kTable[] = {
      .default_text = "auto",
      .choices = "auto|off|allowed|required",
      .help = "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; auto: required between "
-             "machines if the cluster was formed with encryption, while RDMA stays unencrypted; allowed: optional for "
-             "clients, for migrating a cluster; required: all connections use it, and none uses RDMA"},
+             "machines if the cluster was formed with encryption; allowed: optional for clients, for migrating a "
+             "cluster; required: all connections use it. An encrypted connection never uses RDMA"},
     {.name = "srpc.rdma",
      .member = &S::srpc_rdma,
      .default_text = "auto",
      .choices = "auto|off",
-     .help = "auto: upgrade connections to RDMA when both ends have a working device"},
+     .help = "auto: upgrade unencrypted connections to RDMA when both ends have a working device"},
     {.name = "srpc.rdma_shared_slots",
      .member = &S::srpc_rdma_shared_slots,
      .default_text = "0",

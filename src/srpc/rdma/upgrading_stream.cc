@@ -13,8 +13,6 @@ namespace {
 
 using stream::Moved;
 
-constexpr Duration kFlushCheckInterval = milliseconds(10);
-
 // More than the largest packet has room for.
 constexpr size_t kProofBytes = 8192;
 using Proof = std::array<std::byte, kProofBytes>;
@@ -65,17 +63,6 @@ UpgradingStream::UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<
       offer_wait_(upgrades.options().retry.first / 2),
       timer_(&on_timer, this) {}
 
-UpgradingStream::UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<UpgradeHistory> history,
-                                 std::unique_ptr<tcp::TlsOverTcp> encrypted)
-    : upgrades_(upgrades),
-      role_(role),
-      history_(std::move(history)),
-      peer_(encrypted->peer()),
-      tls_(encrypted.get()),
-      tcp_(std::move(encrypted)),
-      offer_wait_(upgrades.options().retry.first / 2),
-      timer_(&on_timer, this) {}
-
 UpgradingStream::~UpgradingStream() {
   upgrades_.loop().disarm(timer_);
   if (agreed_) (state_ == State::upgraded ? upgrades_.over_rdma() : upgrades_.over_tcp()).add(-1);
@@ -117,7 +104,7 @@ Result<void> UpgradingStream::on_control(const Header& header, std::span<const s
 void UpgradingStream::attempt() {
   ASSERT(is_client() && agreed_ && state_ == State::plain);
   if (upgrades_.group() == nullptr) return fall_back(upgrades_.why_closed());
-  auto link = upgrades_.group()->prepare(role_, socket().local());
+  auto link = upgrades_.group()->prepare(role_, tcp_->local());
   if (!link) return fall_back(link.error().message());
   link_ = *std::move(link);
   rail_ = link_->rail();
@@ -154,7 +141,7 @@ Result<void> UpgradingStream::on_offer(std::span<const std::byte> metadata) {
     refuse({Errc::unavailable, upgrades_.why_closed()});
     return {};
   }
-  auto link = upgrades_.group()->prepare(role_, socket().local(), remote);
+  auto link = upgrades_.group()->prepare(role_, tcp_->local(), remote);
   if (!link) {
     refuse(link.error());
     return {};
@@ -255,19 +242,8 @@ void UpgradingStream::when_both_left() {
   upgrades_.over_rdma().add(1);
   history_->succeeded(rail_);
   upgrades_.went_over(rail_);
-  hand_over_socket();
-}
-
-void UpgradingStream::hand_over_socket() {
-  // TLS accepts the switch message even if the socket is full, and sends it later.
-  if (tls_ != nullptr && !tls_->is_flushed()) return upgrades_.loop().arm_in(timer_, kFlushCheckInterval);
-  rdma_->hold(tls_ != nullptr ? tls_->release() : socket().release());
-  tls_ = nullptr;
+  rdma_->hold(tcp_->release());
   tcp_.reset();
-}
-
-tcp::TcpStream& UpgradingStream::socket() {
-  return tls_ != nullptr ? tls_->socket() : static_cast<tcp::TcpStream&>(*tcp_);
 }
 
 // --- The proof ---
@@ -421,9 +397,8 @@ void UpgradingStream::timed_out() {
                        kNoProof, rail_)});
     case State::leaving:
       return events_->on_receivable();
-    case State::upgraded:
-      return hand_over_socket();
     case State::offered:
+    case State::upgraded:
     case State::accepted:
       ASSERT(false);
   }

@@ -42,7 +42,6 @@
 #include "srpc/rdma/upgrades.h"
 #include "srpc/stream/byte_stream.h"
 #include "srpc/tcp/tcp_stream.h"
-#include "srpc/tcp/tls_over_tcp.h"
 
 namespace cairn::srpc::rdma {
 
@@ -51,8 +50,6 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   // `upgrades` outlives it.
   UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<UpgradeHistory> history,
                   std::unique_ptr<tcp::TcpStream> tcp);
-  UpgradingStream(Upgrades& upgrades, Role role, std::shared_ptr<UpgradeHistory> history,
-                  std::unique_ptr<tcp::TlsOverTcp> encrypted);
   ~UpgradingStream() override;
 
   void start(stream::StreamEvents& events) override;
@@ -62,10 +59,7 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   void want_flush() override;
   void shutdown_send() override;
   const std::string& peer() const override { return peer_; }
-  std::string channel_binding() const override { return tcp_ == nullptr ? "" : tcp_->channel_binding(); }
-  std::string_view transport() const override {
-    return state_ == State::upgraded ? std::string_view("rdma") : tcp_->transport();
-  }
+  std::string_view transport() const override { return state_ == State::upgraded ? "rdma" : "tcp"; }
   stream::OneSided* one_sided() override;
   stream::Control* control() override { return this; }
   std::unique_ptr<DetachedEndpoint> detach() override;
@@ -118,8 +112,6 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   void on_rdma_sendable();
   void link_lost(const std::string& problem);
   void when_both_left();
-  void hand_over_socket();
-  tcp::TcpStream& socket();
   static void on_timer(void* self) { static_cast<UpgradingStream*>(self)->timed_out(); }
   void timed_out();
 
@@ -131,10 +123,9 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   std::string peer_;
   TcpEvents tcp_events_{*this};
   RdmaEvents rdma_events_{*this};
-  tcp::TlsOverTcp* tls_ = nullptr;  // tcp_, if that is encrypted
-  // Invariant: tcp_ is there until upgraded and flushed; rdma_ while proving, leaving and upgraded, and while accepted
-  // unless broken_ says why not.
-  std::unique_ptr<stream::ByteStream> tcp_;
+  // Invariant: tcp_ is there until upgraded; rdma_ while proving, leaving and upgraded, and while accepted unless
+  // broken_ says why not.
+  std::unique_ptr<tcp::TcpStream> tcp_;
   std::unique_ptr<PendingLink> link_;
   std::unique_ptr<RdmaStream> rdma_;
   std::string rail_;
@@ -154,7 +145,6 @@ class UpgradingStream final : public stream::ByteStream, private stream::Control
   Duration offer_wait_;
   Time upgraded_at_;
   // plain, client: the next attempt. proving: its end. leaving, server: at once, if the link is broken.
-  // upgraded: the next attempt to hand over the socket.
   Timer timer_;
 };
 

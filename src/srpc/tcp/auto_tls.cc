@@ -29,7 +29,7 @@ Task<Result<std::unique_ptr<Endpoint>>> AutoTlsConnector::connect(CancelToken to
   std::string peer = socket.peer().to_string();
   used_tls_ = tls_.insisting.contains(address_) || (tls_.required && !is_same_machine(socket.local(), socket.peer()));
   if (!used_tls_) co_return group_.connected(socket.release(), std::move(peer), history_);
-  co_return group_.connected_tls(socket.release(), std::move(peer), group_.tls()->client(keys_), history_);
+  co_return group_.make_tls_endpoint(socket.release(), std::move(peer), group_.tls()->client(keys_));
 }
 
 bool AutoTlsConnector::retry_after(CloseReason refusal) {

@@ -1,5 +1,5 @@
-// AutoTls: TLS where a connection leaves the machine, or where the server insists on it. Unlike those of TlsConnector,
-// such connections may be upgraded to RDMA, which is not encrypted.
+// AutoTls: TLS where a connection leaves the machine, or where the server insists on it. Only plain connections are
+// upgraded to RDMA, which is not encrypted.
 #pragma once
 
 #include <memory>

@@ -60,18 +60,14 @@ TEST_F(AutoTlsTest, AServerThatInsistsRefusesOnlyOnceAndOffersNoRdma) {
   EXPECT_EQ(client->host->metrics.connect_failures.value(), 1U);
 }
 
-TEST_F(AutoTlsTest, CallsContinueWhileTlsIsUpgradedToRdma) {
+TEST_F(AutoTlsTest, AnEncryptedConnectionOffersNoRdma) {
   server_auto_tls.accepted = true;
   start();
   client_tls.insisting.insert(address.to_string());
   Channel& channel = open_channel();
-  int failed = 0;
-  client->host->run(&many_echoes, &channel, &client->host->pool, &failed);
-  EXPECT_EQ(failed, 0);
-  wait_for(channel, "rdma");
   EXPECT_EQ(echo(channel, 20, 300'000), 0);
-  EXPECT_EQ(client->metric("srpc_tls_handshakes_total"), 1U);
-  EXPECT_EQ(client->host->metrics.connects.value(), 1U);
+  EXPECT_EQ(transport(channel), "tls");
+  EXPECT_EQ(client->host->call([&] { return channel.features() & kFeatureRdma; }), 0U);
 }
 
 }  // namespace

@@ -62,7 +62,7 @@ Task<void> TcpListener::serve(Socket socket) {
   if (scope_.token().cancelled()) co_return;
   if (encrypts) {
     auto session = group_.tls()->server(*server_.options().keys, Tls::required);
-    server_.accept_from_user(group_.accepted_tls(socket.release(), std::move(peer), std::move(session)), user);
+    server_.accept_from_user(group_.make_tls_endpoint(socket.release(), std::move(peer), std::move(session)), user);
   } else {
     server_.accept_from_user(make_endpoint(socket.release(), std::move(peer)), user);
   }

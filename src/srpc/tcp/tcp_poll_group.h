@@ -40,10 +40,6 @@ class TcpPollGroup final : public stream::StreamGroup {
   // One of TLS, with a session that is new or of a connection that came from another poll group. It stays there: RDMA
   // would leave the encryption.
   std::unique_ptr<Endpoint> make_tls_endpoint(Fd fd, std::string peer, std::unique_ptr<tls::TlsSession> session);
-  // A client's and a server's that use TLS only for as long as they are on TCP (auto_tls.h).
-  std::unique_ptr<Endpoint> connected_tls(Fd fd, std::string peer, std::unique_ptr<tls::TlsSession> session,
-                                          std::shared_ptr<rdma::UpgradeHistory> history);
-  std::unique_ptr<Endpoint> accepted_tls(Fd fd, std::string peer, std::unique_ptr<tls::TlsSession> session);
 
  private:
   rdma::Upgrades* upgrades_ = nullptr;

@@ -32,7 +32,6 @@ class TlsStream : public stream::ByteStream, private stream::StreamEvents {
 
  protected:
   stream::ByteStream& lower() { return *lower_; }
-  size_t unsent_bytes() const { return session_->unsent_bytes(); }
   // With all that it holds, for the stream that goes on; this one is of no more use.
   std::unique_ptr<TlsSession> take_session() { return std::move(session_); }
 
