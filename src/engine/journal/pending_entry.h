@@ -22,8 +22,10 @@ struct PendingEntry {
   // After a replay: the checkpoint has its effects already (kv_batch: in the store; chunk_*: in the chunk's map, which
   // was loaded from a checkpoint that was cut off).
   bool covered = false;
-  uint32_t corrupt_pages = 0;                     // after a replay: a bit for each inline page
-  std::vector<uint32_t> replayed_fingerprints{};  // after a replay: of each inline page, zero for a corrupt one
+  uint32_t corrupt_pages = 0;  // after a replay: a bit for each inline page
+  // Once the payload has left memory: of each inline page, zero for a corrupt one. Those of the direct pages follow,
+  // except after a replay.
+  std::vector<uint32_t> fingerprints{};
   // Its chunks' slots must be there when it is applied.
   ChunkPins pins{};
 

@@ -60,6 +60,30 @@ TEST_F(DroppedWriteTest, FailsTheReadOfALargeWrite) {
   EXPECT_EQ(rig.read(chunk).code(), Errc::corrupt);
 }
 
+TEST_F(DroppedWriteTest, IsFoundIfThePayloadHasLeftMemoryBeforeItWasApplied) {
+  // Two pages go into the journal, and sixteen into a unit.
+  constexpr uint32_t kOffset = 14 * kPageBytes;
+  ASSERT_TRUE(rig.write(chunk, kOffset, sealed_pages(1, 18)));
+  Entry entry = rig.write_entry(chunk, kOffset, sealed_pages(2, 18));
+  const GroupId group = entry.group;
+  auto permit = rig.loop.run([&] { return rig.shard->admit(entry, mem::Purpose::client); });
+  const Index index = entry.index = rig.take_index(group);
+  ASSERT_TRUE(rig.loop.run([&] { return rig.shard->append(std::move(entry), *std::move(permit)); }));
+  std::vector<mem::Buf> all_memory;
+  while (auto buffer = rig.pool->try_alloc(kUnitBytes, mem::Purpose::internal))
+    all_memory.push_back(*std::move(buffer));
+  all_memory.clear();
+  rig.shard->apply(group, index);
+  ASSERT_TRUE(rig.checkpoint());
+  EXPECT_TRUE(rig.read(chunk, kOffset, 18 * kPageBytes).value() == sealed_pages(2, 18));
+  const std::vector<std::byte> written = sealed_pages(2, 18);
+  for (const uint32_t page : {1, 17}) {
+    const auto begin = written.begin() + size_t{page} * kPageBytes;
+    revert({begin, begin + kPageBytes}, sealed_pages(3));
+    EXPECT_EQ(rig.read(chunk, kOffset + page * kPageBytes, kPageBytes).code(), Errc::corrupt);
+  }
+}
+
 TEST_F(DroppedWriteTest, IsFoundAfterAReplayAndInAClone) {
   ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(1)));
   ASSERT_TRUE(rig.checkpoint());

@@ -19,11 +19,10 @@ SlotMask slots_changed_by(const Record& record) {
   return (kAllSlots << first) & (kAllSlots >> (kUnitsPerChunk - 1 - last));
 }
 
-// Zero if the payload has been given up for its memory.
-uint32_t fingerprint_in(const mem::BufChain& payload, uint32_t page) {
-  return payload.empty()
-             ? 0
-             : fingerprint_of(payload.slice(size_t{page} * kPageBytes, kPageBytes).slices().front().bytes());
+// `page` counts within `payload`, and `kept` within the entry's fingerprints.
+uint32_t fingerprint_in(const mem::BufChain& payload, uint32_t page, const PendingEntry& entry, size_t kept) {
+  if (payload.empty()) return kept < entry.fingerprints.size() ? entry.fingerprints[kept] : 0;
+  return fingerprint_of(payload.slice(size_t{page} * kPageBytes, kPageBytes).slices().front().bytes());
 }
 
 // The pages of `old` that `crcs` would not tell from those that replace them.
@@ -142,7 +141,8 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     std::copy_n(record.page_crcs.begin() + page, pages, slot.crc.begin());  // cairn-allow(memcpy): checksums
     for (uint32_t left = same; left != 0; left &= left - 1) {
       const uint32_t of_unit = std::countr_zero(left);
-      slot.fingerprints.set(of_unit, fingerprint_in(entry.direct_payload, i * kPagesPerUnit + of_unit));
+      const uint32_t direct = i * kPagesPerUnit + of_unit;
+      slot.fingerprints.set(of_unit, fingerprint_in(entry.direct_payload, direct, entry, plan.inline_pages() + direct));
       chunk.slots.change().has_fingerprints = true;
     }
     page += pages;
@@ -203,7 +203,7 @@ void Applier::write_inline(PendingEntry& entry, Chunk& chunk) {
     slot.lost = static_cast<uint16_t>(slot.lost & ~bit);
     uint32_t fingerprint = 0;
     if (slot.crc[of_unit] == record.page_crcs[of_write]) {
-      fingerprint = entry.replayed_fingerprints.empty() ? fingerprint_in(payload, i) : entry.replayed_fingerprints[i];
+      fingerprint = fingerprint_in(payload, i, entry, i);
       chunk.slots.change().has_fingerprints = true;
     }
     slot.fingerprints.set(of_unit, fingerprint);
