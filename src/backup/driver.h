@@ -29,7 +29,7 @@ struct Captured {
   std::string attributes{};  // at most 8 KiB
   uint64_t size_bytes = 0;
   uint64_t files = 0;
-  bool is_private = false;  // The source lacks the target or the exports that a new one has.
+  bool has_default_access = false;  // The source has the target or the exports that a new one has.
 };
 
 struct RestoreTarget {

@@ -8,8 +8,8 @@ namespace cairn {
 inline constexpr const char* kImageCopyLabel = "image-copy";
 inline constexpr const char* kImageCopyInfix = ".copy-";  // in their names
 
-// On the source in a backup, and on its staged copy: the source lacked the target or the exports that a new one has, so
-// a restore gets none either.
-inline constexpr const char* kPrivateSourceLabel = "cairn/private";
+// On the source in a backup, and on its staged copy: the source had the target or the exports that a new one has. Only
+// then does a restore get them.
+inline constexpr const char* kDefaultAccessLabel = "cairn/default-access";
 
 }  // namespace cairn

@@ -115,6 +115,18 @@ class Backups(suite.NodeTest):
         self.cairn("backup", "restore", self.back_up("--fs", "kept"), *self.remote, "--as", "kept-3")
         self.assertEqual([len(self.json("fs", "show", name)["exports"]) for name in ("kept-2", "kept-3")], [2, 0])
 
+    def test_the_removal_of_a_scheduled_sources_last_backup_is_reported(self):
+        self.new_volume("only")
+        self.cairn("schedule", "create", "only", "--volume", "only", "--every", "1d", *self.remote)
+        self.addCleanup(self.cairn, "schedule", "remove", "only")
+        self.cairn("schedule", "run", "only")
+        for backup in self.listed("--volume", "only", *self.remote):
+            self.cairn("backup", "remove", backup, *self.remote)
+        self.assertEqual(self.protection("only"), "overdue")
+        self.assertIn("backup_overdue", [one["code"] for one in self.json("health", code=1)["problems"]])
+        self.cairn("schedule", "run", "only")
+        self.assertEqual(self.protection("only"), "local")
+
     def test_the_clone_of_an_export_is_no_source(self):
         self.api.ok("POST", "/v1/volumes", {"name": "v.copy-1", "bytes": MIB, "labels": {"image-copy": "1"}})
         self.assertNotIn("v.copy-1", self.cairn("backup", "status"))

@@ -189,9 +189,9 @@ Task<Result<Captured>> FileDriver::capture(Source source, Snapshot snapshot, Upl
   CO_TRY(Captured captured,
          co_await capture_snapshot(environment_.loop, std::move(from), std::move(upload), work.progress));
   captured.attributes = encode_value(SavedSettings{access.pool(), config.quota_bytes, config.quota_files});
-  captured.is_private = std::ranges::any_of(file::default_exports(), [&](const file::Export& usual) {
+  captured.has_default_access = std::ranges::all_of(file::default_exports(), [&](const file::Export& usual) {
     const auto found = std::ranges::find(config.exports, usual.network, &file::Export::network);
-    return found == config.exports.end() || found->read_only || found->root_squash != usual.root_squash;
+    return found != config.exports.end() && !found->read_only && found->root_squash == usual.root_squash;
   });
   co_return captured;
 }

@@ -284,7 +284,7 @@ Task<Result<void>> NewFileSystem::fill(size_t slot, FileAccess access, const Res
 
   ResourceLabels labels = from.backup->info.source.labels;
   std::erase_if(labels, [](const auto& label) {
-    return label.first.starts_with("cairn/") && label.first != kPrivateSourceLabel;
+    return label.first.starts_with("cairn/") && label.first != kDefaultAccessLabel;
   });
   labels[kCompleteLabel] =
       fmt::format("{} {} {}", access.revision(), checkpoint.position.last_loss, from.backup->info.id);
@@ -313,7 +313,7 @@ Task<Result<void>> NewFileSystem::move_entry(size_t slot, file::FileSystem publi
   if (context_.target.paths.empty()) published.labels["cairn/restored-from"] = backup;
   if (loss != 0) published.labels["cairn/restored-after-loss"] = std::to_string(loss);
   published.labels.erase(kCompleteLabel);
-  published.labels.erase(kPrivateSourceLabel);
+  published.labels.erase(kDefaultAccessLabel);
   published.labels[kJobLabel] = context_.work.job.to_string();
   return catalog_.move_entry(name_of(slot), std::move(published), call_);
 }
@@ -357,7 +357,7 @@ Task<Result<void>> NewFileSystem::publish() {
     }
     CO_TRY(co_await remove_snapshots(*staged));
     file::op::Publish operation{.name = context_.target.name};
-    if (context_.target.attach && !staged->labels.contains(kPrivateSourceLabel))
+    if (context_.target.attach && staged->labels.contains(kDefaultAccessLabel))
       operation.exports = file::default_exports();
     FileAccess access = open(*staged);
     Result<void> renamed = co_await access.apply({}, std::move(operation));

@@ -255,11 +255,13 @@ Task<Result<std::vector<Protection>>> ProtectionMonitor::survey(std::vector<remo
 Protection ProtectionMonitor::assess(const Source& source, const std::vector<remote::Remote>& remotes) const {
   Protection result{.source = source};
   std::map<std::string, int64_t> copy_times;  // by remote
+  std::set<std::string> emptied;              // the remotes from which its last backup was removed
   for (const remote::Remote& remote : remotes) {
     const auto found = state_.copies.find(CopyRecord{.remote_id = remote.id, .source = source}.key());
     if (found == state_.copies.end()) continue;
     const CopyRecord& copy = found->second;
     if (!copy.last_error.empty()) result.last_error = copy.last_error;
+    if (copy.backup.empty() && !copy.url.empty()) emptied.insert(remote.settings.name);
     if (!copy.has_backup_at(remote.settings.url)) continue;
     if (!copy.verification_error.empty())
       result.last_error += (result.last_error.empty() ? "" : "; ") + unfinished_verification_text(copy, remote);
@@ -284,6 +286,7 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     result.schedules.push_back(name);
     if (!uploads) continue;
     const int64_t copied = copy_times[schedule.remote];
+    if (emptied.contains(schedule.remote)) result.overdue = true;
     // A new source is not late before its schedule is.
     if (is_overdue(record, copied != 0 ? copied : record.last_success_unix_ns, state_.now_unix_ns()))
       result.overdue = true;

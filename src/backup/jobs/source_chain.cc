@@ -256,7 +256,8 @@ Task<Result<BackupInfo>> SourceChain::upload(BackupInfo info, bool full) {
   info.attributes = std::move(captured.attributes);
   info.size_bytes = captured.size_bytes;
   info.files = captured.files;
-  if (captured.is_private) info.source.labels[kPrivateSourceLabel] = "true";
+  info.source.labels.erase(kDefaultAccessLabel);
+  if (captured.has_default_access) info.source.labels[kDefaultAccessLabel] = "true";
   co_return co_await chain_->commit(std::move(info));
 }
 

@@ -247,9 +247,10 @@ Task<Result<Captured>> capture_volume(VolumeAccess access, Source source, Snapsh
   CO_TRY(std::move(captured));
   CO_TRY(std::move(removed));
   const auto is_default = [](const auto& place) { return place.first == "default"; };
-  co_return Captured{.attributes = attributes.encode(),
-                     .size_bytes = attributes.bytes,
-                     .is_private = std::ranges::none_of(access.manager.catalog().places_of(source.id), is_default)};
+  co_return Captured{
+      .attributes = attributes.encode(),
+      .size_bytes = attributes.bytes,
+      .has_default_access = std::ranges::any_of(access.manager.catalog().places_of(source.id), is_default)};
 }
 
 }  // namespace cairn::backup

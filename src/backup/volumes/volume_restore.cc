@@ -158,7 +158,7 @@ Result<block::StagedContent> plan_volume_restore(const VolumeAccess& access, con
     content.pool = attributes.pool;
   if (attributes.width != 0) content.width = attributes.width;
   std::erase_if(content.labels, [](const auto& label) {
-    return label.first.starts_with("cairn/") && label.first != kPrivateSourceLabel;
+    return label.first.starts_with("cairn/") && label.first != kDefaultAccessLabel;
   });
   return content;
 }

@@ -241,12 +241,12 @@ Task<Result<void>> StagedVolumes::publish(Id128 job, std::string name, bool atta
     volume.labels = complete->labels;
     volume.labels["cairn/restored-from"] = label_or_empty(complete->labels, kRestoreBackupLabel);
     volume.labels.erase(kRestoreBackupLabel);
-    const bool is_private = volume.labels.erase(kPrivateSourceLabel) > 0;
+    const bool had_default_access = volume.labels.erase(kDefaultAccessLabel) > 0;
     volume.labels[kRestoredByLabel] = job.to_string();
     TRY(volume.layer, add_layer(edit, volume.layer.family, complete->layer));
     erase_staged(edit, *staged);
     edit.put(std::move(volume));
-    if (!attach || is_private) return {};
+    if (!attach || !had_default_access) return {};
     const auto existing = edit.next().targets.find(target);
     const bool exists = existing != edit.next().targets.end();
     if (has_open_networks_ || (exists && !existing->second.hosts.empty())) {

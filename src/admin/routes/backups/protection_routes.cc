@@ -17,8 +17,8 @@ constexpr Duration kOverdueReplicaLag = seconds(900);
 
 std::string_view protection_state(const backup::Protection& source) {
   if (source.damaged) return "damaged";
-  if (source.backup.empty()) return "none";
   if (source.overdue) return "overdue";
+  if (source.backup.empty()) return "none";
   if (source.group_incomplete) return "partial";
   return source.failing ? "failing" : "ok";
 }
@@ -37,11 +37,12 @@ class ProtectionTally {
       : summary_only_(summary_only), local_remotes_(local_remotes) {}
 
   void add(std::string_view kind, std::string_view state, const backup::Protection& copy) {
-    if (state == "ok" && local_remotes_.contains(copy.remote)) state = "local";
+    const bool is_local = local_remotes_.contains(copy.remote);
+    if (state == "ok" && is_local) state = "local";
     if (state == "overdue") ++overdue_;
     if (state == "damaged") ++damaged_;
     // Every job also saves the configuration, whose fresh copy would hide the age of the data's.
-    if (kind != "configuration") count_data(state, copy.snapshot_unix_ns);
+    if (kind != "configuration") count_data(is_local ? "local" : state, copy.snapshot_unix_ns);
     if (!summary_only_) rows_.push_back({copy.source.name + '\0' + std::string(kind), kind, state, copy});
   }
 
@@ -82,7 +83,7 @@ class ProtectionTally {
   void count_data(std::string_view state, int64_t copy_unix_ns) {
     ++total_;
     // An overdue copy can be restored.
-    if (state != "ok" && state != "overdue") ++unprotected_;
+    if (copy_unix_ns == 0 || (state != "ok" && state != "overdue")) ++unprotected_;
     if (copy_unix_ns == 0 || state == "local") return;
     newest_unix_ns_ = std::max(newest_unix_ns_, copy_unix_ns);
     if (oldest_unix_ns_ == 0 || copy_unix_ns < oldest_unix_ns_) oldest_unix_ns_ = copy_unix_ns;

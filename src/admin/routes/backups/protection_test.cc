@@ -24,10 +24,18 @@ TEST(ProtectionReport, DoesNotLetTheConfigurationHideTheAgeOfData) {
       {.backup = "c", .snapshot_unix_ns = 20, .overdue = true, .damaged = true},
       {.source = {.kind = backup::SourceKind::configuration}, .backup = "d", .snapshot_unix_ns = 99}};
   EXPECT_EQ(protection_states(protection_report(sources, {}, kProtectionNowUnixNs, false)),
-            "none ok overdue damaged ok ");
+            "overdue ok overdue damaged ok ");
   EXPECT_EQ(protection_report(sources, {}, kProtectionNowUnixNs, true), nlohmann::json::parse(R"({"summary": {
-      "total": 4, "unprotected": 2, "overdue": 1, "damaged": 1,
+      "total": 4, "unprotected": 2, "overdue": 2, "damaged": 1,
       "newest_copy_unix_ns": 30, "oldest_copy_unix_ns": 10}})"));
+}
+
+TEST(ProtectionReport, DoesNotCountAnOverdueCopyInThisCluster) {
+  const std::vector<backup::Protection> sources = {
+      {.remote = "own", .backup = "a", .snapshot_unix_ns = 10, .overdue = true}};
+  const nlohmann::json summary = protection_report(sources, {}, kProtectionNowUnixNs, true, {}, {"own"}).at("summary");
+  EXPECT_EQ(summary.at("unprotected"), 1);
+  EXPECT_TRUE(summary.at("newest_copy_unix_ns").is_null());
 }
 
 TEST(ProtectionReport, DoesNotCountAFailingBackupAsACopy) {
