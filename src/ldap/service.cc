@@ -157,8 +157,12 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, Time b
   // Users are disabled even if the cluster has no room for further groups.
   const Result<void> grouped = co_await add_listed_groups(directory, *provider, listing, cancel);
   CO_TRY(const auto kms_keys, co_await directory.master_keys().list({.cancel = cancel}));
-  std::set<identity::Id> kms_groups;
-  for (const object::MasterKey& key : kms_keys) kms_groups.insert(key.groups.begin(), key.groups.end());
+  std::set<identity::Id> admitted;
+  for (const object::MasterKey& key : kms_keys) admitted.insert(key.groups.begin(), key.groups.end());
+  if (context_.read_groups_of_shares) {
+    CO_TRY(const identity::Ids of_shares, co_await context_.read_groups_of_shares(cancel));
+    admitted.insert(of_shares.begin(), of_shares.end());
+  }
   CO_TRY(const auto users, co_await directory.list_users({.cancel = cancel}));
   CO_TRY(const identity::CatalogPtr catalog, co_await directory.catalog().read({.cancel = cancel}));
   const identity::ProviderPtr current = catalog->provider_with(provider->id);
@@ -166,7 +170,7 @@ Task<Result<Summary>> Service::sync_alone(identity::ProviderPtr provider, Time b
     co_return Error(Errc::condition_failed, "the settings have changed during the sync");
   const int64_t now_unix_ns = context_.wall_clock.unix_ns();
   SyncPlan plan = co_await offload(*threads_, context_.reactor, [&] {
-    return plan_sync(survey.listings(), *provider, *catalog, users, accepts_removals, now_unix_ns, kms_groups);
+    return plan_sync(survey.listings(), *provider, *catalog, users, accepts_removals, now_unix_ns, admitted);
   });
   const Result<void> confirmed = co_await survey.confirm_unlocks(plan);
   CO_TRY(co_await apply_sync(directory, provider, plan, context_.secrets, cancel));

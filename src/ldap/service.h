@@ -48,6 +48,7 @@ class Service {
     Rng& secrets;
     object::Directory& users;
     std::function<bool()> leads;  // true on the one node that syncs periodically
+    std::function<Task<Result<identity::Ids>>(CancelToken)> read_groups_of_shares{};  // empty: there are none
   };
   explicit Service(Context context);
 

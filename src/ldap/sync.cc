@@ -32,10 +32,10 @@ object::OutsidePerson listed_person(const Listing& listing, const std::string& s
 // What a membership does to a user's rights.
 enum class GroupEffect : uint8_t { grants, denies, both };
 
-GroupEffect effect_of(const identity::Catalog& catalog, const identity::Group& group, bool has_kms_key) {
+GroupEffect effect_of(const identity::Catalog& catalog, const identity::Group& group, bool is_admitted) {
   // An administrator can lift any Deny.
   if (group.role == identity::AdminRole::administrator) return GroupEffect::grants;
-  bool grants = has_kms_key || group.role != identity::AdminRole::none || group.gid != 0;
+  bool grants = is_admitted || group.role != identity::AdminRole::none || group.gid != 0;
   bool denies = false;
   for (const identity::Id id : group.policies) {
     const identity::NamedPolicy* const policy = catalog.policy_with(id);
@@ -66,8 +66,8 @@ std::vector<std::string> vanished_groups(const Listing& listing, const KnownUser
 class ListingMerger {
  public:
   ListingMerger(const Listings& listings, const identity::Provider& provider, const identity::Catalog& catalog,
-                const std::vector<object::User>& users, const std::set<identity::Id>& kms_groups)
-      : listings_(listings), provider_(provider), catalog_(catalog), kms_groups_(kms_groups) {
+                const std::vector<object::User>& users, const std::set<identity::Id>& admitted_groups)
+      : listings_(listings), provider_(provider), catalog_(catalog), admitted_groups_(admitted_groups) {
     for (const object::User& user : users) {
       const std::string subject(provider.subject_of(user.outside_id).value_or(""));
       if (subject.empty()) continue;
@@ -152,7 +152,7 @@ class ListingMerger {
   GroupEffect effect(const std::string& group_subject) const {
     const identity::Ids linked = catalog_.linked_groups(provider_, {group_subject});
     if (linked.empty()) return GroupEffect::grants;
-    return effect_of(catalog_, *catalog_.group_with(linked.front()), kms_groups_.contains(linked.front()));
+    return effect_of(catalog_, *catalog_.group_with(linked.front()), admitted_groups_.contains(linked.front()));
   }
 
   size_t count_held_memberships(const Listing& listing) const {
@@ -171,7 +171,7 @@ class ListingMerger {
   const Listings& listings_;
   const identity::Provider& provider_;
   const identity::Catalog& catalog_;
-  const std::set<identity::Id>& kms_groups_;
+  const std::set<identity::Id>& admitted_groups_;
   std::map<std::string, KnownUser> known_;  // by subject
   bool holds_users_ = false;
   std::set<const Listing*> hiding_members_;
@@ -187,8 +187,8 @@ bool concerns_one_user(Errc code) {
 
 SyncPlan plan_sync(const Listings& listings, const identity::Provider& provider, const identity::Catalog& catalog,
                    const std::vector<object::User>& users, bool accepts_removals, int64_t now_unix_ns,
-                   const std::set<identity::Id>& kms_groups) {
-  ListingMerger merger(listings, provider, catalog, users, kms_groups);
+                   const std::set<identity::Id>& admitted_groups) {
+  ListingMerger merger(listings, provider, catalog, users, admitted_groups);
   SyncPlan plan;
   if (!accepts_removals) merger.hold_removals(plan);
   SeededRng trial_secrets(0);  // They are discarded.

@@ -36,10 +36,10 @@ struct SyncPlan {
 };
 
 // Pure, and slow for a large directory. `now_unix_ns` is taken after `users` were read.
-// `kms_groups`: those for which a KMS key is reserved.
+// `admitted_groups`: those that a KMS key or an SMB share names.
 SyncPlan plan_sync(const Listings& listings, const identity::Provider& provider, const identity::Catalog& catalog,
                    const std::vector<object::User>& users, bool accepts_removals, int64_t now_unix_ns,
-                   const std::set<identity::Id>& kms_groups);
+                   const std::set<identity::Id>& admitted_groups);
 
 Task<Result<void>> add_listed_groups(object::Directory& directory, const identity::Provider& provider,
                                      const Listing& listing, CancelToken cancel);

@@ -47,13 +47,14 @@ class LdapSync : public testing::Test {
   SyncPlan plan(bool accepts = false) const {
     Listings all = servers_;
     all.read.push_back(listing_);
-    return plan_sync(all, provider_, catalog_, users_, accepts, kNowUnixNs, {});
+    return plan_sync(all, provider_, catalog_, users_, accepts, kNowUnixNs, admitted_groups_);
   }
 
   static constexpr int64_t kNowUnixNs = 10;
   const identity::Provider provider_{.id = 7, .name = "corp", .kind = identity::ProviderKind::ldap};
   identity::Catalog catalog_;
   std::vector<object::User> users_;
+  std::set<identity::Id> admitted_groups_;
   Listings servers_;
   Listing listing_{Settings{.name_attribute = "cn"}, 1};
 };
@@ -182,6 +183,22 @@ TEST_F(LdapSync, AGroupThatGrantsAndDeniesChangesWhereTheRespondingServersAgree)
   list_group('f', "abc");
   list_group('e', "ac");
   EXPECT_THAT(plan().changed, ElementsAre(Key("a")));
+}
+
+TEST_F(LdapSync, OneServerAddsNobodyToADenyingGroupThatAShareNames) {
+  const std::string deny = R"({"Statement": [{"Effect": "Deny", "Action": "s3:*", "Resource": "*"}]})";
+  ASSERT_TRUE(catalog_.add(identity::NamedPolicy{.id = 9, .name = "deny", .text = deny}, identity::Catalog()));
+  catalog_.add(
+      identity::Group{.id = 6, .name = "e", .outside_id = provider_.outside_id(std::string(36, 'e')), .policies = {9}});
+  for (const char* members : {"", "a"}) {
+    if (*members != 0) next_server();
+    list_users("abc");
+    list_group('f', "abc");
+    list_group('e', members);
+  }
+  EXPECT_THAT(plan().changed, ElementsAre(Key("a")));
+  admitted_groups_ = {6};
+  EXPECT_TRUE(plan().changed.empty());
 }
 
 TEST_F(LdapSync, AFallbackAddsNobodyToAGroupThatGrantsAndDenies) {

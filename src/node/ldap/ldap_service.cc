@@ -1,12 +1,26 @@
 #include "node/ldap/ldap_service.h"
 
+#include <functional>
 #include <utility>
 
 #include "base/log.h"
+#include "gateway/smb/share_catalog.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
+namespace {
+
+Task<Result<identity::Ids>> read_groups_of_shares(file::FileClient* files, CancelToken cancel) {
+  CO_TRY(const smb::Shares head, co_await smb::ShareCatalog(*files, {.cancel = cancel}).read_head());
+  identity::Ids groups;
+  for (const smb::Share& share : head.shares) {
+    for (const smb::GroupGrant& grant : share.groups) identity::set_member(groups, grant.group, true);
+  }
+  co_return groups;
+}
+
+}  // namespace
 
 LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeKeeper& volumes, WebService& web)
     : home_(node.home()),
@@ -14,7 +28,8 @@ LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeK
       volumes_(volumes),
       service_(ldap::Service::Context{home_, node.wall_clock, secrets_,
                                       node.parts.first().storage().objects().directory(),
-                                      [&volumes] { return volumes.is_managing(); }}),
+                                      [&volumes] { return volumes.is_managing(); },
+                                      std::bind_front(&read_groups_of_shares, &node.parts.first().storage().files())}),
       attempts_(home_, admin::LoginLimiter::kBurst / 2),
       password_(&node.parts.first().storage().files(), &service_, node.wall_clock),
       alarms_(home_),
