@@ -68,7 +68,7 @@ story("identity", (it) => {
       await dialog.waitFor();
       await change();
       await button(dialog, "Save").click();
-      await sees(dialog.getByRole("alert"), "Somebody else has changed this");
+      await sees(dialog.getByRole("alert"), "Somebody else has changed");
       await button(dialog, "Cancel").click();
       await dialog.waitFor({ state: "detached" });
     };
@@ -76,6 +76,17 @@ story("identity", (it) => {
     await open(page, "groups", "demoted");
     await race("Edit", () => api("POST", "groups/demoted/update", { role: "none" }));
     assert.equal((await read("groups/demoted")).role, "none");
+    // The change arrives between the form's check and its request.
+    await api("POST", "groups/demoted/update", { role: "administrator" });
+    await page.reload();
+    const demote = async (route) => {
+      await api("POST", "groups/demoted/update", { role: "none" });
+      await route.continue();
+    };
+    await page.route("**/v1/groups/demoted/update", demote, { times: 1 });
+    await perform(page, "Edit", { Description: "late" });
+    const { role, description } = await read("groups/demoted");
+    assert.deepEqual([role, description], ["none", "late"]);
     await api("DELETE", "groups/demoted");
     await api("POST", "policies", { name: "narrowed", policy: policyFor("s3:*") });
     await open(page, "policies", "narrowed");

@@ -34,7 +34,7 @@ interface FormSpec {
   /** Has to be typed, for steps that destroy data. */
   confirmWith?: string;
   fields?: FieldSpec[];
-  /** Every form that edits existing values has one. */
+  /** Every form that edits existing values has one, unless the node checks it. */
   requires?: Precondition;
   submit: string;
   run: (values: Values, progress: Progress) => Promise<Outcome>;
@@ -74,9 +74,9 @@ function Form({ form, onBusy, onDone, onCancel }: FormProps): ReactNode {
   const [busy, setBusy] = useState(false);
   const [progress, setProgress] = useState("");
   const stop = useRef(new AbortController());
-  const read = (): Values => new Values(new FormData(element.current ?? undefined));
+  const read = (): Values => new Values(new FormData(element.current ?? undefined), form.fields);
   useEffect(() => {
-    setValues(read());
+    setValues(new Values(new FormData(element.current ?? undefined)));
     return () => stop.current.abort();
   }, []);
 

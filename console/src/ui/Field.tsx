@@ -32,7 +32,17 @@ export interface FieldSpec {
 
 /** What has been entered in a form. */
 export class Values {
-  constructor(private readonly data: FormData) {}
+  constructor(
+    private readonly data: FormData,
+    private readonly fields: FieldSpec[] = [],
+  ) {}
+
+  /** What the form showed when it was opened. */
+  initial(): Values {
+    const data = new FormData();
+    for (const { name, initial } of this.fields) if (initial) data.set(name, String(initial));
+    return new Values(data);
+  }
 
   /** As typed, for passwords, documents and the keys of objects. */
   exact(name: string): string {

@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { get, post, remove } from "../../api/client";
+import { post, remove } from "../../api/client";
 import { useApi } from "../../api/queries";
 import { t } from "../../i18n";
 import { Action } from "../../ui/Action";
@@ -7,7 +7,6 @@ import { Code } from "../../ui/Code";
 import { ask, warningsOf } from "../../ui/Dialog";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/Status";
-import { type Precondition, unchanged, unchangedAt } from "../../ui/unchanged";
 import { policyField, policyText, policyWith } from "./fields";
 
 interface Props {
@@ -18,15 +17,15 @@ interface Props {
   example: object;
 }
 
-export function editPolicy(path: string, text: string, requires: Precondition): void {
+/** The node refuses the change unless its policy is still `replaces`, where empty stands for none. */
+export function editPolicy(path: string, text: string, replaces: string): void {
   ask({
     title: t("Edit policy"),
     fields: [policyField(text)],
-    requires,
     submit: t("Save"),
     run: async (values) => ({
       done: t("Saved"),
-      warnings: warningsOf(await post(path, { policy: policyText(values) })),
+      warnings: warningsOf(await post(path, { policy: policyText(values), replaces })),
     }),
   });
 }
@@ -43,16 +42,13 @@ function deletePolicy(path: string): void {
 export function Policy({ path, exists, example }: Props): ReactNode {
   const query = useApi<{ policy: string }>(exists ? `${path}/policy` : undefined, { everyMs: 30_000 });
   const text = exists ? query.data?.policy : policyWith(example);
-  const requires = exists
-    ? unchangedAt(`${path}/policy`, { policy: text }, "policy")
-    : unchanged(false, async () => (await get<{ has_policy: boolean }>(path)).has_policy);
   const buttons = (
     <>
       {text && (
         <Action
           label={exists ? t("Edit policy") : t("Add policy")}
           needs="administer"
-          run={() => editPolicy(`${path}/policy`, text, requires)}
+          run={() => editPolicy(`${path}/policy`, text, exists ? text : "")}
         />
       )}
       {exists && <Action label={t("Delete policy")} kind="danger" needs="administer" run={() => deletePolicy(path)} />}

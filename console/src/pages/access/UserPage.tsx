@@ -10,7 +10,7 @@ import { Action } from "../../ui/Action";
 import { ask, warningsOf } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/Status";
-import { unchangedAt } from "../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../ui/unchanged";
 import { BucketTable } from "../buckets/Buckets";
 import { newPassword, passwordFields, READ_A_BUCKET } from "./fields";
 import { AttachedPolicies } from "./groups/Attachments";
@@ -35,11 +35,11 @@ function editUser(user: User): void {
     requires: unchangedAt(pathOf(user.user), user, "display_name", "email", "limited"),
     submit: t("Save"),
     run: async (values) => {
-      const changed = await post(`${pathOf(user.user)}/update`, {
-        display_name: values.text("display_name"),
-        email: values.text("email"),
-        limited: user.service_account ? undefined : values.flag("limited"),
-      });
+      const changed = await postEdits(`${pathOf(user.user)}/update`, values, (from) => ({
+        display_name: from.text("display_name"),
+        email: from.text("email"),
+        limited: from.flag("limited"),
+      }));
       return { done: t("Saved"), warnings: warningsOf(changed) };
     },
   });

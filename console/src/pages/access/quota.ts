@@ -1,8 +1,8 @@
-import { get, post } from "../../api/client";
+import { get } from "../../api/client";
 import { t } from "../../i18n";
 import { exactBytes } from "../../text/format";
 import { ask } from "../../ui/Dialog";
-import { unchanged } from "../../ui/unchanged";
+import { postEdits, unchanged } from "../../ui/unchanged";
 
 /** Users, buckets and file systems have a limit on bytes, and one on the number of their `items`. */
 export function askForQuota(
@@ -23,7 +23,10 @@ export function askForQuota(
     }),
     submit: t("Save"),
     run: async (values) => {
-      await post(`${path}/quota`, { bytes: values.size("bytes"), [items.name]: values.count("items") });
+      await postEdits(`${path}/quota`, values, (from) => ({
+        bytes: from.size("bytes"),
+        [items.name]: from.count("items"),
+      }));
       return { done: t("Saved") };
     },
   });

@@ -12,7 +12,7 @@ import { saveFile } from "../../ui/download";
 import type { FieldSpec, Values } from "../../ui/Field";
 import { Facts } from "../../ui/Page";
 import { Notice } from "../../ui/Status";
-import { unchangedAt } from "../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../ui/unchanged";
 
 export const remotePath = (name: string): string => url`/v1/remotes/${name}`;
 
@@ -55,13 +55,10 @@ function connectionFields(old?: Remote): FieldSpec[] {
   ];
 }
 
-/** Only what has changed: the node accepts a new rate limit alone without contacting the remote. */
-function connectionOf(values: Values, old: Record<string, unknown> = {}): object {
-  const changed = ["url", "access_key", "secret_key", "region", "proxy", "ca_certificate"].filter(
-    (name) => values.text(name) !== old[name],
-  );
+function connectionOf(values: Values): object {
+  const texts = ["url", "access_key", "secret_key", "region", "proxy", "ca_certificate"];
   return {
-    ...Object.fromEntries(changed.map((name) => [name, values.optional(name)])),
+    ...Object.fromEntries(texts.map((name) => [name, values.optional(name)])),
     rate_limit_bytes_per_second: values.size("rate"),
   };
 }
@@ -126,7 +123,7 @@ export function editRemote(remote: Remote): void {
     ),
     submit: t("Save"),
     run: async (values) => {
-      await post(`${remotePath(remote.name)}/update`, connectionOf(values, remote));
+      await postEdits(`${remotePath(remote.name)}/update`, values, connectionOf);
       return { done: t("Saved") };
     },
   });

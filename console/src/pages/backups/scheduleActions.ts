@@ -4,7 +4,7 @@ import type { Schedule } from "../../api/types";
 import { t, type Text } from "../../i18n";
 import { ask, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
-import { unchangedAt } from "../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../ui/unchanged";
 import { remoteOptions, selectionFields, selectionOf } from "./fields";
 import { startJob } from "./jobActions";
 
@@ -110,7 +110,9 @@ export async function editSchedule(schedule: Schedule): Promise<void> {
     requires: unchangedAt(pathOf(schedule.name), schedule, ...SETTINGS),
     submit: t("Save"),
     run: async (values) => {
-      await post(`${pathOf(schedule.name)}/update`, bodyOf(values, schedule));
+      await postEdits(`${pathOf(schedule.name)}/update`, values, (from) => bodyOf(from, schedule), {
+        together: [["all", "volumes", "file_systems", "labels"]],
+      });
       return { done: t("Saved") };
     },
   });

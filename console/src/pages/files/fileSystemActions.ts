@@ -4,7 +4,8 @@ import { navigate, redirect } from "../../app/route";
 import { t } from "../../i18n";
 import { formatBytes, formatUnixNs } from "../../text/format";
 import { ask, reserveDialog } from "../../ui/Dialog";
-import { unchanged } from "../../ui/unchanged";
+import type { Values } from "../../ui/Field";
+import { postEdits, unchanged } from "../../ui/unchanged";
 import { askForQuota } from "../access/quota";
 import { poolField } from "../pools/rules";
 
@@ -89,12 +90,15 @@ export function allowNetwork(system: FileSystem, earlier?: FileSystem["exports"]
     submit: earlier ? t("Save") : t("Allow"),
     run: async (values) => {
       const network = earlier?.network ?? values.text("network");
-      const options = {
-        read_only: values.flag("read_only"),
-        root_squash: values.flag("root_squash"),
-        server_groups: values.flag("server_groups"),
-      };
-      await post(`${pathOf(system)}/allow`, { network, ...options });
+      const optionsOf = (from: Values): object => ({
+        read_only: from.flag("read_only"),
+        root_squash: from.flag("root_squash"),
+        server_groups: from.flag("server_groups"),
+      });
+      const path = `${pathOf(system)}/allow`;
+      await (earlier
+        ? postEdits(path, values, optionsOf, { naming: { network } })
+        : post(path, { network, ...optionsOf(values) }));
       return { done: t("Allowed {name}", { name: network }) };
     },
   });

@@ -6,7 +6,7 @@ import { shell } from "../../text/addresses";
 import { exactBytes, formatBytes, formatTime } from "../../text/format";
 import { Code } from "../../ui/Code";
 import { ask, reserveDialog } from "../../ui/Dialog";
-import { unchanged } from "../../ui/unchanged";
+import { postEdits, unchanged } from "../../ui/unchanged";
 
 export function addNode(health: Health): void {
   ask({
@@ -57,7 +57,10 @@ export function placeNode(node: Node): void {
     }),
     submit: t("Save"),
     run: async (values) => {
-      await post(url`/v1/nodes/${node.id}/update`, { rack: values.text("rack"), zone: values.text("zone") });
+      await postEdits(url`/v1/nodes/${node.id}/update`, values, (from) => ({
+        rack: from.text("rack"),
+        zone: from.text("zone"),
+      }));
       return { done: t("Saved") };
     },
   });
@@ -241,6 +244,7 @@ export function limitRebuild(bytesPerSecond: number): void {
         hint: t("Without a limit, copies yield to clients by themselves."),
       },
     ],
+    requires: unchanged(bytesPerSecond, async () => (await get<Health>("/v1/health")).rebuild.bytes_per_second_limit),
     submit: t("Save"),
     run: async (values) => {
       await post("/v1/cluster/rebuild-rate", { bytes_per_second: values.size("rate") });

@@ -11,7 +11,7 @@ import type { FieldSpec, Values } from "../../ui/Field";
 import { Page } from "../../ui/Page";
 import { Badge, Meter } from "../../ui/Status";
 import { Table } from "../../ui/Table";
-import { unchangedAt } from "../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../ui/unchanged";
 import { domainName, protectionText, toleranceText } from "./rules";
 
 const DOMAINS = ["device", "node", "rack", "zone"] as const;
@@ -86,7 +86,7 @@ function editPool(pool: Pool): void {
     requires: unchangedAt(url`/v1/pools/${pool.name}`, pool, "replicas", "failure_domain", "class"),
     submit: t("Save"),
     run: async (values) => {
-      const changed = await post(url`/v1/pools/${pool.name}/update`, ruleOf(values, pool));
+      const changed = await postEdits(url`/v1/pools/${pool.name}/update`, values, (from) => ruleOf(from, pool));
       return { done: t("Saved"), warnings: warningsOf(changed) };
     },
   });

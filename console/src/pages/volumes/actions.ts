@@ -6,7 +6,7 @@ import { t } from "../../i18n";
 import { exactBytes, formatBytes, formatUnixNs } from "../../text/format";
 import { ask, type Outcome, reserveDialog } from "../../ui/Dialog";
 import type { FieldSpec, Values } from "../../ui/Field";
-import { unchangedAt } from "../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../ui/unchanged";
 import { poolField } from "../pools/rules";
 
 export const VOLUMES = { path: "/v1/volumes", member: "volumes" };
@@ -153,11 +153,17 @@ export function limitVolume(volume: Volume): void {
     requires: unchangedAt(pathOf(volume), volume, "limits"),
     submit: t("Save"),
     run: async (values) => {
-      await post(`${pathOf(volume)}/limit`, {
-        iops: values.count("iops"),
-        burst_iops: values.count("burst_iops"),
-        bytes_per_second: values.size("rate"),
-        burst_bytes_per_second: values.size("burst_rate"),
+      const limitsOf = (from: Values): object => ({
+        iops: from.count("iops"),
+        burst_iops: from.count("burst_iops"),
+        bytes_per_second: from.size("rate"),
+        burst_bytes_per_second: from.size("burst_rate"),
+      });
+      await postEdits(`${pathOf(volume)}/limit`, values, limitsOf, {
+        together: [
+          ["iops", "burst_iops"],
+          ["bytes_per_second", "burst_bytes_per_second"],
+        ],
       });
       return { done: t("Saved") };
     },

@@ -12,7 +12,7 @@ import type { FieldSpec, Values } from "../../../ui/Field";
 import { Facts, Page } from "../../../ui/Page";
 import { Loaded } from "../../../ui/Status";
 import { PagedTable } from "../../../ui/Table";
-import { unchangedAt } from "../../../ui/unchanged";
+import { postEdits, unchangedAt } from "../../../ui/unchanged";
 import { GROUPS } from "../fields";
 import { roleName } from "../Tokens";
 import { AttachedPolicies } from "./Attachments";
@@ -85,7 +85,7 @@ function editGroup(group: UserGroup): void {
     requires: unchangedAt(url`/v1/groups/${group.name}`, group, "description", "role", "gid"),
     submit: t("Save"),
     run: async (values) => {
-      await post(url`/v1/groups/${group.name}/update`, settingsOf(values));
+      await postEdits(url`/v1/groups/${group.name}/update`, values, settingsOf);
       return { done: t("Saved") };
     },
   });

@@ -12,7 +12,6 @@ import { ask } from "../../../ui/Dialog";
 import { Card, Page } from "../../../ui/Page";
 import { Loaded } from "../../../ui/Status";
 import { PagedTable } from "../../../ui/Table";
-import { unchangedAt } from "../../../ui/unchanged";
 import { POLICIES, policyField, policyText, policyWith, READ_A_BUCKET } from "../fields";
 import { editPolicy } from "../Policy";
 import { Holders } from "./Attachments";
@@ -73,11 +72,7 @@ export function NamedPolicyPage({ name }: { name: string }): ReactNode {
   const text = query.data?.policy ?? "";
   const buttons = query.data && (
     <>
-      <Action
-        label={t("Edit policy")}
-        needs="administer"
-        run={() => editPolicy(`${path}/update`, text, unchangedAt(path, { policy: text }, "policy"))}
-      />
+      <Action label={t("Edit policy")} needs="administer" run={() => editPolicy(`${path}/update`, text, text)} />
       <Action label={t("Delete")} kind="danger" needs="administer" run={() => deletePolicy(name)} />
     </>
   );
