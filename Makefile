@@ -4,6 +4,7 @@ SHELL := /bin/sh
 MAKEFLAGS += --no-print-directory
 
 ONLY ?=
+FRESH ?=
 NODES ?= 3
 SEEDS ?= 2000
 FROM ?= 1
@@ -17,7 +18,7 @@ PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full test-shapes arm64 test-arm64 unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
+.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full arm64 test-arm64 unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
 
 help:
 	@echo "Targets:"
@@ -69,20 +70,10 @@ test: estimate-test setup-test configure
 	@scripts/npm-install
 	@ctest --test-dir $(BUILD) --output-on-failure -j5 -LE full
 
-## make test-full           all tests: also virtual machines, all seeds, soak, fuzzers, benchmarks' smoke test, sanitizers
-# The earlier releases are built first, or that would count against the time limits of their tests.
+## make test-full           all tests, in stages; continues an unfinished run. ONLY="stage ..." selects, FRESH=1 starts over
 test-full: setup build
 	@scripts/npm-install
-	@scripts/fuzz --build-only
-	@PYTHONPATH=tests/lib python3 -B -m cairntest.release
-	@CAIRN_TEST_FULL=1 ctest --test-dir $(BUILD) --output-on-failure -j3
-	@$(MAKE) test-shapes asan tsan
-
-## make test-shapes         the end-to-end and cluster tests on nodes with 8 reactors and 6 slow disks
-test-shapes: setup build
-	@scripts/npm-install
-	@CAIRN_TEST_SHAPE=reactors=8 ctest --test-dir $(BUILD) --output-on-failure -L device_file
-	@CAIRN_TEST_SHAPE=reactors=8,disks=6,slow=1 ctest --test-dir $(BUILD) --output-on-failure -R '^(e2e|cluster)_' -LE device_file
+	@scripts/test-full $(if $(FRESH),--fresh) $(ONLY)
 
 ## make arm64               on x86-64, cross-compile the programs and the unit tests into build/arm64
 arm64:

@@ -64,7 +64,7 @@ if(TARGET cairnd)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
     set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
   endforeach()
-  # Each forms twenty clusters or more, which takes minutes apiece in `make test-shapes`.
+  # Each forms twenty clusters or more, which takes minutes apiece on slow disks.
   set_tests_properties(cluster_faults cluster_suites PROPERTIES TIMEOUT 10800)
 
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
@@ -178,17 +178,22 @@ foreach(part model looper volume_model version_model)
   set_tests_properties(crash_${part}_selftest PROPERTIES LABELS checks TIMEOUT 120 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# These read, damage or count a node's default device file, so `make test-shapes` gives them no other disks.
+# The suites that `make test-full` repeats on nodes with 8 reactors. The first read, damage or count a node's default
+# device file; the others also get 6 slow disks.
 if(TARGET cairnd)
   set_property(TEST
-    e2e_admin e2e_bit_rot e2e_cluster_devices e2e_cluster_healing e2e_devices e2e_enlarged_device e2e_full_device e2e_inspect
-    e2e_metadata_corruption e2e_node e2e_node_start e2e_pools e2e_self_contained e2e_volume_devices e2e_volume_scrub e2e_volume_space
-    cluster_corruption_sweep cluster_downgrade cluster_health_cures cluster_metadata_loss cluster_partial_failures cluster_pools
-    cluster_reverted_single_node cluster_rollback cluster_rotation cluster_stale_survivor cluster_vault
-    APPEND PROPERTY LABELS device_file)
+    e2e_admin e2e_bit_rot e2e_cluster_devices e2e_cluster_healing e2e_devices e2e_full_device e2e_metadata_corruption
+    e2e_node e2e_pools e2e_self_contained e2e_volume_devices e2e_volume_scrub cluster_partial_failures cluster_rollback
+    APPEND PROPERTY LABELS shape_reactors)
+  set_property(TEST
+    e2e_backup e2e_boto3 e2e_cluster e2e_cluster_files e2e_cluster_volumes e2e_csi e2e_erasure e2e_fuse e2e_gateways e2e_nfs
+    e2e_nfs4 e2e_s3_index e2e_shared_disks e2e_smb e2e_swift e2e_vhost e2e_volumes
+    cluster_coherence cluster_erasure cluster_faults cluster_growth cluster_maintenance cluster_recovery
+    APPEND PROPERTY LABELS shape_disks)
 endif()
 
 list(JOIN full_only "|" full_pattern)
 get_property(all_tests DIRECTORY PROPERTY TESTS)
+set_property(TEST ${all_tests} PROPERTY SKIP_RETURN_CODE 77)  # suite.NOTHING_RAN
 list(FILTER all_tests INCLUDE REGEX "^(${full_pattern})$")
 set_property(TEST ${all_tests} APPEND PROPERTY LABELS full)

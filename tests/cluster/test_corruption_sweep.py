@@ -28,7 +28,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import coded, corruption, payload, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import FULL, Cluster, Member, eventually  # noqa: E402
-from cairntest.corruption import Places  # noqa: E402
+from cairntest.corruption import NoSuchPlace, Places  # noqa: E402
 from cairntest.device_files import MIRROR, PARITY  # noqa: E402
 
 SEED = int(os.environ.get("CAIRN_SWEEP_SEED", random.randrange(1 << 30)))
@@ -258,7 +258,7 @@ class CodedPool(Sweep):
                 return places.page_with(body[offset:], in_journal=False)
             except AssertionError:
                 continue
-        raise IndexError("the disk has only its parity")
+        raise NoSuchPlace("the disk has only its parity")
 
     def run_case(self, kind, damage, chance):
         node = self.node
@@ -271,9 +271,9 @@ class CodedPool(Sweep):
         node.kill() if kind.after_crash else node.stop()
         try:
             place = kind.find(Places(node, chance))
-        except IndexError:
+        except NoSuchPlace as absent:
             node.start()
-            self.skipTest("the disk has no such structure")
+            self.skipTest(str(absent))
         damaged = damage(node, *place)
         try:
             self.assertEqual(self.objects.failures(node.start().s3()), [])
@@ -334,7 +334,7 @@ class ThreeNodes(Sweep):
             node.kill() if kind.after_crash else node.stop()
             try:
                 return kind.find(Places(node, chance))
-            except IndexError:
+            except NoSuchPlace:
                 node.start()
         raise AssertionError("the device has no such structure")
 

@@ -12,7 +12,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import device_files, disk_format, payload, release, store_format  # noqa: E402
+from cairntest import device_files, disk_format, payload, release, store_format, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.crc32c import crc32c  # noqa: E402
 
@@ -311,4 +311,4 @@ class AnotherReader(OnADevice):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    suite.main()

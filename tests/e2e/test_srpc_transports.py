@@ -8,7 +8,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import node as nodes  # noqa: E402
+from cairntest import node as nodes, suite  # noqa: E402
 from cairntest import payload, srpc  # noqa: E402
 
 MIB = 1 << 20
@@ -82,4 +82,4 @@ class Transports(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    suite.main()

@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import node as nodes  # noqa: E402
+from cairntest import node as nodes, suite  # noqa: E402
 
 BIN = nodes.bin_folder()
 TARGET = "iqn.2026-12.io.cairn:test"
@@ -183,4 +183,4 @@ class LibiscsiTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    sys.exit(unittest.main())
+    suite.main()

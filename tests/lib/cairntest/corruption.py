@@ -13,6 +13,10 @@ from cairntest import node as nodes
 from cairntest.device_files import MIRROR, PAGE, PARITY, locate
 
 
+class NoSuchPlace(Exception):
+    """The node has no structure of the wanted kind at the moment."""
+
+
 class Places:
     """Each method returns a file, and the offsets of random bytes in it that belong to one structure."""
 
@@ -20,6 +24,11 @@ class Places:
         self.data, self.chance = node.data, chance
         self.device = node.data / "device0"
         self.store = device_files.DeviceFiles(self.device)
+
+    def _choose(self, candidates, what):
+        if not candidates:
+            raise NoSuchPlace(f"the node has no {what}")
+        return self.chance.choice(candidates)
 
     def _within(self, start, size=PAGE):
         return self.device, [start + self.chance.randrange(size)]
@@ -49,7 +58,7 @@ class Places:
                 magic, records, size, position = struct.unpack("<4s2xH8xI4xQ", shard.read(at, 32))
                 if (magic, position) != (b"CJB1", at):
                     # Damage to the last one can't be told from a torn write.
-                    return self._within(self.chance.choice([place for place, count in batches[:-1] if count]), 128)
+                    return self._within(self._choose([place for place, count in batches[:-1] if count], "batch"), 128)
                 batches.append((shard.place(at), records))
                 at += size
 
@@ -65,8 +74,8 @@ class Places:
             return self.device, found[-16:]
 
     def _file(self, pattern, kind=None):
-        return self.chance.choice([file for name, file in self.store.files.items()
-                                   if pattern in name and file.stored > 0 and kind in (None, file.kind)])
+        return self._choose([file for name, file in self.store.files.items()
+                             if pattern in name and file.stored > 0 and kind in (None, file.kind)], pattern)
 
     def in_table(self, kind):
         file = self._file(".sst", kind)
@@ -74,7 +83,7 @@ class Places:
 
     def in_small_file(self, pattern):
         """The last bytes of one that was not closed are in the file table."""
-        file = self.chance.choice([file for name, file in self.store.files.items() if pattern in name])
+        file = self._choose([file for name, file in self.store.files.items() if pattern in name], f"{pattern} file")
         if (at := self.chance.randrange(file.size)) < file.stored:
             return self.device, [locate(file.extents, at)]
         copy = self.chance.choice(self.store.table_copies)
@@ -106,7 +115,7 @@ class Places:
         raise AssertionError("no table has these bytes")
 
     def in_directory(self, pattern):
-        path = self.chance.choice(sorted(self.data.glob(pattern)))
+        path = self._choose(sorted(self.data.glob(pattern)), pattern)
         # The store accepts any IDENTITY, so that file can still be zeroed from an earlier case.
         return path, [self.chance.randrange(len(path.read_bytes().rstrip(b"\0")) or 1)]
 

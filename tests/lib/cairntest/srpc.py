@@ -153,4 +153,4 @@ class ProgramTest(unittest.TestCase):
 
 
 def main():
-    unittest.main(verbosity=2)
+    suite.main()

@@ -10,6 +10,8 @@ import unittest
 
 from cairntest import node as nodes
 
+NOTHING_RAN = 77  # the exit code that ctest shows as "Skipped"
+
 
 class ProgramFailed(AssertionError):
     pass
@@ -105,6 +107,12 @@ class NodeTest(unittest.TestCase):
 class PromptResult(unittest.TextTestResult):
     """Also prints each failure at once, since a suite that runs out of time prints no summary."""
 
+    passed = 0
+
+    def addSuccess(self, test):
+        super().addSuccess(test)
+        self.passed += 1
+
     def addError(self, test, err):
         super().addError(test, err)
         self.printErrorList("ERROR", self.errors[-1:])
@@ -121,4 +129,9 @@ class PromptRunner(unittest.TextTestRunner):
 def main():
     """For a suite's file: `python3 tests/e2e/NAME.py [-k PATTERN]`."""
     sys.stdout.reconfigure(line_buffering=True)
-    unittest.main(verbosity=2, testRunner=PromptRunner)
+    result = unittest.main(verbosity=2, testRunner=PromptRunner, exit=False).result
+    if "CAIRN_SKIPS" in os.environ:  # for the table of `make test-full`
+        name = "/".join(pathlib.Path(sys.argv[0]).parts[-2:])
+        pathlib.Path(os.environ["CAIRN_SKIPS"], name.replace("/", "_")).write_text(
+            "".join(f"{name}: {test}: {reason}\n" for test, reason in result.skipped))
+    sys.exit(1 if not result.wasSuccessful() else 0 if result.passed else NOTHING_RAN)
