@@ -115,6 +115,7 @@ struct DeviceCheck {
   uint64_t flushed_write_us = 0;
   uint64_t slowest_us = 0;
   std::vector<std::string> problems{};
+  size_t latency_problems = 0;  // The last ones of `problems` say only that the device is slow.
 };
 
 struct GroupStatus {

@@ -204,11 +204,12 @@ Outcome add_device(const Session& session, const DeviceName& name, bool format) 
   return add_device(session, name, true);
 }
 
-Outcome check(const Session& session, const DeviceName& name) {
+Outcome check(Session& session, const DeviceName& name) {
   const auto device = find_device(session, name.device, name.node);
   if (!device) return std::unexpected(device.error());
-  return show(session, session.client.post("/v1/devices/" + text_of(*device, "id") + "/check", json::object()),
-              &render_device_check);
+  const auto answer = session.client.post("/v1/devices/" + text_of(*device, "id") + "/check", json::object());
+  if (answer && is_set(*answer, "faulty")) session.exit = Exit::error;
+  return show(session, answer, &render_device_check);
 }
 
 }  // namespace

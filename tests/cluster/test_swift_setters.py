@@ -98,13 +98,12 @@ class Setters(unittest.TestCase):
         self.client_with_key(*options, "b" * 32)
         self.assertEqual(self.link("bob"), 401)
 
-    def test_live_keys_pass_to_a_new_owner(self):
+    def test_the_keys_of_the_old_owner_end_with_its_ownership(self):
         self.owner.ok("POST", "docs", {KEY: "owner"})
+        self.cairn("bucket", "owner", "docs", "admin")
+        self.assertEqual(self.link("owner"), 200)
         self.cairn("bucket", "owner", "docs", "bob")
-        self.assertEqual(self.bob.ok("HEAD", "docs").headers.get(KEY), "owner")
-        self.assertEqual(self.link("owner", account="bob"), 200)
-        for verb in ("disable", "enable"):
-            self.cairn("user", verb, "bob")
+        self.assertIsNone(self.bob.ok("HEAD", "docs").headers.get(KEY))
         self.assertEqual(self.link("owner", account="bob"), 401)
         self.cairn("bucket", "owner", "docs", "admin")
         self.assertEqual(self.link("owner"), 401)

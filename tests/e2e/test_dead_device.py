@@ -139,7 +139,8 @@ class DeadDevice(Devices):
         for arguments in (["drain", gone], ["drain", next(p for p in self.paths if p != gone)]):
             refused = node.cli("device", *arguments)
             self.assertNotEqual(refused.returncode, 0, refused.stdout)
-        self.assertIn("is missing", self.cli(node, "device", "check", str(gone)))
+        checked = node.cli("device", "check", str(gone))
+        self.assertEqual((checked.returncode, "is missing" in checked.stdout), (1, True))
         node.restart()
         self.assert_missing(node, gone)
 

@@ -24,6 +24,7 @@ from botocore.exceptions import ClientError  # noqa: E402
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import cluster, node as nodes, suite  # noqa: E402
+from cairntest.admin_api import AdminApi  # noqa: E402
 
 for variable in [name for name in os.environ if name.startswith("AWS_")]:
     del os.environ[variable]
@@ -190,6 +191,18 @@ class OneNode(CommandTest):
         self.cairn("bucket", "policy", "remove", "grace")
         self.assertEqual(grace.list_objects_v2(Bucket="grace")["KeyCount"], 0)
 
+    def test_a_policy_is_replaced_only_if_it_is_the_expected_one(self):
+        self.user_with_bucket("heidi")
+        api = AdminApi(self.node)
+        api.ok("POST", "/v1/policies", {"name": "heidi", "policy": policy("Allow", "s3:*", "heidi")})
+        for path, stored, more in (("/v1/users/heidi/policy", "", {}),
+                                   ("/v1/buckets/heidi/policy", "", {"Principal": {"AWS": "heidi"}}),
+                                   ("/v1/policies/heidi/update", policy("Allow", "s3:*", "heidi"), {})):
+            first, second = (policy("Allow", action, "heidi", **more) for action in ("s3:GetObject", "s3:PutObject"))
+            api.ok("POST", path, {"policy": first, "replaces": stored})
+            self.assertEqual(api.call("POST", path, {"policy": second, "replaces": stored}).status, 409)
+            self.assertEqual(api.ok("GET", path.removesuffix("/update"))["policy"], first)
+
     def test_removing_an_encryption_key_needs_consent(self):
         self.admin.create_bucket(Bucket="sealed")
         self.cairn("kms", "create", "payroll")
@@ -205,6 +218,10 @@ class OneNode(CommandTest):
         self.assertEqual(asked.returncode, 1)
         self.assertEqual(self.json("kms", "show", "payroll")["name"], "payroll")
         self.assertEqual(self.admin.get_object(Bucket="sealed", Key="k")["Body"].read(), b"x")
+        self.admin.put_bucket_encryption(Bucket="sealed", ServerSideEncryptionConfiguration={"Rules": [
+            {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "payroll"}}]})
+        self.assertIn("bucket 'sealed'", self.cairn("kms", "remove", "payroll", "--yes", code=5))
+        self.admin.delete_bucket_encryption(Bucket="sealed")
         self.cairn("kms", "remove", "payroll", "--yes")
         self.refused("KMS.NotFoundException", self.admin.get_object, Bucket="sealed", Key="k")
 

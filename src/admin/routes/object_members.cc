@@ -55,6 +55,12 @@ Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind k
   return text;
 }
 
+Result<void> check_replaced_policy(const nlohmann::json& body, std::string_view stored) {
+  TRY(const std::string expected, text_member(body, "replaces", kMaxBodyBytes));
+  if (!has_member(body, "replaces") || expected == stored) return {};
+  return Error(Errc::condition_failed, "somebody else has changed the policy meanwhile; read it again");
+}
+
 Error naming(std::string_view kind, std::string_view name, const Error& error) {
   if (error.code() == Errc::not_found) return {error.code(), fmt::format("no {} '{}'", kind, name)};
   if (error.code() == Errc::already_exists) return {error.code(), fmt::format("{} '{}' already exists", kind, name)};

@@ -25,6 +25,8 @@ struct QuotaChange {
 };
 // The text of the member "policy", once it has been found valid.
 Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind kind);
+// Errors: condition_failed, if the member "replaces" is given and is not the stored policy. Empty stands for none.
+Result<void> check_replaced_policy(const nlohmann::json& body, std::string_view stored);
 // The store's not_found and already_exists, in words that name the resource. Other errors stay as they are.
 Error naming(std::string_view kind, std::string_view name, const Error& error);
 

@@ -205,8 +205,10 @@ Task<Result<admin::DeviceCheck>> DeviceKeeper::check(Id128 device) {
   check.read_us = static_cast<uint64_t>(measured->read.us());
   check.flushed_write_us = static_cast<uint64_t>(measured->flushed_write.us());
   check.slowest_us = static_cast<uint64_t>(measured->slowest.us());
+  const size_t faults = check.problems.size();
   if (auto warning = warning_of(*measured)) check.problems.push_back(*std::move(warning));
   if (auto slow = devices_.metrics().slowness(device)) check.problems.push_back(*std::move(slow));
+  check.latency_problems = check.problems.size() - faults;
   co_return check;
 }
 

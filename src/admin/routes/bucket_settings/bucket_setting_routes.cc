@@ -35,15 +35,21 @@ void transfer_grants(access::Acl& acl, const std::string& from, const object::Us
   }
 }
 
-// Swift's TempURL keys and version locations follow the ownership, except keys that a lock-out has ended.
-void transfer_setters(object::HeaderSetters& setters, const object::User& from, const object::User& to) {
-  const auto epoch_of = [](const object::User& user) { return to_hex(sha256(object::credential_epoch(user))); };
-  for (auto& [header, setter] : setters) {
-    if (setter.user != from.name || setter.user_id != from.id || !setter.access_key.empty() || setter.restricted)
-      continue;
-    if (header.ends_with("-location") || (!from.disabled && setter.epoch == epoch_of(from)))
-      setter = {.user = to.name, .user_id = to.id, .epoch = epoch_of(to)};
-  }
+// Swift's version locations follow the ownership. The old owner knows its TempURL keys, so they go.
+void transfer_headers(BucketConfig& config, const std::string& from, const object::User& to) {
+  std::erase_if(config.container_headers, [&](const auto& header) {
+    const auto setter = config.header_setters.find(header.first);
+    const bool is_recorded = setter != config.header_setters.end();
+    if (is_recorded && (setter->second.user != from || !setter->second.access_key.empty() || setter->second.restricted))
+      return false;
+    if (header.first.contains("-meta-temp-url-key")) {
+      config.header_setters.erase(header.first);
+      return true;
+    }
+    if (is_recorded)
+      setter->second = {.user = to.name, .user_id = to.id, .epoch = to_hex(sha256(object::credential_epoch(to)))};
+    return false;
+  });
 }
 
 }  // namespace
@@ -88,13 +94,9 @@ JsonTask BucketSettingRoutes::set_bucket_owner(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"user"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give the new owner as 'user'");
   CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
-  const auto bucket = co_await objects_.find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  const auto old_owner = co_await objects_.directory().find_user((*bucket)->info.user, call.within());
-  if (!old_owner && old_owner.code() != Errc::not_found) co_return old_owner.error();
   co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) {
     if (config.acl) transfer_grants(*config.acl, info.user, *user);
-    if (old_owner) transfer_setters(config.header_setters, **old_owner, *user);
+    if (info.user != user->name) transfer_headers(config, info.user, *user);
     info.user = user->name;
     return Result<void>();
   });
@@ -129,11 +131,12 @@ JsonTask BucketSettingRoutes::show_bucket_policy(const Call& call) {
 }
 
 JsonTask BucketSettingRoutes::set_bucket_policy(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"policy"}));
+  CO_TRY(const json body, parse_body(call.request, {"policy", "replaces"}));
   CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::bucket));
   CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
   CO_TRY(const auto warnings, co_await object::policy_warnings(objects_, text, call.name, call.within()));
   auto answer = co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
+    TRY(check_replaced_policy(body, config.policy));
     TRY(policy.check_is_about(info.name));
     if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
       return Error(Errc::condition_failed,

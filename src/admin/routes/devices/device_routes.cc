@@ -143,7 +143,8 @@ Task<Response> DeviceRoutes::check_device(const Call& call) {
                            {"read_us", check->read_us},
                            {"flushed_write_us", check->flushed_write_us},
                            {"slowest_us", check->slowest_us},
-                           {"problems", check->problems}});
+                           {"problems", check->problems},
+                           {"faulty", check->problems.size() > check->latency_problems}});
 }
 
 Task<Response> DeviceRoutes::remove_device(const Call& call) {

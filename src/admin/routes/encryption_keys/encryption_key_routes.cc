@@ -1,5 +1,7 @@
 #include "admin/routes/encryption_keys/encryption_key_routes.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "admin/requests/input.h"
@@ -80,6 +82,18 @@ JsonTask EncryptionKeyRoutes::restrict_encryption_key(const Call& call) {
 
 JsonTask EncryptionKeyRoutes::delete_encryption_key(const Call& call) {
   ASSERT(!call.name.empty());
+  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
+  for (const object::BucketInfo& info : buckets) {
+    const auto bucket = co_await objects_.find_bucket(info.name, call.within());
+    if (bucket.code() == Errc::not_found) continue;
+    if (!bucket) co_return Error(bucket.error()).with_context(fmt::format("bucket '{}' may need the key", info.name));
+    const auto& encryption = (*bucket)->config.encryption;
+    if (encryption.mode != object::EncryptionMode::named_key || encryption.key != call.name) continue;
+    co_return Error(Errc::condition_failed,
+                    fmt::format("bucket '{}' encrypts with this key by default, so its uploads would fail; change that "
+                                "first with S3's PutBucketEncryption",
+                                info.name));
+  }
   const auto removed = co_await objects_.directory().master_keys().remove(call.name, call.within());
   if (!removed) co_return naming("encryption key", call.name, removed.error());
   co_return nlohmann::json{{"deleted", call.name}};

@@ -95,6 +95,7 @@ JsonTask PolicyRoutes::store_policy(const Call& call, const json& body, identity
     if (is_new && stored) return naming("policy", policy.name, Error(Errc::already_exists));
     if (!is_new && !stored) return stored.error();
     if (stored) policy = **stored;
+    TRY(check_replaced_policy(body, policy.text));
     policy.text = text;
     answer = named_policy_json(policy, groups_by_policy(catalog)[policy.id]);
     return identity::Changes{.policies = {policy}};
@@ -113,7 +114,7 @@ JsonTask PolicyRoutes::create_policy(const Call& call) {
 }
 
 JsonTask PolicyRoutes::update_policy(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"policy"}));
+  CO_TRY(const json body, parse_body(call.request, {"policy", "replaces"}));
   co_return co_await store_policy(call, body, {.name = call.name}, false);
 }
 

@@ -380,14 +380,19 @@ JsonTask UserRoutes::show_user_policy(const Call& call) {
 }
 
 JsonTask UserRoutes::set_user_policy(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"policy", "limited"}));
+  CO_TRY(const json body, parse_body(call.request, {"policy", "replaces", "limited"}));
   CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::identity));
   CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
   CO_TRY(auto warnings, co_await object::policy_warnings(objects_, text, "", call.within()));
-  CO_TRY(json answer, co_await edit_user(call, [&](User& user) {
-           user.policy = text;
-           user.limited = limited.value_or(user.limited);
-         }));
+  const auto edit = [&](User& user) -> Result<void> {
+    TRY(check_replaced_policy(body, user.policy));
+    user.policy = text;
+    user.limited = limited.value_or(user.limited);
+    return {};
+  };
+  const auto user = co_await objects_.directory().update_user(call.name, edit, call.within());
+  if (!user) co_return naming("user", call.name, user.error());
+  json answer = user_json(*user);
   answer["warnings"] = std::move(warnings);
   answer["notices"] = json::array();
   if (answer["limited"] == false) {
