@@ -1,5 +1,5 @@
 """The CPU time of a 4 KiB GET with 10,000 users, each in 100 groups with a named policy each. The peer is the last
-release, which has no groups: there, each user has a policy of one statement."""
+release without groups: there, each user has a policy of one statement."""
 
 import concurrent.futures
 import contextlib
@@ -58,8 +58,8 @@ def run(ctx: lib.Context) -> list[dict[str, Any]]:
     users, groups_each = (50, 3) if ctx.quick else (10_000, 100)
     ours = str(ctx.program("cairnd"))
     # A smoke run does not build the release.
-    theirs = ours if ctx.quick else release.cairnd(release.FORMAT_3_COMMIT)
-    peer = "this build without groups" if ctx.quick else f"release {release.FORMAT_3_COMMIT}"
+    theirs = ours if ctx.quick else release.cairnd()
+    peer = "this build without groups" if ctx.quick else f"release {release.COMMIT}"
     with contextlib.ExitStack() as stack:
         sides = []
         for program, has_groups in ((ours, True), (theirs, False)):

@@ -110,7 +110,7 @@ def steady_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str
     peers: dict[str, Cairn | Ceph] = {}
     released = None
     if not ctx.quick:
-        peers[RELEASE] = released = on_large_devices(ctx, stack, program=release.cairnd(release.FORMAT_3_COMMIT))
+        peers[RELEASE] = released = on_large_devices(ctx, stack, program=release.cairnd())
         shards[RELEASE] = released.shards()
     if has_ceph(ctx):
         devices = stack.enter_context(fast_devices(3, LARGE_DEVICE_MIB, sparse=True))
@@ -150,7 +150,7 @@ def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: di
     cairn = cluster("ours")
     cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
                   "without etcd")]
-    released = None if ctx.quick else cluster(RELEASE, release.cairnd(release.FORMAT_3_COMMIT))
+    released = None if ctx.quick else cluster(RELEASE, release.cairnd())
     ceph = None
     if has_ceph(ctx):
         ceph = Ceph(ctx, stack.enter_context(fast_devices(3, SMALL_CEPH_DEVICE_MIB)), stack, SMALL_SPAN_MIB)

@@ -12,7 +12,7 @@ from storage import KIB
 
 from cairntest import release  # replication_sides has put it on the path
 
-RELEASE = f"release {release.FORMAT_3_COMMIT}"
+RELEASE = f"release {release.COMMIT}"
 DEVICE_MIB, DATA_MIB = 1024 * 1024, 512
 JOURNALS_MIB = 320
 ROWS = (("per CPU second", "op/s", "higher", "per_cpu_second"), ("SRPC calls", "1/op", "lower", "calls"),
@@ -47,7 +47,7 @@ def compare(ctx: lib.Context, layout: Layout) -> list[dict[str, Any]]:
     with contextlib.ExitStack() as stack:
         sides = [start(ctx, stack, layout)]
         if not ctx.quick:
-            sides.append(start(ctx, stack, layout, release.cairnd(release.FORMAT_3_COMMIT)))
+            sides.append(start(ctx, stack, layout, release.cairnd()))
         for turn in range(ctx.runs):
             # In both orders, since a side's write-back goes on into the next one's run.
             for at in sorted(range(len(sides)), reverse=turn % 2 == 1):

@@ -46,7 +46,7 @@ def against_the_release(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
     node = s3_servers.start_node(ctx, stack, SLEEPING)
     old = s3_servers.start_node(ctx, stack, SLEEPING, release.cairnd())
     return compare(ctx, "policy", Server(ctx, s3_servers.user_under_policy(node), [node.process.pid]),
-                   Server(ctx, old.s3(), [old.process.pid]), "the release, which has no policies")
+                   Server(ctx, old.s3(), [old.process.pid]), "the release, without a policy")
 
 
 def swift_against_s3(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:

@@ -11,7 +11,7 @@ from cairntest import release, scale  # noqa: E402
 from cairntest.scale import growth, growth_jobs  # noqa: E402
 from cairntest.scale.rig import Count, Rig  # noqa: E402
 
-PEER = f"release {release.FORMAT_3_COMMIT}"
+PEER = f"release {release.COMMIT}"
 
 
 def measure(job: Callable[[Rig], Iterator[Count]], program: str | None = None) -> dict[str, Count]:
@@ -24,7 +24,7 @@ def run(ctx: lib.Context) -> list[dict[str, Any]]:
     """Each job runs once, since its counts hardly vary."""
     cases = []
     for job in [scale.device_jobs.start_after_crash] if ctx.quick else scale.JOBS:
-        theirs = {} if ctx.quick else measure(job, release.cairnd(release.FORMAT_3_COMMIT))
+        theirs = {} if ctx.quick else measure(job, release.cairnd())
         for name, count in measure(job).items():
             cases.append(lib.make_case(name, count.unit, "lower", [count.value], theirs and [theirs[name].value],
                                        PEER if theirs else "", f"the limit is {count.limit:g}"))

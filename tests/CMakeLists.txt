@@ -66,6 +66,8 @@ if(TARGET cairnd)
   endforeach()
   # Each forms twenty clusters or more, which takes minutes apiece on slow disks.
   set_tests_properties(cluster_faults cluster_suites PROPERTIES TIMEOUT 10800)
+  # It starts each archive three times for each write of its migration.
+  set_tests_properties(cluster_upgrade PROPERTIES TIMEOUT 10800)
 
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
   set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")
@@ -124,6 +126,10 @@ add_executable(counting_disks disks/counting_disks_main.cc)
 target_link_libraries(counting_disks PRIVATE cairn_base dep_fuse3)
 set_target_properties(counting_disks PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 add_dependencies(test_programs counting_disks)
+
+add_library(kill_at_io MODULE crash/kill_at_io.c)
+set_target_properties(kill_at_io PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+add_dependencies(test_programs kill_at_io)
 
 # In a virtual machine with Debian's own kernel. One at a time: a guest takes more than one core.
 file(GLOB vm_suites CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/vm/test_*.py")

@@ -7,7 +7,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import nvme, release, suite  # noqa: E402
+from cairntest import nvme, suite  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import Cluster, eventually  # noqa: E402
 
@@ -79,30 +79,6 @@ class Tokens(unittest.TestCase):
                 node.start()
             cluster.wait_healthy()
             self.assertEqual(repeated(viewers[0], "GET", "/v1/identity").body["role"], "viewer")
-
-    def test_beside_the_earlier_release(self):
-        with Cluster(3, command=[release.cairnd(release.FORMAT_2_COMMIT)]) as cluster:
-            manager, = (one["id"] for one in cluster.nodes[0].answer("gateway", "list")["gateways"] if one["manager"])
-            new, *old = sorted(cluster.nodes, key=lambda node: node.id == manager)
-            api = AdminApi(release.replace(new))
-            cluster.wait_healthy()
-            self.assertEqual(repeated(api, "POST", "/v1/volumes", {"name": "v", "bytes": 4096}).status, 201)
-            filtered = api.call("GET", "/v1/volumes?prefix=w")
-            self.assertTrue(filtered.status == 501 or filtered.body["volumes"] == [], filtered)
-            self.assertEqual(silent_nodes(api, "/v1/cluster/status"), {node.id for node in old})
-            self.assertEqual(api.call("POST", "/v1/tokens", {"name": "t", "role": "viewer"}).status, 409)
-
-            for node in old:
-                self.assertEqual(node.answer("volume", "show", "v")["bytes"], 4096)
-                release.replace(node)
-                cluster.wait_healthy()
-            self.assertEqual(repeated(api, "POST", "/v1/targets/default/update", {"closed": True}).status, 409)
-            new.answer("cluster", "upgrade")
-            eventually(lambda: api.call("POST", "/v1/targets/default/update", {"closed": True}).status == 200,
-                       "format 3")
-            token = api.new_token("t", "viewer")
-            for node in cluster.nodes:
-                self.assertTrue(AdminApi(node, token).ok("GET", "/v1/targets/default")["closed"])
 
 
 if __name__ == "__main__":

@@ -4,136 +4,22 @@
 import collections
 import contextlib
 import pathlib
-import shutil
 import signal
 import sys
-import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import device_files, disk_format, nfs, payload, pools, release, store_format, suite  # noqa: E402
+from cairntest import disk_format, payload, pools, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.crc32c import crc32c  # noqa: E402
-from test_rolling_upgrade import NEW, OldCluster, Restartable  # noqa: E402
-
-NAMES = [f"name{number}" for number in range(20)]  # So many that each of two devices has some.
-BODY = payload.make("body", 200_000)
+from test_rolling_upgrade import NEW, OldCluster  # noqa: E402
 
 
 def start_as(node, *command):
     node._command = list(command)
     node.start()
-
-
-class StoredKeys(unittest.TestCase):
-    """A single node with two devices. The one without the system group goes missing."""
-
-    def setUp(self):
-        self.old = release.cairnd(release.FORMAT_2_COMMIT)
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=nodes.scratch_folder())))
-        self.node = self.enterContext(
-            Restartable(self.old, {"device.path": f"{self.folder}/a,{self.folder}/b", "device.size": "256MiB"}))
-        status = self.node.answer("status")
-        self.kept, self.missing = sorted(status["devices"], key=lambda one: one["id"] != status["groups"][0]["device"])
-
-    def upgrade_without_a_device(self, and_the_key_copy=False):
-        self.assertEqual(self.node.stop(), 0)
-        if and_the_key_copy:
-            shutil.rmtree(self.node.data)
-        pathlib.Path(self.missing["path"]).rename(self.folder / "away")
-        start_as(self.node, NEW, "--allow-missing-devices")
-
-    def stop_and_read_keys(self):
-        self.assertEqual(self.node.answer("status")["format"], 2)
-        self.assertEqual(self.node.stop(), 0)
-        store = self.folder / f"store{self.node.starts}"
-        device_files.DeviceFiles(pathlib.Path(self.kept["path"])).extract(store)
-        in_shards = (key.partition(b"/")[2] for key in store_format.dump(store))
-        return [key[6:] for key in in_shards if key[:1] == b"g" and key[5:6] == b"d"]
-
-    def stop_and_read_kinds(self):
-        """Of the file systems' keys."""
-        return {key[18:19] for key in self.stop_and_read_keys() if key.startswith(b"i/")}
-
-    @contextlib.contextmanager
-    def mounted(self, name):
-        with nfs.Client(self.node.endpoint("nfs")) as client:
-            yield client, client.mount(f"/{name}")
-
-    def assert_files(self, file_system, bodies, *path):
-        with self.mounted(file_system) as (client, root):
-            directory = client.lookup(root, *path)
-            self.assertEqual(client.names(directory), sorted(bodies))
-            for name, body in bodies.items():
-                self.assertTrue(client.read(client.lookup(directory, name)) == body, name)
-
-    def test_the_change_of_snapshots_and_unfinished_truncations(self):
-        node = self.node
-        # The last three bytes of a file system's id are the group of its keys.
-        groups = node.answer("status")["groups"]
-        share = next(name for name in NAMES
-                     if groups[int(node.answer("fs", "create", name)["id"][-6:], 16)]["device"] == self.kept["id"])
-        with self.mounted(share) as (client, root):
-            for name in NAMES:
-                client.write(client.create(root, name), 0, BODY)
-
-        node.restart_as(NEW)
-        node.answer("fs", "snapshot", "create", f"{share}@long")
-        # A chunk on the missing device can't be trimmed, so its job stays.
-        self.upgrade_without_a_device()
-        with self.mounted(share) as (client, root):
-            for name in NAMES:
-                client.setattr(client.lookup(root, name), size=100)
-        self.assertLessEqual({b"S", b"t"}, self.stop_and_read_kinds())
-
-        (self.folder / "away").rename(self.missing["path"])
-        start_as(node, self.old)
-        bodies = dict.fromkeys(NAMES, BODY[:100])
-        self.assert_files(share, bodies)
-        self.assert_files(share, dict.fromkeys(NAMES, BODY), ".snapshots", "long")
-        node.answer("fs", "snapshot", "remove", f"{share}@long")
-        with self.mounted(share) as (client, root):
-            for grown, removed in zip(NAMES[::3], NAMES[1::3]):
-                client.write(client.lookup(root, grown), 70_100, BODY)
-                bodies[grown] += bytes(70_000) + BODY
-                client.remove(root, removed)
-                del bodies[removed]
-        self.assert_files(share, bodies)
-        node.answer("check", "scrub")
-
-        # The jobs are now older than the files.
-        def finish_jobs():
-            self.assert_files(share, bodies)
-            kinds = self.stop_and_read_kinds()
-            node.start()
-            return b"t" not in kinds
-        node.restart_as(NEW)
-        eventually(finish_jobs, "the jobs are done")
-        self.assert_files(share, bodies)
-
-    def test_the_names_of_lost_buckets(self):
-        node = self.node
-        for name in NAMES:
-            node.s3().create_bucket(name)
-            node.s3().put(name, "key", name.encode())
-        self.upgrade_without_a_device(and_the_key_copy=True)
-        node.answer("device", "remove", self.missing["id"], "--lost")
-        lost = [name for name in NAMES if node.s3().request("GET", name, "key").status == 404]
-        self.assertTrue(lost)
-        self.assertCountEqual([key[7:].decode() for key in self.stop_and_read_keys() if key[:7] == b"L/lost/"], lost)
-
-        node.settings["device.path"] = self.kept["path"]
-        start_as(node, self.old)
-        self.assertCountEqual([one["name"] for one in node.answer("bucket", "list")["buckets"]], {*NAMES} - {*lost})
-        for name in lost:
-            node.s3().create_bucket(name)
-            node.s3().put(name, "key", name.encode())
-        for program in (self.old, NEW):
-            node.restart_as(program)
-            self.assertEqual([node.s3().get(name, "key").body.decode() for name in NAMES], NAMES)
-            node.answer("check", "scrub")
 
 
 def journal_records(node):
@@ -169,7 +55,7 @@ class RewrittenEntries(unittest.TestCase):
             writers.submit(disk.write, chunk * pools.CHUNK, self.WRITES[chunk])
 
     def go_back(self, after_checkpoint):
-        old = release.cairnd(release.FORMAT_2_COMMIT)
+        old = release.cairnd()
         cluster = self.enterContext(SmallCluster(old, 3))
         node, other, victim = cluster.nodes
         node.answer("pool", "create", "pairs", "--replicas", "2")

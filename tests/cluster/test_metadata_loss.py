@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Metadata that is corrupt beyond its redundancy on several nodes, and on devices that the last release wrote."""
+"""Metadata that is corrupt beyond its redundancy on several nodes, and on devices that an earlier release wrote."""
 
 import mmap
 import pathlib
@@ -10,13 +10,13 @@ import unittest
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "e2e")]
-from cairntest import coded, corruption, device_files, iscsi, payload, pools, release, suite  # noqa: E402
+from cairntest import archives, coded, corruption, device_files, iscsi, payload, pools, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
-from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest.cluster import Cluster, eventually  # noqa: E402
 from cairntest.crc32c import crc32c  # noqa: E402
 from cairntest.recovery import commands_in, problem  # noqa: E402
 from test_metadata_corruption import (  # noqa: E402
-    BODIES, codes, damage_object, fill, unreadable, write_through_compactions)
+    codes, damage_object, fill, unreadable, write_through_compactions)
 
 RELEASE = "8a4aacd6"  # The last one without redundancy in its files.
 
@@ -170,56 +170,49 @@ class BadSectors(unittest.TestCase):
 
 class OfTheRelease(unittest.TestCase):
     def setUp(self):
-        self.node = self.enterContext(Member("256MiB", {"nfs.rpcbind_socket": ""}, command=[release.cairnd(RELEASE)]))
-        fill(self.node)
-        self.node.stop()
-
-    def start(self, released=False):
-        self.node._command = [release.cairnd(RELEASE) if released else str(nodes.bin_folder() / "cairnd")]
-        return self.node.start()
+        self.archive = self.enterContext(archives.Archive(f"node-{RELEASE}"))
+        self.node, self.key = self.archive.node, f"by-{RELEASE} noise"
 
     def files(self):
         return device_files.DeviceFiles(self.node.data / "device0")
 
-    def test_its_files_get_redundancy_also_after_a_way_back(self):
-        for key in ("10", "20"):
-            self.assertFalse(any(file.kind for file in self.files().files.values()))
-            self.start().answer("check", "scrub")
-            self.node.stop()
-            self.assertTrue(all(file.kind for file in self.files().files.values() if file.stored))
-            damage_object(self.node, key, with_redundancy=False)
-            self.assertEqual(unreadable(self.start()), [])
-            self.node.kill()
-            write_through_compactions(self.start(released=True))
-            self.assertEqual(unreadable(self.node), [])
-            self.node.stop()
+    def damage_object(self):
+        text = archives.body(self.key, archives.NOISE_BYTES)[6000:6032]
+        return corruption.FlippedBit(self.node, *corruption.Places(self.node, random).in_tables(text, False))
+
+    def test_its_files_get_redundancy(self):
+        self.assertFalse(any(file.kind for file in self.files().files.values()))
+        self.node.start().answer("check", "scrub")
+        self.node.stop()
+        self.assertTrue(all(file.kind for file in self.files().files.values() if file.stored))
+        self.damage_object()
+        self.archive.content.check(self.node.start())
 
     def test_a_corrupt_table_gets_no_checksums_that_would_keep_it_so(self):
-        damaged = damage_object(self.node, "20", with_redundancy=False)
+        damaged = self.damage_object()
         self.assertEqual(corruption.inspect(self.node).returncode, 1)
-        self.assertEqual(self.start().cli("check", "scrub").returncode, 1)
+        self.assertEqual(self.node.start().cli("check", "scrub").returncode, 1)
+        self.node.s3().create_bucket("bucket")
         write_through_compactions(self.node)
-        self.assertEqual(unreadable(self.node), ["20"])
+        self.assertGreaterEqual(self.node.s3().request("GET", archives.BUCKET, self.key).status, 500)
         damaged.undo()
         self.node.answer("check", "scrub")
-        self.assertEqual(self.node.s3().get("bucket", "20").body, BODIES["20"])
-        self.assertEqual(codes(self.node), set())
+        self.archive.content.check(self.node)
+        self.assertLessEqual(codes(self.node), {"clock_jumped"})  # The archive may be old.
 
     def test_a_wrong_length_in_its_manifest_changes_nothing(self):
-        write_through_compactions(self.start(released=True))
-        self.node.stop()
         before = self.files()
         name = before.content("CURRENT").decode().strip()
         log, starts = before.content(name)[:before.files[name].stored], [0]
         while (end := starts[-1] + 7 + struct.unpack_from("<H", log, starts[-1] + 4)[0]) + 7 < len(log):
             starts.append(end)
-        for start in (*random.sample(starts, 5), starts[-1]):
+        for start in starts:
             damaged = corruption.FlippedBit(self.node, before.path, [before.device_offset(name, start + 5)])
             with self.assertRaisesRegex(nodes.NodeError, f"offset {start} does not match its checksum"):
-                self.start()
+                self.node.start()
             self.assertEqual(self.files().generation, before.generation)
             damaged.undo()
-        self.assertEqual(unreadable(self.start()), [])
+        self.archive.content.check(self.node.start())
 
 
 class CorruptChunkMaps(unittest.TestCase):

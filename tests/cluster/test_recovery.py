@@ -1,20 +1,15 @@
 #!/usr/bin/env python3
-"""Nodes and devices that are lost for good, with pools of one and two replicas, and before the format step."""
+"""Nodes and devices that are lost for good, with pools of one and two replicas."""
 
 import json
 import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import payload, release, suite  # noqa: E402
-from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
+from cairntest import payload, suite  # noqa: E402
+from cairntest.cluster import eventually  # noqa: E402
 from cairntest.recovery import Objects, RecoveryTest, problem, wait_for_all_groups  # noqa: E402
 from cairntest.shape import ONE_DEVICE  # noqa: E402
-
-
-class ReleasedCluster(Cluster):
-    def make_node(self, settings=None):
-        return Member("256MiB", {"nfs.rpcbind_socket": ""}, self.token, command=[release.cairnd("8a4aacd6")])
 
 
 class LostNodes(RecoveryTest):
@@ -51,17 +46,6 @@ class LostNodes(RecoveryTest):
         for name, body in missed.items():
             reply = last.s3().request("GET", *name)
             self.assertTrue(reply.status >= 500 if name in named else reply.status == 404 or reply.body == body, name)
-
-    def test_before_the_format_step(self):
-        cluster = self.cluster(kind=ReleasedCluster)
-        last, *lost = cluster.nodes
-        objects = Objects(last)
-        self.assert_serves(release.replace(last), objects)
-        cluster.wait_healthy()
-        for node in lost:
-            node.kill()
-        self.assertTrue(last.answer("cluster", "recover", "--yes")["upgrades_format"])
-        self.assert_serves(last, objects)
 
     def test_dropped_nodes_that_have_run_together_stop_at_the_first_contact(self):
         cluster = self.cluster()

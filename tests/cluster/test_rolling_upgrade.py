@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A cluster of each earlier format is upgraded node by node under load, and then takes the format step. The earlier
-commits are built from this repository's history, once, into the build folder."""
+"""A cluster of the previous release is upgraded node by node under load, and then takes the format step."""
 
 import pathlib
+import re
 import shutil
 import sys
 import unittest
@@ -10,7 +10,6 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import coded, payload, release, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
-from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import Cluster, Member, eventually  # noqa: E402
 from cairntest.strict_load import strict_load  # noqa: E402
 
@@ -38,11 +37,11 @@ class OldCluster(Cluster):
         return Restartable(self.program, settings, self.token)
 
 
-class FromFormat1(unittest.TestCase):
-    commit, format = release.FIRST_CLUSTER_COMMIT, 1
+class FromThePreviousRelease(unittest.TestCase):
+    format = 4
 
     def setUp(self):
-        self.old = release.cairnd(self.commit)
+        self.old = release.cairnd()
         self.step = {"format": LATEST, "previous_format": self.format}
 
     def refusal(self, node, *options):
@@ -71,10 +70,6 @@ class FromFormat1(unittest.TestCase):
             self.assertRegex(self.refusal(first, "--force"), f"older release: {third.id[:8]} ")
             self.assertEqual({node["id"]: node["format"] for node in first.answer("node", "list")["nodes"]},
                              {first.id: LATEST, second.id: LATEST, third.id: self.format})
-            api = AdminApi(first)
-            for path in ("history", "activity/busiest-buckets", "support-bundle") if self.format < 3 else ():
-                silent, = api.ok("GET", f"/v1/{path}")["silent"]
-                self.assertEqual((silent["node_id"], silent["error"]["code"]), (third.id, "unsupported"))
             restart(third, NEW)
             restart(second, self.old)
             self.assertRegex(self.refusal(third), f"older release: {second.id[:8]} ")
@@ -129,33 +124,29 @@ class FromFormat1(unittest.TestCase):
                 node.restart_as(self.old)
             node._command = [NEW]
             self.assertEqual(node.start().answer("status")["format"], LATEST)
-            if self.format < 4:
-                self.assertRegex(node.metrics_text(), r'engine_flushes_total{.*shard="0",reactor="0"')
             self.assertEqual(node.s3().get("old", "key").body, payload.make(1, 100_000))
 
-
-class FromFormat2(FromFormat1):
-    commit, format = release.FORMAT_2_COMMIT, 2
-
-
-class FromFormat3(FromFormat1):
-    commit, format = release.FORMAT_3_COMMIT, 3
-
     def test_three_nodes_go_forward_and_one_goes_back_under_load(self):
-        old = release.cairnd(release.FORMAT_3_COMMIT)
-        with OldCluster(old, 3) as cluster, strict_load(cluster) as load:
+        with OldCluster(self.old, 3) as cluster, strict_load(cluster) as load:
             first, second, third = cluster.nodes
             objects = coded.new_bucket(first, "2+1").add(first.s3(), "old", 3)
-            for step, (node, program) in enumerate(((first, NEW), (second, NEW), (third, NEW), (second, old))):
+            for step, (node, program) in enumerate(((first, NEW), (second, NEW), (third, NEW), (second, self.old))):
                 node.restart_as(program)
                 cluster.wait_healthy()
                 load.wait_for_progress()
                 objects.add(node.s3(), f"step{step}-", 1).check(node.s3())
         self.assertEqual(load.failures(), {})
 
+    def test_all_released_metrics_keep_their_names_and_labels(self):
+        def series(node):
+            found = re.findall(r"(?m)^(\w+)(\{.*\})? ", node.metrics_text())
+            return {(name, frozenset(re.findall(r'(\w+)="', labels))) for name, labels in found}
 
-class FromFormat4(FromFormat1):
-    commit, format = release.FORMAT_4_COMMIT, 4
+        with Restartable(self.old) as node:
+            released = series(node)
+            self.assertGreater(len(released), 100)
+            node.restart_as(NEW)
+            self.assertEqual(released - series(node), set())
 
 
 if __name__ == "__main__":

@@ -120,33 +120,16 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_all_earlier_guests_are_refused_after_a_recovery_from_a_stale_node(self):
         self.assert_a_recovery_refuses_all_guests(self.start_node())
 
-    def test_a_recovery_in_format_3_takes_the_step_and_refuses_them_too(self):
-        stale = self.start_node(command=[release.cairnd(release.FORMAT_3_COMMIT)])
-        self.assert_a_recovery_refuses_all_guests(release.replace(stale))
-        self.assertEqual(stale.health()["format"]["current"], 5)
-
-    def test_daemons_and_a_node_of_the_release_without_tickets(self):
-        released = release.cairnd(release.FORMAT_3_COMMIT)
-        self.start_node(command=[released])
+    def test_daemons_of_both_releases_take_turns_on_a_node_of_the_previous_one(self):
+        self.start_node(command=[release.cairnd()])
         daemon, disk = self.serve("v")
         current = daemon.command
-        earlier = [released, "serve", "--json", *current[current.index("v"):]]
-        steps = (earlier, False), (current, False), (earlier, True), (current, False), (current, False)
-        for command, resets in steps:
+        earlier = [release.cairnd(), "serve", "--json", *current[current.index("v"):]]
+        for command in (earlier, current, earlier, current):
             daemon.stop()
             daemon.command = command
             daemon.start()
             disk.connect().write(0, A)
-            if resets:
-                disk.reset()
-        daemon.stop()
-        other = vhost.Daemon(self.members, "v", daemon.path + "2")
-        other.command = [other.path if word == daemon.path else word for word in earlier]
-        self.addCleanup(other.close)
-        self.attach(other.start()).write(0, B)
-        other.stop()
-        daemon.start()
-        self.assertEqual(disk.connect().status(vhost.WRITE, 0, A), vhost.IO_ERROR)
 
     def test_a_burst_of_requests_leaves_in_one_send(self):
         self.start_node(settings={"reactors": 2, "memory.arena": "192MiB"})
@@ -174,14 +157,6 @@ class VhostSessionTest(vhost.VhostMixin, suite.unittest.TestCase):
     def test_a_node_that_requires_tls(self):
         self.start_node(settings={"srpc.tls": "required", "srpc.keys": "required"})
         self.assert_stops_in_an_outage(*self.serve("v"))
-
-    def test_an_earlier_format_is_refused(self):
-        first = self.start_node(command=[release.cairnd(release.FORMAT_2_COMMIT)])
-        self.assert_refused(self.launch("v"), 1, "cairn cluster upgrade")
-        release.replace(first)
-        self.assert_refused(self.launch("v"), 1, "cairn cluster upgrade")
-        first.answer("cluster", "upgrade")
-        self.serve("v")[1].write(0, A)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
-// Preloaded into cairnd: once the file $KILL_ARMED exists, the process is killed just before its $KILL_AT-th blocking
-// write, sync, rename or unlink. Those are all the steps of the metadata stores; the engine's I/O goes through io_uring.
+// Preloaded into cairnd: the process is killed just before its $KILL_AT-th blocking write, sync, rename or unlink,
+// counted from when the file $KILL_ARMED exists, if that is set.
+// Those are all the steps of the metadata stores; the engine's I/O goes through io_uring.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <signal.h>
@@ -11,7 +12,8 @@
 static atomic_long steps;
 
 static void step(void) {
-  if (access(getenv("KILL_ARMED"), F_OK) != 0 || ++steps < atol(getenv("KILL_AT"))) return;
+  const char* armed = getenv("KILL_ARMED");
+  if ((armed != NULL && access(armed, F_OK) != 0) || ++steps < atol(getenv("KILL_AT"))) return;
   kill(getpid(), SIGKILL);
   for (;;) pause();
 }

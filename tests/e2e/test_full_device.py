@@ -6,15 +6,11 @@ import concurrent.futures
 import hashlib
 import pathlib
 import random
-import shutil
 import sys
-import tempfile
 import time
-import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import node as nodes  # noqa: E402
-from cairntest import nfs, payload, release, s3, suite  # noqa: E402
+from cairntest import nfs, payload, s3, suite  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
 MIB = 1 << 20
@@ -237,91 +233,6 @@ class FullOfSmallObjects(suite.NodeTest):
         while self.node.metric("engine_space_bytes", state="free") < 180 * MIB:
             self.assertLess(time.monotonic(), deadline, "the shards don't get their space back")
             time.sleep(0.2)
-
-
-class FullFileSystem(unittest.TestCase):
-    """The disk of the data directory fills up, where a node of cluster format 1 has its indexes; the device has room."""
-
-    def setUp(self):
-        if nodes.external():
-            self.skipTest("needs a cairnd of its own")
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="full-", dir=nodes.scratch_folder()))
-        self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
-        self.disk = self.folder / "disk"
-        self.disk.mkdir()
-        suite.run(["mount", "-t", "tmpfs", "-o", "size=60m", "tmpfs", self.disk])
-        self.addCleanup(suite.run, ["umount", "--lazy", self.disk])
-
-    def start(self):
-        node = nodes.Node(settings={"device.path": self.folder / "device", "engine.checkpoint_interval": "1s", "store.write_buffer": "4MiB"},
-                          command=[release.cairnd()])
-        node.data = self.disk / "data"
-        self.addCleanup(node.close)
-        client = release.replace(node.start()).s3(timeout=5)
-        client.create_bucket("bucket")
-        return node, client
-
-    def test_small_objects_leave_the_last_room_to_the_indexes(self):
-        node, client = self.start()
-
-        def put_and_look(key):
-            # What the store writes at a checkpoint makes it look at its disk.
-            client.put("bucket", f"before {key}", b"before")
-            self.assertEqual(node.cli("checkpoint").returncode, 0)
-            before = node.metric("engine_space_bytes", state="used")
-            client.put("bucket", key, payload.make(key, 5000))
-            self.assertEqual(node.cli("checkpoint").returncode, 0)
-            self.assertEqual(client.get("bucket", key).body, payload.make(key, 5000))
-            return node.metric("engine_space_bytes", state="used") - before, "is nearly full" in node.cli("status").stdout
-
-        self.assertEqual(put_and_look("beside"), (0, False))
-        free = shutil.disk_usage(self.disk).free
-        (self.disk / "filler").write_bytes(bytes(free - 4 * MIB))
-        self.assertEqual(put_and_look("chunk"), (64 * 1024, True))
-        (self.disk / "filler").unlink()
-        self.assertEqual(put_and_look("beside again"), (0, False))
-
-    def test_room_for_the_indexes_comes_back_p48(self):
-        node, client = self.start()
-        for n in range(100):
-            client.put("bucket", f"old {n}", payload.make(n, 3000))
-        with open(self.disk / "filler", "wb", buffering=0) as filler:
-            try:
-                while True:
-                    filler.write(bytes(1 << 16))
-            except OSError:
-                pass
-        refused, taken = 0, set()
-        for n in range(20_000):
-            key = f"new {n}" + "x" * 800
-            try:
-                reply = client.request("PUT", "bucket", key, body=b"new", headers={"x-amz-meta-a": "z" * 1500})
-            except OSError:
-                client.drop()  # it was taken before the disk was full, and waits for room
-                continue
-            if reply.status == 200:
-                taken.add(key)
-                continue
-            self.assertEqual(reply.status, 507, reply)
-            refused += 1
-            if refused == 5:
-                break
-        self.assertEqual(refused, 5)
-        self.assertEqual(client.get("bucket", "old 7").body, payload.make(7, 3000), "reads go on")
-        self.assertIn(f"data directory {node.data} is full", node.cli("status").stdout)
-
-        (self.disk / "filler").unlink()
-        deadline = time.monotonic() + GIVE_BACK_SECONDS
-        while client.request("PUT", "bucket", "again", body=b"1").status != 200:
-            self.assertLess(time.monotonic(), deadline, "writes don't resume although there is room")
-            time.sleep(0.5)
-        client.delete("bucket", "old 8")
-        self.assertNotIn("is full", node.cli("status").stdout)
-        node.kill()
-        client = node.start().s3()
-        listed = set(client.list_keys("bucket"))
-        self.assertLessEqual(taken | {"again", "old 7"}, listed)
-        self.assertNotIn("old 8", listed)
 
 
 if __name__ == "__main__":

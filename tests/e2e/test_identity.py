@@ -14,7 +14,7 @@ import zipfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import release, smb, suite, tenants  # noqa: E402
+from cairntest import smb, suite, tenants  # noqa: E402
 from cairntest.admin_api import AdminApi  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.tenants import User, answer, policy, statement  # noqa: E402
@@ -312,20 +312,6 @@ class Identity(tenants.TenantTest, smb.Assertions):
         self.assertEqual(migrate(), {"local": "skip", "moved": "none", "mia": "none"})
         files["groups"]["moved"]["members"] = []
         self.assertEqual((migrate()["mia"], self.rights(mia)), ("update", [403, 403]))
-
-
-class Upgrade(unittest.TestCase):
-    def test_the_accounts_of_a_release_keep_their_uids_and_passwords(self):
-        node = nodes.Node(device_size="1GiB", command=[release.cairnd(release.FORMAT_3_COMMIT)])
-        self.addCleanup(node.close)
-        node.start()
-        accounts = [smb.add_user(node, name) for name in ("zoe", "ann")]
-        release.replace(node)
-        answer(node, "cluster", "upgrade")
-        self.assertEqual(smb.add_user(node, "bob")["uid"], accounts[-1]["uid"] + 1)
-        node.restart()
-        self.assertEqual([answer(node, "user", "show", name)["smb"] for name in ("zoe", "ann")], accounts)
-        self.assertEqual([log_in(node, name).returncode for name in ("ann", "bob")], [6, 0])
 
 
 if __name__ == "__main__":

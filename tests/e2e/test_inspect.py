@@ -6,13 +6,12 @@ import hashlib
 import json
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import device_files, disk_format, payload, release, store_format, suite  # noqa: E402
+from cairntest import archives, device_files, disk_format, payload, store_format, suite  # noqa: E402
 from cairntest import node as nodes  # noqa: E402
 from cairntest.crc32c import crc32c  # noqa: E402
 
@@ -21,14 +20,11 @@ SHARDS = 2
 
 
 class OnADevice(unittest.TestCase):
-    released = False
-
     def setUp(self):
         if nodes.external():
             self.skipTest("needs a cairnd of its own")
         # Nothing comes by time: the journal keeps what was written until a stop.
-        self.node = nodes.Node(device_size="256MiB", settings={"engine.checkpoint_interval": "1h", "device.shards": SHARDS},
-                               command=[release.cairnd()] if self.released else None)
+        self.node = nodes.Node(device_size="256MiB", settings={"engine.checkpoint_interval": "1h", "device.shards": SHARDS})
         self.addCleanup(self.node.close)
         self.node.start()
         self.device, self.store = self.node.data / "device0", self.node.data / "store"
@@ -191,23 +187,16 @@ class Inspect(OnADevice):
 
 
 class StoreInTheDataDirectory(OnADevice):
-    released = True
+    def setUp(self):
+        self.node = self.enterContext(archives.Archive("node-1f4f67b")).node
+        self.device, self.store = self.node.data / "device0", self.node.data / "store"
 
-    def test_it_must_be_named_and_of_the_same_time(self):
-        self.node.stop()
+    def test_it_must_be_named_and_be_the_devices_own(self):
         self.assertIn("--store", self.run_it("check", code=2).stderr)
         self.assertIn("no key-value store", self.run_it("--store", "/nowhere", "check", code=3).stderr)
-        old = self.node.folder / "old"
-        shutil.copytree(self.store, old)
-        for number in range(3):
-            self.node.start()
-            client = self.node.s3()
-            client.put("bucket", f"later{number}", b"x" * 70_000)
-            client.drop()
-            self.node.stop()
         self.ask("--store", self.store, "check")
-        report = self.ask("--store", old, "check", code=1)
-        self.assertTrue(any("older copy" in problem for shard in report["shards"] for problem in shard["problems"]), report)
+        other = self.enterContext(archives.Archive("full-1f4f67b")).node
+        self.ask("--store", other.data / "store", "check", code=1)
 
 
 class AnotherReader(OnADevice):

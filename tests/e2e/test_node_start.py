@@ -16,7 +16,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, release, s3, suite  # noqa: E402
+from cairntest import archives, payload, s3, suite  # noqa: E402
 from cairntest.crc32c import without_field  # noqa: E402
 
 MIB = 1 << 20
@@ -224,8 +224,7 @@ class Refusals(Alone):
         self.assertIn("format of the device was interrupted", fresh.log())
 
     def test_store_of_a_released_node_gone(self):
-        node = self.make_node(command=[release.cairnd()]).start()
-        self.assertEqual(node.stop(), 0)
+        node = self.enterContext(archives.Archive("node-1f4f67b")).node
         shutil.rmtree(node.data / "store")
         self.assert_refused(self.cairnd(data=node.data), "store")
 

@@ -13,7 +13,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import node as nodes  # noqa: E402
-from cairntest import payload, release, suite  # noqa: E402
+from cairntest import payload, suite  # noqa: E402
 from cairntest.shape import ONE_DEVICE  # noqa: E402
 
 MIB = 1 << 20
@@ -76,29 +76,6 @@ class FullDataDirectory(unittest.TestCase):
         self.fill()
         self.assertEqual(node.start().s3().get("bucket", "7").body, payload.make(7, 3000))
         self.assertEqual(json.loads(node.cli("--json", "status").stdout)["health"], "ok")
-
-    def test_in_format_1_it_is_named_at_once_and_deletes_go_on(self):
-        node = release.replace(self.make_node(command=[release.cairnd()]).start())
-        client = node.s3()
-        client.create_bucket("bucket")
-        for n in range(100):
-            client.put("bucket", str(n), payload.make(n, 3000))
-        self.fill()
-        warning, = json.loads(node.cli("--json", "status").stdout)["warnings"]
-        self.assertIn(f"data directory {node.data} is nearly full (0 B free)", warning)
-        self.assertEqual(node.metric("node_store_available_bytes"), 0)
-        refused = client.request("PUT", "bucket", "new", body=b"new")
-        self.assertEqual((refused.status, b"metadata store" in refused.body), (507, True))
-        for n in range(90):
-            client.delete("bucket", str(n))
-            if n % 10 == 0:
-                self.assertEqual(node.cli("checkpoint").stderr, "")
-                self.fill()
-        node.kill()
-        self.fill()
-        client = node.start().s3()
-        client.delete("bucket", "90")
-        self.assertEqual(list(client.list_keys("bucket")), [str(n) for n in range(91, 100)])
 
 
 if __name__ == "__main__":

@@ -107,6 +107,11 @@ class Member(nodes.Node):
         self._signal_all(signal.SIGCONT)
         self.paused = False
 
+    def serves_volumes(self):
+        host, _, port = self.endpoint("iscsi").rpartition(":")
+        with socket.socket() as probe:
+            return probe.connect_ex((host, int(port))) == 0
+
     def serving(self):
         return self.alive() and not self.paused and not self.cut_off
 
@@ -208,13 +213,8 @@ class Facade(Member):
     def start(self, seconds=nodes.READY_SECONDS):
         """A node of a cluster opens its block ports only when it knows the volumes."""
         super().start(seconds)
-        host, _, port = self.endpoint("iscsi").rpartition(":")
-
-        def listens():
-            with socket.socket() as probe:
-                return probe.connect_ex((host, int(port))) == 0
         if all(node.alive() for node in self.others.nodes):  # It needs a quorum for that.
-            eventually(listens, "the iSCSI port is open")
+            eventually(self.serves_volumes, "the iSCSI port is open")
         return self
 
     def metric(self, name, **labels):

@@ -78,8 +78,8 @@ class Node:
         for name, value in shape.with_reactors(self.settings, self._reactors).items():
             if value is not None:
                 out += ["--set", f"{name}={value}"]
-        # Tests leave the machine's rpcbind alone. The release has no NFS, and doesn't know the setting.
-        if "nfs.rpcbind_socket" not in self.settings and "/release-" not in self._command[0]:
+        # Tests leave the machine's rpcbind alone. The first release has no NFS, and doesn't know the setting.
+        if "nfs.rpcbind_socket" not in self.settings and "/release-1f4f67b/" not in self._command[0]:
             out += ["--set", "nfs.rpcbind_socket="]
         return out
 

@@ -1,4 +1,5 @@
-"""Earlier versions, built from the repository's history when they are first needed."""
+"""The previous release, built from the repository's history when it is first needed. Only tests/archives/make.py builds
+earlier ones."""
 
 import fcntl
 import pathlib
@@ -6,11 +7,7 @@ import pathlib
 from . import node as nodes
 from . import suite
 
-COMMIT = "1f4f67b"
-FIRST_CLUSTER_COMMIT = "e8927736"  # The first with clusters. It knows only cluster format 1.
-FORMAT_2_COMMIT = "8a4aacd6"  # The release with cluster format 2 and device format 2.
-FORMAT_3_COMMIT = "acaacd5c"  # The release with cluster format 3.
-FORMAT_4_COMMIT = "fae73c7e"  # The release with cluster format 4.
+COMMIT = "fae73c7e"
 ADVANCED_CACHE = "#if __has_include(<rocksdb/advanced_cache.h>)\n#include <rocksdb/advanced_cache.h>\n#endif\n"
 
 
@@ -26,10 +23,10 @@ def _port(source: pathlib.Path) -> None:
 def _build(commit: str, source: pathlib.Path) -> None:
     suite.run(["git", "archive", "--output", source / "source.tar", commit], cwd=nodes.ROOT)
     suite.run(["tar", "xf", "source.tar"], cwd=source)
-    if commit != FORMAT_4_COMMIT:
+    if commit != COMMIT:
         _port(source)
     suite.run(["cmake", "--preset", "release"], cwd=source)
-    suite.run(["cmake", "--build", "build/release", "--target", "cairnd"], cwd=source, timeout=3000)
+    suite.run(["cmake", "--build", "build/release", "--target", "cairnd", "cairn"], cwd=source, timeout=3000)
 
 
 def cairnd(commit: str = COMMIT) -> str:
@@ -53,6 +50,4 @@ def replace(node: nodes.Node) -> nodes.Node:
 
 
 if __name__ == "__main__":
-    for each in (COMMIT, FIRST_CLUSTER_COMMIT, FORMAT_2_COMMIT, FORMAT_3_COMMIT, FORMAT_4_COMMIT):
-        print(f"release {each}", flush=True)
-        cairnd(each)
+    cairnd()
