@@ -1,0 +1,1 @@
+// Nodes, the cluster and the admin API: from 300.

@@ -1,0 +1,1 @@
+// Objects, identity, backups and files: from 100.

@@ -1,0 +1,1 @@
+// Storage, calls between nodes, and volumes: from 1.
