@@ -9,6 +9,7 @@
 #include "base/printable.h"
 #include "block/direct_scope.h"
 #include "client/losses.h"
+#include "client/pagers.h"
 #include "control/sealed.h"
 #include "file/codec.h"
 #include "kv/prefix_store.h"
@@ -79,16 +80,14 @@ Task<Result<std::optional<std::string>>> KeyStore::revision() {
 }
 
 Task<Result<std::vector<KeyRecord>>> KeyStore::list() {
+  const kv::ScanOptions range{.begin = kKeyPrefix, .end = kv::prefix_end(kKeyPrefix)};
+  CO_TRY(const auto items, co_await client::scan_all(client_, client_.system_group(), range, context_));
   std::vector<KeyRecord> keys;
-  for (kv::ScanOptions range{.begin = kKeyPrefix, .end = kv::prefix_end(kKeyPrefix)};;) {
-    CO_TRY(const auto page, co_await client_.kv_scan(client_.system_group(), range, context_));
-    for (const kv::KeyValue& item : page.items) {
-      Result<KeyRecord> key = KeyRecord::decode(item.value);
-      keys.push_back(key ? *std::move(key) : unreadable_key(item.key));
-    }
-    if (!page.more || page.items.empty()) co_return keys;
-    range.begin = page.items.back().key + '\0';
+  for (const kv::KeyValue& item : items) {
+    Result<KeyRecord> key = KeyRecord::decode(item.value);
+    keys.push_back(key ? *std::move(key) : unreadable_key(item.key));
   }
+  co_return keys;
 }
 
 Task<Result<std::string>> KeyStore::read(std::string name) {
@@ -120,8 +119,6 @@ Task<Result<KeyRecord>> KeyStore::add(KeyRecord key) {
                                 "and begin with a letter or a digit",
                                 kMaxNameBytes));
   }
-  if (client_.map().format < control::kScaleFormat)
-    co_return Error(Errc::condition_failed, "a client key needs cluster format 4; run 'cairn cluster upgrade'");
   CO_TRY(const auto keys, co_await list());
   if (keys.size() >= kMaxKeys)
     co_return Error(Errc::condition_failed, fmt::format("there can be at most {} client keys; remove some", kMaxKeys));

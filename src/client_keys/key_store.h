@@ -1,4 +1,4 @@
-// KeyStore: the client keys in the system group, from cluster format 4 on.
+// KeyStore: the client keys in the system group.
 //
 //   ck/key/ name    KeyRecord
 //   ck/revision     a random value, which every change replaces

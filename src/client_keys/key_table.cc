@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "client/losses.h"
 #include "reactor/deadline.h"
 
@@ -26,13 +27,15 @@ Task<void> KeyTable::close() {
 
 Result<KeyTable::Key> KeyTable::look_up(const srpc::PublicKey& client) const {
   const auto found = keys_.find(client);
-  if (found == keys_.end()) return Error(Errc::unauthenticated, "the client key was removed, or is of another cluster");
+  if (found == keys_.end())
+    return Error(Errc::unauthenticated, Reason::client_key_revoked,
+                 "the client key was removed, or is of another cluster");
   const KeyState state =
       found->second->state(wall_clock_.unix_ns(), client::last_loss(client_, client_.system_group()));
   if (state == KeyState::active) return found->second;
-  return Error(Errc::unauthenticated, state == KeyState::expired
-                                          ? "the client key has expired"
-                                          : "a recovery has suspended the client key; see 'cairn client-key resume'");
+  if (state == KeyState::expired)
+    return Error(Errc::unauthenticated, Reason::client_key_revoked, "the client key has expired");
+  return Error(Errc::unauthenticated, "a recovery has suspended the client key; see 'cairn client-key resume'");
 }
 
 Result<KeyTable::Key> KeyTable::find(const srpc::PublicKey& client, Time since) {

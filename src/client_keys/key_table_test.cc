@@ -6,19 +6,13 @@
 #include <utility>
 
 #include "block/testing/block_world.h"
-#include "control/pools.h"
 
 namespace cairn::client_keys {
 namespace {
 
 class KeyTableTest : public ::testing::Test {
  protected:
-  void SetUp() override {
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    world_.client.set_map(std::move(map));
-    table_.start();
-  }
+  void SetUp() override { table_.start(); }
   void TearDown() override { world_.loop.run(&KeyTable::close, &table_); }
 
   srpc::PublicKey add(KeyRecord key) {

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/id.h"
-#include "control/cluster_map.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "reactor/deadline.h"
 
@@ -61,20 +61,12 @@ Result<kv::Batch> batch_of(const Catalog& catalog, const Changes& changes) {
 
 std::string new_revision(Rng& rng) { return Id128::random(rng).to_string(); }
 
-Result<void> check_format(client::Client& client, std::string_view what) {
-  if (client.map().format >= control::kScaleFormat) return {};
-  return Error(Errc::condition_failed, fmt::format("{} needs cluster format 4: run 'cairn cluster upgrade'", what));
-}
-
 Task<Result<std::vector<kv::KeyValue>>> scan_records(client::Client& client, std::string_view prefix,
                                                      client::CallContext context) {
-  std::vector<kv::KeyValue> all;
-  for (kv::ScanOptions next{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};;) {
-    CO_TRY(kv::ScanResult page, co_await client.kv_scan(client.system_group(), next, context));
-    for (kv::KeyValue& item : page.items) all.push_back({item.key.substr(prefix.size()), std::move(item.value)});
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
-  }
+  const kv::ScanOptions range{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
+  CO_TRY(auto all, co_await client::scan_all(client, client.system_group(), range, context));
+  for (kv::KeyValue& item : all) item.key.erase(0, prefix.size());
+  co_return all;
 }
 
 Task<Result<CatalogPtr>> CatalogStore::read(client::CallContext context) {
@@ -133,7 +125,6 @@ Task<Result<CatalogPtr>> CatalogStore::load(client::CallContext context) {
 
 Task<Result<void>> CatalogStore::change(Edit edit, client::CallContext context) {
   using Kind = kv::Condition::Kind;
-  CO_TRY(check_format(client_, "a group or a named policy"));
   for (int swaps = 0; swaps < kMaxSwaps; ++swaps) {
     until_ = {};
     CO_TRY(co_await read(context));
@@ -146,11 +137,16 @@ Task<Result<void>> CatalogStore::change(Edit edit, client::CallContext context) 
     // As internal, so that access can be taken away in a full pool.
     Result<void> stored =
         co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context);
-    if (stored) co_await client_.await_copies(client_.system_group(), loop_.now(), context.cancel);
-    if (stored) (void)co_await loop_.sleep(settle_);
-    if (stored.code() != Errc::condition_failed) co_return stored;
+    if (stored.code() == Errc::condition_failed) continue;
+    CO_TRY(stored);
+    co_return co_await settle(context.cancel);
   }
   co_return Error(Errc::busy, "too many concurrent changes to groups and policies; try again later");
+}
+
+Task<Result<void>> CatalogStore::settle(CancelToken cancel) {
+  co_await client_.await_copies(client_.system_group(), loop_.now(), cancel);
+  co_return co_await loop_.sleep(settle_);
 }
 
 }  // namespace cairn::identity

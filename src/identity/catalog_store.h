@@ -24,9 +24,6 @@ inline constexpr const char* kCatalogRevisionKey = "D/revision/catalog";
 inline constexpr const char* kMembersRevisionKey = "D/revision/members";
 std::string new_revision(Rng& rng);
 
-// Errors: condition_failed, which names `what`.
-Result<void> check_format(client::Client& client, std::string_view what);
-
 // The records of the system group with this prefix, which their keys lose.
 Task<Result<std::vector<kv::KeyValue>>> scan_records(client::Client& client, std::string_view prefix,
                                                      client::CallContext context);
@@ -62,6 +59,8 @@ class CatalogStore {
  private:
   Task<Result<void>> refresh(client::CallContext context);
   Task<Result<CatalogPtr>> load(client::CallContext context);
+  // Waits until every node sees the last change.
+  Task<Result<void>> settle(CancelToken cancel);
 
   Loop& loop_;
   client::Client& client_;

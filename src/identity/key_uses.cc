@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/decimal.h"
-#include "control/cluster_map.h"
 #include "identity/catalog_store.h"
 
 namespace cairn::identity {
@@ -28,7 +27,6 @@ Task<Result<std::map<std::string, int64_t>>> read_key_uses(client::Client& clien
 }
 
 void KeyUses::note(const std::string& access_key, int64_t created_unix_ns, int64_t now_unix_ns) {
-  if (client_.map().format < control::kScaleFormat) return;
   if (const int64_t hour = now_unix_ns / kUseResolution.ns; std::exchange(hour_, hour) != hour) noted_.clear();
   if (!noted_.insert(std::hash<std::string>()(access_key) ^ static_cast<uint64_t>(created_unix_ns)).second) return;
   pending_[access_key] = now_unix_ns;

@@ -1,4 +1,4 @@
-// Groups of users, named policies and identity providers, as the system group stores them from cluster format 4 on.
+// Groups of users, named policies and identity providers, as the system group stores them.
 #pragma once
 
 #include <cstddef>

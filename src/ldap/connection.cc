@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/reason.h"
 #include "base/typed_text.h"
 #include "reactor/deadline.h"
 
@@ -177,15 +178,19 @@ Task<Result<void>> Connection::open_one(const Settings& settings, std::string ur
   co_return co_await bind("bind", settings.bind_dn, settings.password);
 }
 
+std::string describe_failure(std::string_view url, const Error& error) {
+  return error.reason() == Reason::ldap_unreachable ? error.message() : fmt::format("{}: {}", url, error.message());
+}
+
 Task<Result<void>> Connection::open(const Settings& settings) {
   std::string causes;
   for (const std::string& url : settings.urls) {
     const Result<void> opened = co_await open_one(settings, url);
     if (opened) co_return opened;
-    causes += fmt::format("{}{}: {}", causes.empty() ? "" : "; ", url, opened.error().message());
+    causes += (causes.empty() ? "" : "; ") + describe_failure(url, opened.error());
     if (cancel_.cancelled()) break;
   }
-  co_return Error(Errc::unavailable, std::move(causes));
+  co_return Error(Errc::unavailable, Reason::ldap_unreachable, std::move(causes));
 }
 
 Task<Result<void>> Connection::bind(const char* step, std::string dn, std::string password) {

@@ -69,4 +69,7 @@ class Connection {
   LDAP* handle_ = nullptr;
 };
 
+// The error's message, with the URL of the server that it came from.
+std::string describe_failure(std::string_view url, const Error& error);
+
 }  // namespace cairn::ldap

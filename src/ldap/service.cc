@@ -45,9 +45,8 @@ Task<Result<T>> try_each_server(identity::ProviderPtr provider, CancelToken canc
     settings.urls = {url};
     Result<T> outcome = co_await attempt(settings);
     if (outcome.code() != Errc::unavailable || cancel.cancelled()) co_return outcome;
-    const std::string& cause = outcome.error().message();
     if (!causes.empty()) causes += "; ";
-    causes += cause.starts_with(url) ? cause : fmt::format("{}: {}", url, cause);
+    causes += describe_failure(url, outcome.error());
   }
   co_return Error(Errc::unavailable, std::move(causes));
 }
@@ -76,26 +75,27 @@ Service::Service(Context context)
 Result<void> Service::start_threads() { return start_offload_pool(threads_, "cairn-ldap", kParallelLogins + 2); }
 
 Task<void> Service::run() {
-  Reactor& reactor = context_.reactor;
-  while (co_await reactor.sleep(kScheduleInterval, background_.token())) {
-    std::map<std::string, identity::ProviderPtr> own;
-    if (context_.leads()) {
-      const auto catalog = co_await context_.users.catalog().read({.cancel = background_.token()});
-      if (!catalog) continue;
-      for (const auto& [name, provider] : (*catalog)->providers()) {
-        if (provider->kind == identity::ProviderKind::ldap && !provider->disabled) own[name] = provider;
-      }
+  while (co_await context_.reactor.sleep(kScheduleInterval, background_.token())) co_await sync_due_directories();
+}
+
+Task<void> Service::sync_due_directories() {
+  std::map<std::string, identity::ProviderPtr> own;
+  if (context_.leads()) {
+    const auto catalog = co_await context_.users.catalog().read({.cancel = background_.token()});
+    if (!catalog) co_return;
+    for (const auto& [name, provider] : (*catalog)->providers()) {
+      if (provider->kind == identity::ProviderKind::ldap && !provider->disabled) own[name] = provider;
     }
-    for (const auto& [name, began] : last_syncs_) {
-      if (!own.contains(name)) alarms_.clear(name);
-    }
-    std::erase_if(histories_, [&](const auto& item) { return !own.contains(item.first); });
-    std::erase_if(last_syncs_, [&](const auto& item) { return !own.contains(item.first); });
-    for (const auto& [name, provider] : own) {
-      const Duration interval = seconds(Settings::decode(provider->settings).value_or(Settings()).refresh_seconds);
-      if (last_syncs_.contains(name) && reactor.now() < last_syncs_.at(name) + interval) continue;
-      if (!background_.token().cancelled()) (void)co_await sync(provider, false);
-    }
+  }
+  for (const auto& [name, began] : last_syncs_) {
+    if (!own.contains(name)) alarms_.clear(name);
+  }
+  std::erase_if(histories_, [&](const auto& item) { return !own.contains(item.first); });
+  std::erase_if(last_syncs_, [&](const auto& item) { return !own.contains(item.first); });
+  for (const auto& [name, provider] : own) {
+    const Duration interval = seconds(Settings::decode(provider->settings).value_or(Settings()).refresh_seconds);
+    if (last_syncs_.contains(name) && context_.reactor.now() < last_syncs_.at(name) + interval) continue;
+    if (!background_.token().cancelled()) (void)co_await sync(provider, false);
   }
 }
 

@@ -76,6 +76,7 @@ class Service {
   Task<Result<void>> change_computer_password(identity::Id directory, Credentials computer, std::string next);
 
  private:
+  Task<void> sync_due_directories();
   Task<void> run();
   Result<void> start_threads();
   Task<Result<std::string>> find_subject(Settings settings, Credentials login);

@@ -11,8 +11,7 @@
 namespace cairn::ldap {
 
 void Survey::note_failure(const std::string& url, const Error& error) {
-  const std::string& cause = error.message();
-  warnings_.push_back(cause.starts_with(url) ? cause : fmt::format("{}: {}", url, cause));
+  warnings_.push_back(describe_failure(url, error));
   is_degraded_ = true;
 }
 

@@ -97,7 +97,7 @@ enum class EventKind : uint8_t {
   tags_put,
   tags_removed,
   acl_put,
-  retention_put,  // these two are stored only in cluster format 3
+  retention_put,
   legal_hold_put,
 };
 
@@ -135,7 +135,6 @@ struct ReplicationRule {
   bool operator==(const ReplicationRule&) const = default;
 };
 
-// Stored only in cluster format 4.
 struct ReplicationConfig {
   std::string allowed_remote{};  // the administrator's
   std::string remote{};          // Invariant: empty without rules; else the allowed one, but during a move

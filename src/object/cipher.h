@@ -29,7 +29,7 @@ inline constexpr size_t kKeyBytes = 32;
 
 std::string random_key(Rng& rng);
 std::string wrap_key(std::string_view with, std::string_view key);
-// Errors: permission_denied "customer key", when it was wrapped with another key.
+// Errors: Reason::wrong_customer_key, when it was wrapped with another key.
 Result<std::string> unwrap_key(std::string_view with, std::string_view wrapped);
 
 class Cipher {

@@ -32,11 +32,9 @@ struct User {
   std::string policy{};
   Quota quota{};
   std::map<std::string, std::string> account_headers{};  // Swift's, in lower case
-  bool limited = false;                                  // see access::Principal; needs cluster format 3
-  // Tells it from earlier users of its name in ACLs and as an object's owner. 0: it was created before cluster
-  // format 3.
+  bool limited = false;                                  // see access::Principal
+  // Tells it from earlier users of its name in ACLs and as an object's owner. 0: an early release created it.
   uint64_t incarnation = 0;
-  // These need cluster format 4.
   identity::Ids groups{};
   identity::Ids policies{};
   bool service_account = false;   // Invariant: it is limited, and has no login
@@ -74,9 +72,6 @@ Result<Secret> decode_secret(std::string_view bytes);
 // Of users, keys and webhooks: 1 to 64 letters, digits and "-_.@+=". Errors: invalid_argument.
 Result<void> check_directory_name(std::string_view what, std::string_view name);
 
-// Until the format step, a node of an earlier release may serve requests. Errors: condition_failed, which names `what`.
-Result<void> check_can_limit(const Core& core, std::string_view what);
-
 class Directory {
  public:
   explicit Directory(Core& core);
@@ -84,11 +79,6 @@ class Directory {
   MasterKeys& master_keys() { return master_keys_; }
   // Groups and named policies.
   identity::CatalogStore& catalog() { return catalog_; }
-  // As identity::check_format().
-  Result<void> can_group(std::string_view what) const;
-
-  // As check_can_limit().
-  Result<void> can_limit(std::string_view what) const { return check_can_limit(core_, what); }
 
   // The administrator always exists. Errors: not_found "user".
   Task<Result<UserPtr>> find_user(std::string name, CallContext context);

@@ -1,4 +1,4 @@
-// HeaderSetter: who has set a Swift header that later requests act on, such as a TempURL key. Cluster format 4.
+// HeaderSetter: who has set a Swift header that later requests act on, such as a TempURL key.
 #pragma once
 
 #include <map>
@@ -21,7 +21,7 @@ struct HeaderSetter {
   bool operator==(const HeaderSetter&) const = default;
 };
 
-// By the header's name. A header from before cluster format 4 has none, and counts as the owner's.
+// By the header's name. A header that an early release stored has none, and counts as the owner's.
 using HeaderSetters = std::map<std::string, HeaderSetter>;
 
 }  // namespace cairn::object

@@ -31,7 +31,7 @@ struct MasterKey {
   // The ids of the groups whose members may use it. Empty: everyone may.
   std::vector<uint64_t> groups{};
 
-  // Before cluster format 4, a key has no groups and one plain version, which objects don't name.
+  // A key of an early release has no groups and one plain version, which objects don't name.
   bool is_versioned() const { return versions.size() > 1 || versions.front().is_wrapped() || !groups.empty(); }
   // The id 0 means the first version. Null: it has no such version.
   const KeyVersion* find(uint64_t id) const;

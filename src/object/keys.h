@@ -61,6 +61,8 @@
 #include <string_view>
 
 #include "base/id.h"
+#include "kv/ordered_store.h"
+#include "kv/prefix_store.h"
 #include "object/records/data_id.h"
 
 namespace cairn::object::keys {
@@ -163,6 +165,9 @@ std::string bound(std::string_view tag, Id128 bucket, std::string_view key);
 std::string key_at(std::string_view stored);
 // An equivalent limit of a scan that is short enough for the client.
 std::string fit(std::string limit);
+inline kv::ScanOptions starting_with(std::string_view prefix) {
+  return {.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
+}
 
 // What comes after the bucket in an object's key.
 std::string_view key_of_object(std::string_view stored);

@@ -1,7 +1,7 @@
 // MasterKeys: one reactor's access to the master keys of SSE-S3 and SSE-KMS. Reads are cached, and see every change
 // that was acknowledged before (kCacheLease).
 //
-// Only the system group says that a key doesn't exist, with not_found "encryption key". Every failure of the key server
+// Only the system group says that a key doesn't exist, with Reason::no_encryption_key. Every failure of the key server
 // is Errc::unavailable.
 #pragma once
 

@@ -73,7 +73,7 @@ struct Encryption {
 
 enum class ReplicationState : uint8_t { none, pending, completed, failed, replica };
 
-// What bucket replication knows about a version. Only in cluster format 4.
+// What bucket replication knows about a version.
 struct VersionReplication {
   ReplicationState state = ReplicationState::none;
   uint32_t edits = 0;             // grows with each change of the attributes

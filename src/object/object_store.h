@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/reason.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "base/trace.h"
@@ -40,7 +41,7 @@ struct CallContext {
   Time deadline = Time::never();
   CancelToken cancel{};
   Trace trace{};  // of the request that this is done for
-  // The bucket that the request was authorized for. If its name has gone to another one since: not_found "bucket".
+  // The bucket that the request was authorized for. If its name has gone to another one since: Reason::no_bucket.
   Id128 bucket{};
   const Origin* origin = nullptr;  // outlives the call, and a Writer that it returns
   bool ignores_quotas = false;
@@ -58,10 +59,11 @@ struct ObjectName {
 };
 
 // What not_found says when the version that was looked for is a delete marker, and which one that is.
-inline Error found_delete_marker(VersionId version) { return {Errc::not_found, "marker " + format_version(version)}; }
+inline Error found_delete_marker(VersionId version) {
+  return {Errc::not_found, Reason::delete_marker, "marker " + format_version(version), {version}};
+}
 inline std::optional<VersionId> delete_marker_of(const Error& error) {
-  const std::string_view text = error.message();
-  return error.code() == Errc::not_found && text.starts_with("marker ") ? parse_version(text.substr(7)) : std::nullopt;
+  return error.reason() == Reason::delete_marker ? std::optional(error.details()[0]) : std::nullopt;
 }
 
 // A checksum that the client sent or asked for, kept and returned.
@@ -130,17 +132,12 @@ struct WriteConditions {
   bool only_if_known = false;   // a removal does and checks nothing if there is not even a delete marker
   // While versioning is suspended, the change makes a version rather than replace a noncurrent null version.
   bool keeps_noncurrent = false;
-  // Of a new version or delete marker. Ignored before cluster format 4.
+  // Of a new version or delete marker.
   std::shared_ptr<const ImportedVersion> imported{};
 };
 
-inline bool is_quota_error(const Error& error) {
-  return error.code() == Errc::no_space && error.message().starts_with("quota");
-}
-
-inline bool is_unknown_pool(const Error& error) {
-  return error.code() == Errc::invalid_argument && error.message().starts_with("no pool ");
-}
+inline bool is_quota_error(const Error& error) { return error.reason() == Reason::quota_exceeded; }
+inline bool is_unknown_pool(const Error& error) { return error.reason() == Reason::unknown_pool; }
 
 struct Removed {
   std::optional<VersionId> version{};  // the delete marker that was made, or the version that was named
@@ -210,7 +207,7 @@ class Writer {
   // Gives that up, before a long wait. A later write may take it again.
   virtual Task<Result<void>> pause() { co_return Result<void>(); }
   // Before the first write: in place of the bucket's default. A part needs it only for a customer's key. Errors:
-  // not_found "encryption key"; permission_denied "customer key", if that isn't the upload's.
+  // Reason::no_encryption_key; Reason::wrong_customer_key, if that isn't the upload's.
   virtual Task<Result<void>> encrypt(EncryptionChoice choice) = 0;
   // Whether a commit of this many bytes would exceed a quota now. write() asks this too, now and then.
   virtual Task<Result<void>> check_quota(uint64_t size) = 0;
@@ -233,7 +230,7 @@ class Reader {
  public:
   virtual ~Reader() = default;
   virtual const ObjectInfo& info() const = 0;
-  // Before next(), for an object that is encrypted with a customer's key. Errors: permission_denied "customer key".
+  // Before next(), for an object that is encrypted with a customer's key. Errors: Reason::wrong_customer_key.
   virtual Result<void> unlock(std::string_view /*customer_key*/) { return {}; }
   // The next bytes of the range it was opened on, at most one chunk; empty at the end.
   virtual Task<Result<mem::BufChain>> next() = 0;
@@ -276,7 +273,7 @@ class ObjectStore {
   using BucketEdit = std::function<Result<void>(BucketInfo&, BucketConfig&)>;
   virtual Task<Result<BucketPtr>> update_bucket(std::string name, BucketEdit edit, CallContext context) = 0;
   // New data goes to `pool` from now on, and what the bucket has follows in the background. Versions in a storage class
-  // go to that class's pool. Errors: see is_unknown_pool(); condition_failed, before cluster format 3.
+  // go to that class's pool. Errors: see is_unknown_pool().
   virtual Task<Result<BucketPtr>> convert_bucket(std::string name, std::string pool, CallContext context) = 0;
   // Of the last call of convert_bucket, if there was one.
   virtual Task<Result<std::optional<ConversionProgress>>> conversion_of(std::string name, CallContext context) = 0;
@@ -293,8 +290,7 @@ class ObjectStore {
   virtual Task<Result<void>> remove_lost_bucket(std::string name, CallContext context) = 0;
   virtual Task<Result<std::vector<BucketInfo>>> list_buckets(CallContext context) = 0;
 
-  // Objects. not_found with message "bucket" when the bucket is missing, "key" when the key is,
-  // "version" when the named version is, or as found_delete_marker().
+  // Objects. Errors: not_found, with Reason::no_bucket, no_key or no_version, or as found_delete_marker().
   virtual Task<Result<std::unique_ptr<Writer>>> put(std::string bucket, std::string key, CallContext context) = 0;
   // An id above those of the key's versions. Nothing is stored, so a commit with it fails after another write.
   virtual Task<Result<VersionId>> reserve_version(std::string bucket, std::string key, CallContext context) = 0;
@@ -307,17 +303,17 @@ class ObjectStore {
   virtual Task<Result<std::unique_ptr<Reader>>> open(std::string bucket, ObjectName name, RangeChooser* chooser,
                                                      CallContext context) = 0;
   // Deleting what isn't there is ok (conditions apart). With versioning and no version named, a delete marker is made.
-  // Errors also: permission_denied "object lock".
+  // Errors also: Reason::object_locked.
   virtual Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions,
                                        CallContext context) = 0;
   virtual Task<Result<ListResult>> list(std::string bucket, ListQuery query, CallContext context) = 0;
   // By key, and each key's newest first; with delete markers.
   virtual Task<Result<ListResult>> list_versions(std::string bucket, ListQuery query, CallContext context) = 0;
-  // Errors also: permission_denied "object lock", for an edit that weakens a retention in force.
+  // Errors also: Reason::object_locked, for an edit that weakens a retention in force.
   virtual Task<Result<ObjectInfo>> update_object(std::string bucket, ObjectName name, ObjectEdit edit,
                                                  CallContext context) = 0;
 
-  // Multipart uploads. not_found with message "upload" when the id is unknown for this key.
+  // Multipart uploads. Reason::no_upload when the id is unknown for this key.
   struct UploadOptions {
     Attributes attributes{};
     std::string checksum_algorithm{};  // empty: none asked for
@@ -381,14 +377,13 @@ class ObjectStore {
     std::string user{access::kAdministrator};
     Id128 user_id{};          // so that a later user of the same name doesn't inherit the key
     bool restricted = false;  // see access::Principal
-    std::string policy{};     // limits the key to a part of its user's rights; needs cluster format 3
+    std::string policy{};     // limits the key to a part of its user's rights
     std::shared_ptr<const access::Policy> parsed_policy{};  // derived when the key is read
-    int64_t expires_unix_ns = 0;                            // 0: never; else it needs cluster format 4
+    int64_t expires_unix_ns = 0;                            // 0: never
 
     bool has_expired(int64_t now_unix_ns) const { return expires_unix_ns != 0 && expires_unix_ns <= now_unix_ns; }
   };
-  static constexpr const char* kKeyExpired = "the access key has expired";
-  // For each request that has proven the key's secret: notes the time. Errors: unauthenticated, with kKeyExpired.
+  // For each request that has proven the key's secret: notes the time. Errors: Reason::access_key_expired.
   virtual Result<void> use_access_key(const AccessKey& /*key*/) { return {}; }
   virtual Task<Result<void>> put_access_key(AccessKey key, CallContext context) = 0;  // already_exists
   virtual Task<Result<AccessKey>> get_access_key(std::string access_key, CallContext context) = 0;

@@ -79,8 +79,7 @@ struct PartTable {
 struct UploadRecord {
   ObjectStore::UploadOptions options{};
   int64_t initiated_unix_ns = 0;
-  // The upload and its parts are in the bucket's usage. Earlier releases would not keep that up to date, so only
-  // uploads that begin after the format step are.
+  // The upload and its parts are in the bucket's usage. Those that an early release began are not.
   bool counted = false;
 
   std::string encode() const;

@@ -77,13 +77,14 @@ struct ReplicationStatus {
   bool scanning = false;                       // a scan runs, or pending versions may be older than they seem
   uint64_t scanned = 0;
   std::optional<PullProgress> pull{};
+  bool has_lost_replicas = false;  // an audit has missed versions at the remote; `last_error` says so
 };
 
 class Replication {
  public:
   virtual ~Replication() = default;
 
-  // Errors of all: not_found "bucket"; invalid_argument and condition_failed, with a message for the user.
+  // Errors of all: Reason::no_bucket; invalid_argument and condition_failed, with a message for the user.
   virtual Task<Result<ReplicationStatus>> status(std::string bucket, CallContext context) = 0;
   // Of every bucket, also of those without rules. One that can't be read has only its name and `last_error`.
   virtual Task<Result<std::vector<ReplicationStatus>>> statuses(CallContext context) = 0;

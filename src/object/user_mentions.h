@@ -1,4 +1,4 @@
-// An index from a name or an email address to the users whose records mention it, from cluster format 4 on.
+// An index from a name or an email address to the users whose records mention it.
 //
 // Invariant: while its state is "complete", it has every mention. It may have more, so readers check the user. Whoever
 // stores a user without its entries erases the state in that batch, and the next search builds the index again.

@@ -21,7 +21,7 @@ std::string nonce_of(const std::string& verifier) { return hash_of("nonce " + ve
 
 Error logged_outage(const Error& cause) {
   LOG(warn, "oidc: a login has failed: {}", cause.message());
-  return {Errc::unavailable, kIssuerUnreachable};
+  return issuer_unreachable();
 }
 
 // Errors: unauthenticated, if only the code is refused; unavailable.

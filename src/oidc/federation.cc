@@ -58,7 +58,6 @@ Result<Federation::Source> Federation::source_of(const identity::ProviderPtr& pr
 
 Task<Result<std::vector<Federation::Source>>> Federation::sources(object::CallContext context) {
   std::vector<Source> enabled;
-  if (!store_.directory().can_group("")) co_return enabled;
   CO_TRY(const identity::CatalogPtr catalog, co_await read_catalog(context));
   std::erase_if(known_, [&](const auto& item) { return catalog->provider_with(item.first) == nullptr; });
   for (const auto& [name, provider] : catalog->providers()) {

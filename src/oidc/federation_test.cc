@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <set>
 
-#include "control/pools.h"
 #include "object/outside_users.h"
 #include "object/testing/store_test_fixture.h"
 #include "oidc/issuer.h"
@@ -44,10 +43,6 @@ class Signer {
 class FederationTest : public object::StoreTest, public object::HttpCaller {
  public:
   FederationTest() {
-    control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
-    map.format = control::kScaleFormat;
-    world.client.set_map(std::move(map));
     identity::Provider provider{.id = 1, .name = "corp", .suspend_after_seconds = 86'400, .signing_key = "key"};
     provider.settings = Settings{.issuer = "https://id.test", .client_id = "cairn"}.members().dump();
     const identity::CatalogStore::Edit edit = [&](const identity::Catalog&) -> Result<identity::Changes> {

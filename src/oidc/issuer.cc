@@ -95,7 +95,7 @@ Task<Result<void>> Issuer::load() {
   } else if ((fault_ || !is_younger_than(kFreshTime)) && fetcher_.available() > 0) {
     co_await fetch(kStaleFetchInterval);
   }
-  if (!is_younger_than(kStaleTime)) co_return Error(Errc::unavailable, kIssuerUnreachable);
+  if (!is_younger_than(kStaleTime)) co_return issuer_unreachable();
   co_return Result<void>();
 }
 
@@ -108,7 +108,7 @@ Task<Result<void>> Issuer::verify(const Token& token, int64_t now_unix_ns) {
   if (keys_.has_signed(token)) co_return Result<void>();
   co_await fetch(kFetchInterval);
   if (keys_.has_signed(token)) co_return Result<void>();
-  if (fault_) co_return Error(Errc::unavailable, kIssuerUnreachable);
+  if (fault_) co_return issuer_unreachable();
   co_return Error(Errc::unauthenticated, "the token is not signed with any of its issuer's keys");
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "base/reason.h"
 #include "object/http_caller.h"
 #include "oidc/key_set.h"
 #include "oidc/settings.h"
@@ -19,9 +20,11 @@
 
 namespace cairn::oidc {
 
-// As kTokenExpired. It names no cause, since the caller is unknown.
-inline constexpr const char* kIssuerUnreachable =
-    "the identity provider is unavailable or misconfigured; 'cairn oidc test' shows an administrator why";
+// It names no cause, since the caller is unknown.
+inline Error issuer_unreachable() {
+  return {Errc::unavailable, Reason::issuer_unreachable,
+          "the identity provider is unavailable or misconfigured; 'cairn oidc test' shows an administrator why"};
+}
 
 // OpenID Connect Discovery 1.0, section 3.
 struct Endpoints {

@@ -10,6 +10,7 @@
 #include "access/strict_json.h"
 #include "base/base64.h"
 #include "base/printable.h"
+#include "base/reason.h"
 #include "base/time.h"
 #include "base/typed_text.h"
 
@@ -122,7 +123,7 @@ Result<Token> Token::parse(std::string_view compact) {
 
 Result<void> Token::check_time(int64_t now_unix_ns) const {
   const int64_t now_unix_s = now_unix_ns / seconds(1).ns;
-  if (expires_unix_s <= now_unix_s) return bad_token(kTokenExpired);
+  if (expires_unix_s <= now_unix_s) return Error(Errc::unauthenticated, Reason::token_expired, "the token has expired");
   if (std::max(issued_unix_s, starts_unix_s) > now_unix_s + kClockSkewSeconds)
     return bad_token("the token is not valid yet; compare the clocks of its issuer and of the cluster");
   return {};

@@ -13,9 +13,6 @@
 
 namespace cairn::oidc {
 
-// The message of that error, for callers that report it by a code of its own.
-inline constexpr const char* kTokenExpired = "the token has expired";
-
 // Nothing of it is proven before KeySet::has_signed().
 struct Token {
   std::string text{};

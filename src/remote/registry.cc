@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "control/sealed_message.h"
 #include "kv/prefix_store.h"
@@ -83,9 +84,6 @@ Task<Result<void>> Registry::check_new(Settings settings, client::CallContext co
                     "a remote's name has 1 to 63 letters, digits, '.', '-' or '_', and starts with a letter or digit");
   }
   CO_TRY(validate(settings));
-  if (client_.map().format < control::kScaleFormat) {
-    co_return Error(Errc::unsupported, "remotes need cluster format 4; run 'cairn cluster upgrade'");
-  }
   CO_TRY(const auto all, co_await list(context));
   if (all.size() >= kMaxRemotes) {
     co_return Error(Errc::too_large, fmt::format("there are {} remotes, which is the limit; remove one", all.size()));
@@ -124,16 +122,13 @@ Task<Result<Remote>> Registry::get(std::string name, client::CallContext context
 }
 
 Task<Result<std::vector<Remote>>> Registry::list(client::CallContext context) {
+  const kv::ScanOptions range{.begin = kRemoteKeyPrefix, .end = kv::prefix_end(kRemoteKeyPrefix)};
+  CO_TRY(const auto items, co_await client::scan_all(client_, client_.system_group(), range, context));
   std::vector<Remote> all;
-  kv::ScanOptions next{.begin = kRemoteKeyPrefix, .end = kv::prefix_end(kRemoteKeyPrefix)};
-  for (;;) {
-    CO_TRY(const auto page, co_await client_.kv_scan(client_.system_group(), next, context));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(all.emplace_back(), decode_remote(item.key, item.value));
-    }
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(all.emplace_back(), decode_remote(item.key, item.value));
   }
+  co_return all;
 }
 
 Task<Result<void>> Registry::remove(std::string name, client::CallContext context) {

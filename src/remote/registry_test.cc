@@ -12,11 +12,6 @@ namespace {
 
 class RemoteRegistry : public ::testing::Test {
  protected:
-  void upgrade() {
-    control::ClusterMap map = client_.map();
-    map.format = control::kScaleFormat;
-    client_.set_map(map);
-  }
   template <typename Method, typename... Arguments>
   auto call(Method method, Arguments... arguments) {
     return loop_.run(method, &registry_, arguments..., client::CallContext{});
@@ -36,13 +31,7 @@ class RemoteRegistry : public ::testing::Test {
                  .revision = 1};
 };
 
-TEST_F(RemoteRegistry, WaitsForTheClusterFormat) {
-  EXPECT_EQ(call(&Registry::create, remote_).code(), Errc::unsupported);
-  EXPECT_TRUE(call(&Registry::list).value().empty());
-}
-
 TEST_F(RemoteRegistry, KeepsEveryField) {
-  upgrade();
   ASSERT_TRUE(call(&Registry::create, remote_));
   EXPECT_EQ(call(&Registry::create, remote_).code(), Errc::already_exists);
   Remote other = remote_;
@@ -58,7 +47,6 @@ TEST_F(RemoteRegistry, KeepsEveryField) {
 }
 
 TEST_F(RemoteRegistry, StaleUpdatesAreRefused) {
-  upgrade();
   ASSERT_TRUE(call(&Registry::create, remote_));
   Remote changed = remote_;
   changed.sealing_key = "new";

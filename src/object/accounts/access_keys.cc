@@ -1,6 +1,7 @@
 #include "object/accounts/access_keys.h"
 
-#include "kv/prefix_store.h"
+#include "base/reason.h"
+#include "client/pagers.h"
 #include "object/commits/commit.h"
 #include "object/commits/retry_budget.h"
 #include "object/directory.h"
@@ -20,7 +21,8 @@ AccessKeys::AccessKeys(Core& core) : core_(core), uses_(core.background, core.cl
 
 Result<void> AccessKeys::use(const ObjectStore::AccessKey& key) {
   const int64_t now = core_.wall.unix_ns();
-  if (key.has_expired(now)) return Error(Errc::unauthenticated, ObjectStore::kKeyExpired);
+  if (key.has_expired(now))
+    return Error(Errc::unauthenticated, Reason::access_key_expired, "the access key has expired");
   uses_.note(key.access_key, key.created_unix_ns, now);
   return {};
 }
@@ -29,11 +31,7 @@ Task<Result<void>> AccessKeys::put(ObjectStore::AccessKey key, CallContext conte
   if (key.access_key.empty() || key.access_key.size() > kMaxAccessKey) {
     co_return Error(Errc::invalid_argument, "an access key must have 1 to 256 bytes");
   }
-  if (!key.policy.empty()) {
-    CO_TRY(check_can_limit(core_, "a policy on an access key"));
-    CO_TRY(access::Policy::parse(key.policy, access::Policy::Kind::identity));
-  }
-  if (key.expires_unix_ns != 0) CO_TRY(identity::check_format(core_.client, "an access key that expires"));
+  if (!key.policy.empty()) CO_TRY(access::Policy::parse(key.policy, access::Policy::Kind::identity));
   Commit commit;
   commit.require_absent(Guard::record, keys::access_key(key.access_key));
   commit.put(keys::access_key(key.access_key), encode_access_key(key));
@@ -88,19 +86,11 @@ Task<Result<void>> AccessKeys::remove(std::string access_key, CallContext contex
 }
 
 Task<Result<std::vector<ObjectStore::AccessKey>>> AccessKeys::list(CallContext context) {
+  CO_TRY(const auto items, co_await client::scan_all(core_.client, core_.client.system_group(),
+                                                     keys::starting_with(keys::kAccessKeys), core_.call(context)));
   std::vector<ObjectStore::AccessKey> out;
-  std::string begin(keys::kAccessKeys);
-  const std::string end = kv::prefix_end(begin);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = end};
-    CO_TRY(const auto page,
-           co_await core_.client.kv_scan(core_.client.system_group(), std::move(options), core_.call(context)));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(auto key, decode_access_key(item.value));
-      out.push_back(std::move(key));
-    }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(out.emplace_back(), decode_access_key(item.value));
   }
   co_return out;
 }

@@ -1,6 +1,6 @@
 // Users, usage and quotas.
-#include "control/pools.h"
 #include "object/testing/configured_test_fixture.h"
+#include "object/user_mentions.h"
 
 namespace cairn::object {
 namespace {
@@ -49,14 +49,6 @@ TEST_F(AccountsTest, AChangeOfAUserIsSeenEverywhereOnceItIsAcknowledged) {
 
 class UserGroupsTest : public AccountsTest {
  public:
-  UserGroupsTest() { set_cluster_format(control::kScaleFormat); }
-
-  void set_cluster_format(uint32_t format) {
-    control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
-    map.format = format;
-    world.client.set_map(std::move(map));
-  }
   Errc change_catalog(const identity::Changes& changes) {
     const identity::CatalogStore::Edit edit = [&](const identity::Catalog&) -> Result<identity::Changes> {
       return changes;
@@ -107,20 +99,17 @@ TEST_F(UserGroupsTest, ASearchReadsOnlyTheUsersThatMentionItsText) {
   ASSERT_TRUE(update_user("bob", [](User& user) { user.policy.clear(); }));
   EXPECT_EQ(search("zoe"), "");
 
-  // As a node does that has not seen the format step yet.
-  set_cluster_format(control::kRecoveryFormat);
+  // As an early release leaves it, which stored users without their mentions.
   ASSERT_TRUE(add_user({.name = "cat", .policy = become_zoe}));
-  set_cluster_format(control::kScaleFormat);
+  kv::Batch unindexed{.conditions = {}, .mutations = {{kMentionsStateKey, std::nullopt}}};
+  for (const auto& [key, value] : world.client.contents(world.client.system_group())) {
+    if (value == "cat") unindexed.mutations.push_back({key, std::nullopt});
+  }
+  ASSERT_GT(unindexed.mutations.size(), 1U);
+  ASSERT_TRUE(run(&client::Client::kv_batch, &world.client, world.client.system_group(), unindexed,
+                  mem::Purpose::client, client::CallContext{}));
   EXPECT_EQ(search("zoe"), "admin ann bob cat ");
   EXPECT_EQ(search("zoe"), "cat ");
-}
-
-TEST_F(UserGroupsTest, NothingThatAnEarlierReleaseWouldIgnoreIsStoredBeforeTheFormatStep) {
-  set_cluster_format(control::kRecoveryFormat);
-  EXPECT_EQ(change_catalog({.groups = {{.id = 1, .name = "ops"}}}), Errc::condition_failed);
-  EXPECT_EQ(add_user({.name = "ann", .limited = true, .service_account = true}).code(), Errc::condition_failed);
-  const ObjectStore::AccessKey key{.access_key = "AK", .expires_unix_ns = 1};
-  EXPECT_EQ(run(&Store::put_access_key, other.get(), key, CallContext{}).code(), Errc::condition_failed);
 }
 
 TEST_F(AccountsTest, InvalidUsersAreRefusedAndChangeNothing) {

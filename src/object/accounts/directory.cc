@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
+#include "client/pagers.h"
 #include "control/cluster_map.h"
-#include "kv/prefix_store.h"
 #include "object/commits/commit.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
@@ -44,8 +44,7 @@ bool needs_identity_version(const User& user) {
   return user.uses_catalog() || user.service_account || !user.login_secret.empty() || !user.trusts.empty();
 }
 
-Result<void> check_identity_fields(const Core& core, const User& user) {
-  TRY(identity::check_format(core.client, "a service account, or a user with groups, named policies or a login,"));
+Result<void> check_identity_fields(const User& user) {
   if (user.name == access::kAdministrator)
     return Error(Errc::invalid_argument, "the built-in administrator has no groups, no policies and no login");
   if (user.service_account && (!user.limited || !user.login_secret.empty()))
@@ -56,8 +55,8 @@ Result<void> check_identity_fields(const Core& core, const User& user) {
                                                    identity::kMaxGroupsOfUser, identity::kMaxAttachedPolicies));
 }
 
-Result<std::string> encode_user(const Core& core, User& user) {
-  if (needs_identity_version(user)) TRY(check_identity_fields(core, user));
+Result<std::string> encode_user(User& user) {
+  if (needs_identity_version(user)) TRY(check_identity_fields(user));
   TRY(derive(user));
   if (user.name == access::kAdministrator && user.limited)
     return Error(Errc::invalid_argument, "the built-in administrator can't be limited");
@@ -98,15 +97,10 @@ Result<std::string> encode_user(const Core& core, User& user) {
   return seal(RecordType::user, message, user.limited ? kLimitedVersion : kRecordVersion);
 }
 
-void update_mentions(const Core& core, Commit& commit, const std::optional<std::string>& before,
+void update_mentions(Commit& commit, const std::optional<std::string>& before,
                      const std::optional<std::string>& after) {
   const User user = decode_user(after.value_or("")).value_or(User());
   const std::set<std::string> entries = mention_keys(user);
-  if (core.client.map().format < control::kScaleFormat) {
-    // Another node may have seen the format step, and have built the index.
-    if (!entries.empty()) commit.erase(kMentionsStateKey);
-    return;
-  }
   for (const std::string& entry : entries) commit.put(entry, user.name);
   for (const std::string& entry : mention_keys(decode_user(before.value_or("")).value_or(User()))) {
     if (!entries.contains(entry)) commit.erase(entry);
@@ -118,8 +112,7 @@ void update_mentions(const Core& core, Commit& commit, const std::optional<std::
 Task<bool> is_mere_login(Core& core, identity::CatalogStore& catalogs, User before, User after, CallContext context) {
   const int64_t earlier_unix_ns = std::exchange(before.confirmed_unix_ns, after.confirmed_unix_ns);
   if (after.confirmed_unix_ns <= earlier_unix_ns) co_return false;
-  if (encode_user(core, before).value_or(std::string()) != encode_user(core, after).value_or(std::string()))
-    co_return false;
+  if (encode_user(before).value_or(std::string()) != encode_user(after).value_or(std::string())) co_return false;
   const auto catalog = co_await catalogs.read(core.call(context));
   if (!catalog) co_return false;
   const identity::ProviderPtr provider = (*catalog)->provider_with(identity::provider_id_of(after.outside_id));
@@ -186,14 +179,7 @@ Result<void> check_directory_name(std::string_view what, std::string_view name) 
           what, kMaxDirectoryName));
 }
 
-Result<void> check_can_limit(const Core& core, std::string_view what) {
-  if (core.client.map().format >= control::kRecoveryFormat) return {};
-  return Error(Errc::condition_failed, fmt::format("{} needs cluster format 3: run 'cairn cluster upgrade'", what));
-}
-
 Directory::Directory(Core& core) : core_(core), catalog_(core.loop, core.client, kCacheLease, kSettleTime) {}
-
-Result<void> Directory::can_group(std::string_view what) const { return identity::check_format(core_.client, what); }
 
 Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext context) {
   if (const auto cached = cache_.find(key); cached != cache_.end() && cached->second.until > core_.loop.now()) {
@@ -219,12 +205,9 @@ Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext co
 
 Task<Result<std::vector<std::string>>> Directory::read_all(std::string_view prefix, CallContext context) {
   std::vector<std::string> values;
-  kv::ScanOptions options{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
-  for (bool more = true; more;) {
-    CO_TRY(auto page, co_await core_.client.kv_scan(core_.client.system_group(), options, core_.call(context)));
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
-    for (kv::KeyValue& item : page.items) values.push_back(std::move(item.value));
+  for (client::KeyPager pages(core_.client, core_.client.system_group(), keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(core_.call(context)));
+    for (kv::KeyValue& item : items) values.push_back(std::move(item.value));
   }
   co_return values;
 }
@@ -242,7 +225,7 @@ Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> b
     commit.put(outside_key(user.outside_id), user.name);
   }
   if (!user.outside_id.empty() && !after) commit.erase(outside_key(user.outside_id));
-  if (key.starts_with(keys::kUsers)) update_mentions(core_, commit, before, after);
+  if (key.starts_with(keys::kUsers)) update_mentions(commit, before, after);
   commit.require_unchanged(Guard::record, key, std::move(before));
   after ? commit.put(key, *std::move(after)) : commit.erase(key);
   // Not sent again: a lost attempt that applied late could undo a later change, such as a revocation.
@@ -331,11 +314,9 @@ Task<Result<User>> Directory::add_user(User user, CallContext context) {
   CO_TRY(check_directory_name("a user", user.name));
   user.id = Id128::random(core_.loop.rng());
   user.created_unix_ns = core_.wall.unix_ns();
-  // Earlier releases would write grants without it, which would then not apply.
-  user.incarnation = core_.client.map().format >= control::kRecoveryFormat ? core_.loop.rng().next() | 1 : 0;
-  if (user.limited) CO_TRY(can_limit("a limited user"));
+  user.incarnation = core_.loop.rng().next() | 1;
   if (user.name == access::kAdministrator) co_return Error(Errc::already_exists, "user");
-  CO_TRY(std::string bytes, encode_user(core_, user));
+  CO_TRY(std::string bytes, encode_user(user));
   CO_TRY(const bool added, co_await swap(user_key(user.name), std::nullopt, std::move(bytes), context));
   if (!added) co_return Error(Errc::already_exists, "user");
   co_return user;
@@ -374,10 +355,8 @@ Task<Result<User>> Directory::store_edit(std::string name, std::function<Result<
     CO_TRY(User user, decode_user(found->bytes));
     const bool was_disabled = user.disabled;
     CO_TRY(edit(user));
-    if (was_disabled && !user.disabled && can_group(""))
-      user.enabled_unix_ns = std::max(user.enabled_unix_ns + 1, core_.wall.unix_ns());
-    if (user.limited) CO_TRY(can_limit("a limited user"));
-    CO_TRY(std::string after, encode_user(core_, user));
+    if (was_disabled && !user.disabled) user.enabled_unix_ns = std::max(user.enabled_unix_ns + 1, core_.wall.unix_ns());
+    CO_TRY(std::string after, encode_user(user));
     CO_TRY(const bool swapped, co_await swap(user_key(name), std::move(before), std::move(after), context));
     if (swapped) co_return user;
     CO_TRY(co_await core_.pause(attempt, context.cancel));

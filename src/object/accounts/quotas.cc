@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "base/units.h"
 #include "client/outages.h"
 
@@ -25,15 +26,16 @@ Result<void> check_limits(const Quota& quota, const Usage& used, const Growth& g
   if (exceeds(quota.bytes, stored, change.version_bytes + std::max<int64_t>(change.upload_bytes, 0))) {
     const std::string note =
         parts > 0 ? fmt::format(", and incomplete uploads take {}", format_size(static_cast<uint64_t>(parts))) : "";
-    return Error(Errc::no_space,
+    return Error(Errc::no_space, Reason::quota_exceeded,
                  fmt::format("quota exceeded: the {} may store {}{}", whose, format_size(*quota.bytes), note));
   }
   if (exceeds(quota.objects, used.uploads, change.uploads)) {
-    return Error(Errc::no_space,
+    return Error(Errc::no_space, Reason::quota_exceeded,
                  fmt::format("quota exceeded: the {} may have {} incomplete uploads", whose, *quota.objects));
   }
   if (exceeds(quota.objects, used.versions, change.versions)) {
-    return Error(Errc::no_space, fmt::format("quota exceeded: the {} may store {} objects", whose, *quota.objects));
+    return Error(Errc::no_space, Reason::quota_exceeded,
+                 fmt::format("quota exceeded: the {} may store {} objects", whose, *quota.objects));
   }
   return {};
 }

@@ -30,7 +30,7 @@ class Quotas {
   Task<Result<Quota>> of_owner(const Bucket& bucket, CallContext context);
   // Whether the bucket or its owner has a limit.
   Task<Result<bool>> applies(const Bucket& bucket, CallContext context);
-  // `commits`: the growth is about to be committed. Errors: no_space, with a message that begins with "quota".
+  // `commits`: the growth is about to be committed. Errors: Reason::quota_exceeded.
   Task<Result<void>> admit(Buckets::Ref bucket, Growth growth, bool commits, CallContext context);
 
  private:

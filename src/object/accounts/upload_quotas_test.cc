@@ -113,15 +113,22 @@ TEST_F(UploadQuotasTest, ABodyOfUnknownLengthIsRefusedBeforeItEnds) {
   }
 }
 
-TEST_F(UploadQuotasTest, UploadsFromBeforeTheFormatStepNeverCount) {
-  const control::ClusterMap latest = world.client.map();
-  control::ClusterMap earlier = latest;
-  earlier.format = control::kGrowthFormat;
-  world.client.set_map(earlier);
+TEST_F(UploadQuotasTest, UploadsOfAnEarlyReleaseNeverCount) {
   const Upload kept = begin("kept");
   const Upload dropped = begin("dropped");
   ASSERT_TRUE(send(kept, 1, 10) && send(dropped, 1, 10));
-  world.client.set_map(latest);
+  const Id128 id = range_ids("b").front();
+  const engine::GroupId group = world.client.group_of_key(id);
+  kv::Batch uncounted;
+  for (const auto& [key, value] : world.client.contents(group)) {
+    if (key.starts_with(keys::usage_prefix(id))) uncounted.mutations.push_back({key, std::nullopt});
+    if (!key.starts_with(keys::space_prefix(keys::kUploads, id))) continue;
+    UploadRecord record = UploadRecord::decode(value).value();
+    record.counted = false;
+    uncounted.mutations.push_back({key, record.encode()});
+  }
+  ASSERT_TRUE(
+      run(&client::Client::kv_batch, &world.client, group, uncounted, mem::Purpose::client, client::CallContext{}));
   ASSERT_TRUE(send(kept, 2, 10));
   ASSERT_TRUE(send(begin("new"), 1, 7));
   ASSERT_TRUE(complete_with_first_part(kept) && abort(dropped));

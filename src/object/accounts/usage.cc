@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "base/reason.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/commits/freeze.h"
 #include "object/index/ranges.h"
@@ -60,20 +62,21 @@ Task<Result<void>> add_to_merged(Core& core, Commit& commit, Buckets::Ref bucket
 Task<Result<std::string>> end_of_page(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
   for (const std::string_view tag : {keys::kObjects, keys::kVersions, keys::kUploads}) {
     kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
-    if (options.begin >= options.end) continue;
     options.keys_only = true;
-    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, std::move(options), core.call(context)));
-    if (page.more) span.end = keys::key_at(page.items.back().key) + '\0';
+    client::KeyPager pages(core.client, range.group, std::move(options));
+    if (!pages.more()) continue;
+    CO_TRY(const auto items, co_await pages.next(core.call(context)));
+    if (pages.more()) span.end = keys::key_at(items.back().key) + '\0';
   }
   co_return std::move(span.end);
 }
 
 Task<Result<Usage>> count_uploads(const Core& core, const StoredRange& range, KeySpan span, CallContext context) {
   Usage found;
-  kv::ScanOptions options = keys_between(keys::kUploads, range.record.id, span.begin, span.end);
-  for (bool more = true; more && options.begin < options.end;) {
-    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, options, core.call(context)));
-    for (const kv::KeyValue& item : page.items) {
+  const kv::ScanOptions options = keys_between(keys::kUploads, range.record.id, span.begin, span.end);
+  for (client::KeyPager pages(core.client, range.group, options); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core.call(context)));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const UploadRecord upload, UploadRecord::decode(item.value));
       if (!upload.counted) continue;
       const std::optional<keys::UploadKey> name = keys::parse_upload(item.key);
@@ -81,8 +84,6 @@ Task<Result<Usage>> count_uploads(const Core& core, const StoredRange& range, Ke
       CO_TRY(const int64_t bytes, co_await UsageCounters::bytes_of_parts(core, range.record.id, name->upload, context));
       found += {.uploads = 1, .upload_bytes = bytes};
     }
-    more = page.more;
-    if (more) options.begin = keys::fit(page.items.back().key + '\0');
   }
   co_return found;
 }
@@ -91,10 +92,10 @@ Task<Result<Usage>> count_keys(const Core& core, const StoredRange& range, KeySp
   CO_TRY(Usage found, co_await count_uploads(core, range, span, context));
   std::set<std::string> versioned;  // their current version is stored twice
   for (const std::string_view tag : {keys::kVersions, keys::kObjects}) {
-    kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
-    for (bool more = true; more && options.begin < options.end;) {
-      CO_TRY(const auto page, co_await core.client.kv_scan(range.group, options, core.call(context)));
-      for (const kv::KeyValue& item : page.items) {
+    const kv::ScanOptions options = keys_between(tag, range.record.id, span.begin, span.end);
+    for (client::KeyPager pages(core.client, range.group, options); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next(core.call(context)));
+      for (const kv::KeyValue& item : items) {
         CO_TRY(const ObjectRecord object, ObjectRecord::decode(item.value));
         if (object.delete_marker) continue;
         const auto size = static_cast<int64_t>(object.data.size);
@@ -103,8 +104,6 @@ Task<Result<Usage>> count_keys(const Core& core, const StoredRange& range, KeySp
         if (tag == keys::kObjects) found += {.objects = 1, .bytes = size};
         if (tag == keys::kVersions || !versioned.contains(key)) found += {.versions = 1, .version_bytes = size};
       }
-      more = page.more;
-      if (more) options.begin = keys::fit(page.items.back().key + '\0');
     }
   }
   co_return found;
@@ -163,19 +162,16 @@ Task<Result<Usage>> UsageCounters::sum_of_range(Id128 range, CallContext context
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     Usage sum;
     std::optional<std::string> merged;
-    size_t pages = 0;
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
-    for (bool more = true; more; ++pages) {
-      CO_TRY(const auto page, co_await core_.client.kv_scan(bucket.group, options, core_.call(context)));
-      for (const kv::KeyValue& item : page.items) {
+    size_t page_count = 0;
+    for (client::KeyPager pages(core_.client, bucket.group, keys::starting_with(prefix)); pages.more(); ++page_count) {
+      CO_TRY(const auto items, co_await pages.next(core_.call(context)));
+      for (const kv::KeyValue& item : items) {
         CO_TRY(const StoredUsage stored, decode_usage(item.value));
         sum += stored.usage;
         if (item.key == merged_usage_key(bucket.id)) merged = item.value;
       }
-      more = page.more;
-      if (more) options.begin = page.items.back().key + '\0';
     }
-    if (pages == 1) co_return sum;
+    if (page_count == 1) co_return sum;
     // A merge between two pages would hide records.
     CO_TRY(const auto now,
            co_await core_.client.kv_get(bucket.group, merged_usage_key(bucket.id), core_.call(context)));
@@ -185,17 +181,14 @@ Task<Result<Usage>> UsageCounters::sum_of_range(Id128 range, CallContext context
 }
 
 Task<Result<int64_t>> UsageCounters::bytes_of_parts(const Core& core, Id128 range, Id128 upload, CallContext context) {
-  const std::string prefix = keys::part_prefix(range, upload);
-  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
+  const kv::ScanOptions parts = keys::starting_with(keys::part_prefix(range, upload));
   int64_t bytes = 0;
-  for (bool more = true; more;) {
-    CO_TRY(const auto page, co_await core.client.kv_scan(core.client.group_of_key(range), options, core.call(context)));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(core.client, core.client.group_of_key(range), parts); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core.call(context)));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const PartRecord part, PartRecord::decode(item.value));
       bytes += static_cast<int64_t>(part.data.size);
     }
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
   }
   co_return bytes;
 }
@@ -206,7 +199,7 @@ Task<Result<void>> UsageCounters::count_page(StoredRange range, CallContext cont
   CO_TRY(span.end, co_await end_of_page(core_, range, span, context));
   Freeze freeze(core_, range.group, record.id);
   CO_TRY(const auto refused, co_await freeze.try_take(Guard::bucket, keys::bucket_state(record.id), context));
-  if (refused == Guard::bucket) co_return Error(Errc::not_found, "bucket");
+  if (refused == Guard::bucket) co_return Error(Errc::not_found, Reason::no_bucket, "bucket");
   if (refused) co_return co_await thaw_range(core_, range.bucket(), record.id, context);
   CO_TRY(Usage found, co_await count_keys(core_, range, span, context));
   if (record.counted_below.empty()) {
@@ -228,17 +221,15 @@ Task<Result<void>> UsageCounters::count_page(StoredRange range, CallContext cont
 }
 
 Task<Result<void>> UsageCounters::merge(Buckets::Ref bucket, CallContext context) {
-  kv::ScanOptions options{.begin = merged_usage_key(bucket.id) + '\0',
-                          .end = kv::prefix_end(keys::usage_prefix(bucket.id))};
-  for (bool more = true; more;) {
-    CO_TRY(auto page, co_await core_.client.kv_scan(bucket.group, options, core_.call(context)));
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
+  const kv::ScanOptions options{.begin = merged_usage_key(bucket.id) + '\0',
+                                .end = kv::prefix_end(keys::usage_prefix(bucket.id))};
+  for (client::KeyPager pages(core_.client, bucket.group, options); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(core_.call(context)));
     Commit commit;
     commit.require_present(Guard::bucket, keys::bucket_state(bucket.id));
     Usage sum;
     size_t merged = 0;
-    for (kv::KeyValue& item : page.items) {
+    for (kv::KeyValue& item : items) {
       CO_TRY(const StoredUsage stored, decode_usage(item.value));
       if (core_.wall.unix_ns() - stored.written_unix_ns < kIdleCounterNs) continue;
       sum += stored.usage;

@@ -78,7 +78,6 @@ std::set<std::string> mention_keys(const User& user) {
 
 Task<Result<std::vector<User>>> search_mentions(Core& core, Directory& directory, std::string text,
                                                 CallContext context) {
-  if (core.client.map().format < control::kScaleFormat) co_return co_await directory.list_users(context);
   const client::CallContext call = core.call(context);
   CO_TRY(auto state, co_await core.client.kv_get(core.client.system_group(), kMentionsStateKey, call));
   if (state != kMentionsComplete) co_return co_await build_mentions(core, directory, std::move(state), context);

@@ -7,7 +7,7 @@
 #include "base/bounded_clock.h"
 #include "base/log.h"
 #include "client/losses.h"
-#include "kv/prefix_store.h"
+#include "client/pagers.h"
 #include "object/keys.h"
 #include "object/lifecycle.h"
 
@@ -51,16 +51,15 @@ BucketWorker::BucketWorker(Core& core, ObjectStore& store, Buckets& buckets, Usa
 
 Task<void> BucketWorker::repeat(Step step, Duration first, Duration period, const char* what) {
   std::map<engine::GroupId, Errc> last;
-  for (Time next = core_.next_tick(first); co_await core_.loop.sleep_until(next, context().cancel);
-       next = core_.next_tick(period)) {
+  Duration interval = first;
+  while (co_await core_.loop.sleep_until(core_.next_tick(std::exchange(interval, period)), context().cancel)) {
     (void)defers_expiry();  // A deferral must also end while this reactor leads no group.
     for (const engine::GroupId group : led_groups(core_.client, local_groups_)) {
-      if (!core_.client.is_near(group)) continue;
+      if (context().cancel.cancelled() || !core_.client.is_near(group)) continue;
       const Result<void> done = co_await (this->*step)(group);
-      if (context().cancel.cancelled()) co_return;
       // Others report a failed device and a missing quorum.
       const bool known = std::exchange(last[group], done.code()) == done.code() || done.code() == Errc::device_fenced ||
-                         done.code() == Errc::unavailable;
+                         done.code() == Errc::unavailable || context().cancel.cancelled();
       if (!done && !known) LOG(warn, "group {}: can't {}: {}", group.value, what, done.error().to_string());
     }
   }
@@ -78,7 +77,7 @@ bool BucketWorker::defers_expiry() {
 Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
   if (defers_expiry()) co_return Result<void>{};
   const int64_t now_s = earliest_unix_ns(core_.wall) / 1'000'000'000;
-  kv::ScanOptions options{.begin = std::string(keys::kExpiries), .end = keys::expiry(now_s + 1, {}, {})};
+  const kv::ScanOptions options{.begin = std::string(keys::kExpiries), .end = keys::expiry(now_s + 1, {}, {})};
   WriteConditions conditions{.by_lifecycle = true};
   // A current version that has expired counts as missing, and any other must stay.
   conditions.check = [](const ObjectInfo* visible) {
@@ -88,9 +87,9 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
   conditions.keeps_noncurrent = true;
   Result<void> first_error;
   std::set<Id128> failed;  // ranges
-  for (bool more = true; more;) {
-    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(core_.client, group, options); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.background_call()));
+    for (const kv::KeyValue& item : items) {
       const std::optional<keys::ExpiryKey> expiry = keys::parse_expiry(item.key);
       if (!expiry) co_return Error(Errc::corrupt, "an expiry with a malformed key");
       if (failed.contains(expiry->bucket)) continue;
@@ -101,8 +100,6 @@ Task<Result<void>> BucketWorker::delete_expired(engine::GroupId group) {
       failed.insert(expiry->bucket);
       if (first_error) first_error = removed.error();
     }
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
   }
   co_return first_error;
 }
@@ -128,17 +125,14 @@ Task<Result<void>> BucketWorker::restore_bucket(BucketRecord record) {
 
 Task<Result<void>> BucketWorker::for_each_bucket(engine::GroupId group, BucketStep step) {
   Result<void> first_error;
-  kv::ScanOptions options{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};
-  for (bool more = true; more;) {
-    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(core_.client, group, keys::starting_with(keys::kBucketStates)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.background_call()));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(BucketRecord record, BucketRecord::decode(item.value));
       // One bucket's trouble must not hold up the others.
       Result<void> done = co_await (this->*step)(std::move(record));
       if (!done && done.code() != Errc::not_found && first_error) first_error = std::move(done);
     }
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
   }
   co_return first_error;
 }

@@ -8,6 +8,7 @@
 #include "base/bounded_clock.h"
 #include "base/log.h"
 #include "base/printable.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 
@@ -26,15 +27,13 @@ constexpr Duration kReportedWebhookPause = seconds(8);
 
 Task<Result<bool>> EventSender::send(engine::GroupId group, CallContext context) {
   bool delivered = false;
-  kv::ScanOptions options{
-      .begin = std::string(keys::kEvents), .end = kv::prefix_end(keys::kEvents), .max_items = kEventsPerRequest};
-  for (;;) {
-    CO_TRY(auto page, co_await core_.client.kv_scan(group, options, core_.call(context)));
-    if (page.items.empty()) co_return delivered;
-    const std::string webhook(keys::webhook_of_event(page.items.front().key));
-    options.begin = kv::prefix_end(keys::event_prefix(webhook));
-    std::erase_if(page.items, [&](const kv::KeyValue& item) { return item.key >= options.begin; });
-    CO_TRY(const bool sent, co_await send_page(group, webhook, std::move(page.items), context));
+  for (kv::ScanOptions rest = keys::starting_with(keys::kEvents);;) {
+    CO_TRY(auto items, co_await client::scan_all(core_.client, group, rest, core_.call(context), kEventsPerRequest));
+    if (items.empty()) co_return delivered;
+    const std::string webhook(keys::webhook_of_event(items.front().key));
+    rest.begin = kv::prefix_end(keys::event_prefix(webhook));
+    std::erase_if(items, [&](const kv::KeyValue& item) { return item.key >= rest.begin; });
+    CO_TRY(const bool sent, co_await send_page(group, webhook, std::move(items), context));
     delivered = delivered || sent;
   }
 }

@@ -86,8 +86,6 @@ bool is_event_pattern(std::string_view pattern, bool for_minio) {
 }
 
 void add_events(Commit& commit, Core& core, const Bucket& bucket, const ObjectEvent& event, const Origin* origin) {
-  // An earlier release could not read such a record, and would deliver nothing behind it.
-  if (event.kind > EventKind::acl_put && core.client.map().format < control::kRecoveryFormat) return;
   for (const NotificationRule& rule : bucket.config.notifications) {
     const std::string_view name = name_in_rule(rule, event.kind);
     if (name.empty() || !passes_filter(rule, event.key)) continue;

@@ -33,7 +33,7 @@ struct BucketInfo {
   std::string index_pool{};
   // What is stored of `pool`. None: it is the index pool.
   std::optional<control::PoolId> data_pool{};
-  // The pools that it was converted from, in cluster format 4. They hold data until the last conversion has finished.
+  // The pools that it was converted from. They hold data until the last conversion has finished.
   std::set<control::PoolId> earlier_pools{};
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bounded_clock.h"
+#include "base/reason.h"
 #include "control/pools.h"
 #include "object/buckets/buckets.h"
 #include "object/buckets/config_record.h"
@@ -109,8 +110,7 @@ bool Buckets::protects_objects(const BucketConfig& config) {
          config.encryption.mode != EncryptionMode::none;
 }
 
-// The first release reads only the directory's record, and would write to the bucket as if it had no configuration. A
-// revision raises that record's version, so the release refuses it.
+// Marks the directory's record, so that remove_lost() can refuse a bucket whose configuration is unreachable.
 Task<Result<bool>> Buckets::mark_protected(Ref ref, CallContext context) {
   const std::string& name = ref.state->record.info.name;
   CO_TRY(auto entry, co_await find(name, context));
@@ -127,13 +127,9 @@ Task<Result<bool>> Buckets::mark_protected(Ref ref, CallContext context) {
 
 Task<Result<BucketPtr>> Buckets::convert(std::string name, std::string pool, CallContext context) {
   const control::ClusterMap& map = core_.client.map();
-  if (map.format < control::kRecoveryFormat)
-    co_return Error(Errc::condition_failed, "converting a bucket needs cluster format 3: run 'cairn cluster upgrade'");
   CO_TRY(const control::PoolId id, pool_by_name(map, pool));
-  const bool remembers = map.format >= control::kScaleFormat;
-  const auto edit = [id, remembers, pool = std::string(control::name_of(map, id))](BucketInfo& info,
-                                                                                   BucketConfig& /*config*/) {
-    if (remembers && info.data_pool) info.earlier_pools.insert(*info.data_pool);
+  const auto edit = [id, pool = std::string(control::name_of(map, id))](BucketInfo& info, BucketConfig& /*config*/) {
+    if (info.data_pool) info.earlier_pools.insert(*info.data_pool);
     info.pool = pool;
     info.data_pool = pool == info.index_pool ? std::nullopt : std::optional(id);
     return Result<void>();
@@ -159,13 +155,8 @@ Task<Result<BucketPtr>> Buckets::change(std::string name, ObjectStore::BucketEdi
     ConfigRecord stored{.revision = ++record.revision, .config = ref.config()};
     CO_TRY(edit(record.info, stored.config));
     CO_TRY(check_config_change(ref.config(), stored.config));
-    // A node of an earlier release would go on accepting them.
-    if (stored.config.encryption_switches.blocks_customer_keys == true &&
-        core_.client.map().format < control::kRecoveryFormat)
-      co_return Error(Errc::condition_failed,
-                      "blocking customer keys needs cluster format 3: run 'cairn cluster upgrade'");
     if (stored.config.versioning != Versioning::off && !record.counted && !ref.is_split())
-      co_return Error(Errc::unavailable, "uncounted");
+      co_return Error(Errc::unavailable, Reason::bucket_uncounted, "uncounted");
     if (record.info.user != ref.state->record.info.user) {
       Commit unused;
       if (name.contains(':') ||

@@ -1,7 +1,8 @@
 #include "object/buckets/buckets.h"
 
+#include "base/reason.h"
+#include "client/pagers.h"
 #include "control/pools.h"
-#include "kv/prefix_store.h"
 #include "object/buckets/config_record.h"
 #include "object/commits/freeze.h"
 #include "object/commits/retry_budget.h"
@@ -16,7 +17,7 @@ namespace {
 constexpr Duration kBucketCacheTime = seconds(10);
 constexpr Duration kSplitWait = milliseconds(50);
 
-Error no_bucket() { return {Errc::not_found, "bucket"}; }
+Error no_bucket() { return {Errc::not_found, Reason::no_bucket, "bucket"}; }
 
 }  // namespace
 
@@ -125,7 +126,7 @@ Task<Result<BucketInfo>> Buckets::create(BucketInfo info, BucketConfig config, C
     if (!blocked) co_return blocked.error();
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "bucket");
+  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
 }
 
 Task<Result<BucketInfo>> Buckets::head(std::string name, CallContext context) {
@@ -199,24 +200,19 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
     co_await core_.settle();
     co_return Result<void>{};
   }
-  co_return Error(Errc::busy, "bucket");
+  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
 }
 
 Task<Result<std::vector<BucketInfo>>> Buckets::list(CallContext context) {
   std::vector<BucketInfo> out;
-  std::string begin(keys::kBuckets);
-  const std::string end = kv::prefix_end(begin);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = end};
-    CO_TRY(const auto page,
-           co_await core_.client.kv_scan(core_.client.system_group(), std::move(options), core_.call(context)));
-    for (const kv::KeyValue& item : page.items) {
+  const kv::ScanOptions range = keys::starting_with(keys::kBuckets);
+  for (client::KeyPager pages(core_.client, core_.client.system_group(), range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.call(context)));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(auto record, BucketRecord::decode(item.value));
       name_pools(core_.client.map(), record.id, record.info);
       out.push_back(std::move(record.info));
     }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
   }
   co_return out;
 }

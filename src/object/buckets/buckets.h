@@ -57,14 +57,14 @@ class Buckets {
       return !range().is_moving(key) && state->record.revision == state->config_revision;
     }
   };
-  // From the cache, or as fresh(). not_found "bucket".
+  // From the cache, or as fresh(). Reason::no_bucket.
   Task<Result<Ref>> resolve(std::string name, CallContext context);
   // As the system group has it now; true when `ref` was outdated and has been replaced.
   Task<Result<bool>> refresh(std::string name, Ref& ref, CallContext context);
   void forget(const std::string& name) { cache_.erase(name); }
 
   Task<Result<BucketInfo>> create(BucketInfo info, BucketConfig config, CallContext context);
-  // See ObjectStore::update_bucket. Errors also: unavailable "uncounted", when versioning is to begin and the usage
+  // See ObjectStore::update_bucket. Errors also: Reason::bucket_uncounted, when versioning is to begin and the usage
   // doesn't cover all keys yet.
   Task<Result<BucketPtr>> update(std::string name, ObjectStore::BucketEdit edit, CallContext context) {
     return change(std::move(name), std::move(edit), false, context);

@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "base/reason.h"
 #include "object/janitor.h"
 #include "object/keys.h"
 #include "object/testing/store_test_fixture.h"
@@ -61,7 +62,7 @@ TEST_F(BucketsTest, ACachedBucketThatCameAgain) {
   ASSERT_TRUE(
       run(&Store::remove, store.get(), std::string("new"), std::string("key"), WriteConditions{}, CallContext{}));
   ASSERT_TRUE(remove_bucket(store.get()));
-  EXPECT_EQ(get_new(other.get()).error().message(), "bucket");
+  EXPECT_EQ(get_new(other.get()).reason(), Reason::no_bucket);
   ASSERT_TRUE(create(store.get()));
   ASSERT_TRUE(put_new(store.get(), "second"));
   EXPECT_EQ(*get_new(other.get()), "second");
@@ -91,7 +92,7 @@ TEST_F(BucketsTest, NoPutIsLostToARemoval) {
       (void)co_await test->loop.sleep(microseconds(static_cast<int64_t>(test->loop.rng().below(1500))));
       const auto done = co_await put(&test->world, its, "new", "key" + std::to_string(number), "body");
       if (done) ++state->acknowledged;
-      if (!done) EXPECT_EQ(done.error().message(), "bucket");
+      if (!done) EXPECT_EQ(done.reason(), Reason::no_bucket);
     }
     static Task<void> removes(BucketsTest* test, Store* its, State* state) {
       (void)co_await test->loop.sleep(microseconds(static_cast<int64_t>(test->loop.rng().below(1500))));

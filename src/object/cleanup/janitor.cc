@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -70,7 +71,7 @@ Task<void> Janitor::sweep_removed_nodes() {
 Task<void> Janitor::sweep() {
   Sweep sweep(base_, metrics_);
   sweep.set_gate(sweep_gate_);
-  for (Duration pause = seconds(1);; pause = std::min(pause * 2, seconds(60))) {
+  for (Backoff backoff(base_.loop, {seconds(1), seconds(60)}, Time::never(), scope_.token());;) {
     const Result<void> done =
         co_await sweep.run(options_.identity, {.deadline = Time::never(), .cancel = scope_.token()});
     if (done) break;
@@ -79,16 +80,14 @@ Task<void> Janitor::sweep() {
     if (done.code() == Errc::busy) {
       LOG(info, "the cleanup of data left by earlier runs waits: {}", done.error().message());
     } else {
-      LOG(warn, "can't clean up the data left by earlier runs; retrying in {} s: {}", pause.ns / seconds(1).ns,
-          done.error().to_string());
+      LOG(warn, "can't clean up the data left by earlier runs; retrying within a minute: {}", done.error().to_string());
     }
-    if (!co_await base_.loop.sleep(pause, scope_.token())) co_return;
+    if (!co_await backoff.wait()) co_return;
     // The gate may stay closed for months, and each run writes to all groups and lists chunks before it gets there.
     while (done.code() == Errc::condition_failed && sweep_gate_) {
       const Result<void> gate = co_await sweep_gate_();
       if (gate.code() != Errc::condition_failed) break;
-      pause = std::min(pause * 2, seconds(60));
-      if (!co_await base_.loop.sleep(pause, scope_.token())) co_return;
+      if (!co_await backoff.wait()) co_return;
     }
   }
   swept_ = true;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/data/data_sink.h"
 #include "object/data/stored_reader.h"
@@ -66,14 +67,15 @@ Task<Result<Reaper::Look>> Reaper::look(Scope* batches) {
   const std::string first(keys::kGarbage);
   const bool from_front = cursor_.empty();
   if (from_front) pass_began_ = base_.loop.now();
-  kv::ScanOptions options{
-      .begin = std::max(cursor_, first), .end = kv::prefix_end(keys::kGarbage), .max_items = kBatchItems};
-  CO_TRY(const auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
-  empty_at_version_ = from_front && page.items.empty() && !page.more ? version : std::nullopt;
+  client::KeyPager pages(
+      base_.client, group_,
+      {.begin = std::max(cursor_, first), .end = kv::prefix_end(keys::kGarbage), .max_items = kBatchItems});
+  CO_TRY(const auto page, co_await pages.next(base_.background_call()));
+  empty_at_version_ = from_front && page.empty() ? version : std::nullopt;
   trusts_version_until_ = base_.loop.now() + kTrustVersionFor;
   std::vector<Item> items;
-  items.reserve(page.items.size());
-  for (const kv::KeyValue& found : page.items) {
+  items.reserve(page.size());
+  for (const kv::KeyValue& found : page) {
     if (waiting_.contains(found.key)) continue;
     auto garbage = GarbageRecord::decode(found.value);
     if (!garbage) {
@@ -82,13 +84,13 @@ Task<Result<Reaper::Look>> Reaper::look(Scope* batches) {
     }
     items.push_back({.key = found.key, .garbage = std::move(*garbage), .history = history});
   }
-  if (!page.items.empty()) cursor_ = page.items.back().key + '\0';
+  if (!page.empty()) cursor_ = pages.rest().begin;
   // Most of what is new is at the end. What was leased, failed, or was queued by a slow clock is before the cursor.
-  if (!page.more && base_.loop.now() - pass_began_ >= kPassEvery) cursor_.clear();
-  if (items.empty()) co_return Look{.any = false, .more = page.more};
+  if (!pages.more() && base_.loop.now() - pass_began_ >= kPassEvery) cursor_.clear();
+  if (items.empty()) co_return Look{.any = false, .more = pages.more()};
   for (const Item& item : items) waiting_.insert(item.key);
   batches->spawn(&Reaper::work_off, this, std::move(items));
-  co_return Look{.any = true, .more = page.more};
+  co_return Look{.any = true, .more = pages.more()};
 }
 
 Task<void> Reaper::work_off(std::vector<Item> items) {
@@ -231,12 +233,11 @@ Task<Result<void>> Reaper::delete_table(Id128 bucket, DataId table) {
 
 Task<Result<void>> Reaper::delete_parts(Id128 bucket, Id128 upload, bool with_data) {
   const std::string prefix = keys::part_prefix(bucket, upload);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
-    CO_TRY(const auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
+  for (client::KeyPager pages(base_.client, group_, keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(base_.background_call()));
     std::vector<std::string> done;
     std::vector<DataRef> runs;
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : items) {
       if (with_data) {
         CO_TRY(const auto part, PartRecord::decode(item.value));
         runs.push_back(part.data);
@@ -245,18 +246,17 @@ Task<Result<void>> Reaper::delete_parts(Id128 bucket, Id128 upload, bool with_da
     }
     CO_TRY(co_await delete_all(std::move(runs)));
     CO_TRY(co_await erase(std::move(done)));
-    more = page.more;
   }
   co_return Result<void>{};
 }
 
 Task<Result<void>> Reaper::abort_uploads(Id128 bucket) {
   const std::string prefix = keys::upload_prefix(bucket, "");
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 200, .keys_only = true};
-    CO_TRY(const auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
+  const kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 200, .keys_only = true};
+  for (client::KeyPager pages(base_.client, group_, range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(base_.background_call()));
     kv::Batch batch;
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : items) {
       const auto upload = keys::parse_upload(item.key);
       if (!upload) co_return Error(Errc::corrupt, "an upload record with a malformed key");
       GarbageRecord garbage;
@@ -270,19 +270,17 @@ Task<Result<void>> Reaper::abort_uploads(Id128 bucket) {
     if (!batch.mutations.empty()) {
       CO_TRY(co_await base_.client.kv_batch(group_, std::move(batch), mem::Purpose::internal, base_.background_call()));
     }
-    more = page.more;
   }
   co_return Result<void>{};
 }
 
 Task<Result<void>> Reaper::erase_prefix(std::string prefix) {
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .keys_only = true};
-    CO_TRY(auto page, co_await base_.client.kv_scan(group_, std::move(options), base_.background_call()));
+  const kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix), .keys_only = true};
+  for (client::KeyPager pages(base_.client, group_, range); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(base_.background_call()));
     std::vector<std::string> found;
-    for (kv::KeyValue& item : page.items) found.push_back(std::move(item.key));
+    for (kv::KeyValue& item : items) found.push_back(std::move(item.key));
     CO_TRY(co_await erase(std::move(found)));
-    more = page.more;
   }
   co_return Result<void>{};
 }

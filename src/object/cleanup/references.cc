@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <string_view>
 
-#include "kv/prefix_store.h"
+#include "client/pagers.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
 #include "object/placement/groups.h"
@@ -139,17 +139,15 @@ Task<Result<void>> References::mark_records(const Base& base, engine::GroupId gr
                                             client::CallContext context) {
   for (const ReferringSpace& space : kSpaces) {
     const bool whole = range.is_zero() || space.prefix == keys::kGarbage;
-    std::string begin = whole ? std::string(space.prefix) : keys::space_prefix(space.prefix, range);
-    const std::string end = kv::prefix_end(begin);
-    for (bool more = true; more;) {
-      kv::ScanOptions options{.begin = begin, .end = end};
-      if (pass == Pass::confirming) options.max_items = kConfirmingPageItems;
-      CO_TRY(const auto page, co_await base.client.kv_scan(group, std::move(options), context));
-      for (const kv::KeyValue& item : page.items) {
+    kv::ScanOptions options =
+        keys::starting_with(whole ? std::string(space.prefix) : keys::space_prefix(space.prefix, range));
+    if (pass == Pass::confirming) options.max_items = kConfirmingPageItems;
+    const auto end = pass == Pass::confirming ? client::KeyPager::End::empty_page : client::KeyPager::End::last_page;
+    for (client::KeyPager pages(base.client, group, std::move(options), end); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next(context));
+      for (const kv::KeyValue& item : items) {
         if (Result<void> seen = space.see(*this, item.value); !seen) co_return std::move(seen).error();
       }
-      more = pass == Pass::confirming ? !page.items.empty() : page.more;
-      if (more) begin = page.items.back().key + '\0';
       CO_TRY(co_await base.yield(context.cancel));
     }
   }

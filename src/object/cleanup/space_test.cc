@@ -1,7 +1,6 @@
 // Space: readers of what is replaced, deleted data, crashes in between, a full cluster.
 #include <gmock/gmock.h>
 
-#include "control/pools.h"
 #include "object/commits/session.h"
 #include "object/data/stored_reader.h"
 #include "object/janitor.h"
@@ -311,11 +310,6 @@ class SweepCostTest : public SpaceTest {
  public:
   static constexpr size_t kObjects = 100;
 
-  SweepCostTest() {
-    control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
-    world.client.set_map(std::move(map));
-  }
   void fill() {
     for (size_t i = 0; i < kObjects; ++i) ASSERT_TRUE(must_put("key" + std::to_string(i), pattern(kChunkedBytes, i)));
   }

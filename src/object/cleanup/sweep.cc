@@ -5,10 +5,10 @@
 
 #include "base/log.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
 #include "erasure/stripes.h"
-#include "kv/prefix_store.h"
 #include "object/chunk_range.h"
 #include "object/commits/session.h"
 #include "object/keys.h"
@@ -32,18 +32,14 @@ bool is_of_any(const SessionRecord& record, const std::vector<Id128>& nodes) {
 
 Task<Result<Sweep::Sessions>> Sweep::list_sessions(client::CallContext context) {
   Sessions out;
-  std::string begin(keys::kSessions);
-  const std::string end = kv::prefix_end(begin);
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = end};
-    CO_TRY(const auto page, co_await base_.client.kv_scan(base_.client.system_group(), std::move(options), context));
-    for (const kv::KeyValue& item : page.items) {
+  const kv::ScanOptions range = keys::starting_with(keys::kSessions);
+  for (client::KeyPager pages(base_.client, base_.client.system_group(), range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    for (const kv::KeyValue& item : items) {
       const auto number = keys::session_of(item.key);
       if (!number) co_return Error(Errc::corrupt, "a session record with a malformed key");
       CO_TRY(out[*number], SessionRecord::decode(item.value));
     }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
   }
   co_return out;
 }
@@ -120,7 +116,7 @@ Task<Result<uint64_t>> Sweep::delete_unreferenced(const PackedIds& chunks, const
 
 Task<Result<SerialRanges>> Sweep::ranges_of(uint32_t session, Extent extent, client::CallContext context) {
   const SerialRanges all(1);
-  if (extent == Extent::all_data || base_.client.map().format < control::kScaleFormat) co_return all;
+  if (extent == Extent::all_data) co_return all;
   CO_TRY(const auto record, co_await base_.client.kv_get(base_.client.system_group(), keys::settled(session), context));
   co_return record ? decode_unsettled(*record).value_or(all) : all;
 }

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "client/losses.h"
-#include "kv/prefix_store.h"
+#include "client/pagers.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
 
@@ -28,7 +28,6 @@ Task<Result<void>> add_pool_if_index_is_hidden(const Base& base, Id128 bucket, S
 
 Task<Result<bool>> is_shared_pool(const Base& base, control::PoolId pool, client::CallContext context) {
   client::Client& client = base.client;
-  if (client.map().format < control::kRecoveryFormat) co_return false;
   // After a loss the mark may have been forgotten.
   if (client.map().code_of(pool) || client::last_loss(client, client.system_group()) != 0) co_return true;
   CO_TRY(const auto mark, co_await client.kv_get(client.system_group(), keys::shared_pool(pool), context));
@@ -48,15 +47,12 @@ Task<Result<SweepGaps>> SweepGaps::around(const Base& base, std::set<engine::Gro
       gaps.pools.insert(pool);
   }
   for (const std::string_view prefix : {keys::kBuckets, keys::kUnnamedBuckets}) {
-    kv::ScanOptions options{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
-    for (bool more = true; more;) {
-      CO_TRY(const auto page, co_await client.kv_scan(client.system_group(), options, context));
-      for (const kv::KeyValue& item : page.items) {
+    for (client::KeyPager pages(client, client.system_group(), keys::starting_with(prefix)); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next(context));
+      for (const kv::KeyValue& item : items) {
         CO_TRY(const BucketRecord bucket, BucketRecord::decode(item.value));
         CO_TRY(co_await add_pool_if_index_is_hidden(base, bucket.id, gaps, context));
       }
-      more = page.more;
-      if (more) options.begin = page.items.back().key + '\0';
     }
   }
   for (size_t number = 0; number < client.map().pools.size() && !gaps.pools.empty(); ++number) {

@@ -1,7 +1,6 @@
 #include "object/commits/commit.h"
 
-#include <charconv>
-
+#include "base/mismatch.h"
 #include "object/commits/retry_budget.h"
 
 namespace cairn::object {
@@ -11,13 +10,11 @@ Task<Result<std::optional<Guard>>> Commit::run(client::Client& client, engine::G
   const Result<void> done = co_await client.kv_batch(group, std::move(batch_), purpose, {.deadline = deadline});
   if (done) co_return std::optional<Guard>();
   if (done.code() != Errc::condition_failed) co_return done.error();
-  const std::string& text = done.error().message();
-  size_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || number >= guards_.size()) {
-    co_return Error(Errc::protocol_error, "the response does not say which condition failed: " + text);
-  }
-  co_return std::optional<Guard>(guards_[number]);
+  const std::optional<size_t> number = mismatch_at(done);
+  if (!number || *number >= guards_.size())
+    co_return Error(Errc::protocol_error,
+                    "the response does not say which condition failed: " + done.error().message());
+  co_return std::optional<Guard>(guards_[*number]);
 }
 
 Task<Result<std::optional<Guard>>> Commit::run_repeatable(const Base& base, engine::GroupId group, mem::Purpose purpose,

@@ -1,5 +1,6 @@
 #include "object/commits/fences.h"
 
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 
@@ -90,12 +91,15 @@ Task<Result<void>> remove_fence(const Base& base, engine::GroupId group, uint32_
   kv::Batch batch;
   batch.mutations.push_back({fence, std::nullopt});
   batch.mutations.push_back({std::string(keys::kFenceEpoch), Id128::random(base.loop.rng()).to_string()});
+  CO_TRY(co_await base.client.kv_batch(group, std::move(batch), mem::Purpose::internal, context));
   // The slots go after the fence, when no commit can write one any more.
-  while (!batch.mutations.empty()) {
-    CO_TRY(co_await base.client.kv_batch(group, std::exchange(batch, {}), mem::Purpose::internal, context));
-    kv::ScanOptions options{.begin = fence, .end = kv::prefix_end(fence), .keys_only = true};
-    CO_TRY(auto slots, co_await base.client.kv_scan(group, std::move(options), context));
-    for (kv::KeyValue& slot : slots.items) batch.mutations.push_back({std::move(slot.key), std::nullopt});
+  const kv::ScanOptions range{.begin = fence, .end = kv::prefix_end(fence), .keys_only = true};
+  for (client::KeyPager pages(base.client, group, range); pages.more();) {
+    CO_TRY(auto slots, co_await pages.next(context));
+    if (slots.empty()) break;
+    kv::Batch erasure;
+    for (kv::KeyValue& slot : slots) erasure.mutations.push_back({std::move(slot.key), std::nullopt});
+    CO_TRY(co_await base.client.kv_batch(group, std::move(erasure), mem::Purpose::internal, context));
   }
   co_return Result<void>{};
 }

@@ -1,6 +1,7 @@
 #include "object/commits/freeze.h"
 
 #include "object/keys.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -16,7 +17,7 @@ void require_not_frozen(Commit& commit, Id128 id) { commit.require_absent(Guard:
 Task<Result<void>> wait_until_thawed(Core& core, engine::GroupId group, Id128 id, CallContext context) {
   std::optional<std::string> first;
   Time since = core.loop.now();
-  for (Duration wait = microseconds(200);; wait = std::min(wait * 2, milliseconds(100))) {
+  for (Backoff backoff(core.loop, {microseconds(200), milliseconds(100)}, Time::never(), context.cancel);;) {
     CO_TRY(auto now, co_await core.client.kv_get(group, keys::frozen(id), core.call(context)));
     if (!now) co_return Result<void>{};
     if (now != first) {
@@ -30,7 +31,7 @@ Task<Result<void>> wait_until_thawed(Core& core, engine::GroupId group, Id128 id
       CO_TRY(co_await commit.run_repeatable(core, group, mem::Purpose::internal, context.deadline));
       continue;
     }
-    CO_TRY(co_await core.loop.sleep(wait, context.cancel));
+    CO_TRY(co_await backoff.wait());
   }
 }
 

@@ -53,12 +53,12 @@ Task<void> remove_next_fences(const Base* base, FenceRemoval* removal, client::C
 // Evenly spread over the pool; all of a small one.
 std::vector<engine::GroupId> sample_of_pool(const control::ClusterMap& map, control::PoolId pool) {
   if (map.code_of(pool)) return {};
-  const size_t all = map.pools.empty() ? map.group_count() : map.pools.at(pool.value).groups.size();
+  const size_t all = map.pools.at(pool.value).groups.size();
   const size_t count = std::min(all, kSampledGroups);
   std::vector<engine::GroupId> sample;
   for (size_t i = 0; i < count; ++i) {
     const auto index = static_cast<uint32_t>(i * all / count);
-    sample.push_back(map.pools.empty() ? engine::GroupId(index) : map.pools[pool.value].groups[index]);
+    sample.push_back(map.pools[pool.value].groups[index]);
   }
   return sample;
 }
@@ -78,8 +78,7 @@ Task<Result<DataId>> Session::new_data(control::PoolId pool, CallContext context
     }
     const DataId id = next_id(pool);
     settled_->note_issued(id);
-    if (core_.client.map().format >= control::kScaleFormat && !std::exchange(is_recording_, true))
-      core_.background.spawn(&Session::record_settled, this);
+    if (!std::exchange(is_recording_, true)) core_.background.spawn(&Session::record_settled, this);
     if (avoided_.empty() || round > kProbeRounds || core_.client.map().code_of(pool)) co_return id;
     // A failed device or node takes many groups with it, and the session knows only some of them.
     std::vector<engine::GroupId> unknown;

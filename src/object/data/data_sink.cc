@@ -18,8 +18,7 @@ namespace {
 // A wiped device still takes writes, and the map shows only that it is draining. A write has reached a quorum or k+1
 // fragments, so the drain of one failed disk costs it no probe.
 bool may_need_wiped_device(const control::ClusterMap& map, const DataRef& data, const erasure::StripeWriter* stripes) {
-  if (map.format < control::kScaleFormat || std::ranges::none_of(map.devices, &control::DeviceEntry::draining))
-    return false;
+  if (std::ranges::none_of(map.devices, &control::DeviceEntry::draining)) return false;
   const auto draining_in = [&](engine::GroupId group) {
     return static_cast<size_t>(
         std::ranges::count_if(map.groups[group.value].replicas, [&](const control::ReplicaEntry& place) {

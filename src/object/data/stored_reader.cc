@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reason.h"
+
 namespace cairn::object {
 namespace {
 
@@ -164,13 +166,12 @@ Task<void> StoredReader::fetch(Core* core, std::shared_ptr<Fetch> fetch, Piece p
 
 Task<void> StoredReader::keep_lease(Core* core, std::shared_ptr<Lease> lease, Time from) {
   if (!co_await core->loop.sleep_until(from, lease->cancel)) co_return;
-  for (;;) {
+  do {
     core->metrics.leases.add();
     // An error: the next renewal is soon, and if they all fail, a read fails with a clear error.
     (void)co_await core->client.lease_renew(lease->group, lease->data, kLeaseTime,
                                             {.deadline = core->loop.now() + kLeaseRenewal});
-    if (!co_await core->loop.sleep(kLeaseRenewal, lease->cancel)) co_return;
-  }
+  } while (co_await core->loop.sleep(kLeaseRenewal, lease->cancel));
 }
 
 Task<Result<void>> StoredReader::begin() {
@@ -193,7 +194,7 @@ Task<Error> StoredReader::explain_missing_data() {
   if (now->record.data.id != data_)
     co_return Error(Errc::unavailable, "the object was replaced while it was being read");
   core_.client.note_lost_data();
-  co_return Error(Errc::corrupt, "lost");
+  co_return Error(Errc::corrupt, Reason::object_lost, "lost");
 }
 
 Task<Result<mem::BufChain>> StoredReader::next() {

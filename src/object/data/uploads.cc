@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 
 #include "base/bounded_clock.h"
+#include "base/reason.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/commits/freeze.h"
 #include "object/keys.h"
@@ -13,7 +15,7 @@
 namespace cairn::object {
 namespace {
 
-Error no_upload() { return {Errc::not_found, "upload"}; }
+Error no_upload() { return {Errc::not_found, Reason::no_upload, "upload"}; }
 Error bad_part(uint32_t number) { return {Errc::invalid_argument, fmt::format("part {}", number)}; }
 
 Task<Result<void>> check_parts(const Base& base, const PartTable* table, UploadCheck level,
@@ -74,10 +76,9 @@ std::optional<UsageCounters::Pending> Uploads::count(Commit& commit, const Bucke
 
 Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, ObjectStore::UploadOptions options,
                                           CallContext context) {
-  const UploadRecord record{.options = std::move(options),
-                            .initiated_unix_ns = latest_unix_ns(core_.wall),
-                            .counted = core_.client.map().format >= control::kRecoveryFormat};
-  const Usage growth{.uploads = record.counted ? 1 : 0};
+  const UploadRecord record{
+      .options = std::move(options), .initiated_unix_ns = latest_unix_ns(core_.wall), .counted = true};
+  const Usage growth{.uploads = 1};
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
   CO_TRY(co_await quotas_.admit(ref, {growth}, true, context));
   RetryBudget budget(core_.loop, context.deadline);
@@ -90,7 +91,7 @@ Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, O
     require_range_unchanged(commit, ref);
     const std::string stored_key = keys::upload(ref.id, key, id);
     if (key.size() > keys::kMaxObjectKey || stored_key.size() > client::Client::kMaxKeyBytes) {
-      co_return Error(Errc::too_large, "key");
+      co_return Error(Errc::too_large, "the key is too long");
     }
     commit.put(stored_key, record.encode());
     std::optional<UsageCounters::Pending> counter = count(commit, ref, key, growth);
@@ -106,7 +107,7 @@ Task<Result<std::string>> Uploads::create(std::string bucket, std::string key, O
     }
     co_return id.to_string();
   }
-  co_return Error(Errc::busy, "bucket");
+  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
 }
 
 Task<Result<void>> Uploads::admit_part(const Found& upload, std::string key, int64_t bytes, bool commits,
@@ -224,25 +225,19 @@ Task<Result<ObjectStore::PartList>> Uploads::list_parts(Found upload, uint32_t a
   ObjectStore::PartList out;
   const Buckets::Ref ref = upload.bucket;
   if (after == UINT32_MAX) co_return out;
-  std::string begin = keys::part(ref.id, upload.id, after + 1);
-  const std::string end = kv::prefix_end(keys::part_prefix(ref.id, upload.id));
+  const kv::ScanOptions range{.begin = keys::part(ref.id, upload.id, after + 1),
+                              .end = kv::prefix_end(keys::part_prefix(ref.id, upload.id))};
   // One more than wanted tells whether more follow.
-  while (out.parts.size() <= limit) {
-    kv::ScanOptions options{
-        .begin = begin, .end = end, .max_items = std::min<size_t>(limit + 1 - out.parts.size(), 1000)};
-    CO_TRY(const auto page, co_await core_.client.kv_scan(ref.group, std::move(options), core_.call(context)));
-    for (const kv::KeyValue& item : page.items) {
-      const std::optional<uint32_t> number = keys::part_number(item.key);
-      if (!number) co_return Error(Errc::corrupt, "a part record with a malformed key");
-      CO_TRY(auto record, PartRecord::decode(item.value));
-      out.parts.push_back({.number = *number,
-                           .size = record.data.size,
-                           .etag = std::move(record.etag),
-                           .modified_unix_ns = record.modified_unix_ns,
-                           .checksum = std::move(record.checksum)});
-    }
-    if (!page.more) break;
-    begin = page.items.back().key + '\0';
+  CO_TRY(const auto items, co_await client::scan_all(core_.client, ref.group, range, core_.call(context), limit + 1));
+  for (const kv::KeyValue& item : items) {
+    const std::optional<uint32_t> number = keys::part_number(item.key);
+    if (!number) co_return Error(Errc::corrupt, "a part record with a malformed key");
+    CO_TRY(auto record, PartRecord::decode(item.value));
+    out.parts.push_back({.number = *number,
+                         .size = record.data.size,
+                         .etag = std::move(record.etag),
+                         .modified_unix_ns = record.modified_unix_ns,
+                         .checksum = std::move(record.checksum)});
   }
   if (out.parts.size() > limit) {
     out.more = true;
@@ -257,12 +252,9 @@ Task<Result<Uploads::Assembly>> Uploads::assemble(const Found& upload, const Obj
   out.table.parts.reserve(completion.parts.size());
   auto wanted = completion.parts.begin();
   const std::string prefix = keys::part_prefix(upload.bucket.id, upload.id);
-  std::string begin = prefix;
-  for (bool more = true; more;) {
-    kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(prefix)};
-    CO_TRY(const auto page,
-           co_await core_.client.kv_scan(upload.bucket.group, std::move(options), core_.call(context)));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(core_.client, upload.bucket.group, keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.call(context)));
+    for (const kv::KeyValue& item : items) {
       const std::optional<uint32_t> number = keys::part_number(item.key);
       if (!number) co_return Error(Errc::corrupt, "a part record with a malformed key");
       CO_TRY(auto record, PartRecord::decode(item.value));
@@ -283,8 +275,6 @@ Task<Result<Uploads::Assembly>> Uploads::assemble(const Found& upload, const Obj
                                  .checksum = std::move(record.checksum)});
       ++wanted;
     }
-    more = page.more;
-    if (more) begin = page.items.back().key + '\0';
   }
   if (wanted != completion.parts.end()) co_return bad_part(wanted->number);
   co_return out;
@@ -303,7 +293,7 @@ Task<Result<ObjectInfo>> Uploads::complete(std::string bucket, std::string key, 
     const auto upload = co_await find(bucket, key, upload_id, context);
     if (!upload) {
       const std::optional<Id128> id = Id128::parse(upload_id);
-      if (upload.code() != Errc::not_found || upload.error().message() != "upload" || !id) co_return upload.error();
+      if (upload.reason() != Reason::no_upload || !id) co_return upload.error();
       CO_TRY(auto before, co_await completed_before(bucket, key, *id, completion, context));
       if (before) co_return *std::move(before);
       co_return no_upload();
@@ -384,7 +374,7 @@ Task<Result<ObjectInfo>> Uploads::complete_frozen(const Found& upload, std::stri
     // fenced session the next attempt opens a new one.
     if (outcome.blocked != Guard::session) CO_TRY(co_await objects_.clear_way(*outcome.blocked, key, ref, context));
     try_again = true;
-    co_return Error(Errc::busy, "upload");
+    co_return Error(Errc::busy, "too many concurrent changes to the upload; try again later");
   }
   ObjectInfo info = replacement.record.to_info(std::move(key));
   for (const TablePart& part : assembly.table.parts) {
@@ -429,7 +419,7 @@ Task<Result<void>> Uploads::abort(std::string bucket, std::string key, std::stri
     if (*blocked == Guard::upload) CO_TRY(co_await router_.relocate(key, ref, context));
     CO_TRY(co_await core_.pause(attempt, context.cancel));
   }
-  co_return Error(Errc::busy, "upload");
+  co_return Error(Errc::busy, "too many concurrent changes to the upload; try again later");
 }
 
 Task<Result<std::optional<Guard>>> Uploads::try_abort(Found upload, std::string key, Freeze* freeze,

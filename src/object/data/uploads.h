@@ -23,7 +23,7 @@ class Uploads {
     Id128 id;
     UploadRecord record;
   };
-  // not_found "bucket" or "upload".
+  // Errors: Reason::no_bucket, Reason::no_upload.
   Task<Result<Found>> find(std::string bucket, std::string key, std::string upload_id, CallContext context);
 
   Task<Result<std::string>> create(std::string bucket, std::string key, ObjectStore::UploadOptions options,

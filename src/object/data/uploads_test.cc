@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "base/reason.h"
 #include "object/janitor.h"
 #include "object/keys.h"
 #include "object/testing/store_test_fixture.h"
@@ -79,7 +80,7 @@ TEST_F(UploadsTest, PartsBecomeAnObject) {
   EXPECT_EQ(*run(&get, store.get(), std::string("b"), std::string("key"), static_cast<RangeChooser*>(&range)),
             one.substr(one.size() - 5) + two.substr(0, 15));
   // The upload is gone, its parts belong to the object, the records go.
-  EXPECT_EQ(put_part(upload, 1, "x").error().message(), "upload");
+  EXPECT_EQ(put_part(upload, 1, "x").reason(), Reason::no_upload);
   clean_up();
   EXPECT_EQ(records("p/") + records("q/") + records("u/") + records("z/"), 0u);
   EXPECT_TRUE(*body_of("key") == one + two + three);
@@ -104,9 +105,9 @@ TEST_F(UploadsTest, WhatIsWrongIsNamed) {
   for (const char* unknown : {"", "nonsense", "00000000000000000000000000000000"}) {
     const auto done = complete(unknown, {named(1, "one")});
     EXPECT_EQ(done.code(), Errc::not_found);
-    EXPECT_EQ(done.error().message(), "upload");
+    EXPECT_EQ(done.reason(), Reason::no_upload);
   }
-  EXPECT_EQ(complete(upload, {named(1, "one")}, {}, "another key").error().message(), "upload");
+  EXPECT_EQ(complete(upload, {named(1, "one")}, {}, "another key").reason(), Reason::no_upload);
   EXPECT_EQ(put_part(upload, 0, "zero").code(), Errc::invalid_argument);
   EXPECT_EQ(put_part(upload, 10'001, "more").code(), Errc::invalid_argument);
   // None of that broke it.
@@ -123,10 +124,10 @@ TEST_F(UploadsTest, ARepeatedCompleteSaysTheSame) {
   ASSERT_TRUE(again);
   EXPECT_EQ(again->etag, first->etag);
   EXPECT_EQ(again->modified_unix_ns, first->modified_unix_ns);
-  EXPECT_EQ(complete(upload, {named(1, "other")}).error().message(), "upload");
-  EXPECT_EQ(complete(upload, {named(1, "one"), named(2, "two")}).error().message(), "upload");
+  EXPECT_EQ(complete(upload, {named(1, "other")}).reason(), Reason::no_upload);
+  EXPECT_EQ(complete(upload, {named(1, "one"), named(2, "two")}).reason(), Reason::no_upload);
   ASSERT_TRUE(must_put("key", "something else"));
-  EXPECT_EQ(complete(upload, {named(1, "one")}).error().message(), "upload");
+  EXPECT_EQ(complete(upload, {named(1, "one")}).reason(), Reason::no_upload);
   EXPECT_EQ(*body_of("key"), "something else");
 }
 
@@ -157,8 +158,8 @@ TEST_F(UploadsTest, AbortGivesEverythingBack) {
   const std::string upload = create();
   for (uint32_t i = 1; i <= 3; ++i) ASSERT_TRUE(put_part(upload, i, pattern(5 << 20, i)));
   ASSERT_TRUE(abort(upload));
-  EXPECT_EQ(abort(upload).error().message(), "upload");
-  EXPECT_EQ(put_part(upload, 4, "x").error().message(), "upload");
+  EXPECT_EQ(abort(upload).reason(), Reason::no_upload);
+  EXPECT_EQ(put_part(upload, 4, "x").reason(), Reason::no_upload);
   clean_up();
   EXPECT_EQ(world.client.chunks().size(), 0u);
   EXPECT_EQ(records("p/") + records("u/") + records("q/"), 0u);

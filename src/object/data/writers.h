@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/reason.h"
 #include "control/media.h"
 #include "object/cipher.h"
 #include "object/data/uploads.h"
@@ -74,7 +75,7 @@ class SinkWriter : public Writer {
     co_return co_await store(std::move(data));
   }
   Task<Result<void>> write_encrypted(mem::BufChain data) {
-    if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
+    if (!cipher_) co_return Error(Errc::permission_denied, Reason::wrong_customer_key, "customer key");
     CO_TRY(data, co_await cipher_->apply(core_.pool, core_.client, sink_.data().id, sink_.data().size, std::move(data),
                                          context_.cancel));
     co_return co_await sink_.write(std::move(data));

@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "base/reason.h"
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
 #include "reactor/renewed_deadline.h"
@@ -56,7 +57,7 @@ std::string wrap_key(std::string_view with, std::string_view key) {
 Result<std::string> unwrap_key(std::string_view with, std::string_view wrapped) {
   const bool fits = with.size() == kKeyBytes && wrapped.size() == kKeyBytes + kWrapOverhead;
   std::string key = fits ? run_key_wrap(with, wrapped, false) : std::string();
-  if (key.size() != kKeyBytes) return Error(Errc::permission_denied, "customer key");
+  if (key.size() != kKeyBytes) return Error(Errc::permission_denied, Reason::wrong_customer_key, "customer key");
   return key;
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reason.h"
 #include "object/cipher.h"
 #include "object/object_store.h"
 #include "object/records/layout.h"
@@ -33,7 +34,7 @@ class DecryptingReader final : public Reader {
     return inner_->unlock(customer_key);
   }
   Task<Result<mem::BufChain>> next() override {
-    if (!cipher_) co_return Error(Errc::permission_denied, "customer key");
+    if (!cipher_) co_return Error(Errc::permission_denied, Reason::wrong_customer_key, "customer key");
     CO_TRY(mem::BufChain stored, co_await inner_->next());
     if (stored.empty()) co_return stored;
     const Layout::Span span = layout_.at(position_, position_ + stored.size());

@@ -1,4 +1,4 @@
-#include "control/pools.h"
+#include "base/reason.h"
 #include "object/cipher.h"
 #include "object/testing/configured_test_fixture.h"
 
@@ -99,26 +99,14 @@ TEST_F(EncryptionTest, ObjectsOfANamedKeyCannotBeReadWithoutThatKey) {
   const EncryptionChoice named{EncryptionMode::named_key, "backup"};
   MasterKeys* const masters = &store->directory().master_keys();
   const auto add_key = [&] { return run(&MasterKeys::create, masters, named.key, CallContext{}); };
-  EXPECT_EQ(put_key("text", named).error().message(), "encryption key");
+  EXPECT_EQ(put_key("text", named).reason(), Reason::no_encryption_key);
   ASSERT_TRUE(add_key());
   ASSERT_TRUE(put_key("text", named));
   EXPECT_EQ(read_key(""), "text");
   ASSERT_TRUE(run(&MasterKeys::remove, masters, named.key, CallContext{}));
-  EXPECT_EQ(read_key("").error().message(), "encryption key");
+  EXPECT_EQ(read_key("").reason(), Reason::no_encryption_key);
   ASSERT_TRUE(add_key());
-  EXPECT_EQ(read_key("").error().message(), "encryption key");
-}
-
-TEST_F(EncryptionTest, BlockingCustomerKeysWaitsForTheFormatStep) {
-  const auto block = [](BucketConfig& config) { config.encryption_switches.blocks_customer_keys = true; };
-  control::ClusterMap map = world.client.map();
-  control::upgrade_format(map);
-  map.format = control::kGrowthFormat;
-  world.client.set_map(map);
-  EXPECT_EQ(configure(block).code(), Errc::condition_failed);
-  map.format = control::kRecoveryFormat;
-  world.client.set_map(map);
-  EXPECT_TRUE(configure(block));
+  EXPECT_EQ(read_key("").reason(), Reason::no_encryption_key);
 }
 
 // The input's first page is encrypted in place. The other two share a block, so they need new memory.

@@ -7,7 +7,6 @@
 #include <span>
 #include <utility>
 
-#include "identity/catalog_store.h"
 #include "object/cipher.h"
 #include "object/encryption/transit_client.h"
 
@@ -49,7 +48,6 @@ Task<Result<KeyTable::Server>> KeyServerControl::require_server() {
 
 Task<Result<void>> KeyServerControl::set(TransitSettings settings, bool allow_unreadable) {
   CO_TRY(settings.check());
-  CO_TRY(identity::check_format(core_.client, "a key server"));
   CO_TRY(const KeyTable::Server before, co_await table_.read_server());
   KeyServer next{.transits = before.record.value_or(KeyServer()).transits};
   // An old credential for the same key stays until the new one has rewritten all keys.

@@ -1,6 +1,5 @@
 #include <gmock/gmock.h>
 
-#include "control/pools.h"
 #include "object/key_server_control.h"
 #include "object/testing/configured_test_fixture.h"
 
@@ -47,9 +46,6 @@ class FakeTransit final : public HttpCaller {
 class KeyServerTest : public ConfiguredTest {
  public:
   void SetUp() override {
-    control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
-    world.client.set_map(map);
     masters->set_caller(&transit);
     ASSERT_TRUE(configure([](BucketConfig& config) { config.encryption.mode = EncryptionMode::managed; }));
     ASSERT_TRUE(run(&MasterKeys::create, masters, std::string("named"), CallContext{}));
@@ -186,14 +182,9 @@ TEST(MasterKeyTest, ABackupFillsGapsAndLeavesANewerVersionLast) {
   EXPECT_FALSE(key.take_versions(saved));
 }
 
-TEST_F(KeyServerTest, RefusesBadUrlsAndEarlierFormats) {
+TEST_F(KeyServerTest, RefusesBadUrls) {
   for (const char* url : {"", "a:8200", "http://a", "http://127.0.0.1.a", "https://u@a", "https://a/v1"})
     EXPECT_EQ(set_server(url).code(), Errc::invalid_argument) << url;
-  control::ClusterMap map = world.client.map();
-  map.format = control::kRecoveryFormat;
-  world.client.set_map(map);
-  EXPECT_EQ(set_server("https://a").code(), Errc::condition_failed);
-  EXPECT_EQ(run(&MasterKeys::rotate, masters, std::string(), CallContext{}).code(), Errc::condition_failed);
 }
 
 }  // namespace

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "identity/catalog_store.h"
+#include "base/reason.h"
 #include "object/cipher.h"
 #include "object/encryption/key_table.h"
 #include "object/encryption/transit_client.h"
@@ -16,7 +16,7 @@ namespace {
 constexpr size_t kMaxKeyVersions = 200;
 constexpr size_t kMaxCachedMasterKeys = 10'000;
 
-Error no_master_key() { return {Errc::not_found, "encryption key"}; }
+Error no_master_key() { return {Errc::not_found, Reason::no_encryption_key, "encryption key"}; }
 
 }  // namespace
 
@@ -73,7 +73,6 @@ Task<Result<void>> MasterKeys::create(std::string name, CallContext context) {
 }
 
 Task<Result<size_t>> MasterKeys::rotate(std::string name, CallContext context) {
-  CO_TRY(identity::check_format(core_.client, "rotating an encryption key"));
   const KeyTable table(core_, context);
   CO_TRY(const KeyTable::Server server, co_await table.read_server());
   CO_TRY(const KeyTable::Key before, co_await table.read_key(name));
@@ -91,7 +90,6 @@ Task<Result<size_t>> MasterKeys::rotate(std::string name, CallContext context) {
 }
 
 Task<Result<void>> MasterKeys::set_groups(std::string name, std::vector<uint64_t> groups, CallContext context) {
-  CO_TRY(identity::check_format(core_.client, "restricting an encryption key"));
   const KeyTable table(core_, context);
   CO_TRY(const KeyTable::Server server, co_await table.read_server());
   CO_TRY(const KeyTable::Key before, co_await table.read_key(name));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "access/acl.h"
+#include "base/reason.h"
 #include "object/cipher.h"
 
 namespace cairn::object {
@@ -14,7 +15,7 @@ Task<Result<void>> check_may_use_key(Directory& directory, std::string name, Cal
   if (context.origin == nullptr || context.origin->user == access::kAdministrator) co_return Result<void>();
   CO_TRY(const auto key, co_await directory.master_keys().find(std::move(name), context));
   if (key->groups.empty()) co_return Result<void>();
-  const auto refused = [] { return Error(Errc::permission_denied, "restricted key"); };
+  const auto refused = [] { return Error(Errc::permission_denied, Reason::restricted_key, "restricted key"); };
   if (context.origin->user.empty()) co_return refused();
   const Result<UserPtr> user = co_await directory.find_user(std::string(context.origin->user), context);
   if (user.code() == Errc::not_found) co_return refused();
@@ -36,7 +37,8 @@ Task<Result<ObjectKey>> make_object_key(Core& core, Directory& directory, Encryp
   if (choice.mode == EncryptionMode::none) co_return ObjectKey{};
   ObjectKey out{.stored = {.mode = choice.mode, .key_arn = choice.key_arn}, .key = random_key(core.loop.rng())};
   if (choice.mode == EncryptionMode::customer) {
-    if (choice.key.size() != kKeyBytes) co_return Error(Errc::permission_denied, "customer key");
+    if (choice.key.size() != kKeyBytes)
+      co_return Error(Errc::permission_denied, Reason::wrong_customer_key, "customer key");
     out.stored.wrapped_key = wrap_key(choice.key, out.key);
     co_return out;
   }
@@ -61,7 +63,7 @@ Task<Result<std::string>> recover_object_key(Directory& directory, Encryption st
   if (stored.mode == EncryptionMode::named_key) CO_TRY(co_await check_may_use_key(directory, stored.key_name, context));
   CO_TRY(const auto master, co_await directory.master_keys().get(stored.key_name, stored.key_version, context));
   Result<std::string> key = unwrap_key(master.bytes, stored.wrapped_key);
-  if (!key) co_return Error(Errc::not_found, "encryption key");
+  if (!key) co_return Error(Errc::not_found, Reason::no_encryption_key, "encryption key");
   co_return key;
 }
 

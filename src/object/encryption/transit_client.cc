@@ -11,6 +11,7 @@
 #include "base/json_text.h"
 #include "base/printable.h"
 #include "object/cipher.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -18,6 +19,7 @@ namespace {
 constexpr Duration kTransitBackoff = seconds(2);
 constexpr Duration kFirstStandbyPause = milliseconds(50);
 constexpr Duration kLastStandbyPause = milliseconds(800);
+constexpr int kStandbyRetries = 5;
 // Renewals come every 30 s, and a few may fail.
 constexpr uint64_t kMinTransitTokenSeconds = 120;
 constexpr size_t kMaxTransitWordBytes = 4096;
@@ -210,13 +212,14 @@ Task<Result<HttpCaller::Response>> TransitClient::post(Endpoint* endpoint, std::
                               .ca_pem = settings.ca_pem};
   if (!endpoint->token.empty()) request.headers.push_back("X-Vault-Token: " + endpoint->token);
   if (!settings.vault_namespace.empty()) request.headers.push_back("X-Vault-Namespace: " + settings.vault_namespace);
-  for (Duration pause = kFirstStandbyPause;; pause = pause * 2) {
+  Backoff backoff(loop_, {kFirstStandbyPause, kLastStandbyPause}, Time::never(), {});
+  for (int retries = 0;; ++retries) {
     Result<HttpCaller::Response> response = co_await caller_->call(request);
     if (!response) co_return fail(*endpoint, "connect", response.error().message());
     // A standby that serves reads learns of a token only some time after the login.
     const bool may_lag = response->status == 412 || (response->status == 403 && is_new_token);
-    if (!may_lag || pause > kLastStandbyPause) co_return response;
-    (void)co_await loop_.sleep(pause);
+    if (!may_lag || retries == kStandbyRetries) co_return response;
+    (void)co_await backoff.wait();
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 
@@ -62,19 +63,19 @@ Task<Result<kv::ScanResult>> IndexScan::scan(kv::ScanOptions options) {
   for (uint32_t repeats = 0; repeats < kMaxAttempts;) {
     CO_TRY(const Buckets::Ref ref, co_await router_.route(first_, at, context_));
     const RangeScan part = part_in(ref, tag, options);
-    kv::ScanResult page;
-    if (part.options.begin < part.options.end) {
-      CO_TRY(page, co_await core_.client.kv_scan(ref.group, part.options, core_.call(context_)));
+    client::KeyPager pages(core_.client, ref.group, part.options);
+    std::vector<kv::KeyValue> items;
+    if (pages.more()) {
+      CO_TRY(items, co_await pages.next(core_.call(context_)));
       CO_TRY(const bool current, co_await is_current(ref));
       if (!current) {
         ++repeats;
         continue;
       }
     }
-    if (!page.items.empty() || part.is_last) {
-      for (kv::KeyValue& item : page.items) keys::set_bucket(item.key, first_.id);
-      page.more = page.more || !part.is_last;
-      co_return page;
+    if (!items.empty() || part.is_last) {
+      for (kv::KeyValue& item : items) keys::set_bucket(item.key, first_.id);
+      co_return kv::ScanResult{std::move(items), pages.more() || !part.is_last};
     }
     at = {.key = options.reverse ? ref.range().begin : ref.range().end, .before = options.reverse};
   }

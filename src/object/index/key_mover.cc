@@ -4,8 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "client/pagers.h"
 #include "kv/batch.h"
-#include "kv/prefix_store.h"
 #include "object/keys.h"
 
 namespace cairn::object {
@@ -59,14 +59,12 @@ Task<Result<void>> KeyMover::visit_all() {
   // Erased in this order, a key reads as it was or as absent: KeyState takes its versions from r/ while h/ exists.
   for (const std::string_view tag : {keys::kObjects, keys::kHistories, keys::kVersions, keys::kUploads,
                                      keys::kPendingMarks, keys::kFailedMarks, keys::kRecheckMarks}) {
-    kv::ScanOptions options = keys_between(tag, id_, source_.range.moving_begin, source_.range.moving_end);
-    for (bool more = true; more && options.begin < options.end;) {
-      CO_TRY(auto page, co_await core_.client.kv_scan(group_, options, core_.background_call()));
-      more = page.more;
-      if (more) options.begin = keys::fit(page.items.back().key + '\0');
+    const kv::ScanOptions options = keys_between(tag, id_, source_.range.moving_begin, source_.range.moving_end);
+    for (client::KeyPager pages(core_.client, group_, options); pages.more();) {
+      CO_TRY(auto items, co_await pages.next(core_.background_call()));
       // What a record refers to comes first, or it couldn't be found to erase it after a crash.
-      if (tag == keys::kObjects || tag == keys::kVersions) CO_TRY(co_await visit_objects(tag, page.items));
-      for (kv::KeyValue& item : page.items) {
+      if (tag == keys::kObjects || tag == keys::kVersions) CO_TRY(co_await visit_objects(tag, items));
+      for (kv::KeyValue& item : items) {
         if (tag == keys::kUploads) CO_TRY(co_await visit_parts(item.key));
         CO_TRY(co_await move(std::move(item.key), std::move(item.value)));
       }
@@ -123,12 +121,9 @@ Task<Result<void>> KeyMover::visit_parts(const std::string& upload_key) {
   const std::optional<keys::UploadKey> upload = keys::parse_upload(upload_key);
   if (!upload) co_return Error(Errc::corrupt, "an upload record with a malformed key");
   const std::string prefix = keys::part_prefix(id_, upload->upload);
-  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
-  for (bool more = true; more;) {
-    CO_TRY(auto page, co_await core_.client.kv_scan(group_, options, core_.background_call()));
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
-    for (kv::KeyValue& item : page.items) CO_TRY(co_await move(std::move(item.key), std::move(item.value)));
+  for (client::KeyPager pages(core_.client, group_, keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(core_.background_call()));
+    for (kv::KeyValue& item : items) CO_TRY(co_await move(std::move(item.key), std::move(item.value)));
   }
   co_return Result<void>{};
 }
@@ -170,11 +165,10 @@ Task<Result<std::optional<std::string>>> find_step_begin(const Core& core, const
   std::vector<std::string> last;
   for (const std::string_view tag : {keys::kObjects, keys::kVersions, keys::kUploads}) {
     kv::ScanOptions options = keys_between(tag, range.record.id, bounds.begin, bounds.end);
-    if (options.begin >= options.end) continue;
-    options.max_items = count + 1;
     options.keys_only = options.reverse = true;
-    CO_TRY(const auto page, co_await core.client.kv_scan(range.group, std::move(options), core.background_call()));
-    for (const kv::KeyValue& item : page.items) last.push_back(keys::key_at(item.key));
+    CO_TRY(const auto items,
+           co_await client::scan_all(core.client, range.group, std::move(options), core.background_call(), count + 1));
+    for (const kv::KeyValue& item : items) last.push_back(keys::key_at(item.key));
   }
   if (last.empty()) co_return std::optional<std::string>();
   std::ranges::sort(last, std::greater());

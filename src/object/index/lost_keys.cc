@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "client/losses.h"
-#include "kv/prefix_store.h"
+#include "client/pagers.h"
 #include "object/keys.h"
 
 namespace cairn::object {
@@ -70,10 +70,9 @@ Task<Result<std::set<std::string>>> find_lost_buckets(const Base& base, client::
   std::set<std::string> names;
   // In this order, because a lookup turns the first kind of key into the second.
   for (const std::string_view prefix : {keys::kBuckets, keys::kLostBuckets}) {
-    kv::ScanOptions options{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
-    for (bool more = true; more;) {
-      CO_TRY(const auto page, co_await base.client.kv_scan(base.client.system_group(), options, context));
-      for (const kv::KeyValue& item : page.items) {
+    for (client::KeyPager pages(base.client, base.client.system_group(), keys::starting_with(prefix)); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next(context));
+      for (const kv::KeyValue& item : items) {
         bool lost = true;
         if (prefix == keys::kBuckets) {
           CO_TRY(const BucketRecord bucket, BucketRecord::decode(item.value));
@@ -81,8 +80,6 @@ Task<Result<std::set<std::string>>> find_lost_buckets(const Base& base, client::
         }
         if (lost) names.insert(item.key.substr(prefix.size()));
       }
-      more = page.more;
-      if (more) options.begin = page.items.back().key + '\0';
     }
   }
   co_return names;

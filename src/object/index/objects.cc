@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_clock.h"
+#include "base/reason.h"
 #include "object/commits/freeze.h"
 #include "object/events.h"
 #include "object/index/ranges.h"
@@ -15,7 +16,7 @@
 namespace cairn::object {
 namespace {
 
-Error no_key() { return {Errc::not_found, "key"}; }
+Error no_key() { return {Errc::not_found, Reason::no_key, "key"}; }
 
 }  // namespace
 
@@ -41,7 +42,7 @@ Task<Result<bool>> Objects::read_current(Found& found, const std::string& key, C
 
 Result<ObjectInfo> Objects::visible(const KeyState& state, const ObjectName& name) const {
   const ObjectRecord* const target = state.target();
-  if (target == nullptr) return Error(Errc::not_found, name.version ? "version" : "key");
+  if (target == nullptr) return name.version ? Error(Errc::not_found, Reason::no_version, "version") : no_key();
   if (target->delete_marker) return found_delete_marker(target->version());
   if (!name.version && has_expired(*target)) return no_key();
   return state.target_info();
@@ -52,10 +53,10 @@ Result<void> Objects::check(const WriteConditions& conditions, const KeyState& s
   // A delete marker that is named can be removed under a condition.
   const Result<ObjectInfo> info =
       name.version && state.target() != nullptr ? state.target_info() : visible(state, name);
-  if (conditions.if_none_match_any && info) return Error(Errc::already_exists, "key");
+  if (conditions.if_none_match_any && info) return Error(Errc::already_exists, "the key exists already");
   if (conditions.if_match && !info) return no_key();
   if (conditions.if_match && *conditions.if_match != "*" && info->etag != *conditions.if_match)
-    return Error(Errc::condition_failed, "key");
+    return Error(Errc::condition_failed, "the key's current version does not meet the request's condition");
   return conditions.check ? conditions.check(info ? &*info : nullptr) : Result<void>();
 }
 
@@ -98,7 +99,7 @@ Task<Result<Objects::FoundPtr>> Objects::find(std::string bucket, ObjectName nam
     if (moved) continue;
     if (missed == found.record.data.id) {
       core_.client.note_lost_data();
-      co_return Error(Errc::corrupt, "lost");
+      co_return Error(Errc::corrupt, Reason::object_lost, "lost");
     }
     missed = found.record.data.id;
   }
@@ -134,7 +135,7 @@ Task<Result<Objects::FoundPtr>> Objects::find_to_read(std::string bucket, Object
     if (moved) continue;
     if (missed == data) {
       core_.client.note_lost_data();
-      co_return Error(Errc::corrupt, "lost");
+      co_return Error(Errc::corrupt, Reason::object_lost, "lost");
     }
     missed = data;
     CO_TRY(co_await core_.pause(attempt, context.cancel));
@@ -212,7 +213,6 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
   RetryBudget budget(core_.loop, context.deadline);
   const ObjectName name(replacement.key);
   ObjectRecord& record = replacement.record;
-  if (core_.client.map().format < control::kScaleFormat) replacement.conditions.imported = nullptr;
   const ImportedVersion* const imported = replacement.conditions.imported.get();
   // It gets no default retention, and is no news for webhooks.
   const bool is_pulled = imported != nullptr && !imported->pulled_from.empty();
@@ -351,7 +351,7 @@ Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, control::PoolId
     }
     CO_TRY(co_await clear_way(*outcome.blocked, key, ref, context));
   }
-  co_return Error(Errc::busy, "bucket");
+  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
 }
 
 }  // namespace cairn::object

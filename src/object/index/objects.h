@@ -57,9 +57,9 @@ class Objects {
     PendingVersion* version = nullptr;
     const PartTable* parts = nullptr;  // what `table` has
   };
-  // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed, not_found
-  // "key" (the user's conditions), busy (too many at once), no_space (a quota), the client's. Sets the record's version
-  // and default retention.
+  // Blocked, by anything but the record: clear_way() and try again. Errors: already_exists, condition_failed,
+  // Reason::no_key (the user's conditions), busy (too many at once), no_space (a quota), the client's. Sets the
+  // record's version and default retention.
   using Outcome = CommitOutcome;
   Task<Outcome> replace(Buckets::Ref bucket, Replacement& replacement, CallContext context);
   // Does what is needed before a commit that `guard` stopped can be tried again; an error when it can't.

@@ -5,10 +5,13 @@
 #include <ranges>
 #include <utility>
 
+#include "base/reason.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/commits/freeze.h"
 #include "object/commits/retry_budget.h"
 #include "object/keys.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -17,9 +20,9 @@ Task<Result<bool>> has_no_objects(const Core& core, const StoredRange& range, Ca
   // In this order: a version moves only from the first to the second.
   for (const std::string_view tag : {keys::kObjects, keys::kVersions}) {
     const std::string begin = keys::space_prefix(tag, range.record.id);
-    kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(begin), .max_items = 1, .keys_only = true};
-    CO_TRY(const auto found, co_await core.client.kv_scan(range.group, std::move(options), core.call(context)));
-    if (!found.items.empty()) co_return false;
+    const kv::ScanOptions options{.begin = begin, .end = kv::prefix_end(begin), .keys_only = true};
+    CO_TRY(const auto found, co_await client::scan_all(core.client, range.group, options, core.call(context), 1));
+    if (!found.empty()) co_return false;
   }
   co_return true;
 }
@@ -68,7 +71,7 @@ Task<Result<StoredRange>> read_linked_range(const Base& base, Id128 bucket, Id12
   CO_TRY(auto range, co_await read_range(base, id, context));
   if (range) co_return *std::move(range);
   CO_TRY(const auto first, co_await read_range(base, bucket, context));
-  if (!first) co_return Error(Errc::not_found, "bucket");
+  if (!first) co_return Error(Errc::not_found, Reason::no_bucket, "bucket");
   co_return Error(Errc::corrupt, fmt::format("the part of the index of bucket '{}' that group {} had is lost",
                                              first->record.info.name, base.client.group_of_key(id).value));
 }
@@ -86,15 +89,12 @@ Task<Result<std::vector<Id128>>> ranges_from(const Base& base, Id128 first, clie
 Task<Result<std::vector<BucketRecord>>> split_ranges_in(const Base& base, engine::GroupId group,
                                                         client::CallContext context) {
   std::vector<BucketRecord> records;
-  kv::ScanOptions options{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};
-  for (bool more = true; more;) {
-    CO_TRY(const auto page, co_await base.client.kv_scan(group, options, context));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(base.client, group, keys::starting_with(keys::kBucketStates)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(BucketRecord record, BucketRecord::decode(item.value));
       if (!record.range.bucket.is_zero() || !record.range.next.is_zero()) records.push_back(std::move(record));
     }
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
   }
   co_return records;
 }
@@ -138,12 +138,12 @@ Task<Result<void>> thaw_range(Core& core, Id128 bucket, Id128 id, CallContext co
   if (!nonce) co_return Result<void>{};
   CO_TRY(const auto range, co_await read_range(core, id, core.call(context)));
   // A count freezes only this range, and could never finish a page if writers thawed it at once.
-  for (const Time until = core.loop.now() + kFreezePatience;
-       range && !range->record.counted && core.loop.now() < until;) {
-    CO_TRY(co_await core.loop.sleep(milliseconds(1), context.cancel));
+  Backoff backoff(core.loop, {milliseconds(1)}, core.loop.now() + kFreezePatience, context.cancel);
+  while (range && !range->record.counted && co_await backoff.wait()) {
     CO_TRY(const auto now, co_await core.client.kv_get(group, keys::frozen(id), core.call(context)));
     if (now != nonce) co_return Result<void>{};
   }
+  if (context.cancel.cancelled()) co_return Error(context.cancel.reason());
   CO_TRY(co_await wait_until_thawed(core, core.client.group_of_key(bucket), bucket, context));
   // The removal that wrote the nonce has been decided by now, or never will be.
   CO_TRY(const auto first, co_await read_range(core, bucket, core.call(context)));

@@ -27,7 +27,7 @@ kv::ScanOptions keys_between(std::string_view tag, Id128 range, const std::strin
 
 // None: the range doesn't exist, or not any more.
 Task<Result<std::optional<StoredRange>>> read_range(const Base& base, Id128 id, client::CallContext context);
-// For a range that another one names. Errors also: not_found "bucket"; corrupt, if the bucket exists without it.
+// For a range that another one names. Errors also: Reason::no_bucket; corrupt, if the bucket exists without it.
 Task<Result<StoredRange>> read_linked_range(const Base& base, Id128 bucket, Id128 id, client::CallContext context);
 // The range `first` and all that follow it, as far as they exist.
 Task<Result<std::vector<Id128>>> ranges_from(const Base& base, Id128 first, client::CallContext context);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "client/losses.h"
+#include "client/pagers.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
 #include "kv/prefix_store.h"
@@ -70,9 +71,9 @@ Task<Result<bool>> restore_versioning(const Core& core, StoredRange first, const
   if (stored.config.versioning != Versioning::off) co_return stored.revision != first.record.revision;
   for (const auto& [id, range] : ranges) {
     const std::string prefix = keys::space_prefix(keys::kHistories, id);
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 1, .keys_only = true};
-    CO_TRY(const auto histories, co_await core.client.kv_scan(range.group, std::move(options), core.call(context)));
-    if (histories.items.empty()) continue;
+    const kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .keys_only = true};
+    CO_TRY(const auto histories, co_await client::scan_all(core.client, range.group, options, core.call(context), 1));
+    if (histories.empty()) continue;
     stored.config.versioning = Versioning::enabled;
     stored.revision = ++first.record.revision;
     CO_TRY(std::string config, stored.encode());
@@ -99,7 +100,6 @@ IndexRepair::PoolState& IndexRepair::state_of(Id128 id) {
 uint64_t IndexRepair::loss_of(Id128 id) { return state_of(id).loss; }
 
 Task<Result<void>> IndexRepair::ensure(Id128 bucket, CallContext context) {
-  if (core_.client.map().format < control::kGrowthFormat) co_return Result<void>{};
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     const uint64_t loss = loss_of(bucket);
     if (loss == 0 || state_of(bucket).repaired.contains(bucket)) co_return Result<void>{};
@@ -142,7 +142,7 @@ Task<Result<bool>> IndexRepair::repair(Id128 bucket, uint64_t loss, CallContext 
     if (changed) co_return false;
   }
   const std::vector<StoredRange*> chain = link_ranges(bucket, ranges);
-  if (is_affected && chain.size() > 1 && core_.client.map().format >= control::kRecoveryFormat) {
+  if (is_affected && chain.size() > 1) {
     for (StoredRange* range : chain) restart_count(range->record);
   }
   // From the end, so that no link leads to a range that isn't ready.
@@ -228,18 +228,18 @@ Task<Result<void>> IndexRepair::erase_outside(const StoredRange& range) {
 Task<Result<void>> IndexRepair::correct_starts(Id128 bucket, const Ranges& ranges, CallContext context) {
   const engine::GroupId group = ranges.at(bucket).group;
   const std::string prefix = keys::space_prefix(keys::kRangeStarts, bucket);
-  for (kv::ScanOptions next{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 100};;) {
-    CO_TRY(const auto page, co_await core_.client.kv_scan(group, next, core_.call(context)));
+  const kv::ScanOptions starts{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 100};
+  for (client::KeyPager pages(core_.client, group, starts); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.call(context)));
     Commit commit;
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : items) {
       const auto named = ranges.find(control::parse_id(item.value, "start of an index range").value_or(Id128()));
       if (named == ranges.end() || named->second.record.range.begins_after({keys::key_at(item.key)}))
         commit.erase(item.key);
     }
     if (!commit.empty()) CO_TRY(co_await commit.run(core_.client, group, mem::Purpose::internal, context.deadline));
-    if (!page.more) co_return Result<void>{};
-    next.begin = keys::fit(page.items.back().key + '\0');
   }
+  co_return Result<void>{};
 }
 
 }  // namespace cairn::object

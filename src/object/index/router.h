@@ -19,7 +19,7 @@ class IndexRouter {
 
   IndexRouter(Core& core, Buckets& buckets) : core_(core), buckets_(buckets) {}
 
-  // Possibly outdated. Errors: not_found "bucket"; unavailable, if the key's move takes too long.
+  // Possibly outdated. Errors: Reason::no_bucket; unavailable, if the key's move takes too long.
   Task<Result<Ref>> locate(std::string bucket, std::string key, CallContext context);
   // The same, given the bucket's first range.
   Task<Result<Ref>> route(Ref first, IndexPosition at, CallContext context) {

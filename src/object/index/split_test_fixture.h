@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "control/pools.h"
 #include "object/index/ranges.h"
 #include "object/janitor.h"
 #include "object/testing/configured_test_fixture.h"
@@ -19,11 +18,6 @@ namespace cairn::object {
 
 class SplitTest : public ConfiguredTest {
  public:
-  SplitTest() {
-    control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
-    world.client.set_map(std::move(map));
-  }
   ~SplitTest() override { stop_splitters(); }
 
   static std::string key_of(size_t number) { return fmt::format("key{:04}", number); }

@@ -5,9 +5,9 @@
 
 #include "base/log.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
-#include "kv/prefix_store.h"
 #include "object/commits/freeze.h"
 #include "object/index/key_mover.h"
 #include "object/keys.h"
@@ -28,8 +28,6 @@ constexpr Duration kStepPause = milliseconds(2);
 constexpr Duration kSplitRetryPause = milliseconds(200);
 constexpr uint32_t kSplitRetries = 10;
 
-bool may_split(const Core& core) { return core.client.map().format >= control::kGrowthFormat; }
-
 // In another group of the same pool, if there is one.
 Id128 new_range_id(const Core& core, engine::GroupId source) {
   const control::ClusterMap& map = core.client.map();
@@ -47,7 +45,6 @@ size_t step_records(const Core& core, int64_t versions_to_move) {
 }  // namespace
 
 void sometimes_request_split(const Core& core, Commit& commit, Id128 range) {
-  if (!may_split(core)) return;
   const uint64_t one_in = std::clamp<uint64_t>(core.index_limits.versions / 16, 1, kCommitsPerRequest);
   if (core.loop.rng().below(one_in) == 0) commit.put(keys::split_request(range), "");
 }
@@ -64,7 +61,6 @@ Task<Result<int64_t>> IndexSplitter::excess(const BucketRecord& record) {
 }
 
 Task<Result<void>> IndexSplitter::request_if_large(BucketRecord record) {
-  if (!may_split(core_)) co_return Result<void>{};
   CO_TRY(const int64_t to_move, co_await excess(record));
   if (to_move == 0 && record.counted) co_return Result<void>{};
   Commit commit;
@@ -75,15 +71,12 @@ Task<Result<void>> IndexSplitter::request_if_large(BucketRecord record) {
 
 Task<Result<void>> IndexSplitter::poll(engine::GroupId group) {
   Result<void> first_error;
-  kv::ScanOptions options{.begin = std::string(keys::kSplitRequests), .end = kv::prefix_end(keys::kSplitRequests)};
-  for (bool more = may_split(core_); more;) {
-    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(core_.client, group, keys::starting_with(keys::kSplitRequests)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.background_call()));
+    for (const kv::KeyValue& item : items) {
       Result<void> done = co_await look_at(keys::bucket_of(item.key));
       if (!done && first_error) first_error = std::move(done);
     }
-    more = page.more;
-    if (more) options.begin = page.items.back().key + '\0';
   }
   co_return first_error;
 }
@@ -276,9 +269,7 @@ Task<Result<bool>> IndexSplitter::hand_over(StoredRange source) {
   KeyMover mover(core_, source);
   const Result<IndexSize> copied = co_await mover.copy();
   if (!copied && !client::is_unreachable(copied.code())) co_return copied.error();
-  // Earlier releases would go on copying into a closed target.
-  if (!co_await has_all_copies(source.record.range.target) && core_.client.map().format >= control::kRecoveryFormat)
-    co_return co_await cancel_step(std::move(source));
+  if (!co_await has_all_copies(source.record.range.target)) co_return co_await cancel_step(std::move(source));
   if (loss != buckets_.repair().loss_of(source.record.id)) co_return true;
   CO_TRY(const IndexSize moved, copied);
   IndexRange& range = source.record.range;

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "control/pools.h"
 #include "object/data/stored_reader.h"
 #include "object/index/split_test_fixture.h"
 
@@ -13,17 +14,6 @@ namespace {
 
 using SplitCall = client::MemoryClient::Operation;
 using SplitFault = client::MemoryClient::Fault;
-
-TEST_F(SplitTest, NothingSplitsBeforeTheFormatStep) {
-  control::ClusterMap map = world.client.map();
-  map.format = control::kFirstFormat;
-  map.pools.clear();
-  world.client.set_map(map);
-  fill(40);
-  split_all({.versions = 8});
-  EXPECT_EQ(ranges(), 1u);
-  EXPECT_EQ(records(keys::kSplitRequests), 0u);
-}
 
 TEST_F(SplitTest, KeysInAnyOrderSplitEvenlyAndAreCopiedAboutOnce) {
   constexpr size_t kKeys = 400;

@@ -223,10 +223,6 @@ Task<Result<bool>> LossWatch::has_any_changed() {
   co_return false;
 }
 
-bool LossWatch::marks_file_searches() const {
-  return file_search_ && base_.client.map().format >= control::kScaleFormat;
-}
-
 Task<Result<void>> LossWatch::lead() {
   const engine::GroupId system = base_.client.system_group();
   Marks marks = state_.marks.value_or(Marks());
@@ -247,7 +243,7 @@ Task<Result<void>> LossWatch::lead() {
   bool is_due = marks.suspected || latest_loss(base_.client) > client::loss_in_mark(marks.searched) ||
                 (has_lost && began >= state_.routine_search);
   // Older releases search only for objects.
-  is_due |= marks_file_searches() && marks.searched && !marks.searched->contains(kCoveredFiles);
+  is_due |= file_search_ && marks.searched && !marks.searched->contains(kCoveredFiles);
   if (!is_due) {
     CO_TRY(is_due, co_await has_any_changed());
   }
@@ -296,9 +292,8 @@ Task<Result<void>> LossWatch::search(Marks marks) {
   if (found.has_unavailable || state_.others.has_unavailable)
     co_return Error(Errc::unavailable, "the data of some objects or files is unavailable");
   const bool has_lost = found.lost > 0 || !other_alarms().empty();
-  const std::string searched =
-      fmt::format("{}{}{}{}", loss, has_lost ? kFoundLost : "", found.has_coded ? kFoundCoded : "",
-                  marks_file_searches() ? kCoveredFiles : "");
+  const std::string searched = fmt::format("{}{}{}{}", loss, has_lost ? kFoundLost : "",
+                                           found.has_coded ? kFoundCoded : "", file_search_ ? kCoveredFiles : "");
   Commit commit;
   commit.require_unchanged(Guard::record, std::string(keys::kLossSuspected), marks.suspected);
   commit.put(std::string(keys::kLossSearched), searched);

@@ -78,7 +78,6 @@ class LossWatch {
   Task<Result<bool>> has_any_changed();
   Task<Result<void>> search(Marks marks);
   Task<Result<Findings>> search_others();
-  bool marks_file_searches() const;
 
   const Base& base_;
   const Signs signs_;

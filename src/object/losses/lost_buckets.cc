@@ -1,5 +1,6 @@
 // The part of Buckets for a name whose index is out of reach, and for an index that has lost its name.
 #include "base/log.h"
+#include "base/reason.h"
 #include "client/losses.h"
 #include "client/outages.h"
 #include "object/buckets/buckets.h"
@@ -16,7 +17,7 @@ Task<Result<void>> Buckets::drop_stale_entry(std::string name, Found found, Call
 
 Task<Result<void>> Buckets::remove_lost(std::string name, CallContext context) {
   CO_TRY(auto found, co_await find(name, context));
-  if (!found) co_return Error(Errc::not_found, "bucket");
+  if (!found) co_return Error(Errc::not_found, Reason::no_bucket, "bucket");
   // Without the first range, only the directory's mark tells: see mark_protected().
   bool may_be_locked = found->record.revision > 0;
   for (Id128 id = found->record.id; !id.is_zero();) {

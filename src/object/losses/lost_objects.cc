@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "erasure/stripes.h"
 #include "kv/prefix_store.h"
 #include "object/index/ranges.h"
@@ -120,17 +121,14 @@ Task<Result<Id128>> LostObjects::look_at_range(Id128 id) {
 }
 
 Task<Result<void>> LostObjects::look_at_records(engine::GroupId group, std::string prefix) {
-  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
-  for (bool more = true; more && options.begin < options.end;) {
-    CO_TRY(auto page, co_await base_.client.kv_scan(group, options, context_));
-    more = page.more;
-    for (kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(base_.client, group, keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(context_));
+    for (kv::KeyValue& item : items) {
       const Id128 range = keys::bucket_of(item.key);
       if (later_.contains(range)) {
-        options.begin = kv::prefix_end(keys::space_prefix(prefix, range));
+        pages.skip_to(kv::prefix_end(keys::space_prefix(prefix, range)));
         continue;
       }
-      options.begin = item.key + '\0';
       CO_TRY(co_await look_at(group, std::move(item.key), std::move(item.value)));
     }
     CO_TRY(co_await base_.yield(context_.cancel));
@@ -241,9 +239,9 @@ Task<Result<void>> LostObjects::look_at_upload(engine::GroupId group, std::strin
   const std::optional<keys::UploadKey> upload = keys::parse_upload(stored_key);
   if (!upload) co_return Error(Errc::corrupt, "an upload's record has a malformed key");
   const std::string prefix = keys::part_prefix(keys::bucket_of(stored_key), upload->upload);
-  for (kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
-    CO_TRY(const auto page, co_await base_.client.kv_scan(group, options, context_));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(base_.client, group, keys::starting_with(prefix)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context_));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const auto part, PartRecord::decode(item.value));
       ObjectRecord as_object;
       as_object.data = part.data;
@@ -256,9 +254,8 @@ Task<Result<void>> LostObjects::look_at_upload(engine::GroupId group, std::strin
       CO_TRY(co_await report_if_lost(std::move(name), item.value, std::move(as_object)));
       if (report_.lost > before || known_.contains(part.data.id)) co_return Result<void>{};
     }
-    if (!page.more) co_return Result<void>{};
-    options.begin = page.items.back().key + '\0';
   }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> LostObjects::report_if_lost(LostReport::Name name, std::string value, ObjectRecord record) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/reason.h"
 #include "object/keys.h"
 #include "object/lost_objects.h"
 #include "object/records.h"
@@ -104,7 +105,7 @@ TEST_F(MissingGroups, LostDataIsNamedAsSuch) {
     if (got) continue;
     ++gone;
     EXPECT_EQ(got.code(), Errc::corrupt);
-    EXPECT_EQ(got.error().message(), "lost");
+    EXPECT_EQ(got.reason(), Reason::object_lost);
     EXPECT_TRUE(expected.contains(key));
     // It can be replaced, which cures it.
     ASSERT_TRUE(must_put(key, pattern(kChunkedBytes, i)));

@@ -6,6 +6,7 @@
 #include "erasure/stripes.h"
 #include "object/placement/coded_data.h"
 #include "object/records/layout.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 
@@ -26,11 +27,10 @@ void SuspectChunks::add(const engine::ChunkId& chunk) {
 Task<void> SuspectChunks::list_shard(control::ReplicaEntry place, Time deadline) {
   constexpr Duration kBusyPause = milliseconds(20);
   const client::CallContext call{.deadline = deadline, .cancel = context_.cancel};
-  auto chunks = co_await base_.stripes->fragments().corrupt_chunks(place, call);
-  while (chunks.code() == Errc::busy && base_.loop.now() + kBusyPause < deadline) {
-    if (!co_await base_.loop.sleep(kBusyPause, call.cancel)) co_return;
-    chunks = co_await base_.stripes->fragments().corrupt_chunks(place, call);
-  }
+  const auto chunks = co_await retry(
+      base_.loop, {kBusyPause}, deadline, call.cancel,
+      [&] { return base_.stripes->fragments().corrupt_chunks(place, call); },
+      [](Errc code) { return code == Errc::busy; });
   if (!chunks) co_return;
   for (const engine::ChunkId& chunk : *chunks) add(chunk);
 }

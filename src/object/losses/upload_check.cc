@@ -69,8 +69,7 @@ class WipedHolderCheck {
   WipedHolderCheck(const Base& base, client::CallContext context) : base_(base), context_(context) {}
 
   Task<Result<void>> check(DataRef data) {
-    if (base_.stripes == nullptr || map().format < control::kScaleFormat ||
-        std::ranges::none_of(map().devices, &control::DeviceEntry::draining))
+    if (base_.stripes == nullptr || std::ranges::none_of(map().devices, &control::DeviceEntry::draining))
       co_return Result<void>();
     if (data.striping) {
       CO_TRY(const erasure::StripeRun run, stripes_of(base_, data));

@@ -15,7 +15,6 @@ class ConversionTest : public ConfiguredTest {
  public:
   ConversionTest() {
     control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
     const std::vector places(2, map.groups[0].replicas);
     control::add_pool(map, {.name = "slow", .storage_classes = {"STANDARD_IA"}}, places);
     control::add_pool(map, {.name = "cold", .storage_classes = {"GLACIER", "TAPE"}}, places);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/printable.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/index/ranges.h"
 #include "object/keys.h"
@@ -62,14 +63,10 @@ Task<void> Converter::run() {
 
 Task<Result<bool>> Converter::work_in(engine::GroupId group) {
   bool more = false;
-  kv::ScanOptions options{.begin = std::string(keys::kBucketConversions),
-                          .end = kv::prefix_end(keys::kBucketConversions)};
   Result<void> first_error;
-  for (bool more_buckets = true; more_buckets;) {
-    CO_TRY(auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
-    more_buckets = page.more;
-    for (kv::KeyValue& item : page.items) {
-      options.begin = item.key + '\0';
+  for (client::KeyPager pages(core_.client, group, keys::starting_with(keys::kBucketConversions)); pages.more();) {
+    CO_TRY(auto items, co_await pages.next(core_.background_call()));
+    for (kv::KeyValue& item : items) {
       const Result<bool> got_on = co_await convert_bucket(group, std::move(item));
       more |= got_on.value_or(false);
       if (!got_on && first_error) first_error = got_on.error();
@@ -85,10 +82,11 @@ Task<Result<bool>> Converter::convert_versions(engine::GroupId group) {
   kv::ScanOptions options{.begin = std::max(cursors_[group], std::string(keys::kVersionConversions)),
                           .end = kv::prefix_end(keys::kVersionConversions),
                           .max_items = kConvertedPerPage};
-  CO_TRY(const auto page, co_await core_.client.kv_scan(group, std::move(options), core_.background_call()));
-  cursors_[group] = page.more ? page.items.back().key + '\0' : "";
+  client::KeyPager pages(core_.client, group, std::move(options));
+  CO_TRY(const auto items, co_await pages.next(core_.background_call()));
+  cursors_[group] = pages.more() ? pages.rest().begin : "";
   std::vector<Job> jobs;
-  for (const kv::KeyValue& item : page.items) {
+  for (const kv::KeyValue& item : items) {
     CO_TRY(ConversionRecord record, ConversionRecord::decode(item.value));
     jobs.push_back(
         {.bucket = record.bucket, .name = std::move(record.name), .version = {std::move(record.key), record.version}});
@@ -96,7 +94,7 @@ Task<Result<bool>> Converter::convert_versions(engine::GroupId group) {
   co_await run_jobs(&jobs, false);
   Commit done;
   for (size_t i = 0; i < jobs.size(); ++i) {
-    if (is_settled(jobs[i].moved)) done.erase(page.items[i].key);
+    if (is_settled(jobs[i].moved)) done.erase(items[i].key);
   }
   if (done.empty()) co_return jobs.empty() ? Result<bool>(false) : jobs.front().moved.error();
   CO_TRY(co_await done.run(core_.client, group, mem::Purpose::internal, core_.background_call().deadline));

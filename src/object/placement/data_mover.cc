@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/reason.h"
 #include "control/pools.h"
 #include "object/data/stored_reader.h"
 #include "object/losses/suspect_chunks.h"
@@ -32,12 +33,12 @@ Task<Result<uint64_t>> DataMover::move(std::string bucket, ObjectName name, Call
   std::optional<DataId> unreadable;
   for (uint32_t attempt = 0; attempt < kMoveAttempts; ++attempt) {
     Result<Objects::FoundPtr> found = co_await objects_.find(bucket, name, context);
-    if (found.code() == Errc::not_found && found.error().message() != "bucket") co_return 0;
+    if (found.code() == Errc::not_found && found.reason() != Reason::no_bucket) co_return 0;
     if (!found) co_return found.error();
     const DataId data = (*found)->record.data.id;
-    if (unreadable == data) co_return Error(Errc::corrupt, "lost");
+    if (unreadable == data) co_return Error(Errc::corrupt, Reason::object_lost, "lost");
     const auto moved = co_await try_move(bucket, name, *std::move(found), context);
-    if (moved.code() == Errc::not_found && moved.error().message() != "bucket") {
+    if (moved.code() == Errc::not_found && moved.reason() != Reason::no_bucket) {
       unreadable = data;  // or it has been deleted
     } else if (!moved) {
       co_return moved.error();

@@ -18,7 +18,7 @@ class DataMover {
   DataMover(Core& core, Session& session, Objects& objects) : core_(core), session_(session), objects_(objects) {}
 
   // Returns the bytes that it has moved: none if the version is in place, or gone. Errors: corrupt, if its data is
-  // lost or fails the SourceCheck; not_found "bucket"; others that may pass.
+  // lost or fails the SourceCheck; Reason::no_bucket; others that may pass.
   Task<Result<uint64_t>> move(std::string bucket, ObjectName name, CallContext context);
 
  private:

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/decimal.h"
+#include "base/reason.h"
 #include "control/pools.h"
 #include "object/commits/commit.h"
 #include "object/keys.h"
@@ -31,7 +32,7 @@ std::vector<std::string> pool_names(const control::ClusterMap& map) {
 
 Result<control::PoolId> pool_by_name(const control::ClusterMap& map, std::string_view name) {
   if (const auto pool = name.empty() ? map.bucket_pool : control::find_pool(map, name)) return *pool;
-  return Error(Errc::invalid_argument,
+  return Error(Errc::invalid_argument, Reason::unknown_pool,
                fmt::format("no pool '{}'; choose one of: {}", name, fmt::join(pool_names(map), ", ")));
 }
 
@@ -49,7 +50,7 @@ std::vector<engine::GroupId> led_groups(const client::Client& client, const Loca
 
 Task<Result<void>> register_index_group(const Core& core, engine::GroupId group, CallContext context) {
   client::Client& client = core.client;
-  if (client.map().format < control::kGrowthFormat || group.value < client.map().first_groups) co_return Result<void>{};
+  if (group.value < client.map().first_groups) co_return Result<void>{};
   const std::string key(keys::kGroupBound);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(auto old, co_await client.kv_get(client.system_group(), key, core.call(context)));

@@ -17,8 +17,6 @@ using GroupCall = client::MemoryClient::Operation;
 
 class GroupsTest : public StoreTest {
  public:
-  GroupsTest() { edit_map(control::upgrade_format); }
-
   void edit_map(const std::function<void(control::ClusterMap&)>& edit) {
     control::ClusterMap map = world.client.map();
     edit(map);

@@ -9,8 +9,8 @@
 
 #include "base/assert.h"
 #include "base/hex.h"
+#include "client/pagers.h"
 #include "erasure/scrub/mismatch_keys.h"
-#include "kv/prefix_store.h"
 
 namespace cairn::object {
 namespace {
@@ -48,12 +48,11 @@ Result<void> SourceCheck::end_run() {
 Task<Result<void>> SourceCheck::finish(const Base* base, CallContext context) {
   if (unconfirmed_.empty()) co_return Result<void>();
   const std::string prefix(erasure::kMismatchKeys);
-  kv::ScanOptions all{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = erasure::kMostRecordedMismatches};
-  CO_TRY(const kv::ScanResult page,
-         co_await base->client.kv_scan(control::kSystemGroup, std::move(all), base->call(context)));
+  CO_TRY(const auto items, co_await client::scan_all(base->client, control::kSystemGroup, keys::starting_with(prefix),
+                                                     base->call(context), erasure::kMostRecordedMismatches));
   // A full list may lack some.
-  bool is_suspect = page.more || page.items.size() >= erasure::kMostRecordedMismatches;
-  for (const kv::KeyValue& item : page.items) {
+  bool is_suspect = items.size() >= erasure::kMostRecordedMismatches;
+  for (const kv::KeyValue& item : items) {
     const auto fragment = Id128::parse(std::string_view(item.key).substr(prefix.size()));
     is_suspect |= fragment && unconfirmed_.contains(DataId::of_chunk(*fragment));
   }

@@ -41,9 +41,9 @@ inline constexpr uint8_t kRecordVersion = 1;
 inline constexpr uint8_t kExtendedVersion = 3;
 // Of a limited user, and of an access key with a policy. Earlier releases would ignore the limit.
 inline constexpr uint8_t kLimitedVersion = 4;
-// Of a record that names a data pool, a storage class, stripes or a first id. Only in cluster format 3.
+// Of a record that names a data pool, a storage class, stripes or a first id.
 inline constexpr uint8_t kPlacedVersion = 5;
-// Of a user with groups, named policies or a login, of a service account, and of a key that expires. Cluster format 4.
+// Of a user with groups, named policies or a login, of a service account, and of a key that expires.
 // Also of a master key with versions.
 inline constexpr uint8_t kIdentityVersion = 6;
 

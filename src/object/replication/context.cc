@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/reason.h"
 #include "client/losses.h"
 #include "remote/registry.h"
 
@@ -86,17 +87,18 @@ bool is_lasting_failure(const Error& error) {
          code == Errc::permission_denied || code == Errc::corrupt || lacks_encryption_key(error);
 }
 
-bool lacks_encryption_key(const Error& error) {
-  return error.code() == Errc::not_found && error.message() == "encryption key";
-}
+bool lacks_encryption_key(const Error& error) { return error.reason() == Reason::no_encryption_key; }
 
 std::string describe_failure(const Error& error) {
   constexpr size_t kLongest = 600;
   constexpr size_t kHead = 150;
-  if (error.message() == "encryption key") return "its encryption key is missing; see 'cairn kms list'";
-  if (error.message() == "lost") return "its data is lost; see 'cairn check lost'";
-  // The store's errors are often one word, which needs the code.
-  const std::string text = error.message().contains(' ') ? error.message() : error.to_string();
+  const Reason reason = error.reason();
+  if (reason == Reason::no_encryption_key) return "its encryption key is missing; see 'cairn kms list'";
+  if (reason == Reason::object_lost) return "its data is lost; see 'cairn check lost'";
+  // These messages only name what is missing, so they need the code.
+  const bool is_terse = reason == Reason::no_bucket || reason == Reason::no_key || reason == Reason::no_version ||
+                        reason == Reason::no_upload || error.message().empty();
+  const std::string text = is_terse ? error.to_string() : error.message();
   // The cause follows the key, which may be long.
   return text.size() <= kLongest ? text : text.substr(0, kHead) + "..." + text.substr(text.size() - kLongest + kHead);
 }

@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "object/index/objects.h"
 #include "object/replication/options.h"
+#include "reactor/backoff.h"
 #include "reactor/sync.h"
 #include "remote/s3_client.h"
 
@@ -88,6 +89,16 @@ class BufferShare {
 bool is_lasting_failure(const Error& error);
 bool lacks_encryption_key(const Error& error);
 std::string describe_failure(const Error& error);
+
+// For one piece of a long transfer: once it `has_progress`, a short outage must not cost all the pieces so far.
+template <typename Attempt>
+auto retry_in_outage(const ReplicationContext& context, bool has_progress, CancelToken cancel, Attempt attempt) {
+  const Duration poll = context.options.poll;
+  return retry(
+      context.core.loop, {poll * 2, poll * 8}, Time::never(), cancel, std::move(attempt),
+      [retries = has_progress ? 3 : 0](Errc code) mutable { return code == Errc::unavailable && retries-- > 0; });
+}
+
 // Without versioning, a replica would overwrite the previous one. Errors also: condition_failed.
 Task<Result<void>> require_remote_versioning(const ReplicationLink* link);
 

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/replication/prefix_owner.h"
@@ -66,24 +67,23 @@ Task<Result<bool>> MarkQueue::pass() {
   const Core& core = context_.core;
   bool was_due = false;
   first_revision_ = 0;
-  kv::ScanOptions options{.begin = prefix_, .end = kv::prefix_end(prefix_), .max_items = kMarksPerPage};
-  for (bool more = true; more && leads_();) {
+  const kv::ScanOptions range{.begin = prefix_, .end = kv::prefix_end(prefix_), .max_items = kMarksPerPage};
+  for (client::KeyPager pages(core.client, group_, range); pages.more() && leads_();) {
     const bool is_stuck = std::exchange(has_failed_, false) && !has_progressed_;
     if (std::exchange(has_progressed_, false)) backoff_ = {};
     if (is_stuck) {
       backoff_ = std::min(backoff_ * 2 + kBusyMarkPoll, context_.options.poll * kLongestMarkBackoff);
       CO_TRY(co_await core.loop.sleep(backoff_, context_.call().cancel));
     }
-    CO_TRY(auto page, co_await core.client.kv_scan(group_, options, core.background_call()));
-    if (page.items.empty()) break;
-    more = page.more;
-    std::string last = page.items.back().key;
+    CO_TRY(auto items, co_await pages.next(core.background_call()));
+    if (items.empty()) break;
+    std::string last = items.back().key;
     if (prefix_.starts_with(keys::kPendingMarks)) {
       // The key's other versions wait for the next pass, which keeps them in order.
       last.resize(last.size() - sizeof(uint64_t));
     }
-    options.begin = kv::prefix_end(last);
-    CO_TRY(const bool started, co_await start_page(std::move(page.items)));
+    pages.skip_to(kv::prefix_end(last));
+    CO_TRY(const bool started, co_await start_page(std::move(items)));
     was_due |= started;
     // Or the next page would skip the rest of a key that is still busy.
     if (!prefix_.starts_with(keys::kPendingMarks)) co_await senders_.join();

@@ -513,9 +513,6 @@ class PullStep {
 }  // namespace
 
 Task<Result<void>> pull_step(ReplicationContext* context, CallContext call, ReplicationJob* job) {
-  // With an older map, imports would become new versions.
-  if (context->core.client.map().format < control::kScaleFormat)
-    co_return Error(Errc::unavailable, "this node's cluster map is outdated");
   CO_TRY(BucketPtr found, co_await context->store.find_bucket(job->bucket_name, call));
   CO_TRY(ReplicationLink link, co_await context->connect(std::move(found), job->progress.remote, call));
   // The remote also has the versions that were deleted, so it may hold more than the quotas ever allowed.

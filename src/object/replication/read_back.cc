@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reason.h"
 #include "object/keys.h"
 #include "object/replication/marks.h"
 #include "object/replication/remote_reads.h"
@@ -20,7 +21,7 @@ constexpr size_t kMostUnreadableCopies = 4;
 
 struct ComparedRange final : RangeChooser {
   Result<ByteRange> choose(const ObjectInfo& now) override {
-    if (now.size < range.offset + range.length) return Error(Errc::not_found, "version");
+    if (now.size < range.offset + range.length) return Error(Errc::not_found, Reason::no_version, "version");
     return range;
   }
 
@@ -104,7 +105,7 @@ Task<Result<bool>> is_last_copy_intact(ReplicationContext* context, const Replic
       continue;
     }
     if (*compared == CopyComparison::same) co_return i == 0;
-    if (*compared == CopyComparison::local_data_lost) co_return Error(Errc::corrupt, "lost");
+    if (*compared == CopyComparison::local_data_lost) co_return Error(Errc::corrupt, Reason::object_lost, "lost");
   }
   co_return Error(Errc::corrupt,
                   fmt::format("its copy {} at the remote is corrupt or unreadable ({}); replicate to an unused prefix, "

@@ -19,7 +19,6 @@ namespace cairn::object {
 namespace {
 
 constexpr size_t kPulledPieceBytes = size_t{256} << 10;
-constexpr int64_t kPulledRangeAttempts = 4;
 // Among an upload's policy headers: a pull has created it.
 constexpr const char* kPullUploadHeader = "x-cairn-pull";
 
@@ -83,13 +82,8 @@ class ReplicaDownload {
   Task<Result<void>> fetch() {
     std::string().swap(window_.body);
     const remote::GetOptions range{.version_id = data_->version_id, .offset = position_, .length = window_bytes()};
-    Result<remote::GetResult> got = co_await read_remote_range(&context_, &link_, key_, range);
-    // A short outage must not cost all the bytes so far.
-    for (int64_t attempt = 1; attempt < kPulledRangeAttempts && position_ > 0 && got.code() == Errc::unavailable;
-         ++attempt) {
-      CO_TRY(co_await context_.core.loop.sleep(context_.options.poll * attempt * attempt, link_.call.cancel));
-      got = co_await read_remote_range(&context_, &link_, key_, range);
-    }
+    Result<remote::GetResult> got = co_await retry_in_outage(
+        context_, position_ > 0, link_.call.cancel, [&] { return read_remote_range(&context_, &link_, key_, range); });
     // The next listing would name it again.
     if (got.code() == Errc::not_found) co_return Error(Errc::corrupt, "the remote lists it, but does not have it");
     if (!got) co_return got.error();

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/reason.h"
 #include "mem/copy.h"
 #include "object/replication.h"
 
@@ -14,7 +15,6 @@ namespace {
 
 // S3 allows 2 KiB, and servers differ in what they count.
 constexpr size_t kReplicaMetadataBytes = 2000;
-constexpr int64_t kReplicaPartAttempts = 4;
 
 // Servers agree on the signature of printable ASCII only. The origin has what is left out.
 bool fits_http_header(std::string_view name, std::string_view value) {
@@ -156,14 +156,8 @@ class ReplicaUpload final : private RangeChooser {
     for (const uint64_t size : sizes) {
       range = {range.offset + range.length, size};
       const auto number = static_cast<uint32_t>(etags.size() + 1);
-      Result<std::string> etag = co_await send_part(upload, number, range);
-      // A short outage must not cost all the parts so far.
-      for (int64_t attempt = 1; attempt < kReplicaPartAttempts && number > 1 && etag.code() == Errc::unavailable;
-           ++attempt) {
-        CO_TRY(co_await context_.core.loop.sleep(context_.options.poll * attempt * attempt, cancel_));
-        etag = co_await send_part(upload, number, range);
-      }
-      CO_TRY(etags.emplace_back(), std::move(etag));
+      CO_TRY(etags.emplace_back(),
+             co_await retry_in_outage(context_, number > 1, cancel_, [&] { return send_part(upload, number, range); }));
     }
     CO_TRY(co_await require_mark());
     co_return co_await client_.complete_upload(std::move(upload), std::move(etags), std::move(identity), cancel_);
@@ -196,7 +190,7 @@ class ReplicaUpload final : private RangeChooser {
   }
 
   Result<ByteRange> choose(const ObjectInfo& now) override {
-    if (now.sequence != info_.sequence) return Error(Errc::not_found, "version");
+    if (now.sequence != info_.sequence) return Error(Errc::not_found, Reason::no_version, "version");
     return range_;
   }
 

@@ -91,11 +91,6 @@ void ReplicationService::start(const ReplicationOptions& options, LocalGroups lo
   worker_.emplace(context_, *this, std::move(local_groups));
 }
 
-Result<void> ReplicationService::require_format() const {
-  if (core_.client.map().format >= control::kScaleFormat) return {};
-  return Error(Errc::condition_failed, "bucket replication needs cluster format 4: run 'cairn cluster upgrade'");
-}
-
 Task<Result<std::optional<ReplicationJob>>> ReplicationService::read_job(std::string_view tag, Id128 bucket,
                                                                          CallContext context) {
   CO_TRY(const auto bytes, co_await core_.client.kv_get(core_.client.group_of_key(bucket),
@@ -236,7 +231,6 @@ Task<Result<void>> ReplicationService::check_remote(BucketPtr bucket, std::strin
 
 Task<Result<void>> ReplicationService::allow(std::string bucket, std::string remote, CallContext context) {
   if (!remote.empty()) {
-    CO_TRY(require_format());
     CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
     CO_TRY(co_await require_not_ahead(found->id, remote, context));
     CO_TRY(const std::string place, co_await place_of(remote, context));
@@ -287,7 +281,6 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
     };
     co_return co_await change(std::move(bucket), clear, context);
   }
-  CO_TRY(require_format());
   CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
   CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
   if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled))
@@ -349,7 +342,6 @@ Task<Result<void>> ReplicationService::resync(std::string bucket, CallContext co
 
 Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::string remote, PullLimits limits,
                                                   CallContext context) {
-  CO_TRY(require_format());
   CO_TRY(co_await context_.connect(nullptr, remote, context));
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));

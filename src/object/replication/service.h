@@ -31,7 +31,6 @@ class ReplicationService final : public Replication {
   Task<Result<void>> cancel_pull(std::string bucket, CallContext context) override;
 
  private:
-  Result<void> require_format() const;
   Task<Result<std::optional<ReplicationJob>>> read_job(std::string_view tag, Id128 bucket, CallContext context);
   // Unlike pull_of(), it also returns a cancelled pull, as unfinished.
   Task<Result<std::optional<ReplicationJob>>> last_pull(Id128 bucket, CallContext context);

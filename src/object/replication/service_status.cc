@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/prefix_store.h"
+#include "client/pagers.h"
 #include "object/keys.h"
 #include "object/replication/service.h"
 
@@ -30,14 +30,14 @@ bool rules_cover_all(const ReplicationConfig& config) {
 Task<Result<void>> ReplicationService::count_marks(std::string prefix, uint64_t revision, ReplicationStatus* status,
                                                    CallContext context) {
   const bool of_failed = prefix.starts_with(keys::kFailedMarks);
-  kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)};
-  for (;;) {
+  const engine::GroupId group = core_.client.group_of_key(keys::bucket_of(prefix));
+  for (kv::ScanOptions options = keys::starting_with(prefix);;) {
     // Each range is still asked for a few, so that no kind of mark is hidden behind many of the other.
     const bool is_last = status->pending + status->failed >= kMostCountedMarks;
     if (is_last) options.max_items = kListedFailures;
-    CO_TRY(const auto page, co_await core_.client.kv_scan(core_.client.group_of_key(keys::bucket_of(prefix)), options,
-                                                          core_.call(context)));
-    for (const kv::KeyValue& item : page.items) {
+    client::KeyPager pages(core_.client, group, options);
+    CO_TRY(const auto items, co_await pages.next(core_.call(context)));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const ReplicationMark mark, ReplicationMark::decode(item.value));
       if (of_failed && mark.revision == revision) {
         if (status->failed++ < kListedFailures) status->failures.push_back({keys::key_at(item.key), mark.error});
@@ -49,9 +49,9 @@ Task<Result<void>> ReplicationService::count_marks(std::string prefix, uint64_t 
         status->oldest_pending_unix_ns = mark.unix_ns;
       if (status->last_error.empty()) status->last_error = mark.error;
     }
-    status->truncated |= page.more && is_last;
-    if (!page.more || is_last) co_return Result<void>();
-    options.begin = keys::fit(page.items.back().key + '\0');
+    status->truncated |= pages.more() && is_last;
+    if (!pages.more() || is_last) co_return Result<void>();
+    options = pages.rest();
   }
 }
 
@@ -94,7 +94,8 @@ Task<Result<ReplicationStatus>> ReplicationService::status(std::string bucket, C
                                       keys::space_prefix(keys::kLostReplicas, ref.id), core_.call(context)));
   if (lost) {
     out.covers_all = false;
-    out.last_error = kRemoteLossError;
+    out.has_lost_replicas = true;
+    out.last_error = "the remote has lost objects; run cairn replication resync";
   }
   // The pending marks that were not read may be a scan's.
   out.scanning |= out.truncated && out.pending > 0;
@@ -116,11 +117,12 @@ Task<Result<std::vector<ReplicationStatus>>> ReplicationService::statuses(CallCo
                         : ReplicationStatus{.bucket = bucket.name, .last_error = describe_failure(found.error())});
   }
   // Last, because a lookup replaces a lost bucket's entry with a note.
-  for (kv::ScanOptions next{.begin = std::string(keys::kLostBuckets), .end = kv::prefix_end(keys::kLostBuckets)};;) {
+  const kv::ScanOptions notes = keys::starting_with(keys::kLostBuckets);
+  for (client::KeyPager pages(core_.client, core_.client.system_group(), notes); pages.more();) {
     CallContext last = context;
     last.deadline = core_.loop.now() + seconds(5);  // Unavailable buckets may have used up the caller's time.
-    CO_TRY(const auto page, co_await core_.client.kv_scan(core_.client.system_group(), next, core_.call(last)));
-    for (const kv::KeyValue& item : page.items) {
+    CO_TRY(const auto items, co_await pages.next(core_.call(last)));
+    for (const kv::KeyValue& item : items) {
       const std::string name = item.key.substr(keys::kLostBuckets.size());
       const auto at = std::ranges::lower_bound(all, name, {}, &ReplicationStatus::bucket);
       if (at != all.end() && at->bucket == name) continue;
@@ -130,9 +132,8 @@ Task<Result<std::vector<ReplicationStatus>>> ReplicationService::statuses(CallCo
                   .last_error = fmt::format(
                       "the bucket is lost; run 'cairn backup restore --all', or 'cairn bucket accept-loss {}'", name)});
     }
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
   }
+  co_return all;
 }
 
 }  // namespace cairn::object

@@ -9,6 +9,7 @@
 #include "base/alarms.h"
 #include "base/log.h"
 #include "base/printable.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/replication/audit.h"
@@ -30,7 +31,7 @@ void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses,
   std::string names;
   for (const ReplicationStatus& status : statuses) {
     const bool is_unreadable = status.remote.empty() && !status.last_error.empty();
-    if (is_unreadable || status.last_error == kRemoteLossError || (status.configured && status.covers_all)) continue;
+    if (is_unreadable || status.has_lost_replicas || (status.configured && status.covers_all)) continue;
     if (++count <= kNamed) names += (count == 1 ? "" : ", ") + status.bucket;
   }
   if (count == 0) {
@@ -60,7 +61,6 @@ bool ReplicationWorker::leads(engine::GroupId group) const {
 
 Task<void> ReplicationWorker::poll() {
   while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll), context_.call().cancel)) {
-    if (core_.client.map().format < control::kScaleFormat) continue;
     led_ = led_groups(core_.client, local_groups_);
     for (const engine::GroupId group : led_) {
       // Others report a group that can't be read.
@@ -71,17 +71,18 @@ Task<void> ReplicationWorker::poll() {
 
 Task<Result<void>> ReplicationWorker::find_work(engine::GroupId group) {
   constexpr size_t kPrefixBytes = keys::kPendingMarks.size() + sizeof(Id128);
-  kv::ScanOptions options{.begin = std::string(keys::kReplicationWork),
-                          .end = kv::prefix_end(keys::kReplicationWork),
-                          .max_items = 1,
-                          .keys_only = true};
-  for (;;) {
-    CO_TRY(const auto page, co_await core_.client.kv_scan(group, options, core_.background_call()));
-    if (page.items.empty()) co_return Result<void>();
-    const std::string prefix = page.items.front().key.substr(0, kPrefixBytes);
+  const kv::ScanOptions range{.begin = std::string(keys::kReplicationWork),
+                              .end = kv::prefix_end(keys::kReplicationWork),
+                              .max_items = 1,
+                              .keys_only = true};
+  for (client::KeyPager pages(core_.client, group, range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(core_.background_call()));
+    if (items.empty()) break;
+    const std::string prefix = items.front().key.substr(0, kPrefixBytes);
     if (running_.insert(prefix).second) core_.background.spawn(&ReplicationWorker::work, this, group, prefix);
-    options.begin = kv::prefix_end(prefix);
+    pages.skip_to(kv::prefix_end(prefix));
   }
+  co_return Result<void>();
 }
 
 Task<void> ReplicationWorker::work(engine::GroupId group, std::string prefix) {
@@ -194,7 +195,7 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
                          .danger = "these versions have no up-to-date off-site copy",
                          .cure = printable(cure)});
   };
-  const auto lost = std::ranges::find(statuses, kRemoteLossError, &ReplicationStatus::last_error);
+  const auto lost = std::ranges::find_if(statuses, &ReplicationStatus::has_lost_replicas);
   if (lost == statuses.end()) {
     alarms->clear("replication_missing");
   } else {
@@ -204,7 +205,7 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   // With nothing pending, failed or lost, an error is that of the audit.
   const auto unchecked = std::ranges::find_if(statuses, [](const ReplicationStatus& one) {
     return one.configured && one.pending + one.failed == 0 && !one.scanning && !one.last_error.empty() &&
-           one.last_error != kRemoteLossError;
+           !one.has_lost_replicas;
   });
   if (unchecked == statuses.end()) {
     alarms->clear("replication_unchecked");

@@ -9,7 +9,6 @@
 
 #include "object/placement/groups.h"
 #include "object/replication/mark_queue.h"
-#include "object/replication_errors.h"
 
 namespace cairn::object {
 

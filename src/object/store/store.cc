@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "base/reason.h"
 #include "object/data/stored_reader.h"
 #include "object/data/writers.h"
 #include "object/encryption/decrypting_reader.h"
@@ -20,7 +21,8 @@ namespace {
 
 Result<void> check_key(const std::string& key) {
   if (!key.empty() && key.size() <= keys::kMaxObjectKey) return {};
-  return Error(key.empty() ? Errc::invalid_argument : Errc::too_large, "key");
+  return key.empty() ? Error(Errc::invalid_argument, "the key is empty")
+                     : Error(Errc::too_large, "the key is too long");
 }
 
 }  // namespace
@@ -79,8 +81,8 @@ Task<Result<BucketPtr>> Store::find_bucket(std::string name, CallContext context
 }
 Task<Result<BucketPtr>> Store::update_bucket(std::string name, BucketEdit edit, CallContext context) {
   Result<BucketPtr> updated = co_await buckets_.update(name, edit, context);
-  if (updated.code() != Errc::unavailable || updated.error().message() != "uncounted") co_return updated;
-  // An earlier release counts only current versions, so it must end before there are others.
+  if (updated.reason() != Reason::bucket_uncounted) co_return updated;
+  // An uncounted bucket must be counted before it has noncurrent versions.
   CO_TRY(co_await usage(name, context));
   co_return co_await buckets_.update(std::move(name), std::move(edit), context);
 }

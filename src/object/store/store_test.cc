@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/reason.h"
 #include "object/testing/store_test_fixture.h"
 
 namespace cairn::object {
@@ -71,12 +72,12 @@ TEST_F(StoreTest, KeepsAttributes) {
 TEST_F(StoreTest, SaysWhatIsMissing) {
   const auto no_key = body_of("none");
   EXPECT_EQ(no_key.code(), Errc::not_found);
-  EXPECT_EQ(no_key.error().message(), "key");
+  EXPECT_EQ(no_key.reason(), Reason::no_key);
   const auto no_bucket = run(&Store::head, store.get(), std::string("none"), std::string("key"), CallContext{});
   EXPECT_EQ(no_bucket.code(), Errc::not_found);
-  EXPECT_EQ(no_bucket.error().message(), "bucket");
-  EXPECT_EQ(run(&Store::put, store.get(), std::string("none"), std::string("key"), CallContext{}).error().message(),
-            "bucket");
+  EXPECT_EQ(no_bucket.reason(), Reason::no_bucket);
+  EXPECT_EQ(run(&Store::put, store.get(), std::string("none"), std::string("key"), CallContext{}).reason(),
+            Reason::no_bucket);
 }
 
 TEST_F(StoreTest, OverwritesAndRemoves) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bounded_clock.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/records/record_fields.h"
@@ -45,7 +46,7 @@ Task<Result<KeyState>> KeyState::read(Core& core, Buckets::Ref bucket, std::stri
                                       CallContext context) {
   const bool versioned = bucket.config().versioning != Versioning::off;
   if (versioned && keys::version(bucket.id, key, 0).size() > client::Client::kMaxKeyBytes)
-    co_return Error(Errc::too_large, "key");
+    co_return Error(Errc::too_large, "the key is too long");
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     KeyState state(core, bucket, key);
     if (versioned) {
@@ -64,7 +65,7 @@ Task<Result<KeyState>> KeyState::read(Core& core, Buckets::Ref bucket, std::stri
     }
     // A record with a sequence and no history: versioning has begun since `bucket` was read, or the history has.
     const bool overtaken = !state.history_bytes_ && state.current_ && state.current_->sequence != 0;
-    if (!versioned && overtaken) co_return Error(Errc::stale_epoch, "bucket");
+    if (!versioned && overtaken) co_return Error(Errc::stale_epoch, "the bucket's configuration has changed");
     if (!versioned) co_return state;
     CO_TRY(const auto again,
            co_await core.client.kv_get(bucket.group, keys::history(bucket.id, key), core.call(context)));
@@ -84,15 +85,13 @@ Task<Result<void>> KeyState::read_history(std::optional<VersionId> named, CallCo
     newest_.push_back(*current_);
   } else {
     const std::string prefix = keys::version_key_prefix(bucket_.id, key_);
-    kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 2};
+    const kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 2};
     // A page may be short, and a version that was taken for the only one would take the key's history with it.
-    for (bool more = true; more && newest_.size() < 2;) {
-      CO_TRY(const auto page, co_await core_->client.kv_scan(bucket_.group, options, core_->call(context)));
-      for (const kv::KeyValue& item : page.items) {
+    for (client::KeyPager pages(core_->client, bucket_.group, options); pages.more() && newest_.size() < 2;) {
+      CO_TRY(const auto items, co_await pages.next(core_->call(context)));
+      for (const kv::KeyValue& item : items) {
         CO_TRY(newest_.emplace_back(), ObjectRecord::decode(item.value));
       }
-      more = page.more;
-      if (more) options.begin = page.items.back().key + '\0';
     }
   }
   if (!named) {

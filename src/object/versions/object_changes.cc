@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/bounded_clock.h"
+#include "base/reason.h"
 #include "object/events.h"
 #include "object/index/objects.h"
 #include "object/keys.h"
@@ -41,7 +42,7 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
     if (conditions.only_if_stored && !state.current()) return removed;
     ObjectRecord marker{.modified_unix_ns = latest_unix_ns(core_.wall), .delete_marker = true};
     const VersionId id = conditions.keeps_noncurrent ? state.id_that_keeps_noncurrent() : kNullVersion;
-    if (conditions.by_lifecycle && target != nullptr && core_.client.map().format >= control::kScaleFormat)
+    if (conditions.by_lifecycle && target != nullptr)
       marker.replication.expired_sequence = imported_sequence(state.target_info());
     marker.replication.state = first_replication_state(ref.config(), name.key, marker);
     change.usage = state.add(change.commit, marker, id);
@@ -64,7 +65,7 @@ Result<Removed> Objects::plan_removal(Change& change, const Buckets::Ref& ref, c
 
 Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, WriteConditions conditions,
                                       CallContext context) {
-  if (conditions.imported && !name.version && core_.client.map().format >= control::kScaleFormat)
+  if (conditions.imported && !name.version)
     co_return co_await import_marker(std::move(bucket), std::move(name.key), *conditions.imported, context);
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
   if (name.key.size() > keys::kMaxObjectKey) co_return Removed{};
@@ -88,7 +89,7 @@ Task<Result<Removed>> Objects::remove(std::string bucket, ObjectName name, Write
 
 Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context) {
   CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), name.key, context));
-  if (name.key.size() > keys::kMaxObjectKey) co_return Error(Errc::not_found, "key");
+  if (name.key.size() > keys::kMaxObjectKey) co_return Error(Errc::not_found, Reason::no_key, "key");
   RetryBudget budget(core_.loop, context.deadline);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     context.deadline = budget.deadline();

@@ -1,5 +1,6 @@
 #include "object/versions/object_lock.h"
 
+#include "base/reason.h"
 #include "base/time.h"
 
 namespace cairn::object {
@@ -8,7 +9,7 @@ namespace {
 // A single node that was off for less than this keeps taking writes.
 constexpr Duration kMaxRetentionError = seconds(int64_t{30} * 86'400);
 
-Error locked() { return {Errc::permission_denied, "object lock"}; }
+Error locked() { return {Errc::permission_denied, Reason::object_locked, "object lock"}; }
 
 bool binds(const Retention& retention, bool bypass_governance, int64_t now_unix_ns) {
   return retention.in_force(now_unix_ns) && (retention.mode == LockMode::compliance || !bypass_governance);

@@ -10,7 +10,7 @@
 
 namespace cairn::object {
 
-// Errors of both: permission_denied "object lock".
+// Errors of both: Reason::object_locked.
 Result<void> check_may_remove(const Attributes& version, bool bypass_governance, int64_t now_unix_ns);
 Result<void> check_retention_change(const Retention& before, const Retention& after, bool bypass_governance,
                                     int64_t now_unix_ns);

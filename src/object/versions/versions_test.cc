@@ -1,6 +1,8 @@
 // Versioning and object lock, one request at a time. The simulator's scenario `versions` adds races and faults.
 #include "object/testing/configured_test_fixture.h"
 
+#include "base/reason.h"
+
 namespace cairn::object {
 namespace {
 
@@ -45,7 +47,7 @@ TEST_F(VersionsTest, EachWriteIsAVersionAndADeleteOnlyHidesThem) {
   EXPECT_TRUE(list({})->objects.empty());
   EXPECT_EQ(read({"key", kNullVersion}), "before");
   EXPECT_TRUE(read({"key", first}).value_or("") == large);
-  EXPECT_EQ(read({"key", marker + 1}).error().message(), "version");
+  EXPECT_EQ(read({"key", marker + 1}).reason(), Reason::no_version);
   EXPECT_EQ(used(), (Usage{0, 0, 3, kChunkedBytes + 12}));
   EXPECT_EQ(wait(&Store::remove_bucket).code(), Errc::condition_failed);
 
