@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "client/losses.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "control/pool_names.h"
 #include "control/sealed.h"
 #include "file/catalog_key.h"
@@ -137,11 +138,6 @@ FileSystem Catalog::unavailable(const std::string& name, Id128 id, ResourceLabel
           .labels = std::move(labels)};
 }
 
-Result<void> Catalog::check_can_store(const ResourceLabels& labels) const {
-  if (labels.empty() || files_.has_recovery_format()) return {};
-  return Error(Errc::condition_failed, "a label needs cluster format 3; run 'cairn cluster upgrade'");
-}
-
 Task<Status> Catalog::change(Id128 id, Operation operation, CallContext context) {
   co_return (co_await files_.call({.file_system = id, .operation = std::move(operation)}, context)).status;
 }
@@ -153,7 +149,6 @@ Task<Result<FileSystem>> Catalog::find(std::string name, CallContext context) {
 
 Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, Rng& secrets, CallContext context,
                                          std::string pool, ResourceLabels labels) {
-  CO_TRY(check_can_store(labels));
   const bool is_staged = staged_ == Staged::visible && is_staged_name(name);
   if (!is_staged) CO_TRY(check_file_system_name(name));
   CO_TRY(const control::PoolId pool_id, control::replicated_pool_named(files_.client().map(), pool));
@@ -178,11 +173,12 @@ Task<Result<FileSystem>> Catalog::create(std::string name, op::SetQuota quota, R
 
 Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context, Selector selects) {
   std::vector<FileSystem> all;
-  for (kv::ScanOptions next{.begin = std::string(kCatalogPrefix), .end = kv::prefix_end(kCatalogPrefix)};;) {
-    CO_TRY(const auto page, co_await files_.client().kv_scan(files_.client().system_group(), next, context));
+  const kv::ScanOptions range{.begin = std::string(kCatalogPrefix), .end = kv::prefix_end(kCatalogPrefix)};
+  for (client::KeyPager pages(files_.client(), files_.client().system_group(), range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
     std::vector<engine::GroupId> groups;
     std::vector<kv::KeyValue> selected;
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const CatalogEntry entry, unseal_entry(item.value));
       const std::string name = item.key.substr(kCatalogPrefix.size());
       if (hides(name) || (selects && !selects(name, entry.labels))) continue;
@@ -202,9 +198,8 @@ Task<Result<std::vector<FileSystem>>> Catalog::list(CallContext context, Selecto
           one.code() == Errc::not_found && client::last_loss(files_.client(), files_.client().group_of_key(id)) == 0;
       if (!is_removed) all.push_back(one ? *std::move(one) : unavailable(name, id, entry.labels));
     }
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
   }
+  co_return all;
 }
 
 Task<Result<void>> Catalog::remove(std::string name, bool with_content, CallContext context) {
@@ -242,7 +237,6 @@ Task<Result<FileSystem>> Catalog::set_labels(std::string name,
     CO_TRY(const auto old, co_await read_entry(name, context));
     CO_TRY(FileSystem found, co_await describe(name, old, context));
     CO_TRY(found.labels, revise(found.labels));
-    CO_TRY(check_can_store(found.labels));
     const std::string entry = seal_entry({.id = found.id, .labels = found.labels});
     const Result<void> replaced = co_await replace_entry(name, old, entry, context);
     if (replaced) co_return found;
@@ -268,12 +262,7 @@ Task<Result<FileSystem>> Catalog::set_export(std::string name, op::SetExport wan
                                 wanted.network, enclosing->network));
   }
   Operation operation = wanted;
-  if (server_groups && files_.has_recovery_format()) {
-    operation = op::SetExportWithGroups{wanted, *server_groups};
-  } else if (server_groups.value_or(false)) {
-    co_return Error(Errc::condition_failed,
-                    "looking up groups on the server needs cluster format 3; run 'cairn cluster upgrade'");
-  }
+  if (server_groups) operation = op::SetExportWithGroups{wanted, *server_groups};
   const Status status = co_await change(found.id, std::move(operation), context);
   if (status == Status::not_found) {
     co_return Error(Errc::not_found, fmt::format("file system '{0}' is not exported to {1}; 'cairn fs show {0}' lists "

@@ -47,7 +47,7 @@ class Catalog {
 
   // These return the file system as it is afterwards.
   Task<Result<FileSystem>> set_quota(std::string name, op::SetQuota quota, CallContext context);
-  // `revise` may be called more than once. Labels need cluster format 3.
+  // `revise` may be called more than once.
   Task<Result<FileSystem>> set_labels(std::string name, std::function<Result<ResourceLabels>(ResourceLabels)> revise,
                                       CallContext context);
   Task<Result<FileSystem>> set_export(std::string name, op::SetExport change, CallContext context,
@@ -65,7 +65,6 @@ class Catalog {
                                    std::optional<std::string> entry, CallContext context);
   Task<Result<FileSystem>> describe(const std::string& name, std::optional<std::string> entry, CallContext context);
   FileSystem unavailable(const std::string& name, Id128 id, ResourceLabels labels) const;
-  Result<void> check_can_store(const ResourceLabels& labels) const;
   Task<Status> change(Id128 id, Operation operation, CallContext context);
 
   FileClient& files_;

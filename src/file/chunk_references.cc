@@ -3,6 +3,7 @@
 #include <array>
 #include <string>
 
+#include "client/pagers.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
 #include "kv/prefix_store.h"
@@ -18,11 +19,11 @@ Task<Result<void>> find_references_of(client::Client& client, engine::GroupId gr
                          std::string{keys::kHistory, keys::kMapping}, std::string{keys::kRetained},
                          std::string{keys::kGarbage}};
   for (const std::string& kind : kinds) {
-    for (kv::ScanOptions next{.begin = prefix + kind, .end = kv::prefix_end(prefix + kind)};;) {
-      CO_TRY(const auto page, co_await client.kv_scan(group, next, {}));
+    const kv::ScanOptions range{.begin = prefix + kind, .end = kv::prefix_end(prefix + kind)};
+    for (client::KeyPager pages(client, group, range, client::KeyPager::End::empty_page); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next({}));
       if (cancel.cancelled()) co_return Error(cancel.reason());
-      if (page.items.empty()) break;
-      for (const kv::KeyValue& item : page.items) {
+      for (const kv::KeyValue& item : items) {
         if (kind.back() == keys::kMapping) {
           CO_TRY(const Mapping mapping, unseal_record<Mapping>(item.value));
           see(mapping.chunk);
@@ -30,7 +31,6 @@ Task<Result<void>> find_references_of(client::Client& client, engine::GroupId gr
           see(keys::trailing_id(item.key));
         }
       }
-      next.begin = page.items.back().key + '\0';
     }
   }
   co_return Result<void>{};
@@ -40,19 +40,20 @@ Task<Result<void>> find_references_of(client::Client& client, engine::GroupId gr
 
 Task<Result<std::vector<Id128>>> file_systems_in(client::Client& client, engine::GroupId group) {
   std::vector<Id128> ids;
-  kv::ScanOptions next{.begin = std::string(keys::kFileSystems),
-                       .end = kv::prefix_end(keys::kFileSystems),
-                       .max_items = 1,
-                       .keys_only = true};
-  for (;;) {
-    CO_TRY(const auto page, co_await client.kv_scan(group, next, {}));
-    if (page.items.empty()) co_return ids;
-    const std::string prefix = page.items.front().key.substr(0, keys::prefix({}).size());
+  const kv::ScanOptions range{.begin = std::string(keys::kFileSystems),
+                              .end = kv::prefix_end(keys::kFileSystems),
+                              .max_items = 1,
+                              .keys_only = true};
+  for (client::KeyPager pages(client, group, range, client::KeyPager::End::empty_page); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next({}));
+    if (items.empty()) break;
+    const std::string prefix = items.front().key.substr(0, keys::prefix({}).size());
     // A bucket's table of index ranges has the same prefix, and its values are bare ids.
     CO_TRY(const auto header, co_await client.kv_get(group, prefix + std::string(keys::kHeader), {}));
     if (header && header->size() != sizeof(Id128)) ids.push_back(keys::trailing_id(prefix));
-    next.begin = kv::prefix_end(prefix);
+    pages.skip_to(kv::prefix_end(prefix));
   }
+  co_return ids;
 }
 
 Task<Result<void>> find_chunk_references(client::Client& client, engine::GroupId group,

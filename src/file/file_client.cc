@@ -13,6 +13,7 @@
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
 #include "mem/spill_guard.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
 
@@ -23,10 +24,13 @@ constexpr Duration kFileCallTime = seconds(30);
 
 }  // namespace
 
-Task<bool> FileClient::Backoff::wait() {
-  const Duration pause = std::exchange(pause_, std::clamp(pause_ * 2, microseconds(500), milliseconds(100)));
-  if (loop_.now() + pause >= context_.deadline || context_.cancel.cancelled()) co_return false;
-  co_return pause.ns == 0 || (co_await loop_.sleep(pause, context_.cancel)).has_value();
+Backoff FileClient::new_backoff(const CallContext& context) const {
+  return {context_.loop, {microseconds(500), milliseconds(100)}, context.deadline, context.cancel};
+}
+
+Task<bool> FileClient::may_retry(Backoff& backoff, uint32_t waits, const CallContext& context) {
+  if (waits > 0 && context_.loop.now() < context.deadline) (void)co_await backoff.wait();
+  co_return context_.loop.now() < context.deadline && !context.cancel.cancelled();
 }
 
 Id128 FileClient::new_id() {
@@ -70,9 +74,9 @@ Task<void> FileClient::ask(const Request& request, Reply& reply, CallContext con
     done = co_await context_.own->execute(group, request, reply, deadline.token());
   }
   // Every request may be repeated.
-  for (Backoff backoff(context_.loop, context);
-       !done && request_status(request.claim, done.error()) == Status::unavailable;) {
-    if (!co_await backoff.wait()) break;
+  Backoff backoff = new_backoff(context);
+  for (uint32_t waits = 0; !done && request_status(request.claim, done.error()) == Status::unavailable; ++waits) {
+    if (!co_await may_retry(backoff, waits, context)) break;
     done = co_await (request.claim.holder.is_zero() ? ask_by_message<FileCall>(group, request, reply, context)
                                                     : ask_by_message<LeasedFileCall>(group, request, reply, context));
   }
@@ -110,10 +114,11 @@ Task<Reply> FileClient::call(Request request, CallContext context) {
   context = with_deadline(context);
   if (request.id.is_zero() && needs_id(request.operation)) request.id = new_id();
   Reply reply;
-  for (Backoff backoff(context_.loop, context);;) {
+  Backoff backoff = new_backoff(context);
+  for (uint32_t waits = 0;; ++waits) {
     co_await ask(request, reply, context);
     if (reply.status != Status::try_again) co_return reply;
-    if (!co_await backoff.wait()) co_return Reply{.status = Status::unavailable};
+    if (!co_await may_retry(backoff, waits, context)) co_return Reply{.status = Status::unavailable};
   }
 }
 

@@ -11,6 +11,7 @@
 #include "file/chunk_grants.h"
 #include "file/protocol.h"
 #include "mem/pool.h"
+#include "reactor/backoff.h"
 
 namespace cairn::file {
 
@@ -40,7 +41,7 @@ class FileClient {
   // pool gives them. Whole pages are not copied. With Stability::unstable, Reply::durability says whether it is
   // durable.
   Task<Reply> write(Request request, uint64_t offset, mem::BufChain data, CallContext context);
-  // The same at the end of the file, and atomic. `data` has at most 4 MiB. Needs cluster format 3.
+  // The same at the end of the file, and atomic. `data` has at most 4 MiB.
   Task<Reply> append(Request request, mem::BufChain data, CallContext context);
   // The range reads as zeroes, and gives its space back. The file's size stays.
   Task<Reply> punch_hole(Request request, uint64_t offset, uint64_t length, CallContext context);
@@ -77,14 +78,10 @@ class FileClient {
   Loop& loop() { return context_.loop; }
   mem::Pool& pool() { return context_.pool; }
   client::Client& client() { return context_.client; }
-  // Whether every leader knows the operations that need cluster format 3.
-  bool has_recovery_format() const { return context_.client.map().format >= control::kRecoveryFormat; }
-  bool has_scale_format() const { return context_.client.map().format >= control::kScaleFormat; }
   // Unique among all clients.
   Id128 new_id();
 
  private:
-  class Backoff;
   struct Piece {
     ChunkWrite write;
     mem::BufChain data;
@@ -100,6 +97,10 @@ class FileClient {
   };
 
   CallContext with_deadline(CallContext context) const;
+  // For the tries of something that the leader has put off.
+  Backoff new_backoff(const CallContext& context) const;
+  // False: there is no time for another try. The first wait takes no time, since each copy of a chunk leads to one.
+  Task<bool> may_retry(Backoff& backoff, uint32_t waits, const CallContext& context);
   // One round trip.
   Task<void> ask(const Request& request, Reply& reply, CallContext context);
   template <typename Method>
@@ -143,19 +144,6 @@ class FileClient {
   // The chunks that are being copied, by file and index. Other writers wait instead of making copies of their own.
   using ChunkName = std::tuple<Id128, uint64_t, uint64_t>;
   std::map<ChunkName, std::shared_ptr<Event>> copies_;
-};
-
-// The pauses between tries of something that the leader has put off.
-class FileClient::Backoff {
- public:
-  Backoff(Loop& loop, const CallContext& context) : loop_(loop), context_(context) {}
-  // False: there is no time for another try.
-  Task<bool> wait();
-
- private:
-  Loop& loop_;
-  const CallContext& context_;
-  Duration pause_{};
 };
 
 }  // namespace cairn::file

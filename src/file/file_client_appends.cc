@@ -8,6 +8,7 @@
 #include "engine/geometry.h"
 #include "file/file_client.h"
 #include "file/request_status.h"
+#include "reactor/backoff.h"
 
 namespace cairn::file {
 
@@ -18,7 +19,8 @@ Task<Reply> FileClient::append(Request request, mem::BufChain data, CallContext 
   const Id128 id = request.id.is_zero() ? new_id() : request.id;
   Reply reply;
   Id128 missing;
-  for (Backoff backoff(context_.loop, context);;) {
+  Backoff backoff = new_backoff(context);
+  for (uint32_t waits = 0;; ++waits) {
     CallContext limited = context;
     limited.deadline = std::min(context.deadline, context_.loop.now() + kChunkWriteTime);
     request.id = id;
@@ -40,7 +42,7 @@ Task<Reply> FileClient::append(Request request, mem::BufChain data, CallContext 
     if (reply.ok()) co_return reply;
     if (reply.status != Status::try_again && reply.status != Status::unavailable)
       co_return Reply{.status = reply.status};
-    if (!co_await backoff.wait()) co_return Reply{.status = Status::unavailable};
+    if (!co_await may_retry(backoff, waits, context)) co_return Reply{.status = Status::unavailable};
   }
 }
 

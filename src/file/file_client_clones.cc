@@ -100,14 +100,7 @@ Task<Reply> FileClient::clone(Request request, CloneRange range, CallContext con
 
 Task<Reply> FileClient::extend(Request request, uint64_t size, CallContext context) {
   request.operation = op::Extend{size};
-  if (has_recovery_format()) co_return co_await call(std::move(request), context);
-  for (;;) {
-    Reply file = co_await call(about(request, request.node, op::GetAttributes()), context);
-    if (!file.ok() || file.file.after->size >= size) co_return file;
-    const op::SetAttributes extension{.changes = {.size = size}, .if_ctime = file.file.after->ctime};
-    file = co_await call(about(request, request.node, extension), context);
-    if (file.status != Status::changed) co_return file;
-  }
+  return call(std::move(request), context);
 }
 
 Task<Reply> FileClient::allocate(Request request, Allocation range, CallContext context) {
@@ -138,8 +131,7 @@ Task<FsResult<bool>> FileClient::share_chunk(Request request, CloneRange piece, 
   const Reply planned = co_await call(about(request, request.node, begin), context);
   if (!planned.ok()) co_return planned.status;
   if (planned.chunk.step != ChunkPlan::Step::copy) co_return false;
-  // The source has been truncated since. An earlier release doesn't tell.
-  if (planned.offset != 0 && planned.offset < piece.source_offset + piece.length) co_return false;
+  if (planned.offset < piece.source_offset + piece.length) co_return false;  // The source has been truncated since.
   const Result<void> made = co_await make_copy(planned, context);
   if (made.code() == Errc::not_found) co_return false;  // The source has been replaced since.
   if (is_lost_grant(made.code())) co_return false;

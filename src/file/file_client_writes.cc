@@ -11,6 +11,7 @@
 #include "file/file_client.h"
 #include "file/request_status.h"
 #include "mem/copy.h"
+#include "reactor/backoff.h"
 
 namespace cairn::file {
 namespace {
@@ -91,7 +92,8 @@ Task<Reply> FileClient::punch_hole(Request request, uint64_t offset, uint64_t le
 Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, CallContext context) {
   const bool may_be_inline = piece.write.offset + piece.write.length <= kInlineBytes;
   Id128 missing;
-  for (Backoff backoff(context_.loop, context);;) {
+  Backoff backoff = new_backoff(context);
+  for (uint32_t waits = 0;; ++waits) {
     request.id = piece.id;
     piece.write.ticket = new_ticket();
     std::string data = piece.write.punches_hole ? encode(piece.last_of_hole)
@@ -112,7 +114,7 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
       co_await replace_chunk(request, piece, reply, missing, limited);
     }
     const bool again = reply.status == Status::try_again || reply.status == Status::unavailable;
-    if (again && co_await backoff.wait()) continue;
+    if (again && co_await may_retry(backoff, waits, context)) continue;
     if (!reply.ok()) reply = {.status = again ? Status::unavailable : reply.status};
     co_return;
   }
@@ -120,7 +122,7 @@ Task<void> FileClient::write_piece(Request& request, Piece piece, Reply& reply, 
 
 mem::BufChain FileClient::merge_with_inline_data(Reply& planned, const Piece& piece) {
   const uint64_t end = piece.write.offset + piece.write.length;
-  if (!planned.chunk.source.is_zero() || end > kMergedWriteBytes || !has_scale_format()) return {};
+  if (!planned.chunk.source.is_zero() || end > kMergedWriteBytes) return {};
   ASSERT(piece.data.size() == piece.write.length);  // The leader punches holes into inline data itself.
   // A writer must not wait for more client memory, and the write itself needs the pool's reserves to complete.
   mem::BufChain merged =

@@ -122,14 +122,14 @@ struct Rename {
   bool no_replace = false;
   auto fields(this auto& self) { return std::tie(self.name, self.to_directory, self.to_name, self.no_replace); }
 };
-// Swaps the files of two names. Needs cluster format 3.
+// Swaps the files of two names.
 struct Exchange {
   std::string name{};
   Node to_directory{};
   std::string to_name{};
   auto fields(this auto& self) { return std::tie(self.name, self.to_directory, self.to_name); }
 };
-// Raises the size to at least this, and sets the times. Needs cluster format 3.
+// Raises the size to at least this, and sets the times.
 struct Extend {
   uint64_t size = 0;
   auto fields(this auto& self) { return std::tie(self.size); }
@@ -170,7 +170,7 @@ struct EndWrite {
 };
 constexpr EndWrite::Outcome last_value(EndWrite::Outcome /*unused*/) { return EndWrite::Outcome::unknown; }
 
-// An InstallChunk for a copy of inline data that also contains this write, which it completes. Needs cluster format 4.
+// An InstallChunk for a copy of inline data that also contains this write, which it completes.
 struct InstallWrite {
   ChunkWrite write{};
   ChunkPlan plan{};
@@ -207,7 +207,7 @@ struct SetXattr {
 };
 // Reply::data has each name, followed by a zero byte.
 struct ListXattrs {};
-// These two are for NFS, and need cluster format 4. Reply::data is an AclPair.
+// These two are for NFS. Reply::data is an AclPair.
 struct GetAcls {};
 // Of each ACL: none leaves it as it is, and an empty one removes it.
 struct SetAcls {
@@ -303,7 +303,7 @@ struct SetExport {
     return std::tie(self.network, self.remove, self.read_only, self.root_squash, self.privileged_ports);
   }
 };
-// A SetExport that also sets Export::server_groups. Needs cluster format 3.
+// A SetExport that also sets Export::server_groups.
 struct SetExportWithGroups {
   SetExport change{};
   bool server_groups = false;
@@ -324,7 +324,7 @@ struct Destroy {
   auto fields(this auto& self) { return std::tie(self.with_content); }
 };
 
-// The rest is for backups, and needs cluster format 4.
+// The rest is for backups.
 struct CreateLabeledSnapshot {
   std::string name{};
   std::vector<Label> labels{};
@@ -387,7 +387,7 @@ bool is_write(const Operation& operation);
 // For NFS's WRITE and COMMIT: docs/decisions/0181-unstable-writes-and-reserved-chunks.md. Every request that is not
 // `unstable` commits the unstable writes of the files that it looks at.
 enum class Stability : uint8_t {
-  unreported,  // stable, and the reply has no verifier; the only choice before cluster format 4, or with a LeaseClaim
+  unreported,  // stable, and the reply has no verifier; the only choice with a LeaseClaim
   stable,
   unstable,
 };

@@ -30,8 +30,8 @@ inline constexpr uint64_t kRootInode = 1;
 inline constexpr uint64_t kSnapshotsInode = 2;
 inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
-// After an unnoticed rollback, the counter of inodes repeats while clients still have handles. So from cluster format 4
-// on, an inode's number also has a generation, which each leader draws at random:
+// After an unnoticed rollback, the counter of inodes repeats while clients still have handles. So an inode's number
+// also has a generation, which each leader draws at random:
 //
 //   bit 63: 0 | bit 62: 1 | bits 44 to 61: generation | bits 0 to 43: counter
 inline constexpr uint64_t kInodeHasGeneration = uint64_t{1} << 62;
@@ -188,7 +188,7 @@ struct Export {
   bool read_only = false;
   bool root_squash = true;
   bool privileged_ports = false;  // only from ports below 1024
-  bool server_groups = false;     // the gateway looks up a user's groups; needs cluster format 3
+  bool server_groups = false;     // the gateway looks up a user's groups
 
   auto fields(this auto& self) {
     return std::tuple_cat(std::tie(self.network, self.read_only, self.root_squash),

@@ -27,7 +27,7 @@ Task<void> report_buffered_files(FileClient* files, const WriteBuffer* buffer, I
     LeaseRenewal report{.file_system = file_system, .holder = claim.holder, .leader = leader};
     for (const uint64_t inode : buffer->dirty_inodes()) report.returned.push_back({inode, kWriteLease, claim.epoch});
     if (report.returned.empty()) break;
-    if (!files->has_scale_format() || report.returned.size() > kMaxLeasesOfMessage) continue;
+    if (report.returned.size() > kMaxLeasesOfMessage) continue;
     const Result<LeaseRecalls> reply =
         co_await files->renew_leases(std::move(report), {.deadline = loop.now() + kBufferReportTime, .cancel = cancel});
     if (reply) leader = reply->leader;
@@ -268,13 +268,6 @@ Task<Reply> CachingClient::write(Request request, std::optional<uint64_t> offset
 Task<Reply> CachingClient::send_write(Request request, std::optional<uint64_t> offset, mem::BufChain data,
                                       CallContext context) {
   FileClient& files = context_.files;
-  // The leader may run a release that has no appends.
-  if (!offset && !files.has_recovery_format()) {
-    request.operation = op::GetAttributes();
-    Reply found = co_await files.call(request, context);
-    if (!found.ok()) co_return found;
-    offset = found.file.after->size;
-  }
   request.operation = op::BeginWrite();
   Reply reply = co_await (offset ? files.write(request, *offset, std::move(data), context)
                                  : files.append(request, std::move(data), context));

@@ -27,15 +27,16 @@ client::CallContext AddressKeeper::call_context() {
 
 Task<void> AddressKeeper::run() {
   Loop& loop = context_.loop;
-  for (Time listed; !scope_.token().cancelled();) {
+  Time listed;
+  Time next = loop.now();
+  while (co_await loop.sleep_until(next, scope_.token())) {
     const Time began = loop.now();
     const auto all = co_await store_.list(call_context());
     if (all) {
       watch(*all, std::exchange(listed, loop.now()) + kRoundInterval * 2 > loop.now());
       co_await round(*all);
     }
-    const Time next = began + (all && all->empty() ? kIdleRoundInterval : kRoundInterval);
-    if (next > loop.now()) (void)co_await loop.sleep(next - loop.now(), scope_.token());
+    next = began + (all && all->empty() ? kIdleRoundInterval : kRoundInterval);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "client/pagers.h"
 #include "control/sealed.h"
 #include "file/codec.h"
 #include "kv/prefix_store.h"
@@ -39,20 +40,18 @@ Result<Address> parse_floating_address(std::string_view text) {
 }
 
 Task<Result<std::vector<FloatingAddress>>> AddressStore::list(CallContext context) {
+  const kv::ScanOptions range{.begin = std::string(kAddressPrefix), .end = kv::prefix_end(kAddressPrefix)};
+  CO_TRY(const auto items, co_await client::scan_all(client_, client_.system_group(), range, context));
   std::vector<FloatingAddress> all;
-  for (kv::ScanOptions next{.begin = std::string(kAddressPrefix), .end = kv::prefix_end(kAddressPrefix)};;) {
-    CO_TRY(const auto page, co_await client_.kv_scan(client_.system_group(), next, context));
-    for (const kv::KeyValue& item : page.items) {
-      FloatingAddress& one =
-          all.emplace_back(item.key.substr(kAddressPrefix.size()), Address(), AddressRecord(), item.value);
-      CO_TRY(one.address, Address::parse(one.name, 0));
-      CO_TRY(const std::string_view bytes,
-             control::unseal(kAddressType, kAddressVersion, "floating address", item.value));
-      if (!decode(bytes, one.record)) co_return Error(Errc::corrupt, "floating address: its record can't be parsed");
-    }
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
+  for (const kv::KeyValue& item : items) {
+    FloatingAddress& one =
+        all.emplace_back(item.key.substr(kAddressPrefix.size()), Address(), AddressRecord(), item.value);
+    CO_TRY(one.address, Address::parse(one.name, 0));
+    CO_TRY(const std::string_view bytes,
+           control::unseal(kAddressType, kAddressVersion, "floating address", item.value));
+    if (!decode(bytes, one.record)) co_return Error(Errc::corrupt, "floating address: its record can't be parsed");
   }
+  co_return all;
 }
 
 // As internal, so that clients of a full pool keep the address through which they can delete.

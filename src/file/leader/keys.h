@@ -4,9 +4,9 @@
 //   G                            Settings
 //   K                            LeaseHolders
 //   L                            the loss after which the header's numbers were advanced (client/losses.h)
-//   N snapshot                   SnapshotLabels; from cluster format 4
+//   N snapshot                   SnapshotLabels
 //   S                            SnapshotsChange
-//   V loss                       Job: no chunk was missing after that loss in the pool; from cluster format 4
+//   V loss                       Job: no chunk was missing after that loss in the pool
 //   i inode                      Inode                      *
 //   n directory name             Name                       *
 //   c directory cookie           Listed                     *

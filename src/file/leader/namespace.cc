@@ -163,7 +163,6 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
 
 Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGrants* grants) {
   bool has_waited = false;
-  state_.has_scale_format = context_.host.map().format >= control::kScaleFormat;
   state_.cache.trim(committed_);
   for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
     while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));

@@ -185,11 +185,7 @@ Task<Result<srpc::Message<ChunkRights>>> Service::check_chunk(srpc::CallContext&
 Task<void> Service::watch_groups() {
   while (co_await shared_.loop.sleep(kWatchInterval, background_.token())) {
     grants_.expire(shared_.loop.now());
-    for (const auto& [id, space] : namespaces_) {
-      if (!space->store().leads()) space->fail(Error(Errc::unavailable, "another replica leads"));
-      space->trim_if_idle();
-    }
-    std::erase_if(namespaces_, [](const auto& entry) { return entry.second->has_failed(); });
+    tend_namespaces();
     // An error is met again by the next round, or by a request.
     std::vector<engine::GroupId> here;
     for (const replica::Group* group : shared_.host.groups()) here.push_back(group->id());
@@ -197,6 +193,14 @@ Task<void> Service::watch_groups() {
       if (leads(group) && !shared_.host.map().is_coded(group)) (void)co_await open_all(group);
     }
   }
+}
+
+void Service::tend_namespaces() {
+  for (const auto& [id, space] : namespaces_) {
+    if (!space->store().leads()) space->fail(Error(Errc::unavailable, "another replica leads"));
+    space->trim_if_idle();
+  }
+  std::erase_if(namespaces_, [](const auto& entry) { return entry.second->has_failed(); });
 }
 
 Task<void> Service::restore_name(std::shared_ptr<Namespace> space, Id128 id) {
@@ -208,21 +212,24 @@ Task<void> Service::restore_name(std::shared_ptr<Namespace> space, Id128 id) {
   if (co_await restore_catalog_entry(client, space->name_if_used(), id, context)) space->named_after_loss = loss;
 }
 
+Task<Result<std::optional<Id128>>> Service::first_file_system(engine::GroupId group, std::string from) {
+  CO_TRY(replica::Group * own, shared_.host.find(group));
+  const kv::ScanOptions range{
+      .begin = std::move(from), .end = kv::prefix_end(keys::kFileSystems), .max_items = 1, .keys_only = true};
+  CO_TRY(const auto first, co_await own->kv_scan(range, background_.token()));
+  const size_t prefix_bytes = keys::prefix({}).size();
+  if (first.items.empty() || first.items.front().key.size() < prefix_bytes) co_return std::optional<Id128>();
+  co_return std::optional(keys::trailing_id(first.items.front().key.substr(0, prefix_bytes)));
+}
+
 Task<Result<void>> Service::open_all(engine::GroupId group) {
   const CancelToken cancel = background_.token();
-  const size_t prefix_bytes = keys::prefix({}).size();
-  kv::ScanOptions next{.begin = std::string(keys::kFileSystems),
-                       .end = kv::prefix_end(keys::kFileSystems),
-                       .max_items = 1,
-                       .keys_only = true};
-  while (!cancel.cancelled()) {
-    CO_TRY(replica::Group * own, shared_.host.find(group));
-    CO_TRY(const auto page, co_await own->kv_scan(next, cancel));
-    if (page.items.empty() || page.items.front().key.size() < prefix_bytes || cancel.cancelled()) break;
-    const std::string prefix = page.items.front().key.substr(0, prefix_bytes);
-    const std::shared_ptr<Namespace> space = namespace_of(group, keys::trailing_id(prefix));
-    if (co_await space->open(cancel)) co_await restore_name(space, keys::trailing_id(prefix));
-    next.begin = kv::prefix_end(prefix);
+  for (std::string from(keys::kFileSystems); !cancel.cancelled();) {
+    CO_TRY(const std::optional<Id128> id, co_await first_file_system(group, from));
+    if (!id || cancel.cancelled()) break;
+    const std::shared_ptr<Namespace> space = namespace_of(group, *id);
+    if (co_await space->open(cancel)) co_await restore_name(space, *id);
+    from = kv::prefix_end(keys::prefix(*id));
   }
   co_return Result<void>{};
 }

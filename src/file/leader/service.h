@@ -49,8 +49,11 @@ class Service {
   Task<Result<srpc::Message<srpc::None>>> fetch_map(srpc::CallContext& context, srpc::Message<srpc::None> message);
   std::shared_ptr<Namespace> namespace_of(engine::GroupId group, Id128 id);
   Task<void> watch_groups();
+  void tend_namespaces();
   Task<void> restore_name(std::shared_ptr<Namespace> space, Id128 id);
   Task<Result<void>> open_all(engine::GroupId group);
+  // The first one whose keys are not below `from`.
+  Task<Result<std::optional<Id128>>> first_file_system(engine::GroupId group, std::string from);
 
   replica::Service& groups_;
   size_t leases_ = 0;

@@ -34,7 +34,6 @@ struct LeaderState {
   LeaseTable leases;
   uint64_t incarnation = 0;   // random
   bool follows_loss = false;  // the group may have lost keys
-  bool has_scale_format = false;
   ChunkReserve reserve{};
   // By inode, the batch that has its last unstable write. Invariant: that batch is not committed.
   std::map<uint64_t, uint64_t> unstable_files{};
@@ -89,15 +88,11 @@ class Transaction {
   uint64_t incarnation() const { return state_.incarnation; }
   bool follows_loss() const { return state_.follows_loss; }
   uint64_t take_number() { return header.next_number++; }
-  uint64_t take_inode_number() {
-    return state_.has_scale_format ? inode_with_generation(take_number(), state_.incarnation) : take_number();
-  }
+  uint64_t take_inode_number() { return inode_with_generation(take_number(), state_.incarnation); }
 
   // A chunk whose record of a copy is committed, and is not due before `needed_until`. At most once.
   FsResult<std::optional<ReservedChunk>> take_reserved_chunk(int64_t needed_until);
-  bool may_reserve_chunk() const {
-    return state_.has_scale_format && (takes_reserved_ || state_.reserve.size() < ChunkReserve::kMaxChunks);
-  }
+  bool may_reserve_chunk() const { return takes_reserved_ || state_.reserve.size() < ChunkReserve::kMaxChunks; }
   // At most once.
   void reserve_chunk(const ReservedChunk& chunk);
 

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/log_gate.h"
+#include "base/reason.h"
 #include "client/client.h"
 #include "file/leader/keys.h"
 #include "file/monitored/sessions.h"
@@ -146,7 +147,7 @@ Task<Result<void>> Worker::transact(Namespace::Body body) {
   };
   CO_TRY(const Status status, co_await space_.transact(guarded, cancel_));
   if (status == Status::stale) co_return Error(Errc::cancelled, "the file system has been removed");
-  if (status == Status::no_space) co_return Error(Errc::no_space, "the metadata store is full");
+  if (status == Status::no_space) co_return Error(Errc::no_space, Reason::metadata_full, "the metadata store is full");
   if (status != Status::ok) co_return Error(Errc::corrupt, "a record is missing or unreadable");
   co_return Result<void>{};
 }

@@ -70,8 +70,7 @@ Task<Result<void>> Worker::find_missing_chunks() {
     CO_TRY(co_await probe_references(keys::kRetained));
   }
   space_.checked_loss_ = loss;
-  if (verified || !space_.suspect_chunks_.empty() || space_.context_.host.map().format < control::kScaleFormat)
-    co_return Result<void>{};
+  if (verified || !space_.suspect_chunks_.empty()) co_return Result<void>{};
   co_return co_await transact([&verified_key](Transaction& transaction) {
     transaction.put(verified_key, Job());
     return FsResult<void>();

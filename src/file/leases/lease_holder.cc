@@ -128,17 +128,15 @@ Task<void> LeaseHolder::run() {
 
 Task<bool> LeaseHolder::begin_epoch() {
   ASSERT(held_.empty() && returns_.empty());
-  if (files_.has_recovery_format()) {
-    ++proposed_epoch_;
-    last_recall_ = overtaken_ = 0;
-    const Time sent = clock_.now();
-    const Result<LeaseRecalls> reply = co_await send(renewal(LeaseRenewal::Mode::reply_now));
-    if (!reply || tasks_.token().cancelled() || std::exchange(leader_, reply->leader) != reply->leader) co_return false;
-    if (reply->renewed) {
-      epoch_ = proposed_epoch_;
-      valid_until_ = sent + kHolderTerm;
-      co_return true;
-    }
+  ++proposed_epoch_;
+  last_recall_ = overtaken_ = 0;
+  const Time sent = clock_.now();
+  const Result<LeaseRecalls> reply = co_await send(renewal(LeaseRenewal::Mode::reply_now));
+  if (!reply || tasks_.token().cancelled() || std::exchange(leader_, reply->leader) != reply->leader) co_return false;
+  if (reply->renewed) {
+    epoch_ = proposed_epoch_;
+    valid_until_ = sent + kHolderTerm;
+    co_return true;
   }
   (void)co_await files_.loop().sleep(kRenewalWait, tasks_.token());
   co_return false;

@@ -33,7 +33,6 @@ class LeaseHolder {
   // `clock` must go on while the process is stopped or the machine sleeps, as BootClock does.
   LeaseHolder(FileClient& files, const Clock& clock, Id128 file_system, LeaseKinds wanted, Listener& listener);
 
-  // It gets no lease before the format step.
   void start();
   // Nothing relies on the leases any more.
   Task<void> close(client::CallContext context);

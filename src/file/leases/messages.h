@@ -1,4 +1,4 @@
-// What holders of leases and a file system's leader tell each other: docs/decisions/0091. Needs cluster format 3.
+// What holders of leases and a file system's leader tell each other: docs/decisions/0091.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
 #include "file/codec.h"
@@ -40,16 +41,14 @@ std::string MonitoredHost::key() const {
 Task<FsResult<std::vector<MonitoredHost>>> HostStore::list(std::string address, CallContext context) {
   client::Client& client = files_.client();
   const std::string prefix = fmt::format("{}{}{}", kHostPrefix, address, address.empty() ? "" : "/");
+  const auto items = co_await client::scan_all(client, client.system_group(),
+                                               {.begin = prefix, .end = kv::prefix_end(prefix)}, context);
+  if (!items) co_return status_of(items.error());
   std::vector<MonitoredHost> all;
-  for (kv::ScanOptions next{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
-    const auto page = co_await client.kv_scan(client.system_group(), next, context);
-    if (!page) co_return status_of(page.error());
-    for (const kv::KeyValue& item : page->items) {
-      CO_TRY(all.emplace_back(), unseal_host(item.value));
-    }
-    if (!page->more) co_return all;
-    next.begin = page->items.back().key + '\0';
+  for (const kv::KeyValue& item : *items) {
+    CO_TRY(all.emplace_back(), unseal_host(item.value));
   }
+  co_return all;
 }
 
 Task<FsResult<std::optional<MonitoredHost>>> HostStore::find(std::string key, CallContext context) {
@@ -77,7 +76,6 @@ Task<FsResult<void>> HostStore::replace(const MonitoredHost* old, const Monitore
 
 Task<FsResult<void>> HostStore::add(MonitoredHost host, Duration idle_time, CallContext context) {
   ASSERT(host.session.is_zero());
-  if (!files_.has_recovery_format()) co_return Status::unsupported;
   host.session = files_.new_id();
   const op::BeginSession begin{host.session, static_cast<uint32_t>(idle_time.ns / seconds(1).ns), kMonitoredClaimant};
   const Reply reply = co_await files_.call(request_of_host(host, begin), context);

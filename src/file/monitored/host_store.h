@@ -44,7 +44,6 @@ class HostStore {
   Task<FsResult<std::vector<MonitoredHost>>> list(std::string address, CallContext context);
   Task<FsResult<std::optional<MonitoredHost>>> find(std::string key, CallContext context);
   // Gives the host a session and a record. It may lose against another gateway, so the caller then uses find().
-  // Errors also: unsupported, before cluster format 3.
   Task<FsResult<void>> add(MonitoredHost host, Duration idle_time, CallContext context);
 
   // The rest take a host as it was read, and leave its record alone if that has changed since.

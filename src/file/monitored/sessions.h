@@ -1,6 +1,6 @@
 // A monitored session holds the locks of an NFSv3 client. That protocol has no lease and can't report a lost lock, so
 // nobody renews the session. It lasts while it holds a lock, and for a lease after its last lock request. It keeps no
-// file open. Needs cluster format 3.
+// file open.
 #pragma once
 
 #include <cstddef>

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/pagers.h"
 #include "engine/geometry.h"
 #include "file/leader/keys.h"
 #include "file/leader/lost_mappings.h"
@@ -18,14 +19,12 @@ Task<Result<void>> visit_records(FileClient& files, Id128 file_system, std::stri
     std::string begin = root;
     if (is_history) begin += keys::kHistory;
     begin += prefix;
-    kv::ScanOptions next{.begin = begin, .end = kv::prefix_end(begin)};
-    for (bool more = true; more;) {
+    const kv::ScanOptions range{.begin = begin, .end = kv::prefix_end(begin)};
+    for (client::KeyPager pages(client, client.group_of_key(file_system), range); pages.more();) {
       co_await files.loop().yield();
       if (cancel.cancelled()) co_return Error(cancel.reason());
-      CO_TRY(auto page, co_await client.kv_scan(client.group_of_key(file_system), next, {}));
-      more = page.more;
-      if (more) next.begin = page.items.back().key + '\0';
-      for (kv::KeyValue& record : page.items) {
+      CO_TRY(auto records, co_await pages.next({}));
+      for (kv::KeyValue& record : records) {
         record.key.erase(0, root.size());
         CO_TRY(visit(keys::live_key(record.key), record));
       }
