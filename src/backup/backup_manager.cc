@@ -5,6 +5,7 @@
 
 #include "backup/jobs/damage.h"
 #include "backup/jobs/manager_term.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::backup {
@@ -104,17 +105,15 @@ class LeadingBackupManager final : public BackupManager {
 
   // An election can precede the first ping, and until then a clock that is behind looks right. The wait is limited,
   // because the other nodes may be down.
-  Task<Result<void>> await_clock_votes() {
-    const Time deadline = loop_.now() + kClockVoteTimeout;
-    while (context_.leads() && context_.lacks_clock_votes && context_.lacks_clock_votes() && loop_.now() < deadline) {
-      CO_TRY(co_await loop_.sleep(milliseconds(50), scope_.token()));
-    }
-    co_return Result<void>();
+  bool lacks_clock_votes() const {
+    return context_.leads() && context_.lacks_clock_votes && context_.lacks_clock_votes();
   }
 
   Task<void> lead(Drivers drivers, ClusterRestorer* restorer) {
     while (!scope_.token().cancelled()) {
-      if (!co_await await_clock_votes() || scope_.token().cancelled()) break;
+      (void)co_await poll_until(loop_, {milliseconds(50)}, loop_.now() + kClockVoteTimeout, scope_.token(),
+                                [this] { return !lacks_clock_votes(); });
+      if (scope_.token().cancelled()) break;
       if (context_.leads()) {
         term_ = std::make_unique<ManagerTerm>(context_, drivers, restorer);
         loaded_ = co_await term_->state.load();
@@ -133,15 +132,16 @@ class LeadingBackupManager final : public BackupManager {
   // A call that arrives just after an election waits for the new term.
   Task<Result<void>> await_term(CallContext context) {
     const Time deadline = std::min(context.deadline, loop_.now() + kOpenTimeout);
-    while (context_.leads() && !scope_.token().cancelled()) {
-      if (is_open() && term_->state.still_leads()) co_return Result<void>();
-      if (loop_.now() >= deadline) {
-        if (loaded_) break;
-        co_return Error(Errc::unavailable, "the backup manager cannot start: " + job_error_text(loaded_.error()));
-      }
-      if (loaded_) wanted_.set();
-      CO_TRY(co_await loop_.sleep(milliseconds(5), context.cancel));
-    }
+    bool serves = false;
+    const Result<void> waited = co_await poll_until(loop_, {milliseconds(5)}, deadline, context.cancel, [&] {
+      if (!context_.leads() || scope_.token().cancelled()) return true;
+      serves = is_open() && term_->state.still_leads();
+      if (!serves && loaded_) wanted_.set();
+      return serves;
+    });
+    if (serves || (!waited && loop_.now() < deadline)) co_return waited;
+    if (!waited && !loaded_)
+      co_return Error(Errc::unavailable, "the backup manager cannot start: " + job_error_text(loaded_.error()));
     co_return FencedStore::not_leading();
   }
 

@@ -1,7 +1,7 @@
 // BackupManager: runs schedules and jobs. Every node has one beside its volume manager, and it leads while that does.
 // On taking the lead it stores a new epoch in the system group, which is a condition of all its later batches.
 //
-// Errors of all calls: unavailable, if it does not lead; unsupported, for a change before cluster format 4;
+// Errors of all calls: unavailable, if it does not lead;
 // invalid_argument, not_found, already_exists and condition_failed, with messages for people.
 #pragma once
 

@@ -19,8 +19,6 @@ TEST_F(BackupManagerTest, StoresNothingForRefusedRequests) {
   EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"s", {.all = true}, 0}).code(), Errc::invalid_argument);
   EXPECT_EQ(call(&BackupManager::create_schedule, Schedule{"a/b", {.all = true}}).code(), Errc::invalid_argument);
   EXPECT_EQ(loop_.run([&] { return managers_[1]->create_schedule(schedule(""), {}); }).code(), Errc::unavailable);
-  set_format(control::kRecoveryFormat);
-  EXPECT_EQ(call(&BackupManager::create_schedule, schedule("")).code(), Errc::unsupported);
   EXPECT_EQ(protection().backup, "");
   EXPECT_EQ(client_.contents(client_.system_group()), before);
 }

@@ -83,10 +83,6 @@ class FileDriver final : public Driver {
     const auto make = target.directory.empty() ? &make_new_file_system : &make_new_directory;
     return make({environment_, client_, std::move(target), work});
   }
-  Result<void> require_format() const {
-    if (client_.has_scale_format()) return {};
-    return Error(Errc::condition_failed, "backups need cluster format 4; run 'cairn cluster upgrade'");
-  }
 
   Environment environment_;
   file::FileClient& client_;
@@ -120,7 +116,6 @@ Task<Result<std::vector<Snapshot>>> FileDriver::snapshots(Source source, CancelT
 
 Task<Result<std::vector<Snapshot>>> FileDriver::snapshot(std::vector<Source> sources, std::string name,
                                                          ResourceLabels labels, CancelToken cancel) {
-  CO_TRY(require_format());
   file::op::CreateLabeledSnapshot create{.name = name, .created_unix_ns = environment_.wall.unix_ns()};
   for (const auto& [label, value] : labels) create.labels.push_back({label, value});
   std::vector<Snapshot> taken;
@@ -149,7 +144,6 @@ Task<Result<void>> FileDriver::remove_snapshot(Source source, std::string name, 
 
 Task<Result<void>> FileDriver::hold(Source source, std::string holder, std::set<std::string> names,
                                     CancelToken cancel) {
-  CO_TRY(require_format());
   FileAccess access = open(source, cancel);
   const Result<file::Config> config = co_await access.describe();
   if (!config) co_return config.code() == Errc::not_found ? Result<void>() : config.error();
@@ -197,7 +191,6 @@ Task<Result<Captured>> FileDriver::capture(Source source, Snapshot snapshot, Upl
 }
 
 Task<Result<void>> FileDriver::restore(Restore restore, Work work) {
-  CO_TRY(require_format());
   CO_TRY(require_file_system(restore.backup->info));
   // A wrong path must fail before anything is created or replaced.
   for (const std::string& path : restore.target.paths) {

@@ -2,7 +2,9 @@
 
 #include "base/log.h"
 #include "client/losses.h"
+#include "client/pagers.h"
 #include "kv/batch.h"
+#include "kv/prefix_store.h"
 
 namespace cairn::backup {
 namespace {
@@ -19,13 +21,7 @@ FencedStore::FencedStore(const Environment& environment, client::Client& client)
 
 Error FencedStore::not_leading() { return {Errc::unavailable, "this node does not manage backups now; try again"}; }
 
-Result<void> FencedStore::check_format() const {
-  if (client_.map().format >= control::kScaleFormat) return {};
-  return Error(Errc::unsupported, "schedules and backups need cluster format 4: run cairn cluster upgrade");
-}
-
 Task<Result<void>> FencedStore::open() {
-  if (!check_format()) co_return Result<void>();
   CO_TRY(epoch_, co_await get(kManagerEpochKey));
   if (epoch_) CO_TRY(co_await claim());
   co_return Result<void>();
@@ -57,7 +53,6 @@ Task<Result<void>> FencedStore::commit(std::vector<kv::Mutation> mutations) {
 }
 
 Task<Result<void>> FencedStore::write(std::vector<kv::Mutation> mutations) {
-  CO_TRY(check_format());
   CO_TRY(const auto turn, co_await order_.take("", {}));
   if (!epoch_) CO_TRY(co_await claim());
   co_return co_await commit(std::move(mutations));
@@ -65,7 +60,7 @@ Task<Result<void>> FencedStore::write(std::vector<kv::Mutation> mutations) {
 
 Task<Result<void>> FencedStore::confirm() {
   CO_TRY(const auto turn, co_await order_.take("", {}));
-  if (!ended() && check_format()) {
+  if (!ended()) {
     CO_TRY(const auto stored, co_await get(kManagerEpochKey));
     if (stored != epoch_) end();
   }
@@ -81,15 +76,8 @@ Task<Result<std::optional<std::string>>> FencedStore::get(std::string key) {
 
 Task<Result<std::vector<kv::KeyValue>>> FencedStore::scan(std::string prefix) {
   ASSERT(prefix.ends_with('/'));
-  kv::ScanOptions range{.begin = prefix, .end = prefix};
-  ++range.end.back();
-  std::vector<kv::KeyValue> all;
-  for (;;) {
-    CO_TRY(auto page, co_await client_.kv_scan(client_.system_group(), range, {.cancel = token()}));
-    for (kv::KeyValue& item : page.items) all.push_back(std::move(item));
-    if (!page.more) co_return all;
-    if (!all.empty()) range.begin = all.back().key + '\0';
-  }
+  return client::scan_all(client_, client_.system_group(), {.begin = prefix, .end = kv::prefix_end(prefix)},
+                          {.cancel = token()});
 }
 
 Task<Result<std::string>> FencedCell::load() {

@@ -26,8 +26,6 @@ class FencedStore {
   // Fences earlier terms. If no term has stored anything, that waits until the first write.
   Task<Result<void>> open();
   bool empty() const { return !epoch_; }
-  // Errors: unsupported, before cluster format 4.
-  Result<void> check_format() const;
   // Of the system group, when the term began.
   uint64_t last_loss() const { return last_loss_; }
 

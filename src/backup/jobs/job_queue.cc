@@ -11,6 +11,7 @@
 #include "backup/jobs/standby/group.h"
 #include "backup/schedules/snapshot_set.h"
 #include "base/log.h"
+#include "reactor/backoff.h"
 
 namespace cairn::backup {
 namespace {
@@ -125,7 +126,6 @@ Result<void> JobQueue::check_size(const JobRequest& request) {
 }
 
 Task<Result<Job>> JobQueue::submit(JobRequest request) {
-  CO_TRY(state_.store.check_format());
   CO_TRY(validate_job_request(request));
   CO_TRY(co_await find_backup_remote(state_.context, request.remote, state_.store.token()));
   JobRecord job;
@@ -280,12 +280,13 @@ Task<Result<void>> JobQueue::clean_up(JobRun& run) {
   run.job.progress.phase = "removing temporary data";
   CO_TRY(co_await run.save());
   const auto discard = run.job.restores() ? &discard_restore_job : &discard_backup_job;
-  for (int retries = 0;; ++retries) {
-    auto result = co_await discard(run);
-    if (result) run.job.staged = false;
-    if (result || retries == kJobCleanupRetries) co_return result;
-    CO_TRY(co_await state_.loop.sleep(state_.tuning.tick * (int64_t{1} << retries), state_.store.token()));
-  }
+  const Duration tick = state_.tuning.tick;
+  int retries = 0;
+  CO_TRY(co_await retry(
+      state_.loop, {tick, tick * (int64_t{1} << kJobCleanupRetries)}, Time::never(), state_.store.token(),
+      [&] { return discard(run); }, [&](Errc) { return retries++ < kJobCleanupRetries; }));
+  run.job.staged = false;
+  co_return Result<void>();
 }
 
 std::vector<kv::Mutation> JobQueue::finish(JobRecord& job) {

@@ -8,6 +8,7 @@
 #include "backup/jobs/damage.h"
 #include "backup/jobs/missing_backups.h"
 #include "backup/jobs/source_chain.h"
+#include "reactor/backoff.h"
 
 namespace cairn::backup {
 namespace {
@@ -30,7 +31,8 @@ Task<void> ManagerTerm::run() {
     (void)co_await state.loop.sleep(state.tuning.tick, state.store.token());
   }
   // Calls first, because they can start jobs.
-  while (changes_.in_use("") || reads_.in_use("")) (void)co_await state.loop.sleep(milliseconds(1));
+  (void)co_await poll_until(state.loop, {milliseconds(1)}, Time::never(), {},
+                            [this] { return !changes_.in_use("") && !reads_.in_use(""); });
   co_await scope.close();
 }
 

@@ -215,7 +215,6 @@ class IncompleteGroups {
 }  // namespace
 
 Task<Result<std::vector<remote::Remote>>> ProtectionMonitor::backup_remotes() {
-  if (!state_.store.check_format()) co_return std::vector<remote::Remote>();
   remote::Registry registry(state_.context.client);
   CO_TRY(auto remotes, co_await registry.list({.cancel = state_.store.token()}));
   std::erase_if(remotes, [](const remote::Remote& remote) { return remote.sealing_key.empty(); });

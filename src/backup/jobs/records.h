@@ -1,4 +1,4 @@
-// The manager's records in the system group, from cluster format 4 on. A time of 0 means never.
+// The manager's records in the system group. A time of 0 means never.
 #pragma once
 
 #include <cstdint>

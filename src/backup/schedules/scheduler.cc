@@ -65,7 +65,6 @@ Result<ScheduleRecord*> Scheduler::find(const std::string& name) {
 }
 
 Task<Result<void>> Scheduler::check(const Schedule& schedule, Selection new_names) {
-  CO_TRY(state_.store.check_format());
   CO_TRY(validate_schedule(schedule));
   CO_TRY(JobQueue::check_size(job_of_schedule(schedule).request));
   // A restored schedule is paused, and may come back before what it names.

@@ -10,7 +10,6 @@
 #include "backup/backup_manager.h"
 #include "backup/testing/text_driver.h"
 #include "client/testing/memory_client.h"
-#include "control/pools.h"
 #include "mem/arena.h"
 #include "remote/registry.h"
 #include "remote/testing/fake_server.h"
@@ -25,10 +24,6 @@ class BackupManagerTest : public ::testing::Test {
   using Operation = client::MemoryClient::Operation;
 
   void SetUp() override {
-    control::ClusterMap map = client_.map();
-    control::upgrade_format(map);
-    client_.set_map(map);
-    set_format(control::kScaleFormat);
     server_.options().epoch_unix_s = 1'780'000'000;
     server_.create_bucket("far");
     remote::Registry remotes(client_);
@@ -46,11 +41,6 @@ class BackupManagerTest : public ::testing::Test {
     for (const auto& one : managers_) loop_.run([&] { return one->stop(); });
   }
 
-  void set_format(uint32_t format) {
-    control::ClusterMap map = client_.map();
-    map.format = format;
-    client_.set_map(map);
-  }
   BackupManager& manager() { return *managers_[leader_]; }
   template <typename T, typename... Parameters, typename... Arguments>
   T call(Task<T> (BackupManager::*method)(Parameters...), Arguments... arguments) {

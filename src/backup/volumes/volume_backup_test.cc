@@ -66,9 +66,6 @@ class VolumeBackupTest : public ::testing::Test {
   static constexpr uint64_t kChunk = block::kChunk;
 
   void SetUp() override {
-    control::ClusterMap map = world_.client.map();
-    map.format = control::kScaleFormat;
-    world_.client.set_map(map);
     server_.create_bucket("offsite");
     const std::shared_ptr<remote::S3Client> s3 = factory_.open(remote::FakeServer::settings("offsite")).value();
     const Repository::Options options{.key = std::string(64, 'a'), .create = true};
