@@ -22,8 +22,6 @@ std::vector<gid_t> groups_of(fuse_req_t request) {
 }  // namespace
 
 Task<void> Handlers::set_acl(fuse_req_t request, fuse_ino_t id, file::op::SetXattr change) {
-  // An earlier release would store it, and not enforce it.
-  if (!files_.has_recovery_format()) co_return fail(request, file::Status::unsupported);
   file::Request wanted = request_for(request, id, std::move(change));
   // They decide whether the set-group-id bit stays. libfuse doesn't pass on the kernel's flag for that.
   if (wanted.caller.uid != 0) wanted.caller.groups = groups_of(request);

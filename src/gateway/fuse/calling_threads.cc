@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "base/fd.h"
+#include "reactor/backoff.h"
 
 namespace cairn::fuse {
 namespace {
@@ -59,8 +60,8 @@ Task<void> await_progress(Loop& loop, std::vector<pid_t> threads, CancelToken ca
   for (const pid_t thread : threads) {
     if (is_stalled(thread, {})) targets_ns[thread] = cpu_time_ns(thread, loop.now()) + kProgressCpuTime.ns;
   }
-  for (Duration pause = kFirstPollPause; !targets_ns.empty(); pause = std::min(pause * 2, kLongestPollPause)) {
-    if (!co_await loop.sleep(pause, cancel)) break;
+  Backoff backoff(loop, {kFirstPollPause, kLongestPollPause}, Time::never(), cancel);
+  while (!targets_ns.empty() && co_await backoff.wait()) {
     std::erase_if(targets_ns, [&](const auto& target) {
       return !is_stalled(target.first, loop.now() - began) || cpu_time_ns(target.first, loop.now()) >= target.second;
     });

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "gateway/fuse/calling_threads.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::fuse {
@@ -183,9 +184,7 @@ bool KernelCache::expire_attributes(uint64_t inode) {
 Task<void> KernelCache::release_attributes(uint64_t inode, bool is_recall, CancelToken cancel) {
   if (is_recall && files_.contains(inode))
     (void)co_await loop_.sleep_until(files_.at(inode).attributes_since + PageCache::kTimeToApply, cancel);
-  while (!expire_attributes(inode)) {
-    if (!co_await loop_.sleep(milliseconds(1), cancel)) break;
-  }
+  (void)co_await poll_until(loop_, {milliseconds(1)}, Time::never(), cancel, [&] { return expire_attributes(inode); });
 }
 
 Task<void> KernelCache::drop_name(Name name, std::shared_ptr<Event> dropped) {
@@ -231,8 +230,9 @@ Task<void> KernelCache::release_name(const File& file, Name name, CancelToken ti
 
 // Unless another client waits, the names time out.
 Task<void> KernelCache::release_names(uint64_t inode, bool is_recall, CancelToken cancel) {
-  while (files_.contains(inode) && !files_.at(inode).names.empty() && !cancel.cancelled()) {
-    if (!is_recall) co_return (void) co_await loop_.sleep_until(last_kept_ + kLifetime, cancel);
+  const auto has_names = [&] { return files_.contains(inode) && !files_.at(inode).names.empty(); };
+  if (!is_recall && has_names()) co_return (void) co_await loop_.sleep_until(last_kept_ + kLifetime, cancel);
+  while (has_names() && !cancel.cancelled()) {
     const auto [name, since] = *files_.at(inode).names.begin();
     Deadline timeout(loop_, since + kLifetime, cancel);
     if (!timeout.token().cancelled()) co_await release_name(files_.at(inode), name, timeout.token());

@@ -15,6 +15,7 @@
 #include <system_error>
 
 #include "gateway/fuse/handlers.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/fd_watch.h"
 #include "reactor/scope.h"
@@ -157,10 +158,11 @@ Task<Result<void>> Mount::serve(CancelToken cancel) {
   }
   notifier_->stop();
   handlers_->cancel();
-  while (notifier_->is_busy()) {
+  (void)co_await poll_until(reactor_, {microseconds(100)}, Time::never(), {}, [&] {
+    if (!notifier_->is_busy()) return true;
     if (::fuse_session_receive_buf(session_, &buffer) > 0) ::fuse_session_process_buf(session_, &buffer);
-    (void)co_await reactor_.sleep(microseconds(100));
-  }
+    return false;
+  });
   std::free(buffer.mem);
   co_await write_back.join();
   // umount has succeeded and nobody would see an error, so the process outlasts an outage unless it gets a signal.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gateway/fuse/handlers.h"
+#include "reactor/backoff.h"
 
 namespace cairn::fuse {
 
@@ -231,20 +232,17 @@ Task<void> Handlers::set_lock(fuse_req_t request, fuse_ino_t id, uint64_t handle
       co_await unbuffered_.flush_for_lock(node_of(id), lock_owners_.contains({id, lock.owner}), wait.context());
   if (flushed != Status::ok || wait.context().cancel.cancelled()) co_return fail(request, Status::unavailable);
   // The leader keeps no queue, so a waiter asks again and again.
-  for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, milliseconds(100))) {
+  for (Backoff backoff(files_.loop(), {milliseconds(1), milliseconds(100)}, Time::never(), requests_.token());;) {
     const PageCache::Tick asked = cache_.tick();
     file::Reply reply = co_await request_lock(id, handle, lock, wait.context());
     if (reply.status == Status::session_expired && !lock_owners_.is_broken({id, handle})) continue;
     if (reply.ok() && lock.kind != file::Lock::Kind::none) {
-      // Earlier releases grant a lock without the attributes.
-      if (!reply.file.after)
-        reply = co_await client_.call(request_for(request, id, file::op::GetAttributes()), wait.context());
       client_.add_buffered(reply);
       co_await refresh_for_lock(cache_, reply, asked, !smb_ && (handle & kPagedHandle) == 0);
     }
     if (reply.status == Status::locked && mode.drops_old) co_await unlock_all({id, lock.owner});
     if (reply.status != Status::locked || !mode.waits) co_return fail(request, reply.status);
-    if (!co_await files_.loop().sleep(pause, requests_.token()) || ::fuse_req_interrupted(request) != 0) {
+    if (!co_await backoff.wait() || ::fuse_req_interrupted(request) != 0) {
       ::fuse_reply_err(request, EINTR);
       co_return;
     }

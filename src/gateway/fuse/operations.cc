@@ -123,7 +123,7 @@ void Handlers::add_name_operations(fuse_lowlevel_ops& table) {
   };
   table.rename = [](fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t to_parent, const char* to_name,
                     unsigned flags) {
-    if (flags == RENAME_EXCHANGE && of(request).files_.has_recovery_format()) {
+    if (flags == RENAME_EXCHANGE) {
       return start(request, &Handlers::call, parent, op::Exchange{name, of(request).node_of(to_parent), to_name},
                    Answer::nothing);
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::fuse {
@@ -228,15 +229,16 @@ Task<void> PageCache::prepare_unlock(uint64_t inode, file::Lock lock, CancelToke
 }
 
 Task<void> PageCache::await_page_writes(uint64_t inode, CancelToken cancel) {
-  const auto may_wait = [&] { return !notifier_.is_stopped() && !cancel.cancelled(); };
   const uint64_t began = background_.received();
   if (!background_.have_pages_arrived(began, notifier_.has_unread_requests())) {
     const uint64_t bound = background_.page_write_bound(notifier_.queue_length());
-    while (may_wait() && !background_.have_pages_arrived(began, notifier_.has_unread_requests(), bound))
-      (void)co_await loop_.sleep(kPageWritePollInterval);
+    (void)co_await poll_until(loop_, {kPageWritePollInterval}, Time::never(), cancel, [&] {
+      return notifier_.is_stopped() || background_.have_pages_arrived(began, notifier_.has_unread_requests(), bound);
+    });
   }
   const uint64_t arrived = background_.received();
-  while (may_wait() && background_.is_writing_pages(inode, arrived)) (void)co_await loop_.sleep(kPageWritePollInterval);
+  const auto is_done = [&] { return notifier_.is_stopped() || !background_.is_writing_pages(inode, arrived); };
+  if (!is_done()) (void)co_await poll_until(loop_, {kPageWritePollInterval}, Time::never(), cancel, is_done);
 }
 
 Task<bool> PageCache::write_back(uint64_t inode, uint64_t first, uint64_t last) {

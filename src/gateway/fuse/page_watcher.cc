@@ -9,8 +9,7 @@ Task<void> watch_pages(Loop* loop, PageCache* pages, file::CachingClient* client
   while (co_await loop->sleep(kInterval, cancel)) {
     if (!client->has_leases()) continue;
     for (const uint64_t inode : pages->due_for_check()) {
-      if (cancel.cancelled() || !client->has_leases()) break;
-      if (client->is_dirty({inode})) continue;
+      if (cancel.cancelled() || !client->has_leases() || client->is_dirty({inode})) continue;
       const PageCache::Tick asked = pages->tick();
       const file::Reply reply = co_await client->lease_data({inode}, {.cancel = cancel});
       if (!reply.ok()) continue;

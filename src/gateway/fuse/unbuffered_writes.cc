@@ -16,6 +16,7 @@
 #include "gateway/fuse/calling_threads.h"
 #include "gateway/fuse/request_wait.h"
 #include "mem/copy.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::fuse {
@@ -92,11 +93,9 @@ bool UnbufferedWrites::has_earlier(const Write& write) const {
 }
 
 Task<bool> UnbufferedWrites::await_earlier(Write write, client::CallContext call) {
-  while (has_earlier(write)) {
-    if (loop_.now() >= call.deadline) co_return false;
-    if (!co_await loop_.sleep(kEarlierWritePollInterval, call.cancel)) co_return false;
-  }
-  co_return true;
+  const auto is_first = [&] { return !has_earlier(write); };
+  if (is_first()) co_return true;
+  co_return (co_await poll_until(loop_, {kEarlierWritePollInterval}, call.deadline, call.cancel, is_first)).has_value();
 }
 
 Task<bool> UnbufferedWrites::await_kernel_queue(uint64_t inode, client::CallContext call) {

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "reactor/backoff.h"
 #include "reactor/offload_start.h"
 
 namespace cairn::nfs {
@@ -73,7 +74,7 @@ GroupCache::Entry* GroupCache::refresh(uint32_t uid) {
 Task<file::FsResult<GroupCache::Groups>> GroupCache::load(uint32_t uid, client::CallContext context) {
   if (const auto started = start_offload_pool(threads_, "cairn-groups", kLookupThreads); !started)
     co_return refuse(uid, started.error());
-  for (Duration pause = microseconds(250);; pause = std::min(pause * 2, milliseconds(50))) {
+  for (Backoff backoff(loop_, {microseconds(250), milliseconds(50)}, context.deadline, context.cancel);;) {
     Entry* entry = refresh(uid);
     if (entry != nullptr && entry->done) {
       if (entry->complete) co_return *entry->groups;
@@ -81,9 +82,9 @@ Task<file::FsResult<GroupCache::Groups>> GroupCache::load(uint32_t uid, client::
       entry->expires = std::min(entry->expires, loop_.now() + kFailedLookupLifetime);
       co_return refuse(uid, entry->groups.error());
     }
-    if (entry == nullptr || loop_.now() + pause >= context.deadline)
+    if (entry == nullptr || loop_.now() >= context.deadline)
       co_return refuse(uid, Error(Errc::timed_out, "the name service does not respond"));
-    if (!co_await loop_.sleep(pause, context.cancel)) co_return file::Status::unavailable;
+    if (!co_await backoff.wait()) co_return file::Status::unavailable;
   }
 }
 

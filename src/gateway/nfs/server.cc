@@ -94,8 +94,7 @@ Task<void> Server::answer(RpcCall& call) {
     call.deny();
   } else if (nlm::Service::serves(head.program)) {
     co_await locks_.serve(call);
-  } else if (head.program != kNfsProgram && head.program != kMountProgram &&
-             (head.program != kAclProgram || !context_.files.has_scale_format())) {
+  } else if (head.program != kNfsProgram && head.program != kMountProgram && head.program != kAclProgram) {
     call.accept(Accept::no_program);
   } else if (head.program == kNfsProgram && head.version == kVersion4) {
     co_await compounds_.serve(call);

@@ -3,14 +3,14 @@
 
 #include <cstdint>
 
-#include "file/file_client.h"
+#include "file/protocol.h"
 #include "gateway/nfs/rpc.h"
 
 namespace cairn::nfs {
 
 // For a COMMIT, `unstable` is false. Stable writes report the verifier too, because some clients compare all.
-inline file::Stability stability_of(const file::FileClient& files, const CallHead& head, bool unstable) {
-  if (head.stable_writes_only || !files.has_scale_format()) return file::Stability::unreported;
+inline file::Stability stability_of(const CallHead& head, bool unstable) {
+  if (head.stable_writes_only) return file::Stability::unreported;
   return unstable ? file::Stability::unstable : file::Stability::stable;
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reason.h"
 #include "gateway/objects/segment_reader.h"
 
 namespace cairn::objects {
@@ -101,7 +102,7 @@ class LinkWalk final : public object::RangeChooser {
     Result<object::BucketPtr> bucket = co_await requester_.find_container(account, container);
     if (bucket.code() != Errc::not_found) co_return bucket;
     if (!requester_.may_in_account(access::Action::list_bucket, account, container)) co_return access_denied();
-    co_return Error(Errc::not_found, "key");
+    co_return Error(Errc::not_found, Reason::no_key, "key");
   }
 
   Task<Result<void>> list_segments() {
@@ -181,7 +182,7 @@ Error hide_from(const Requester& requester, access::Action action, const object:
                 Error error, bool readers_see_absence) {
   // An outage tells nothing about the object, and the client should try again.
   const bool tells = error.code() == Errc::not_found || error.code() == Errc::corrupt;
-  if (!tells || error.message() == "bucket") return error;
+  if (!tells || error.reason() == Reason::no_bucket) return error;
   const access::Decision reading = requester.decide(action, bucket, key);
   if (reading == access::Decision::denied_by_policy) return access_denied();
   if (bucket.config.from_minio) return reading == access::Decision::allowed ? std::move(error) : access_denied();

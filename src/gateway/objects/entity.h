@@ -1,7 +1,7 @@
 // Entity: what a name stands for, once symlinks and the manifests of large objects are followed.
 //
 // Errors, besides the store's:
-//   permission_denied "access"    also in place of not_found, for a requester who may not know what is missing
+//   Reason::access_denied    also in place of not_found, for a requester who may not know what is missing
 //   condition_failed  a sentence  a link is broken: a loop, or a target or segment that has changed
 #pragma once
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/reason.h"
+
 namespace cairn::objects {
 
 Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, std::string user, std::optional<Id128> id,
@@ -12,7 +14,8 @@ Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, st
   if (found.code() == Errc::not_found || (found && id && (*found)->id != *id))
     co_return Error(Errc::unauthenticated, "user");
   if (!found) co_return found.error();
-  if (!store.directory().is_active(**found)) co_return Error(Errc::permission_denied, "disabled");
+  if (!store.directory().is_active(**found))
+    co_return Error(Errc::permission_denied, Reason::user_disabled, "disabled");
   principal.policy = (*found)->parsed_policy;
   principal.attached = (*found)->rights.policies;
   principal.limited = (*found)->limited;
@@ -77,7 +80,8 @@ Task<Result<object::UserPtr>> Requester::load_account(std::string name) {
 
 Task<Result<object::BucketPtr>> Requester::find_container(std::string account, std::string container) {
   constexpr size_t kMaxContainerName = 256;
-  if (container.empty() || container.size() > kMaxContainerName) co_return Error(Errc::not_found, "bucket");
+  if (container.empty() || container.size() > kMaxContainerName)
+    co_return Error(Errc::not_found, Reason::no_bucket, "bucket");
   if (!container.contains(':')) {
     Result<object::BucketPtr> plain = co_await store_.find_bucket(container, context());
     if (plain ? (*plain)->info.user == account : plain.code() != Errc::not_found) co_return plain;

@@ -6,12 +6,13 @@
 #include <string_view>
 
 #include "access/authorize.h"
+#include "base/reason.h"
 #include "object/directory.h"
 #include "object/object_store.h"
 
 namespace cairn::objects {
 
-// Errors: unauthenticated, if the user is gone; permission_denied "disabled". `id`: that the user must still have.
+// Errors: unauthenticated, if the user is gone; Reason::user_disabled. `id`: that the user must still have.
 Task<Result<access::Principal>> principal_of_user(object::ObjectStore& store, std::string user, std::optional<Id128> id,
                                                   object::CallContext context);
 Task<Result<access::Principal>> principal_of_key(object::ObjectStore& store, const object::ObjectStore::AccessKey& key,
@@ -54,7 +55,7 @@ class Requester {
 
   // From now on its account ACL counts in decisions. Errors: not_found "user".
   Task<Result<object::UserPtr>> load_account(std::string name);
-  // The bucket that the account calls by this name. Errors: not_found "bucket".
+  // The bucket that the account calls by this name. Errors: Reason::no_bucket.
   Task<Result<object::BucketPtr>> find_container(std::string account, std::string container);
 
  private:
@@ -69,6 +70,6 @@ class Requester {
   std::map<std::string, object::UserPtr, std::less<>> accounts_;
 };
 
-inline Error access_denied() { return {Errc::permission_denied, "access"}; }
+inline Error access_denied() { return {Errc::permission_denied, Reason::access_denied, "access"}; }
 
 }  // namespace cairn::objects

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include "base/reason.h"
 #include "gateway/http/headers.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/names.h"
@@ -45,9 +46,7 @@ S3Result<void> address_of(Call& call) {
 
 S3Result<void> check_bucket_owner(const Call& call, const object::Bucket& bucket, std::string_view header) {
   const auto expected = call.headers().get(header);
-  // The first release knew a bucket's owner by the access key that made it.
-  const bool by_key = bucket.info.user == access::kAdministrator && expected == bucket.info.owner;
-  if (expected && *expected != bucket.info.user && !by_key) return Code::AccessDenied;
+  if (expected && *expected != bucket.info.user) return Code::AccessDenied;
   return {};
 }
 
@@ -75,8 +74,7 @@ S3Error lookup_error(Call& call, const Error& error) {
     call.response.set_header("Allow", "DELETE");
     return S3Error(Code::MethodNotAllowed, "The version is a delete marker.");
   }
-  if (error.code() == Errc::not_found && error.message() == "key")
-    call.response.set_header("x-amz-delete-marker", "false");
+  if (error.reason() == Reason::no_key) call.response.set_header("x-amz-delete-marker", "false");
   // Only a link that is broken is reported like this by a read.
   if (error.code() == Errc::condition_failed) return S3Error(Code::OperationAborted, error.message());
   return to_s3_error(error);
@@ -88,31 +86,47 @@ void set_version_header(Call& call, object::VersionId version) {
 }
 
 S3Error to_s3_error(const Error& error) {
+  switch (error.reason()) {
+    case Reason::no_bucket:
+      return S3Error(Code::NoSuchBucket);
+    case Reason::no_upload:
+      return S3Error(Code::NoSuchUpload);
+    case Reason::no_version:
+      return S3Error(Code::NoSuchVersion);
+    case Reason::no_encryption_key:
+      return S3Error(Code::KmsNotFound);
+    case Reason::quota_exceeded:
+      return S3Error(Code::QuotaExceeded, error.message());
+    case Reason::metadata_full:
+      return S3Error(Code::InsufficientStorage, "A metadata store is full; 'cairn status' says which.");
+    case Reason::object_lost:
+      // Not the client's fault and not cured by trying again: say so where the code can't.
+      return S3Error(Code::InternalError,
+                     "The object's data is lost: its only copy was on a device that was removed as lost. Write the "
+                     "object again, or delete it.");
+    case Reason::object_locked:
+      return S3Error(Code::AccessDenied, "The version is protected by object lock.");
+    case Reason::user_disabled:
+      return S3Error(Code::AccessDenied, "The user is disabled or suspended.");
+    case Reason::restricted_key:
+      return S3Error(Code::AccessDenied, "The user is in no group that may use the encryption key.");
+    case Reason::wrong_customer_key:
+      return S3Error(Code::InvalidArgument,
+                     "The object is encrypted with a customer's key, and the request does not have that key.");
+    default:
+      break;
+  }
   switch (error.code()) {
     case Errc::not_found:
-      if (error.message() == "bucket") return S3Error(Code::NoSuchBucket);
-      if (error.message() == "upload") return S3Error(Code::NoSuchUpload);
-      if (error.message() == "version") return S3Error(Code::NoSuchVersion);
-      if (error.message() == "encryption key") return S3Error(Code::KmsNotFound);
       return S3Error(Code::NoSuchKey);
     case Errc::already_exists:
     case Errc::condition_failed:
       return S3Error(Code::PreconditionFailed);
     case Errc::no_space:
-      if (object::is_quota_error(error)) return S3Error(Code::QuotaExceeded, error.message());
-      if (error.message().contains("metadata store") || error.message().contains("data directory")) {
-        return S3Error(Code::InsufficientStorage, "A metadata store is full; 'cairn status' says which.");
-      }
       return S3Error(Code::InsufficientStorage);
     case Errc::busy:
       return S3Error(Code::SlowDown);
     case Errc::corrupt:
-      // Not the client's fault and not cured by trying again: say so where the code can't.
-      if (error.message() == "lost") {
-        return S3Error(Code::InternalError,
-                       "The object's data is lost: its only copy was on a device that was removed as lost. Write the "
-                       "object again, or delete it.");
-      }
       return S3Error(Code::InternalError, "The stored data is corrupt: its checksum does not match.");
     case Errc::timed_out:
     case Errc::unavailable:
@@ -128,16 +142,6 @@ S3Error to_s3_error(const Error& error) {
     case Errc::invalid_argument:
       return S3Error(Code::InvalidArgument, error.message());
     case Errc::permission_denied:
-      if (error.message() == "object lock")
-        return S3Error(Code::AccessDenied, "The version is protected by object lock.");
-      if (error.message() == "disabled") return S3Error(Code::AccessDenied, "The user is disabled or suspended.");
-      if (error.message() == "restricted key")
-        return S3Error(Code::AccessDenied, "The user is in no group that may use the encryption key.");
-      if (error.message() == "customer key") {
-        return S3Error(Code::InvalidArgument,
-                       "The object is encrypted with a customer's key, and the request does not have that key.");
-      }
-      return S3Error(Code::AccessDenied);
     case Errc::unauthenticated:
       return S3Error(Code::AccessDenied);
     case Errc::unsupported:

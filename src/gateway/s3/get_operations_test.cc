@@ -6,6 +6,8 @@
 #include <cctype>
 #include <string>
 
+#include "base/reason.h"
+#include "gateway/s3/call.h"
 #include "gateway/s3/testing/gateway_rig.h"
 
 namespace cairn::s3 {
@@ -368,6 +370,15 @@ TEST(ListBuckets, TakesAPrefixAndPages) {
     EXPECT_EQ(xml_text(r.body, "ContinuationToken"), "");
     EXPECT_EQ(error_code(co_await t->call({.path = "/", .query = "max-buckets=x"})), "InvalidArgument");
   });
+}
+
+TEST(S3ErrorOfStore, FollowsTheReasonAndNotTheText) {
+  EXPECT_EQ(to_s3_error({Errc::not_found, Reason::no_bucket, "reworded"}).code(), Code::NoSuchBucket);
+  EXPECT_EQ(to_s3_error({Errc::not_found, "bucket"}).code(), Code::NoSuchKey);
+  EXPECT_EQ(to_s3_error(Error(Errc::no_space, Reason::quota_exceeded, "full").with_context("writing")).code(),
+            Code::QuotaExceeded);
+  EXPECT_EQ(to_s3_error({Errc::no_space, "quota exceeded"}).code(), Code::InsufficientStorage);
+  EXPECT_EQ(object::delete_marker_of(object::found_delete_marker(7).with_context("reading")), 7U);
 }
 
 }  // namespace

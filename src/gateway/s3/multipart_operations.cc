@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/hex.h"
+#include "base/reason.h"
 #include "gateway/http/date.h"
 #include "gateway/http/scheme.h"
 #include "gateway/s3/attributes.h"
@@ -140,7 +141,7 @@ S3Result<void> check_expectations(const http::Headers& headers, const std::optio
 }
 
 // Perhaps completed, by a request whose answer was lost or by one beside this: the store knows.
-bool is_gone(const Error& error) { return error.code() == Errc::not_found && error.message() == "upload"; }
+bool is_gone(const Error& error) { return error.reason() == Reason::no_upload; }
 
 Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string upload_id, ExpectedObject& expected) {
   // The x-amz-checksum-* of this request are the object's, not the document's: check_expectations() holds them.

@@ -79,8 +79,8 @@ struct Share {
   bool smb_only = false;  // Invariant: the same in all shares of a file system
   bool encrypted = false;
   std::vector<Grant> grants{};       // Invariant: each has an account
-  std::vector<GroupGrant> groups{};  // needs cluster format 4, and is stored after all shares
-  // Samba maps Windows ACLs to POSIX ACLs, and stores none of its own. Needs cluster format 4.
+  std::vector<GroupGrant> groups{};  // stored after all shares
+  // Samba maps Windows ACLs to POSIX ACLs, and stores none of its own.
   bool posix_acls = false;  // Invariant: the same in all shares of a file system
 
   auto fields(this auto& self) {
@@ -90,19 +90,19 @@ struct Share {
   }
 };
 
-// Every change swaps one record, which keeps names and uids unique. From cluster format 4 on, each account has another.
+// Every change swaps one record, which keeps names and uids unique. Once it is split, each account has another.
 struct Shares {
   uint64_t revision = 0;  // also grows when a user with an account is disabled or enabled, or its groups change
   uint32_t next_uid = kFirstAssignedUid;
   uint16_t ctdb_port = 0;           // CTDB wants the same on all nodes
   std::vector<Account> accounts{};  // by user
   std::vector<Share> shares{};      // by name
-  // The cluster whose machine SID the ACLs of restored files contain. Zero: this one. It needs cluster format 4, and is
+  // The cluster whose machine SID the ACLs of restored files contain. Zero: this one. It is
   // stored after the other fields.
   Id128 sid_cluster{};
-  bool is_split = false;           // the accounts are stored in records of their own
-  std::optional<Domain> domain{};  // needs cluster format 4
-  DomainRanges domain_ranges{};    // the same, and is stored last
+  bool is_split = false;  // the accounts are stored in records of their own
+  std::optional<Domain> domain{};
+  DomainRanges domain_ranges{};  // the same, and is stored last
 
   auto fields(this auto& self) {
     return std::tie(self.revision, self.next_uid, self.ctdb_port, self.accounts, self.shares);

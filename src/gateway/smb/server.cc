@@ -17,6 +17,7 @@
 #include "gateway/smb/sandbox.h"
 #include "gateway/smb/share_catalog.h"
 #include "gateway/smb/unix_groups.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/held_port.h"
 #include "reactor/offload_start.h"
@@ -115,9 +116,9 @@ Task<void> Server::refresh() {
   const Time until = loop.now() + kRefreshTime;
   ++waiters_;
   wake_.set();
-  while (background_.running() > 0 && loop.now() < until &&
-         (refreshes_done_ < wanted || status_.state == State::starting))
-    (void)co_await loop.sleep(kWaiterInterval);
+  (void)co_await poll_until(loop, {kWaiterInterval}, until, {}, [&] {
+    return background_.running() == 0 || (refreshes_done_ >= wanted && status_.state != State::starting);
+  });
   --waiters_;
 }
 
@@ -151,18 +152,21 @@ Task<void> Server::watch_partitions() {
   Reactor& reactor = context_.reactor;
   PartitionWatch watch(reactor, context_.files.client());
   while (co_await reactor.sleep(PartitionWatch::kInterval, background_.token())) {
-    if (plan_.shares.shares.empty() || !context_.map().is_cluster() || !start_thread()) continue;
-    Site site;
-    site.set_cluster(context_.map(), options_.node, plan_.shares.ctdb_port);
-    CtdbLinks links = co_await offload(*thread_, reactor, [&] { return read_ctdb_links(site); });
-    co_await watch.run_round(std::move(site), std::move(links), background_.token());
-    partition_ = watch.problem();
-    if (partition_.empty()) continue;
-    co_await offload(*thread_, reactor, [&] {
-      last_failure_ = watch.problem();
-      stop_sandbox();
-    });
+    if (!plan_.shares.shares.empty() && context_.map().is_cluster() && start_thread()) co_await check_partition(watch);
   }
+}
+
+Task<void> Server::check_partition(PartitionWatch& watch) {
+  Site site;
+  site.set_cluster(context_.map(), options_.node, plan_.shares.ctdb_port);
+  CtdbLinks links = co_await offload(*thread_, context_.reactor, [&] { return read_ctdb_links(site); });
+  co_await watch.run_round(std::move(site), std::move(links), background_.token());
+  partition_ = watch.problem();
+  if (partition_.empty()) co_return;
+  co_await offload(*thread_, context_.reactor, [&] {
+    last_failure_ = watch.problem();
+    stop_sandbox();
+  });
 }
 
 Task<Result<void>> Server::read_catalog() {

@@ -19,6 +19,8 @@
 
 namespace cairn::smb {
 
+class PartitionWatch;
+
 class Server {
  public:
   // All outlive stop().
@@ -62,6 +64,7 @@ class Server {
  private:
   Task<void> run();
   Task<void> watch_partitions();
+  Task<void> check_partition(PartitionWatch& watch);
   Task<Result<void>> read_catalog();
   // Sets its shares and groups.
   Task<Result<void>> resolve_shares(Plan& plan, client::CallContext call);

@@ -141,10 +141,8 @@ Task<Result<Shares>> ShareCatalog::change(std::function<Result<void>(Shares&)> e
     CO_TRY(edit(shares));
     ++shares.revision;
     const size_t old_bytes = old ? old->size() : 0;
-    if (client.map().format >= control::kScaleFormat && old_bytes <= kMaxSplitBytes) shares.is_split = true;
+    if (old_bytes <= kMaxSplitBytes) shares.is_split = true;
     const bool overflows = !shares.is_split && shares.accounts.size() > kMaxUnsplitAccounts;
-    if (overflows)
-      CO_TRY(identity::check_format(client, fmt::format("SMB for more than {} users", kMaxUnsplitAccounts)));
     kv::Batch batch{.conditions = {{kSharesKey, old ? Kind::equals : Kind::absent, old.value_or("")}},
                     .mutations = mutations_between(before, shares)};
     if (batch.mutations.back().value->size() > kMaxSharesBytes || overflows)
@@ -170,8 +168,7 @@ Task<Result<bool>> ShareCatalog::choose_posix_acls(const Share& share, std::opti
   CO_TRY(const Shares all, co_await read_head());
   const auto other = std::ranges::find(all.shares, share.file_system_id, &Share::file_system_id);
   if (other != all.shares.end()) co_return wanted.value_or(other->posix_acls);
-  if (!wanted.value_or(!share.smb_only && files_.has_scale_format())) co_return false;
-  CO_TRY(identity::check_format(files_.client(), "a share with POSIX ACLs"));
+  if (!wanted.value_or(!share.smb_only)) co_return false;
   const file::Reply acl = co_await call(share.file_system_id, file::op::GetXattr{kAclXattr});
   if (acl.status == file::Status::no_xattr) co_return true;
   CO_TRY(outcome_of(acl));

@@ -76,7 +76,6 @@ Task<Result<object::UserPtr>> GidLookup::find_local_user(uint32_t uid, uint64_t 
 
 Task<Result<std::vector<uint32_t>>> GidLookup::gids_of(uint32_t uid, client::CallContext context) {
   std::vector<uint32_t> gids;
-  if (!files_.has_scale_format()) co_return gids;
   CO_TRY(const identity::CatalogPtr catalog, co_await users_.catalog().read(context));
   if (catalog->groups().empty()) co_return gids;
   CO_TRY(const Shares head, co_await ShareCatalog(files_, context).read_head());

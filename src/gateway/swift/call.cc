@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/list_parameters.h"
@@ -33,8 +34,8 @@ bool Call::has_parameter(std::string_view name) const { return s3::has_parameter
 Failure Call::denied() const { return {requester.principal().is_anonymous() || link_expires_s ? 401 : 403}; }
 
 Failure Call::failure(const Error& error) const {
-  if (error.code() == Errc::not_found && error.message() != "encryption key") return {404};
-  if (error.code() == Errc::permission_denied && error.message() == "access") return denied();
+  if (error.code() == Errc::not_found && error.reason() != Reason::no_encryption_key) return {404};
+  if (error.reason() == Reason::access_denied) return denied();
   if (error.code() == Errc::unauthenticated) return {401};
   if (error.code() == Errc::already_exists) return {412};
   if (error.code() == Errc::condition_failed) return {409, error.message()};

@@ -4,7 +4,6 @@
 #include <bit>
 #include <utility>
 
-#include "base/log.h"
 #include "base/sha256.h"
 #include "file/floating/address_store.h"
 #include "reactor/turn.h"
@@ -112,10 +111,6 @@ Task<void> Service::serve_lock(RpcCall& call) {
   const FsResult<Verdict> verdict = co_await execute(call, *arguments);
   call.hangs_up = verdict.status() == Status::unavailable;
   if (call.hangs_up) co_return;
-  if (verdict.status() == Status::unsupported) {
-    if (const auto left_out = complaints_.open(files_.loop().now()))
-      LOG(warn, "nfs: refused a lock of {}: NFSv3 locks need cluster format 3{}", call.peer.to_string(), *left_out);
-  }
   const std::string result = encode_result(*arguments, verdict.value_or(Verdict{code_of(verdict.status())}));
   if (!arguments->is_message) {
     call.reply.fixed(result);

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <memory>
 
-#include "base/log_gate.h"
 #include "gateway/nfs/export_table.h"
 #include "gateway/nfs/nlm/monitor.h"
 #include "gateway/nfs/nlm/waiters.h"
@@ -42,7 +41,6 @@ class Service {
   SharedEntries<Owner> owners_;
   Waiters waiters_;
   Counter& calls_;
-  LogGate complaints_;
 };
 
 }  // namespace cairn::nfs::nlm

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -82,9 +83,8 @@ Task<file::Reply> Waiters::ask(const BlockedLock& blocked, file::op::SetLock ope
 
 Task<std::optional<Route>> Waiters::acquire(Owner& owner, Waiter& waiter) {
   const BlockedLock& blocked = waiter.blocked;
-  int failures = 0;
-  for (Duration pause = kFirstPause; failures < kCallbackTries && co_await loop_.sleep(pause, waiter.ended);
-       pause = std::min(pause * 2, kLongestPause)) {
+  Backoff backoff(loop_, {kFirstPause, kLongestPause}, Time::never(), waiter.ended);
+  for (int failures = 0; failures < kCallbackTries && co_await backoff.wait();) {
     // A test costs no commit, which a refused lock does.
     const file::Reply tested = co_await ask(blocked, {.lock = blocked.lock, .only_test = true});
     if (tested.status == Status::locked || tested.status == Status::unavailable) continue;

@@ -79,7 +79,7 @@ file::FsResult<file::Request> Procedures::make_request(const RpcCall& call, cons
   const bool writes = call.head.procedure == kWrite && arguments.count > 0;
   if (writes || file::needs_id(request.operation)) request.id = id_of_call(call);
   if (call.head.procedure == kWrite || call.head.procedure == kCommit)
-    request.stability = stability_of(files_, call.head, writes && arguments.unstable);
+    request.stability = stability_of(call.head, writes && arguments.unstable);
   return request;
 }
 

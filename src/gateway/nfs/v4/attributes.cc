@@ -104,11 +104,11 @@ XdrWriter& write_of_file_system(XdrWriter& out, size_t attribute, const Attribut
   switch (attribute) {
     case kSupportedAttrs:
     case kSuppAttrExclCreat:
-      write_bitmap(out, supported_attributes(source.minor_version, source.supports_acls) &
+      write_bitmap(out, supported_attributes(source.minor_version, true) &
                             (attribute == kSupportedAttrs ? ~Bitmap() : kSettable));
       return out;
     case kAclSupport:
-      return out.u32(source.supports_acls ? 3U : 0U);  // entries that allow and deny
+      return out.u32(3);  // entries that allow and deny
     case kLeaseTime:
       return out.u32(source.lease_seconds);
     case kFilesAvail:

@@ -18,7 +18,6 @@ struct AttributeSource {
   const file::Usage& usage;  // if needs_usage()
   uint32_t lease_seconds = 0;
   uint32_t minor_version = 0;
-  bool supports_acls = false;
   const file::Aces* acl = nullptr;  // null: it is left out
 };
 

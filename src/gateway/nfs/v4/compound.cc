@@ -73,7 +73,7 @@ Task<Status> Compound::admit_again() {
 file::Request Compound::request(file::Operation operation) const {
   file::Request made = current->grant.request(current->node, std::move(operation));
   made.caller.sees_unlinked = true;
-  if (opcode() == Opcode::commit) made.stability = stability_of(shared.files, call.head, false);
+  if (opcode() == Opcode::commit) made.stability = stability_of(call.head, false);
   return made;
 }
 
@@ -151,7 +151,6 @@ AttributeSource Compound::source_of(const Target& of, const file::Usage& usage, 
           usage,
           static_cast<uint32_t>(shared.lease_time.ns / seconds(1).ns),
           arguments.minor_version,
-          shared.files.has_scale_format(),
           acl};
 }
 

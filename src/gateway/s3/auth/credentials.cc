@@ -11,6 +11,7 @@
 #include "base/base64.h"
 #include "base/decimal.h"
 #include "base/hex.h"
+#include "base/reason.h"
 #include "base/sha256.h"
 #include "identity/records.h"
 #include "object/credential_epoch.h"
@@ -22,7 +23,7 @@ namespace {
 constexpr std::string_view kTemporaryPrefix = "STS~";
 
 S3Result<access::Principal> as_s3_result(Result<access::Principal> principal) {
-  if (!principal && principal.error().message() == object::ObjectStore::kKeyExpired)
+  if (principal.reason() == Reason::access_key_expired)
     return S3Error(Code::InvalidAccessKeyId, "The access key has expired.");
   if (principal.code() == Errc::unauthenticated) return Code::InvalidAccessKeyId;
   if (!principal) return to_s3_error(principal.error());

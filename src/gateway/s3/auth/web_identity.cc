@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reason.h"
 #include "gateway/s3/auth/assume_role.h"
 #include "gateway/s3/list_parameters.h"
 #include "gateway/s3/xml_writer.h"
@@ -14,8 +15,8 @@ namespace cairn::s3 {
 namespace {
 
 S3Error web_identity_error(const Error& error) {
-  if (error.message() == oidc::kTokenExpired) return S3Error(Code::ExpiredTokenException);
-  if (error.message() == oidc::kIssuerUnreachable) return {Code::IDPCommunicationError, error.message()};
+  if (error.reason() == Reason::token_expired) return S3Error(Code::ExpiredTokenException);
+  if (error.reason() == Reason::issuer_unreachable) return {Code::IDPCommunicationError, error.message()};
   if (error.code() == Errc::unauthenticated) return {Code::InvalidIdentityToken, error.message()};
   if (error.code() == Errc::permission_denied) return {Code::AccessDenied, error.message()};
   return to_s3_error(error);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/reason.h"
 #include "mem/pool.h"
 
 namespace cairn::s3::testing {
@@ -14,7 +15,7 @@ using object::ObjectInfo;
 
 namespace {
 
-Error no(std::string_view what) { return Error(Errc::not_found, std::string(what)); }
+Error no(Reason reason, std::string what) { return {Errc::not_found, reason, std::move(what)}; }
 
 }  // namespace
 
@@ -119,7 +120,7 @@ std::unique_ptr<object::Writer> MemoryStore::make_part_writer(std::string bucket
 Result<MemoryStore::Bucket*> MemoryStore::find(const std::string& bucket) {
   if (faults.every) return *faults.every;
   const auto found = buckets_.find(bucket);
-  if (found == buckets_.end()) return no("bucket");
+  if (found == buckets_.end()) return no(Reason::no_bucket, "bucket");
   return &found->second;
 }
 
@@ -127,7 +128,7 @@ Result<MemoryStore::Upload*> MemoryStore::find_upload(const std::string& bucket,
                                                       const std::string& upload_id) {
   TRY(Bucket* const in, find(bucket));
   const auto found = in->uploads.find(upload_id);
-  if (found == in->uploads.end() || found->second.key != key) return no("upload");
+  if (found == in->uploads.end() || found->second.key != key) return no(Reason::no_upload, "upload");
   return &found->second;
 }
 
@@ -137,7 +138,7 @@ Result<void> MemoryStore::check(const Bucket& bucket, const std::string& key,
   const bool there = found != bucket.objects.end();
   if (conditions.if_none_match_any && there) return Error(Errc::already_exists, "key");
   if (!conditions.if_match) return {};
-  if (!there) return no("key");
+  if (!there) return no(Reason::no_key, "key");
   if (*conditions.if_match != "*" && *conditions.if_match != found->second->info.etag) {
     return Error(Errc::condition_failed, "key");
   }
@@ -208,7 +209,7 @@ Task<Result<ObjectInfo>> MemoryStore::head(std::string bucket, object::ObjectNam
   const std::string& key = name.key;
   CO_TRY(Bucket* const in, find(bucket));
   const auto found = in->objects.find(key);
-  if (found == in->objects.end()) co_return no("key");
+  if (found == in->objects.end()) co_return no(Reason::no_key, "key");
   co_return found->second->info;
 }
 
@@ -217,7 +218,7 @@ Task<Result<std::unique_ptr<object::Reader>>> MemoryStore::open(std::string buck
   const std::string& key = name.key;
   CO_TRY(Bucket* const in, find(bucket));
   const auto found = in->objects.find(key);
-  if (found == in->objects.end()) co_return no("key");
+  if (found == in->objects.end()) co_return no(Reason::no_key, "key");
   object::ByteRange range{0, found->second->info.size};
   if (chooser != nullptr) {
     CO_TRY(range, chooser->choose(found->second->info));
@@ -240,12 +241,12 @@ Task<Result<void>> MemoryStore::put_access_key(AccessKey key, CallContext) {
 
 Task<Result<object::ObjectStore::AccessKey>> MemoryStore::get_access_key(std::string access_key, CallContext) {
   const auto found = keys_.find(access_key);
-  if (found == keys_.end()) co_return no("access key");
+  if (found == keys_.end()) co_return no(Reason::none, "access key");
   co_return found->second;
 }
 
 Task<Result<void>> MemoryStore::remove_access_key(std::string access_key, CallContext) {
-  if (keys_.erase(access_key) == 0) co_return no("access key");
+  if (keys_.erase(access_key) == 0) co_return no(Reason::none, "access key");
   co_return Result<void>();
 }
 

@@ -16,8 +16,6 @@ bool is_link_key(std::string_view name) {
   return name.ends_with("-meta-temp-url-key") || name.ends_with("-meta-temp-url-key-2");
 }
 
-bool records_setters(Call& call) { return call.store().directory().can_group("").has_value(); }
-
 bool has_all_rights_of(const access::Principal& who, std::string_view user) {
   return who.user == user && !who.restricted && !who.key_policy;
 }
@@ -81,7 +79,7 @@ Task<Outcome<object::HeaderSetters>> setters_of_changes(Call& call, const Header
   object::HeaderSetters setters;
   for (const auto& [name, value] : changes) {
     const bool lends_rights = is_link_key(name) || name == "x-versions-location" || name == "x-history-location";
-    if (!lends_rights || value.empty() || !records_setters(call)) continue;
+    if (!lends_rights || value.empty()) continue;
     CO_TRY(setters[name], co_await requester_as_setter(call));
   }
   co_return setters;
@@ -105,7 +103,7 @@ Task<Outcome<access::Principal>> principal_of_setter(Call& call, std::string hea
 
 Task<Outcome<HeaderMap>> without_keys_of_others(Call& call, HeaderMap headers, const object::HeaderSetters& setters) {
   const auto is_key = [](const auto& header) { return is_link_key(header.first); };
-  if (std::ranges::none_of(headers, is_key) || !records_setters(call)) co_return headers;
+  if (std::ranges::none_of(headers, is_key)) co_return headers;
   if (has_all_rights_of(call.requester.principal(), access::kAdministrator)) co_return headers;
   if (call.requester.principal().is_anonymous()) {
     std::erase_if(headers, is_key);

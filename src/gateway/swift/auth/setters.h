@@ -9,7 +9,7 @@
 
 namespace cairn::swift {
 
-// The requester, for each of the changes that lends rights. Empty before cluster format 4.
+// The requester, for each of the changes that lends rights.
 Task<Outcome<object::HeaderSetters>> setters_of_changes(Call& call, const HeaderMap& changes);
 void apply_setters(object::HeaderSetters& stored, const HeaderMap& changes, const object::HeaderSetters& setters);
 

@@ -93,7 +93,7 @@ Task<Done> perform(Compound& compound, const args::Write& operation) {
   const Time began = files.loop().now();
   const client::CallContext context{began + kWriteTime, compound.call.cancel};
   const auto write = [&](file::Request request) {
-    request.stability = stability_of(files, compound.call.head, operation.unstable && !data.empty());
+    request.stability = stability_of(compound.call.head, operation.unstable && !data.empty());
     if (!data.empty()) return files.write(std::move(request), operation.offset, data, context);
     request.id = {};
     request.operation = file::op::Seek{UINT64_MAX};  // It has the same errors for other types of files.

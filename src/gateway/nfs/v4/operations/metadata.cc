@@ -44,7 +44,7 @@ Task<Outcome<op::SetAcls>> acl_change_for(Compound& compound, const file::Aces& 
 
 Task<Outcome<ExtraAttributes>> load_for(Compound& compound, const Bitmap& wanted) {
   ExtraAttributes extra;
-  if (has_acl(wanted) && compound.shared.files.has_scale_format()) {
+  if (has_acl(wanted)) {
     CO_TRY(extra.acl, co_await load_aces(compound));
   }
   CO_TRY(co_await compound.load_attributes());
@@ -92,8 +92,7 @@ Task<Done> perform(Compound& compound, const args::Verify& operation) {
 Task<Done> perform(Compound& compound, const args::SetAttributes& operation) {
   CO_TRY(Target * target, co_await compound.target_to_change());
   file::Aces aces;
-  CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version,
-                                                      compound.shared.files.has_scale_format() ? &aces : nullptr));
+  CO_TRY(file::AttributeChanges changes, read_changes(operation.attributes, compound.arguments.minor_version, &aces));
   if (has_umask(operation.attributes.mask)) co_return Code::inval;
   Id128 session;
   if (changes.size) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::nfs::v4 {
@@ -41,9 +42,9 @@ Task<void> Delegations::run(std::shared_ptr<Delegations> self) {
 }
 
 Task<void> Delegations::await_start(CancelToken cancel) {
-  while (!holder_.is_valid() && loop_.now() < started_ + kStartTime) {
-    if (!co_await loop_.sleep(milliseconds(1), cancel)) break;
-  }
+  if (holder_.is_valid() || loop_.now() >= started_ + kStartTime) co_return;
+  (void)co_await poll_until(loop_, {milliseconds(1)}, started_ + kStartTime, cancel,
+                            [this] { return holder_.is_valid(); });
 }
 
 bool Delegations::accept(const file::LeaseClaim& claim, file::Reply& reply, uint64_t inode, bool wanted) {
@@ -118,11 +119,11 @@ void Delegations::start_recall(const std::shared_ptr<Delegation>& delegation, Du
 Task<void> Delegations::recall(std::shared_ptr<Delegation> delegation, Time deadline) {
   Deadline limit(loop_, deadline, recalls_.token());
   // A client refuses a recall that overtakes the reply with the grant.
-  for (Duration pause = milliseconds(10); !delegation->is_ending; pause = std::min(pause * 2, seconds(1))) {
+  for (Backoff backoff(loop_, {milliseconds(10), seconds(1)}, Time::never(), limit.token()); !delegation->is_ending;) {
     const std::shared_ptr<BackChannel> channel = client_->working_back_channel();
     if (channel && co_await channel->recall(client_->id_of(*delegation->state), delegation->handle, limit.token()))
       break;
-    if (!co_await loop_.sleep(pause, limit.token())) break;
+    if (!co_await backoff.wait()) break;
   }
   if ((co_await delegation->ended.wait(limit.token())).code() == Errc::timed_out)
     co_await end(delegation, End::revoked);
