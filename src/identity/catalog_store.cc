@@ -125,7 +125,10 @@ Task<Result<CatalogPtr>> CatalogStore::load(client::CallContext context) {
 
 Task<Result<void>> CatalogStore::change(Edit edit, client::CallContext context) {
   using Kind = kv::Condition::Kind;
-  for (int swaps = 0; swaps < kMaxSwaps; ++swaps) {
+  Result<void> stored = Errc::condition_failed;
+  for (int swaps = 0; stored.code() == Errc::condition_failed; ++swaps) {
+    if (swaps == kMaxSwaps)
+      co_return Error(Errc::busy, "too many concurrent changes to groups and policies; try again later");
     until_ = {};
     CO_TRY(co_await read(context));
     CO_TRY(const Changes changes, edit(*catalog_));
@@ -135,17 +138,10 @@ Task<Result<void>> CatalogStore::change(Edit edit, client::CallContext context) 
         {kCatalogRevisionKey, catalog_revision_ ? Kind::equals : Kind::absent, catalog_revision_.value_or("")});
     batch.mutations.push_back({kCatalogRevisionKey, new_revision(loop_.rng())});
     // As internal, so that access can be taken away in a full pool.
-    Result<void> stored =
-        co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context);
-    if (stored.code() == Errc::condition_failed) continue;
-    CO_TRY(stored);
-    co_return co_await settle(context.cancel);
+    stored = co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context);
   }
-  co_return Error(Errc::busy, "too many concurrent changes to groups and policies; try again later");
-}
-
-Task<Result<void>> CatalogStore::settle(CancelToken cancel) {
-  co_await client_.await_copies(client_.system_group(), loop_.now(), cancel);
+  CO_TRY(stored);
+  co_await client_.await_copies(client_.system_group(), loop_.now(), context.cancel);
   co_return co_await loop_.sleep(settle_);
 }
 

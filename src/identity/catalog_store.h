@@ -59,8 +59,6 @@ class CatalogStore {
  private:
   Task<Result<void>> refresh(client::CallContext context);
   Task<Result<CatalogPtr>> load(client::CallContext context);
-  // Waits until every node sees the last change.
-  Task<Result<void>> settle(CancelToken cancel);
 
   Loop& loop_;
   client::Client& client_;
