@@ -1,8 +1,12 @@
 #include "base/status.h"
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <functional>
+
+#include "base/scrambled_errors.h"
 
 namespace cairn {
 namespace {
@@ -29,6 +33,8 @@ constexpr std::array<std::string_view, 21> kNames = {"ok",
                                                      "too_large",
                                                      "unknown"};
 static_assert(kNames.size() == static_cast<size_t>(Errc::unknown) + 1);
+
+std::atomic<bool> scrambles_messages{false};
 
 Errc errc_from_errno(int errno_value) {
   switch (errno_value) {
@@ -99,6 +105,8 @@ Errc errc_from_wire(uint16_t value) noexcept {
   return value < kNames.size() ? static_cast<Errc>(value) : Errc::unknown;
 }
 
+void scramble_error_messages(bool is_on) noexcept { scrambles_messages.store(is_on, std::memory_order_relaxed); }
+
 struct Error::Body {
   std::string message;
   ErrorDetails details;
@@ -108,11 +116,15 @@ Error::Error(Errc code, std::string message) noexcept : Error(code, Reason{}, st
 
 Error::Error(Errc code, Reason reason, std::string message, ErrorDetails details) noexcept
     : code_(code), reason_(reason) {
+  if (scrambles_messages.load(std::memory_order_relaxed) && !message.empty())
+    message = "scrambled-" + std::to_string(std::hash<std::string>{}(message));
   if (!message.empty() || details != ErrorDetails{})
     body_.reset(std::make_unique<Body>(std::move(message), details).release());
 }
 
-Error::Error(const Error& other) : Error(other.code_, other.reason_, other.message(), other.details()) {}
+Error::Error(const Error& other) : code_(other.code_), reason_(other.reason_) {
+  if (other.body_) body_.reset(std::make_unique<Body>(*other.body_).release());
+}
 
 void Error::Delete::operator()(const Body* body) const noexcept { delete body; }
 

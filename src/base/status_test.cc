@@ -6,6 +6,8 @@
 #include <memory>
 #include <set>
 
+#include "base/scrambled_errors.h"
+
 namespace cairn {
 namespace {
 
@@ -35,6 +37,22 @@ TEST(Error, CopiesAndContextKeepTheReasonAndItsDetails) {
   EXPECT_EQ(wrapped.details(), (ErrorDetails{1, 2, 3}));
   EXPECT_EQ(wrapped.to_string(), "busy: writing");
   EXPECT_EQ(original.to_string(), "busy");
+}
+
+TEST(Error, ScramblingChangesOnlyTheMessage) {
+  scramble_error_messages(true);
+  const Error error(Errc::busy, Reason{7}, "the disk is slow", {1, 2, 3});
+  const std::string of_copy = Error(error).message();
+  const Error same(Errc::busy, "the disk is slow");
+  const Error other(Errc::busy, "the disk is fast");
+  scramble_error_messages(false);
+  EXPECT_FALSE(error.message().contains("disk"));
+  EXPECT_EQ(error.reason(), Reason{7});
+  EXPECT_EQ(error.details(), (ErrorDetails{1, 2, 3}));
+  EXPECT_EQ(of_copy, error.message());
+  EXPECT_EQ(same.message(), error.message());
+  EXPECT_NE(other.message(), error.message());
+  EXPECT_EQ(Error(Errc::busy, "plain").message(), "plain");
 }
 
 TEST(Error, ACopyOutlivesItsOriginal) {

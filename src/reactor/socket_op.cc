@@ -8,6 +8,7 @@
 #include <climits>
 
 #include "base/assert.h"
+#include "base/reason.h"
 #include "reactor/socket_core.h"
 
 namespace cairn::detail {
@@ -61,7 +62,9 @@ void SocketOp::finish(Errc reason) {
 Error SocketOp::error() const {
   const char* name = kNames[static_cast<size_t>(kind_)];
   if (errno_ != 0) {
-    return error_from_errno(errno_, peer_.valid() ? std::string(name) + " to " + peer_.to_string() : name);
+    Error error = error_from_errno(errno_, peer_.valid() ? std::string(name) + " to " + peer_.to_string() : name);
+    if (kind_ == Kind::connect) return {error.code(), Reason::connect_failed, error.message()};
+    return error;
   }
   return Error(reason_, name);
 }
