@@ -18,11 +18,10 @@ bool PendingCall::submit(std::coroutine_handle<> handle) {
   return state_ != State::done;
 }
 
-void PendingCall::finish(Errc status, std::string text) {
+void PendingCall::finish(Result<void> outcome) {
   ASSERT(state_ != State::done);
   state_ = State::done;
-  status_ = status;
-  error_text_ = std::move(text);
+  outcome_ = std::move(outcome);
   channel_.loop().disarm(timer_);
   cancel_.reset();
   channel_.finished(*this);

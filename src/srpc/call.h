@@ -66,8 +66,8 @@ class PendingCall {
 
   // False: it has ended already, go on.
   bool submit(std::coroutine_handle<> handle);
-  Error take_error() { return Error(status_, std::move(error_text_)); }
-  bool ok() const { return status_ == Errc::ok; }
+  Error take_error() { return std::move(outcome_).error(); }
+  bool ok() const { return outcome_.has_value(); }
 
   virtual size_t request_metadata_bytes() const = 0;
   virtual void encode_request(std::span<std::byte> out) const = 0;
@@ -90,7 +90,8 @@ class PendingCall {
            (options_.trace.is_set() ? sizeof(WireTrace) : 0);
   }
   // Ends it: the caller goes on in a later round.
-  void finish(Errc status, std::string text);
+  void finish(Result<void> outcome);
+  void finish(Errc code, std::string text) { finish(Error(code, std::move(text))); }
 
   Channel& channel_;
   MethodId method_;
@@ -100,8 +101,7 @@ class PendingCall {
   State state_ = State::made;
   bool submitting_ = false;
   CallOptions options_;
-  Errc status_ = Errc::ok;
-  std::string error_text_;
+  Result<void> outcome_;
   Time started_;
   uint32_t slot_ = 0;  // in the connection, while sent
   std::coroutine_handle<> handle_;

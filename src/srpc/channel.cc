@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "reactor/deadline.h"
 #include "srpc/client_connection.h"
 
@@ -91,7 +92,7 @@ Task<Result<void>> Channel::connect_once() {
   if (!endpoint) {
     metrics_.connect_failures.add();
     // The system's own errors say it already.
-    if (endpoint.error().message().starts_with("connect to ")) co_return std::move(endpoint).error();
+    if (endpoint.reason() == Reason::connect_failed) co_return std::move(endpoint).error();
     co_return std::move(endpoint).error().with_context("connect to " + connector_->address());
   }
   reached_peer_ = true;
@@ -178,7 +179,8 @@ void Channel::submit(detail::PendingCall& call) {
   if (call.options_.deadline == Time::never()) call.options_.deadline = loop_.now() + options_.default_timeout;
   if (call.options_.deadline <= loop_.now()) return call.finish(Errc::timed_out, "the deadline passed before the call");
   if (queued_ >= options_.max_queued) {
-    return call.finish(Errc::busy, fmt::format("{} calls are already queued for {}", queued_, connector_->address()));
+    return call.finish(Error(Errc::busy, Reason::queue_full,
+                             fmt::format("{} calls are already queued for {}", queued_, connector_->address())));
   }
   loop_.arm(call.timer_, call.options_.deadline);
   call.cancel_.arm(call.options_.cancel, &detail::PendingCall::on_cancel, &call);
@@ -195,7 +197,8 @@ void Channel::give_up(detail::PendingCall& call, Errc reason) {
     unqueue(call);
     const std::string why = connected() ? "waiting for credits" : "not connected: " + last_error_;
     const std::string_view sent = call.sent_before_ ? "not sent again" : "not sent";
-    call.finish(reason, fmt::format("{} to {}, {}", sent, connector_->address(), why));
+    const Reason unsent = connected() && !call.sent_before_ ? Reason::no_credits : Reason::none;
+    call.finish(Error(reason, unsent, fmt::format("{} to {}, {}", sent, connector_->address(), why)));
     return;
   }
   ASSERT(call.state_ == State::sent);
@@ -278,7 +281,7 @@ void Channel::fail_queued(const Error& error) {
   while (head_ != nullptr) {
     detail::PendingCall& call = *head_;
     unqueue(call);
-    call.finish(error.code(), error.message());
+    call.finish(error);
   }
 }
 

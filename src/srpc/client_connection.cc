@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "srpc/call.h"
 #include "srpc/client_key.h"
+#include "srpc/error_reply.h"
 
 namespace cairn::srpc::detail {
 namespace {
@@ -129,7 +130,7 @@ void ClientConnection::send_notice(PendingCall& call) {
   last_sent_ = loop_.now();
   // Not one that a call could have.
   send_request(Kind::notice, kNoticeBit | ++notices_, call, std::nullopt, {});
-  call.finish(Errc::ok, {});
+  call.finish({});
 }
 
 void ClientConnection::send_request(Kind kind, uint64_t id, PendingCall& call, const std::optional<Sequence>& sequence,
@@ -343,7 +344,7 @@ void ClientConnection::on_reply(Incoming& message) {
     call->finish(Errc::corrupt, "the reply's payload was corrupted in transit");
   } else if (header.status == 0) {
     if (call->decode_reply(message.metadata, std::move(message.data))) {
-      call->finish(Errc::ok, {});
+      call->finish({});
     } else {
       call->finish(Errc::protocol_error,
                    fmt::format("the reply's metadata of {} bytes is too short", message.metadata.size()));
@@ -353,7 +354,10 @@ void ClientConnection::on_reply(Incoming& message) {
       call->options_.detail->retry_after = microseconds(header.time_us);
       call->options_.detail->data = std::move(message.data);
     }
-    call->finish(errc_from_wire(header.status), text_of(message.metadata));
+    Error error = decode_error(header.status, message.metadata, agreed_.features);
+    const auto infer_reason = channel_.options_.protocol.infer_reason;
+    if ((agreed_.features & kFeatureReasons) == 0 && infer_reason != nullptr) error = infer_reason(error);
+    call->finish(std::move(error));
   }
   close_when_idle();
 }
@@ -381,9 +385,12 @@ void ClientConnection::on_pong(uint64_t id) {
 
 void ClientConnection::on_goodbye(const Incoming& message) {
   const CloseReason reason = close_reason_from_wire(message.header.status);
+  close_ = {reason, text_of(message.metadata), static_cast<Reason>(message.header.method.value)};
+  const auto infer_reason = channel_.options_.protocol.infer_reason;
+  if (close_.error_reason == Reason{} && infer_reason != nullptr)
+    close_.error_reason = infer_reason(close_.to_error()).reason();
   if (!hello_done_) {
     closing_ = true;
-    close_ = {reason, text_of(message.metadata)};
     endpoint_->close({CloseReason::done, ""});
     return;
   }
@@ -391,7 +398,6 @@ void ClientConnection::on_goodbye(const Incoming& message) {
     LOG(error, "{} has ended the connection: {}", endpoint_->peer(), text_of(message.metadata));
   // Calls under way are still answered; new ones wait for the next connection.
   draining_ = true;
-  close_ = {reason, text_of(message.metadata)};
   close_when_idle();
 }
 
@@ -443,7 +449,7 @@ void ClientConnection::on_closed(const Close& close) {
   for (Slot& slot : slots_) {
     if (!slot.in_use) continue;
     PendingCall* call = std::exchange(slot.call, nullptr);
-    if (call != nullptr && !channel_.repeat(*call)) call->finish(error.code(), error.message());
+    if (call != nullptr && !channel_.repeat(*call)) call->finish(error);
   }
   for (PendingPing* ping : std::exchange(pings_, {})) {
     ping->lost = true;

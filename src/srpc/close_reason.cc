@@ -48,6 +48,6 @@ std::string Close::to_string() const {
   return out;
 }
 
-Error Close::to_error() const { return Error(errc_of(reason), "connection closed: " + to_string()); }
+Error Close::to_error() const { return Error(errc_of(reason), error_reason, "connection closed: " + to_string()); }
 
 }  // namespace cairn::srpc

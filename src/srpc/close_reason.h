@@ -45,6 +45,7 @@ Errc errc_of(CloseReason reason);
 struct Close {
   CloseReason reason = CloseReason::none;
   std::string text;
+  Reason error_reason = {};  // of to_error(); a server's goodbye carries it
 
   // "peer_closed: 10.0.0.7:7400 ended the connection"
   std::string to_string() const;

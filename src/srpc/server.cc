@@ -116,6 +116,7 @@ void Server::remove(ServerConnection& connection) {
   ASSERT(!node.empty());
   if (connection.is_served()) count_served(-1);
   loop_.post([](void* gone) { delete static_cast<ServerConnection*>(gone); }, node.mapped().release());
+  removed_.set();
   if (connections_.empty()) empty_.set();
 }
 
@@ -187,7 +188,10 @@ Task<void> Server::expel(Id128 client) {
     if (connection->client_id() == client)
       connection->close({CloseReason::connection_lost, "this client's session has been revoked"});
   }
-  while (std::ranges::any_of(connections_, is_his)) (void)co_await loop_.sleep(milliseconds(1));
+  while (std::ranges::any_of(connections_, is_his)) {
+    removed_.reset();
+    (void)co_await removed_.wait();
+  }
 }
 
 void Server::drain_superseded() {

@@ -241,6 +241,7 @@ class Server {
   uint64_t next_connection_ = 1;
   std::map<Id128, Time> limits_;  // of limited clients
   Event empty_;
+  Event removed_{loop_};  // a connection has left connections_
   Event serves_none_;
   LogGate closed_log_;
   LogGate slow_log_;

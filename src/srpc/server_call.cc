@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "srpc/error_reply.h"
 #include "srpc/leased_client.h"
 #include "srpc/server_connection.h"
 
@@ -105,8 +106,7 @@ void ServerCall::fail(Error error) {
   header.status = static_cast<uint16_t>(error.code());
   if (error.code() == Errc::busy) header.time_us = static_cast<uint32_t>(context_.retry_after.us());
   method_.errors.add();
-  const std::string_view text = std::string_view(error.message()).substr(0, kMaxMetadata);
-  answer(header, std::as_bytes(std::span(text)), std::move(context_.error_data));
+  answer(header, encode_error(error, context_.features), std::move(context_.error_data));
 }
 
 void ServerCall::answer(Header header, std::span<const std::byte> metadata, mem::BufChain&& data) {

@@ -36,7 +36,8 @@ bool ServerConnection::review_client_key() {
     cancel_calls(Errc::timed_out);
     const bool is_final = secret.code() == Errc::unauthenticated;
     if (is_final || !served_)
-      close({is_final ? CloseReason::not_authenticated : CloseReason::refused, secret.error().message()});
+      close({is_final ? CloseReason::not_authenticated : CloseReason::refused, secret.error().message(),
+             secret.reason()});
   } else if (unsent_nonce_) {
     const struct {
       Nonce nonce;

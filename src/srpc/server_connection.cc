@@ -7,6 +7,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/reason.h"
+#include "srpc/error_reply.h"
 #include "srpc/leased_client.h"
 #include "srpc/server_metrics.h"
 
@@ -163,7 +165,7 @@ void ServerConnection::refuse_busy(const Header& header, MethodEntry& method, st
   method.busy.add();
   method.calls.add();
   method.errors.add();
-  reject(header, Error(Errc::busy, std::move(why)), retry_after);
+  reject(header, Error(Errc::busy, Reason::queue_full, std::move(why)), retry_after);
 }
 
 std::optional<Extensions> ServerConnection::extensions_of(Incoming& message) {
@@ -200,7 +202,9 @@ bool ServerConnection::executed_before(const Header& header, const Sequence& seq
   if (refused) {
     table.count_refused();
     reject(header,
-           Error(Errc::closed, "the server has forgotten whether it executed this call; the outcome is unknown"), {});
+           Error(Errc::closed, Reason::outcome_forgotten,
+                 "the server has forgotten whether it executed this call; the outcome is unknown"),
+           {});
     return true;
   }
   if (record == nullptr) return false;
@@ -300,8 +304,7 @@ void ServerConnection::reject(const Header& request, const Error& error, Duratio
   header.method = request.method;
   header.status = static_cast<uint16_t>(error.code());
   header.time_us = static_cast<uint32_t>(retry_after.us());
-  const std::string_view text = std::string_view(error.message()).substr(0, kMaxMetadata);
-  send(header, std::as_bytes(std::span(text)), {});
+  send(header, encode_error(error, features_), {});
 }
 
 void ServerConnection::on_cancel(uint64_t request_id) {
@@ -349,7 +352,7 @@ void ServerConnection::on_call_done(ServerCall& call) {
 
 void ServerConnection::close(Close why) {
   if (state_ == State::closing || state_ == State::closed) return;
-  say_goodbye(why.reason, why.text);
+  say_goodbye(why.reason, why.text, why.error_reason);
   end(std::move(why));
 }
 
@@ -358,9 +361,10 @@ void ServerConnection::turn_away(std::string cause) {
   end({CloseReason::not_authenticated, std::move(cause)});
 }
 
-void ServerConnection::say_goodbye(CloseReason reason, std::string_view text) {
+void ServerConnection::say_goodbye(CloseReason reason, std::string_view text, Reason error_reason) {
   Header header;
   header.kind = Kind::goodbye;
+  header.method = MethodId(static_cast<uint16_t>(error_reason));
   header.status = static_cast<uint16_t>(reason);
   send(header, std::as_bytes(std::span(text.substr(0, kMaxMetadata))), {});
 }

@@ -101,7 +101,7 @@ class ServerConnection final : private EndpointEvents {
   void on_call_done(ServerCall& call);
   // Ends it with a goodbye that doesn't say what `cause` says: who can't prove himself learns nothing.
   void turn_away(std::string cause);
-  void say_goodbye(CloseReason reason, std::string_view text);
+  void say_goodbye(CloseReason reason, std::string_view text, Reason error_reason = {});
   void end(Close why);
   void remove_if_done();
   void arm_timer();

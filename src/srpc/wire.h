@@ -53,12 +53,12 @@ enum class Kind : uint8_t {
   hello = 1,        // client's first message: HelloBody
   hello_reply = 2,  // server's first message: HelloReplyBody, or a status with a text
   request = 3,
-  reply = 4,   // metadata is the method's reply, or the text when status != ok
+  reply = 4,   // metadata is the method's reply, or an error when status != ok (error_reply.h)
   cancel = 5,  // the client no longer wants request_id; it is still answered
   credit = 6,  // nothing but credits
   ping = 7,    // answered by pong with the same request_id
   pong = 8,
-  goodbye = 9,  // status = CloseReason, metadata = text; no request follows from its sender, replies may
+  goodbye = 9,  // status = CloseReason, method = Reason, metadata = text; its sender sends no more requests
   // Between hello and hello reply, if the sides have a key (handshake.h):
   challenge = 10,  // from the server: ChallengeBody
   proof = 11,      // from the client: ProofBody
@@ -166,15 +166,19 @@ enum Feature : uint64_t {
   kFeatureSequences = 8,  // calls with a sequence are executed once, also when they are repeated (extensions.h)
   kFeatureTrace = 16,     // requests and notices may name a trace
   kFeatureBundles = 32,   // messages with little payload may travel as one
-  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace | kFeatureBundles,  // of this build
+  kFeatureReasons = 64,   // a reply with an error carries its reason and details (error_reply.h)
+  // Of this build.
+  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace | kFeatureBundles | kFeatureReasons,
 };
 
-// What one side speaks. There to be changed by tests, which let a newer version talk with an older one; and by nobody
-// else, because a version is more than its number.
+// What one side speaks. Only tests change the versions, to let a newer one talk with an older one: a version is more
+// than its number.
 struct Protocol {
   uint8_t version_min = kVersionMin;
   uint8_t version_max = kVersionMax;
   uint64_t features = kFeatures;
+  // For channels: gives a reason to each error of a server without kFeatureReasons, and to a goodbye without one.
+  Error (*infer_reason)(const Error&) = nullptr;
 };
 
 inline constexpr uint16_t kAnyPollGroup = 0xffff;

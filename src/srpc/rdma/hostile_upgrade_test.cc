@@ -59,7 +59,7 @@ TEST_F(HostileUpgrade, ClientsAreClosedAndNobodyElseNotices) {
   huge_slots.slots = 0xffff;
   QpAddress odd_mtu = honest_address();
   odd_mtu.mtu = 1000;
-  const Bytes short_offer = encode_message({.kind = Kind::upgrade_offer}, Bytes(QpAddress::kFirstBytes - 1));
+  const Bytes short_offer = encode_message({.kind = Kind::upgrade_offer}, Bytes(sizeof(QpAddress) - 1));
   const Bytes answer = encode_message({.kind = Kind::upgrade_answer}, as_bytes(honest_address()));
   const Bytes ping = encode_message({.kind = Kind::ping});
   const struct {
@@ -174,16 +174,6 @@ TEST_F(HostileUpgrade, AClientThatVanishesMidway) {
   Channel& channel = connect();
   wait_for(channel, "rdma");
   EXPECT_EQ(echo(channel, 10, 10'000), 0);
-}
-
-TEST_F(HostileUpgrade, OlderClientsSayLess) {
-  start();
-  const QpAddress from = honest_address();
-  RawPeer peer = greeted();
-  ASSERT_TRUE(peer.send(encode_message({.kind = Kind::upgrade_offer}, as_bytes(from).first(QpAddress::kFirstBytes))));
-  auto answer = peer.receive();
-  ASSERT_TRUE(answer);
-  EXPECT_EQ(answer->header.status, 0U) << answer->text();
 }
 
 // Only who knows the token that the client was told gets through to the queue pair, and once.

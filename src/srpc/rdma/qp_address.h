@@ -3,7 +3,6 @@
 #pragma once
 
 #include <array>
-#include <cstddef>
 #include <cstdint>
 
 #include "base/endian.h"
@@ -19,7 +18,6 @@ inline constexpr uint8_t kIwarp = 3;  // QpAddress::link_layer; the others are L
 
 struct QpAddress {
   static constexpr uint8_t kVersion = 1;
-  static constexpr size_t kFirstBytes = 40;  // older peers say no more
 
   uint8_t version = kVersion;
   uint8_t link_layer = 0;       // 1 InfiniBand, 2 Ethernet (RoCEv2), 3 iWARP; both sides must be of the same
@@ -46,7 +44,6 @@ struct QpAddress {
   bool has(uint16_t flag) const { return (flags & flag) != 0; }
 };
 static_assert(sizeof(QpAddress) == 64 && alignof(QpAddress) == 1);
-static_assert(offsetof(QpAddress, port) == QpAddress::kFirstBytes);
 
 // What must hold whoever the peer is. Errors: protocol_error (values that make no sense), unsupported (a version or
 // link layer that doesn't fit `mine`).

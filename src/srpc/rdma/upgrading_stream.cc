@@ -37,15 +37,15 @@ Error wrong_moment(std::string_view what) {
   return {Errc::protocol_error, fmt::format("unexpected {} in this state of the RDMA upgrade", what)};
 }
 
-// Older peers say less; what is behind the fields that this version knows is newer.
+// What is behind the fields that this version knows is newer.
 Result<QpAddress> address_in(std::span<const std::byte> metadata) {
   QpAddress address;
-  if (metadata.size() < QpAddress::kFirstBytes) {
+  if (metadata.size() < sizeof address) {
     return Error(Errc::protocol_error,
                  fmt::format("the queue pair address has an invalid size of {} bytes", metadata.size()));
   }
   // cairn-allow(memcpy): framing or metadata, never payload
-  std::memcpy(&address, metadata.data(), std::min(metadata.size(), sizeof address));
+  std::memcpy(&address, metadata.data(), sizeof address);
   return address;
 }
 

@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <coroutine>
 #include <span>
-#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "mem/loan.h"
 #include "reactor/sync.h"
+#include "srpc/error_reply.h"
 #include "srpc/extensions.h"
 
 namespace cairn::srpc::relay {
@@ -121,7 +122,8 @@ void SharedConnection::remove(const std::shared_ptr<RelayLink>& link) {
 
 void SharedConnection::greet(const std::shared_ptr<RelayLink>& link) const {
   HelloReplyBody body = channel_.agreed();
-  body.features = body.features & features_;
+  // Errors are encoded anew here, so they have reasons even if the server sends none.
+  body.features = (body.features | kFeatureReasons) & features_;
   // Each reply returns one credit.
   body.credits = static_cast<uint16_t>(std::min<uint32_t>(body.max_calls, UINT16_MAX));
   const auto bytes = std::as_bytes(std::span(&body, 1)).first(kOpenHelloReplyBytes);
@@ -162,10 +164,10 @@ Task<void> SharedConnection::call(std::shared_ptr<RelayLink> link, RelayedMessag
   link->calls.erase(id);
   if (link->connection == nullptr) co_return;
   if (!done) {
-    const auto text = std::as_bytes(std::span(std::string_view(done.error().message())));
     reply.header.status = static_cast<uint16_t>(done.code());
     reply.header.time_us = static_cast<uint32_t>(detail.retry_after.us());
-    reply.metadata.assign(text.begin(), text.end());
+    const std::vector<std::byte> error = encode_error(done.error(), features_);
+    reply.metadata.assign(error.begin(), error.end());
     reply.data = std::move(detail.data);
   }
   reply.header.map_epoch = channel_.peer_map_epoch();

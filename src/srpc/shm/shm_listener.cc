@@ -33,23 +33,25 @@ Result<std::unique_ptr<ShmListener>> ShmListener::open(ShmPollGroup& group, Serv
 Task<void> ShmListener::accept() {
   const CancelToken token = scope_.token();
   FdWatch watch(group_.reactor(), socket_.get());
-  while (!token.cancelled()) {
-    // Besides this one.
-    if (scope_.running() > kMaxMeetings) {
-      (void)co_await group_.reactor().sleep(kPause, token);
-      continue;
-    }
+  do {
+    co_await accept_while_possible(&watch, token);
+  } while (co_await group_.reactor().sleep(kPause, token));
+}
+
+Task<void> ShmListener::accept_while_possible(FdWatch* watch, CancelToken token) {
+  // One of those that run is this one.
+  while (!token.cancelled() && scope_.running() <= kMaxMeetings) {
     Fd socket(::accept4(socket_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (socket) {
       scope_.spawn(&ShmListener::meet, this, std::move(socket));
     } else if (errno == EAGAIN) {
-      (void)co_await watch.readable(token);
+      (void)co_await watch->readable(token);
     } else if (errno != EINTR && errno != ECONNABORTED) {
       const char* const why = strerrordesc_np(errno);
       if (auto left_out = refusals_.open(group_.reactor().now())) {
         LOG(warn, "srpc: can't accept connections over shared memory: {}{}", why, *left_out);
       }
-      (void)co_await group_.reactor().sleep(kPause, token);
+      co_return;
     }
   }
 }

@@ -30,6 +30,7 @@ class ShmListener {
  private:
   ShmListener(ShmPollGroup& group, Server& server, Fd socket);
   Task<void> accept();
+  Task<void> accept_while_possible(FdWatch* watch, CancelToken token);
   Task<void> meet(Fd socket);
 
   ShmPollGroup& group_;

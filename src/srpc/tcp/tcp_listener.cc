@@ -40,19 +40,20 @@ Result<std::unique_ptr<TcpListener>> TcpListener::open(TcpPollGroup& group, Serv
 
 Task<void> TcpListener::accept() {
   const CancelToken token = scope_.token();
+  do {
+    const Result<void> accepted = co_await accept_until_error(token);
+    // Out of descriptors it goes on like this until somebody leaves.
+    if (auto left_out = token.cancelled() ? std::nullopt : refusals_.open(group_.reactor().now()))
+      LOG(warn, "srpc: can't accept connections on port {}: {}{}", port(), accepted.error().to_string(), *left_out);
+  } while (co_await group_.reactor().sleep(kPause, token));
+}
+
+Task<Result<void>> TcpListener::accept_until_error(CancelToken token) {
   while (!token.cancelled()) {
-    auto socket = co_await listener_.accept(token);
-    if (!socket) {
-      if (token.cancelled()) break;
-      // Out of descriptors it goes on like this until somebody leaves.
-      if (auto left_out = refusals_.open(group_.reactor().now())) {
-        LOG(warn, "srpc: can't accept connections on port {}: {}{}", port(), socket.error().to_string(), *left_out);
-      }
-      (void)co_await group_.reactor().sleep(kPause, token);
-      continue;
-    }
-    scope_.spawn(&TcpListener::serve, this, *std::move(socket));
+    CO_TRY(Socket socket, co_await listener_.accept(token));
+    scope_.spawn(&TcpListener::serve, this, std::move(socket));
   }
+  co_return Error(token.reason());
 }
 
 Task<void> TcpListener::serve(Socket socket) {

@@ -37,6 +37,7 @@ class TcpListener {
  private:
   TcpListener(TcpPollGroup& group, Server& server, Listener listener, Tls tls);
   Task<void> accept();
+  Task<Result<void>> accept_until_error(CancelToken token);
   Task<void> serve(Socket socket);
   Task<bool> needs_auto_tls(Socket* socket);
   std::unique_ptr<Endpoint> make_endpoint(Fd fd, std::string peer);

@@ -109,6 +109,10 @@ struct Spoil {
   using Reply = EchoBody;
 };
 
+// Of every error that Fail returns.
+inline constexpr Reason kFailReason{60000};
+inline constexpr ErrorDetails kFailDetails{1, 0, UINT64_MAX};
+
 inline std::byte pattern(size_t at) { return static_cast<std::byte>((at * 31) ^ (at >> 8)); }
 // Not inline, because tests are compiled without optimization.
 void fill_pattern(std::span<std::byte> out, size_t offset);
@@ -222,7 +226,7 @@ class Methods {
   }
   Task<Result<Message<None>>> fail(CallContext& context, Message<CodeBody> request) {
     context.retry_after = milliseconds(3);
-    co_return Error(errc_from_wire(request.meta.code), std::move(request.tail));
+    co_return Error(errc_from_wire(request.meta.code), kFailReason, std::move(request.tail), kFailDetails);
   }
   Task<Result<Message<None>>> hang(CallContext& context, Message<None>) {
     ++hanging;
