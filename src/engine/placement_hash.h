@@ -55,7 +55,7 @@ inline uint32_t versionless_hash(ChunkId chunk) {
   return placement_hash(chunk);
 }
 
-// The upper 16 bits of a hash. From cluster format 4 on, all chunks of a narrow volume are in one window:
+// The upper 16 bits of a hash. All chunks of a narrow volume are in one window:
 //
 //   tag (8) | family: 1 1, window (16), random (38) | version (32) | number: 1, chunk of the volume (31)
 //

@@ -293,11 +293,12 @@ class Shard {
   // Another shard of the same device failed a write or flush.
   virtual void fence(Error why) = 0;
 
-  // Checkpoints may write deltas from now on, which older releases refuse to open. See MapImage::allow_deltas().
+  // These are for the owner that serves the shard, once it has applied the recovered entries.
+  // Checkpoints may write deltas from now on. See MapImage::allow_deltas().
   virtual void allow_map_deltas(bool /*has_planted_bug*/) {}
-  // The shard may store the records of cluster format 4 from now on. It reads them whether this was called or not.
-  virtual void allow_scale_formats() {}
-  // Likewise for the fingerprints of cluster format 5 (maps/fingerprints.h).
+  // Gives the shard a stored chunk index and a write limit in the background, if it lacks them.
+  virtual void start_conversions() {}
+  // Maps may store the fingerprints of cluster format 5 from now on (maps/fingerprints.h).
   virtual void allow_fingerprints() {}
   // Writes small writes home and the changed maps to the store, then frees journal and units. Runs by itself when the
   // journal fills, when free units run low, by time, and at close().

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/reason.h"
 
 namespace cairn::kv {
 namespace {
@@ -15,7 +16,9 @@ constexpr int kLendingPolls = 100;
 
 Error no_such_file(const std::string& name) { return {Errc::not_found, "no such file: " + name}; }
 
-Error out_of_space() { return {Errc::no_space, "the device has no space left for its metadata store"}; }
+Error out_of_space() {
+  return {Errc::no_space, Reason::metadata_full, "the device has no space left for its metadata store"};
+}
 
 }  // namespace
 

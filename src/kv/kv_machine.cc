@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/mismatch.h"
+#include "base/reason.h"
 #include "kv/prefix_store.h"
 #include "reactor/turn.h"
 
@@ -74,13 +76,14 @@ Task<Result<void>> KvMachine::load_applied() {
 
 Result<void> KvMachine::room_to_grow() const {
   if (!store_.full()) return {};
-  return Error(Errc::no_space, "the metadata store is full: cairn status says where space is needed");
+  return Error(Errc::no_space, Reason::metadata_full,
+               "the metadata store is full: cairn status says where space is needed");
 }
 
 Task<Result<KvMachine::Admission>> KvMachine::admit(Batch batch, CancelToken cancel) {
   CO_TRY(room());
   if (batch.brings_data && store_.nearly_full()) {
-    co_return Error(Errc::no_space, "the metadata store is nearly full");
+    co_return Error(Errc::no_space, Reason::metadata_full, "the metadata store is nearly full");
   }
   // First, because it needs no wait.
   CO_TRY(auto body, encode_batch(batch.mutations));
@@ -91,7 +94,7 @@ Task<Result<KvMachine::Admission>> KvMachine::admit(Batch batch, CancelToken can
   CO_TRY(auto guard, co_await latches_.acquire(std::move(wants), cancel));
 
   CO_TRY(const std::optional<size_t> failed, co_await first_failed(batch.conditions));
-  if (failed) co_return Error(Errc::condition_failed, std::to_string(*failed));
+  if (failed) co_return mismatch_error(*failed);
   co_return Admission{.body = std::move(body), .guard = std::move(guard)};
 }
 

@@ -67,8 +67,8 @@ class KvMachine {
     std::string body;      // for the log
     Latches::Guard guard;  // what the conditions said stays true while it is held
   };
-  // Waits for conflicting batches, then looks at the conditions. Errors: condition_failed, with the number of the first
-  // condition that doesn't hold (from 0) as message; too_large; busy (too many wait); the token's reason; the store's.
+  // Waits for conflicting batches, then looks at the conditions. Errors: mismatch_error() with the number of the
+  // first condition that doesn't hold (from 0); too_large; busy (too many wait); the token's reason; the store's.
   Task<Result<Admission>> admit(Batch batch, CancelToken cancel = {});
 
   // The effects of the log's entry `index`, visible when it returns. Called in ascending order of `index`, awaiting may

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "reactor/backoff.h"
 
 namespace cairn::kv {
 namespace {
@@ -206,8 +207,7 @@ Task<Result<void>> MirroredStore::promote() {
   primary_ = std::exchange(mirror_, nullptr);
   temporary_ = false;
   required_ = false;
-  while (temporary_reads_ > 0) (void)co_await loop_.sleep(kMirrorPause);
-  co_return Result<void>{};
+  co_return co_await poll_until(loop_, {kMirrorPause}, Time::never(), {}, [this] { return temporary_reads_ == 0; });
 }
 
 }  // namespace cairn::kv

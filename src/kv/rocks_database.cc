@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "kv/rocks_log.h"
 #include "kv/rocks_memtable.h"
 
@@ -98,8 +99,9 @@ Error rocks_error(const rocksdb::Status& status, std::string_view what) {
     if (status.IsNotFound()) return Errc::not_found;
     return Errc::io_error;
   }();
-  const std::string_view cause = code == Errc::no_space ? "the metadata store is full: " : "";
-  return {code, fmt::format("{}: {}{}", what, cause, status.ToString())};
+  if (code == Errc::no_space)
+    return {code, Reason::metadata_full, fmt::format("{}: the metadata store is full: {}", what, status.ToString())};
+  return {code, fmt::format("{}: {}", what, status.ToString())};
 }
 
 }  // namespace cairn::kv

@@ -84,8 +84,7 @@ bool Checkpointer::is_idle() const {
 }
 
 bool Checkpointer::has_index_to_convert() const {
-  return state_.has_scale_formats && !state_.damage && state_.stored_index.can_convert() &&
-         state_.chunks.index().size() > 0;
+  return !state_.damage && state_.stored_index.can_convert() && state_.chunks.index().size() > 0;
 }
 
 Task<Result<void>> Checkpointer::run() {
@@ -371,7 +370,7 @@ Task<Result<mem::Buf>> Checkpointer::load_from_journal(const DirtyLayer::Arrival
 }
 
 Task<Result<void>> Checkpointer::convert_index() {
-  for (int i = 0; i < kConversionWrites && state_.has_scale_formats && state_.stored_index.can_convert(); ++i) {
+  for (int i = 0; i < kConversionWrites && state_.stored_index.can_convert(); ++i) {
     // A store that can't be scanned still takes checkpoints, and the next one tries again.
     if (!co_await state_.stored_index.convert(kStoreWriteBytes)) break;
     CO_TRY(co_await store_write({}));

@@ -1,6 +1,7 @@
 #include "engine/block_device.h"
 
 #include "base/assert.h"
+#include "reactor/backoff.h"
 
 namespace cairn::engine {
 namespace {
@@ -8,14 +9,16 @@ namespace {
 constexpr int kPatientTries = 4;
 constexpr Duration kPatientPause = milliseconds(5);
 
+Task<Result<void>> read_once(BlockDevice* device, uint64_t offset, mem::BufChain into) {
+  co_return co_await read(*device, offset, std::move(into));
+}
+
 }  // namespace
 
 Task<Result<void>> read_patiently(BlockDevice& device, uint64_t offset, mem::BufChain into) {
-  for (int tries = 1;; ++tries) {
-    Result<void> done = co_await read(device, offset, into);
-    if (done || tries == kPatientTries) co_return done;
-    CO_TRY(co_await device.loop().sleep(kPatientPause));
-  }
+  co_return co_await retry(
+      device.loop(), {kPatientPause}, Time::never(), {}, [&] { return read_once(&device, offset, into); },
+      [tries = 0](Errc) mutable { return ++tries < kPatientTries; });
 }
 
 void check_request(const BlockDevice& device, const IoRequest& request) {

@@ -15,7 +15,7 @@ class WriteLimitTest : public ::testing::Test {
  protected:
   WriteLimitTest() {
     rig.start();
-    rig.shard->allow_scale_formats();
+    rig.shard->start_conversions();
     rig.loop.run_for(milliseconds(1));
   }
 
@@ -102,7 +102,7 @@ TEST_F(WriteLimitTest, TheScrubIgnoresASuperblockThatIsBeingWritten) {
   test::Rig other({.shard_bytes = 20 * kMiB, .pool_bytes = 32 * kMiB});
   other.start();
   other.device->max_latency_us = 1'000'000;
-  other.shard->allow_scale_formats();
+  other.shard->start_conversions();
   other.device->max_latency_us = 10;
   other.shard->start_scrub();
   other.loop.run_until([&] { return other.shard->scrub_status().passes > 0; });

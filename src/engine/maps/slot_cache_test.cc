@@ -92,7 +92,7 @@ TEST_F(SlotCacheTest, SaysWhenTheStoreCantGiveThem) {
 TEST(SlotCacheLimit, HoldsWhileMapsChangeAndWhileMostAreCold) {
   constexpr uint64_t kLimit = 256 * 1024;
   constexpr uint64_t kClones = 1200;
-  Rig rig({.shard = {.map_bytes = kLimit}, .has_scale_formats = true});
+  Rig rig({.shard = {.map_bytes = kLimit}, .starts_conversions = true});
   rig.start();
   ASSERT_TRUE(rig.write(chunk_id(0), 0, pattern(size_t{16} * kUnitBytes, 1)));
   for (uint64_t i = 1; i <= kClones; ++i) {

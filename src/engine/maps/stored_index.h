@@ -64,7 +64,10 @@ class StoredIndex {
   Result<void> write_split(std::vector<kv::Mutation>& records, GroupId parent, GroupId child, int64_t extra);
 
   // Conversion gives a store its tables, a part at a time, while maps go on changing.
-  bool can_convert() const { return (phase_ == Phase::absent || phase_ == Phase::converting) && !store_.nearly_full(); }
+  void start_conversion() { is_conversion_started_ = true; }
+  bool can_convert() const {
+    return is_conversion_started_ && (phase_ == Phase::absent || phase_ == Phase::converting) && !store_.nearly_full();
+  }
   // Adds about `bytes` of the tables to the next write().
   Task<Result<void>> convert(size_t bytes);
 
@@ -91,6 +94,7 @@ class StoredIndex {
   UnitDigest leaked_;                            // those of references_ that no map has
   std::map<GroupId, int64_t> extra_references_;  // without zeroes
   Phase phase_ = Phase::absent;
+  bool is_conversion_started_ = false;
   uint64_t checkpoint_ = 0;               // that the stored count names
   std::set<std::string> unsaved_;         // keys that the next write includes
   std::vector<std::string> unconverted_;  // keys that the conversion has yet to write or delete

@@ -27,8 +27,8 @@ class StoredIndexTest : public ::testing::Test {
     ASSERT_TRUE(rig.run(std::move(entry)));
   }
   void convert() {
-    rig.options.has_scale_formats = true;
-    rig.shard->allow_scale_formats();
+    rig.options.starts_conversions = true;
+    rig.shard->start_conversions();
     rig.reopen();
     ASSERT_TRUE(starts_from_index());
   }
@@ -121,7 +121,7 @@ TEST_F(StoredIndexTest, ALostCorruptOrStaleRecordIsRebuiltFromTheMaps) {
 TEST_F(StoredIndexTest, AnIndexThatWasSkippedOnceIsNotUsedAgain) {
   convert();
   const auto [key, value] = *index_records().begin();
-  rig.options.has_scale_formats = false;
+  rig.options.starts_conversions = false;
   put(key, "unreadable");
   rig.reopen();
   put(key, value);
@@ -155,8 +155,8 @@ TEST_F(StoredIndexTest, AMissingMapFailsItsReadsAndTheNextStart) {
 TEST_F(StoredIndexTest, ItMatchesTheMapsWhereverACheckpointOrTheConversionStops) {
   // The conversion takes several writes to remove these.
   for (int i = 0; i < 100; ++i) put(key_prefix(KeySpace::index) + std::string(1000, 'x') + std::to_string(i), "");
-  rig.options.has_scale_formats = true;
-  rig.shard->allow_scale_formats();
+  rig.options.starts_conversions = true;
+  rig.shard->start_conversions();
   SeededRng rng(3);
   for (uint64_t round = 0; round < 16; ++round) {
     for (int i = 0; i < 200; ++i) {

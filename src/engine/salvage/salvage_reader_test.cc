@@ -130,7 +130,7 @@ TEST_F(SalvageReading, TheJournalReplacesTheMapOfAListedChunk) {
 }
 
 TEST_F(SalvageReading, TheMapsReplaceACorruptIndex) {
-  rig.shard->allow_scale_formats();
+  rig.shard->start_conversions();
   write(1, 1);
   ASSERT_TRUE(rig.checkpoint());
   write(2, 2);

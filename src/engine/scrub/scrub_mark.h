@@ -18,7 +18,7 @@ struct ScrubMark {
   ChunkId after;               // chunks up to this one are done in the pass under way
   uint64_t checked_units = 0;  // in it
   Duration elapsed;            // since it began, without the time that the shard was closed
-  // Whether an operator has requested this pass, and the last completed one. Set from cluster format 4 on.
+  // Whether an operator has requested this pass, and the last completed one.
   bool is_requested = false;
   bool was_last_requested = false;
 };

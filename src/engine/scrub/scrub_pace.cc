@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/scrub_turns.h"
+#include "reactor/backoff.h"
 
 namespace cairn::engine {
 namespace {
@@ -50,9 +51,8 @@ Task<void> ScrubPace::yield_to_clients(CancelToken token) {
   // A short interval leaves less time to wait.
   const Duration interval = state_.options.scrub_interval;
   const Time latest = loop.now() + (interval.ns > 0 ? std::min(interval / 1000, kLongestYield) : kLongestYield);
-  for (Duration pause = microseconds(100); has_client_io_() && loop.now() < latest; pause = pause * 2) {
-    if (!co_await loop.sleep(pause, token)) co_return;
-  }
+  (void)co_await poll_until(loop, {microseconds(100), kLongestYield}, latest, token,
+                            [this] { return !has_client_io_(); });
 }
 
 }  // namespace cairn::engine

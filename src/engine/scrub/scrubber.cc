@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "engine/scrub/journal_check.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::engine {
@@ -63,11 +64,9 @@ void Scrubber::start_now() {
   late_clones_.clear();
   count_time();
   state_.scrub = {.passes = state_.scrub.passes, .after = {}, .checked_units = 0, .elapsed = {}};
-  if (state_.has_scale_formats) {
-    state_.scrub.is_requested = true;
-    state_.scrub_moved = true;
-    listener_.on_scrub_request_changed();
-  }
+  state_.scrub.is_requested = true;
+  state_.scrub_moved = true;
+  listener_.on_scrub_request_changed();
   wake_.set();
 }
 
@@ -255,21 +254,22 @@ Task<void> Scrubber::save_repairs() {
 }
 
 Task<void> Scrubber::checkpoint_with_retries(CancelToken token) {
-  for (int tries = 0; tries < kCheckpointTries && !token.cancelled(); ++tries) {
-    if ((co_await listener_.checkpoint()).code() != Errc::io_error) break;
-    (void)co_await state_.context.loop.sleep(kCheckpointPause, token);
-  }
+  if (token.cancelled()) co_return;
+  (void)co_await retry(
+      state_.context.loop, {kCheckpointPause}, Time::never(), token, [this] { return listener_.checkpoint(); },
+      [tries = 0](Errc code) mutable { return code == Errc::io_error && ++tries < kCheckpointTries; });
 }
 
 // A short outage of the device only delays the pass. During a longer one, it lists the chunks that it skips.
 Task<bool> Scrubber::load_map(ChunkId chunk, CancelToken token) {
   const bool is_cached = state_.slots.has(chunk);
-  Result<void> loaded = co_await state_.slots.load(chunk);
-  while (loaded.code() == Errc::io_error && load_retries_ < kMaxMapLoadRetries) {
-    ++load_retries_;
-    if (!co_await state_.context.loop.sleep(kMapLoadRetryPause, token)) co_return false;
-    loaded = co_await state_.slots.load(chunk);
-  }
+  const Result<void> loaded = co_await retry(
+      state_.context.loop, {kMapLoadRetryPause}, Time::never(), token, [&] { return state_.slots.load(chunk); },
+      [this](Errc code) {
+        if (code != Errc::io_error || load_retries_ >= kMaxMapLoadRetries) return false;
+        ++load_retries_;
+        return true;
+      });
   if (loaded && !is_cached) load_retries_ = 0;
   if (loaded.code() == Errc::io_error) state_.damaged.add_corrupt_map(chunk);
   if (loaded.code() == Errc::corrupt) {

@@ -89,7 +89,7 @@ void SignatureTable::Record::merge(const Record& other) {
 
 std::optional<SignatureTable::Record> SignatureTable::blank_record(ChunkId chunk) const {
   const UnitSigner* signer = state_.options.signer;
-  if (!state_.has_scale_formats || signer == nullptr || !signer->signs(chunk)) return std::nullopt;
+  if (signer == nullptr || !signer->signs(chunk)) return std::nullopt;
   const auto found = state_.chunks.stat(chunk);
   if (!found || found->size > kMaxSignedUnits * kUnitBytes) return std::nullopt;
   const uint32_t unit_count = (found->size + kUnitBytes - 1) / kUnitBytes;
@@ -132,7 +132,7 @@ void SignatureTable::store_pending() {
 }
 
 Task<void> SignatureTable::finish_pass(CancelToken token) {
-  if (!state_.has_scale_formats || state_.options.signer == nullptr) co_return;
+  if (state_.options.signer == nullptr) co_return;
   store_pending();
   const std::string prefix = key_prefix(KeySpace::signature);
   for (kv::ScanOptions options{.begin = prefix, .end = kv::prefix_end(prefix)}; !token.cancelled();) {

@@ -15,8 +15,8 @@ void ShardImpl::on_fenced(const Error& /*why*/) {
   checkpoint_wanted_.set();
 }
 
-void ShardImpl::allow_scale_formats() {
-  state_.has_scale_formats = true;
+void ShardImpl::start_conversions() {
+  state_.stored_index.start_conversion();
   if (checkpointer_.has_index_to_convert()) note_change();
   if (journal_.write_limit().is_enabled() || closing_ || !health()) return;
   journal_.write_limit().enable();

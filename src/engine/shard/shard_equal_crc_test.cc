@@ -24,7 +24,7 @@ class EqualCrcTest : public testing::Test {
   };
 
   EqualCrcTest() {
-    rig.options.has_scale_formats = true;
+    rig.options.starts_conversions = true;
     rig.options.shard.repair = &no_copies;
     rig.start();
   }

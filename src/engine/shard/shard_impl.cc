@@ -271,10 +271,8 @@ Task<Result<void>> ShardImpl::append(Entry entry, Permit permit) {
     }
     // The device is at work while those that didn't come with the payload are computed.
     pending.record.page_crcs = page_crcs(entry.payload);
-    if (state_.has_scale_formats) {
-      pending.record.inline_digest = digest_of_payload(PayloadDigest::for_inline_pages(), pending.inline_payload);
-      pending.record.units_digest = digest_of_payload(PayloadDigest::for_units(), pending.direct_payload);
-    }
+    pending.record.inline_digest = digest_of_payload(PayloadDigest::for_inline_pages(), pending.inline_payload);
+    pending.record.units_digest = digest_of_payload(PayloadDigest::for_units(), pending.direct_payload);
     entry.payload.clear();
   } else {
     ASSERT(need.units == 0);

@@ -104,7 +104,7 @@ class ShardImpl final : public Shard,
   Task<Result<void>> split(Split split) override;
   const std::set<GroupId>& split_children() const override { return state_.splits.children(); }
   void allow_map_deltas(bool has_planted_bug) override { state_.image.allow_deltas(has_planted_bug); }
-  void allow_scale_formats() override;
+  void start_conversions() override;
   void allow_fingerprints() override { state_.image.allow_fingerprints(); }
   Task<Result<void>> checkpoint() override;
   Task<void> close() override;

@@ -44,7 +44,6 @@ Task<bool> ShardImpl::has_corrupt_map(ChunkId chunk) {
 
 Task<Result<void>> ShardImpl::restore(ChunkId chunk, mem::BufChain content, CancelToken token) {
   CO_TRY(health());
-  if (!state_.has_scale_formats) co_return Error(Errc::unavailable, "restoring a chunk needs cluster format 4");
   const auto current = stat(chunk);
   if (!current) co_return Result<void>{};
   MapReplacement replacement(state_, journal_, chunk, *current);
@@ -54,7 +53,7 @@ Task<Result<void>> ShardImpl::restore(ChunkId chunk, mem::BufChain content, Canc
 // The caller has pinned the chunk.
 Task<Result<void>> ShardImpl::load_or_replace_map(ChunkId chunk, EntryKind kind, CancelToken token) {
   Result<void> loaded = co_await state_.slots.load(chunk);
-  if (loaded.code() != Errc::corrupt || !state_.has_scale_formats || !health()) co_return loaded;
+  if (loaded.code() != Errc::corrupt || !health()) co_return loaded;
   MapReplacement replacement(state_, journal_, chunk, stat(chunk).value_or(ChunkStat()));
   Result<void> replaced = loaded;
   if (kind == EntryKind::chunk_delete) {

@@ -83,7 +83,7 @@ class Model {
                         .admission_wait = milliseconds(200)}}) {}
 
   void run(int lives) {
-    rig_.options.has_scale_formats = rig_.options.seed % 2 == 1;
+    rig_.options.starts_conversions = rig_.options.seed % 2 == 1;
     rig_.start();
     for (int life = 0; life < lives && !::testing::Test::HasFatalFailure(); ++life) {
       work();

@@ -235,7 +235,7 @@ TEST_F(ShardScrubTest, ACloneOfACorruptPageIsRepaired) {
 }
 
 TEST_F(ShardScrubTest, AFailedReadOfAMapDoesNotSkipItsChunk) {
-  rig.options.has_scale_formats = true;
+  rig.options.starts_conversions = true;
   rig.start();
   ASSERT_TRUE(rig.write(chunk_id(1), 0, pattern(kUnitBytes, 1)));
   const auto scrub_with_failed_reads = [this](int count) {
@@ -464,7 +464,7 @@ TEST_F(ShardScrubTest, ThePassIsSpreadOverTheIntervalAndSurvivesRestarts) {
 
 TEST_F(ShardScrubTest, ARequestedPassResumesAfterARestartUnlessItIsRequestedAgain) {
   constexpr uint64_t kStoredChunks = 40;
-  rig.options.has_scale_formats = true;
+  rig.options.starts_conversions = true;
   rig.start();
   for (uint64_t i = 1; i <= kStoredChunks; ++i) ASSERT_TRUE(rig.write(chunk_id(i), 0, pattern(kUnitBytes, i)));
   ASSERT_TRUE(rig.checkpoint());

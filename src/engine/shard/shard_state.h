@@ -146,7 +146,6 @@ struct ShardState {
   std::optional<Error> damage;  // the shard serves nothing
   SignatureTable signatures{context.loop, *this};
   ReplayCases replay_cases;
-  bool has_scale_formats = false;  // see Shard::allow_scale_formats()
 };
 
 }  // namespace cairn::engine

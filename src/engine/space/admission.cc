@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "base/units.h"
 #include "engine/overload.h"
 #include "reactor/deadline.h"
@@ -102,7 +103,8 @@ Task<Result<Permit>> Admission::admit(Need need, Lane lane, CancelToken token, T
     if (outcome == Outcome::no_units) co_return too_late(outcome);
   }
   if (waiting_ >= state_.options.admission_queue) {
-    co_return Error(Errc::busy, fmt::format("{} writes are already waiting for the journal", waiting_));
+    co_return Error(Errc::busy, Reason::queue_full,
+                    fmt::format("{} writes are already waiting for the journal", waiting_));
   }
   state_.metrics.admission_waits.add();
   ++waiting_;

@@ -10,6 +10,7 @@
 #include "engine/scrub/unit_check.h"
 #include "engine/space/group_units.h"
 #include "engine/space/slot_units.h"
+#include "reactor/backoff.h"
 
 namespace cairn::engine {
 namespace {
@@ -37,19 +38,23 @@ size_t adjacent_copies(const auto& copies, size_t first) {
 }  // namespace
 
 Task<void> Defragmenter::run(CancelToken token) {
-  Loop& loop = state_.context.loop;
-  while (!token.cancelled()) {
-    const Result<ChunkId> id = co_await state_.fragmented.watch_next(token);
-    if (!id) co_return;
-    const Time began = loop.now();
-    const bool rewritten = !state_.context.device.is_solid_state() && co_await rewrite(*id, token);
-    state_.fragmented.end_watch();
-    if (rewritten) {
-      // Its neighbor probably has the same history, so one report leads through a whole volume.
-      if (const auto next = state_.chunks.next_after(*id)) state_.fragmented.add_neighbor(*next);
-    }
-    (void)co_await loop.sleep(pause_after_rewrite(state_, loop.now() - began), token);
+  Duration pause;
+  do {
+    pause = co_await rewrite_next(token);
+  } while (co_await state_.context.loop.sleep(pause, token));
+}
+
+Task<Duration> Defragmenter::rewrite_next(CancelToken token) {
+  const Result<ChunkId> id = co_await state_.fragmented.watch_next(token);
+  if (!id) co_return Duration();
+  const Time began = state_.context.loop.now();
+  const bool rewritten = !state_.context.device.is_solid_state() && co_await rewrite(*id, token);
+  state_.fragmented.end_watch();
+  if (rewritten) {
+    // Its neighbor probably has the same history, so one report leads through a whole volume.
+    if (const auto next = state_.chunks.next_after(*id)) state_.fragmented.add_neighbor(*next);
   }
+  co_return pause_after_rewrite(state_, state_.context.loop.now() - began);
 }
 
 bool Defragmenter::has_room() const {
@@ -75,9 +80,10 @@ Task<bool> Defragmenter::rewrite(ChunkId id, CancelToken token) {
   bool copied = co_await write_copies(&copies, *std::move(data));
   if (copied) copied = co_await verify(&copies, token);
   // The old units are released when the journal's tail passes `by`. A checkpoint with the old map must not do that.
-  while (is_active() && state_.image.active() && checkpoint_began_at_ == journal_.next()) {
-    (void)co_await state_.context.loop.sleep(kRemapRetryInterval, token);
-  }
+  const auto may_remap = [this] {
+    return !is_active() || !state_.image.active() || checkpoint_began_at_ != journal_.next();
+  };
+  if (!co_await poll_until(state_.context.loop, {kRemapRetryInterval}, Time::never(), token, may_remap)) copied = false;
   const Lsn by(journal_.next().value - 1);
   bool moved = false;
   for (const Copy& copy : copies) {

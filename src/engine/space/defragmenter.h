@@ -41,6 +41,8 @@ class Defragmenter {
   bool has_room() const;
   // Returns whether the chunk was rewritten.
   Task<bool> rewrite(ChunkId id, CancelToken token);
+  // Waits for a fragmented chunk and rewrites it. Returns the pause that is due.
+  Task<Duration> rewrite_next(CancelToken token);
   // None, unless moving them saves half of the seeks.
   SlotMask slots_to_move(ChunkId id) const;
   // The slots whose copies take additional space, because clones keep their units.

@@ -199,7 +199,7 @@ TEST_F(AgedVolume, TheFirstCompactionAfterAStartPauses) {
   clone(id(0, 1), id(0, 2));
   ASSERT_TRUE(rig_->write(id(0, 2), 0, noise(kPageBytes)));
   for (uint32_t chunk = 1; chunk < kScattered; ++chunk) clone(id(0, 2), id(chunk, 2));
-  rig_->shard->allow_scale_formats();
+  rig_->shard->start_conversions();
   rig_->reopen();
   ASSERT_TRUE(rig_->checkpoint());
   rig_->loop.run_for(milliseconds(20));

@@ -4,6 +4,7 @@
 
 #include "engine/overload.h"
 #include "engine/writes/write_plan.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -50,8 +51,8 @@ Task<Result<void>> WriteGate::wait_in_line(GroupId group, CancelToken token) {
   Semaphore& line = lines_.try_emplace(group, state_.context.loop, 1).first->second;
   CO_TRY(co_await line.take(1, token));
   const Turn turn(line);
-  while (!has_room(group)) CO_TRY(co_await state_.context.loop.sleep(kWriteGatePoll, token));
-  co_return Result<void>{};
+  co_return co_await poll_until(state_.context.loop, {kWriteGatePoll}, Time::never(), token,
+                                [&] { return has_room(group); });
 }
 
 Task<void> WriteGate::close() {

@@ -29,7 +29,7 @@ class Rig {
     uint64_t journal_bytes = 16 * kMegabyte;  // of them
     uint64_t pool_bytes = 64 * kMegabyte;
     ShardOptions shard{};
-    bool has_scale_formats = false;
+    bool starts_conversions = false;
   };
 
   Rig() : Rig(Options{}) {}
@@ -64,7 +64,7 @@ class Rig {
     auto opened = loop.run(&Shard::open, context(), extent, options.shard);
     if (!opened) return std::move(opened).error();
     shard = *std::move(opened);
-    if (options.has_scale_formats) shard->allow_scale_formats();
+    if (options.starts_conversions) shard->start_conversions();
     return {};
   }
   // Opens and applies what was recovered, as a group with one replica does.
