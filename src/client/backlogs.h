@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/id.h"
-#include "base/status.h"
 #include "base/time.h"
 #include "control/cluster_map.h"
 #include "reactor/loop.h"
@@ -41,10 +40,5 @@ class Backlogs {
   std::map<std::pair<Id128, uint16_t>, Time> moving_until_;  // by node and poll group
   std::map<std::pair<Id128, uint16_t>, Semaphore> windows_;
 };
-
-// The call timed out before its channel had the credits to send it, so it has no effect.
-bool is_unsent(const Error& error);
-// The call was refused because too many others are ahead of it. That alone does not show that they make progress.
-bool is_queue_full(const Error& error);
 
 }  // namespace cairn::client

@@ -145,8 +145,8 @@ class Client {
   // Any bytes, atomically; all others stay as they are.
   virtual Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                           CallContext context) = 0;
-  // The same if the chunk has `expected` there, of the data's size; what isn't there reads as zeroes. condition_failed:
-  // the message is the offset in `expected` of the first byte that differs.
+  // The same if the chunk has `expected` there, of the data's size; what isn't there reads as zeroes. Else
+  // mismatch_at() is the offset in `expected` of the first byte that differs.
   virtual Task<Result<void>> chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,
                                                      mem::BufChain data, CallContext context) = 0;
   // Any range reads as zeroes from now on. Discarding gives space back, and leaves parts of pages as they are.
@@ -165,8 +165,8 @@ class Client {
   virtual Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::GroupId group, engine::ChunkId after,
                                                                 size_t limit, CallContext context) = 0;
 
-  // Ordered map of a group; reads see every acknowledged batch. kv_batch: condition_failed with the number of the first
-  // condition that failed (from 0) as message. Purpose::internal is for batches that give space back: a full device
+  // Ordered map of a group; reads see every acknowledged batch. kv_batch: mismatch_at() is the number of the first
+  // condition that failed (from 0). Purpose::internal is for batches that give space back: a full device
   // takes them; kv::Batch::brings_data is for the opposite. Keys are at most kMaxKeyBytes long, a batch's mutations
   // altogether kv::kMaxBatchBytes.
   static constexpr size_t kMaxKeyBytes = 1'900;

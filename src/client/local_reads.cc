@@ -22,7 +22,6 @@ LocalReads::LocalReads(const Context& context)
 
 void LocalReads::map_changed() {
   std::map<Id128, Time> before = std::exchange(usable_from_, {});
-  if (context_.map.format < control::kRecoveryFormat) return;
   for (const control::DeviceEntry& device : context_.map.devices) {
     if (device.node == context_.node) usable_from_[device.id] = before[device.id];
   }

@@ -5,24 +5,11 @@
 namespace cairn::client {
 
 Task<Result<std::vector<kv::KeyValue>>> KeyPager::next(CallContext context) {
-  ASSERT(more_);
-  CO_TRY(kv::ScanResult page, co_await client_.kv_scan(group_, rest_, context));
-  if (page.more && page.items.empty()) co_return Error(Errc::protocol_error, "a scan has stopped before its first key");
-  more_ = page.more;
-  if (page.items.empty()) co_return std::move(page.items);
-  const std::string& last = page.items.back().key;
-  if (rest_.reverse) {
-    rest_.end = last;
-  } else {
-    rest_.begin = last + '\0';
-  }
+  ASSERT(more());
+  CO_TRY(kv::ScanResult page, co_await client_.kv_scan(group_, cursor_.rest(), context));
+  if (end_ == End::empty_page && !page.items.empty()) page.more = true;
+  CO_TRY(cursor_.advance(page));
   co_return std::move(page.items);
-}
-
-void KeyPager::skip_to(std::string key) {
-  ASSERT(!rest_.reverse);
-  if (key > rest_.begin) rest_.begin = std::move(key);
-  if (!rest_.end.empty() && rest_.begin >= rest_.end) more_ = false;
 }
 
 Task<Result<std::vector<kv::KeyValue>>> scan_all(Client& client, engine::GroupId group, kv::ScanOptions range,

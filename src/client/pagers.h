@@ -8,33 +8,39 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "client/client.h"
+#include "kv/scan_cursor.h"
 
 namespace cairn::client {
 
 class KeyPager {
  public:
-  // The limits of `range` apply to each page.
-  KeyPager(Client& client, engine::GroupId group, kv::ScanOptions range)
-      : client_(client), group_(group), rest_(std::move(range)) {}
+  // With `empty_page`, the scan does not trust ScanResult::more, and ends only at a page without items.
+  enum class End : uint8_t { last_page, empty_page };
 
-  bool more() const { return more_; }
+  // The limits of `range` apply to each page.
+  KeyPager(Client& client, engine::GroupId group, kv::ScanOptions range, End end = End::last_page)
+      : client_(client), group_(group), cursor_(std::move(range), Client::kMaxKeyBytes), end_(end) {}
+
+  // False from the start if the range is empty.
+  bool more() const { return cursor_.more(); }
   // Empty only if no more follow.
   Task<Result<std::vector<kv::KeyValue>>> next(CallContext context);
   // Of a forward scan: later pages have no smaller keys.
-  void skip_to(std::string key);
+  void skip_to(std::string key) { cursor_.skip_to(std::move(key)); }
   // What has not been read yet, for a caller that goes on later.
-  const kv::ScanOptions& rest() const { return rest_; }
+  const kv::ScanOptions& rest() const { return cursor_.rest(); }
 
  private:
   Client& client_;
   const engine::GroupId group_;
-  kv::ScanOptions rest_;
-  bool more_ = true;
+  kv::ScanCursor cursor_;
+  const End end_;
 };
 
 // The first `limit` items of a range, however many pages they take. Without a limit, the range must be known to be

@@ -77,7 +77,7 @@ Result<Routes::Target> Routes::target(engine::GroupId group) {
   if (closing_) return Error(Errc::closed, "the client is closed");
   const control::GroupEntry* entry = context_.map.find_group(group);
   // An id may name a group that is newer than this map. Any server that knows it responds with the newer map.
-  if (entry == nullptr && context_.map.format >= control::kGrowthFormat) return target(control::kSystemGroup);
+  if (entry == nullptr && group != control::kSystemGroup) return target(control::kSystemGroup);
   if (entry == nullptr) return Error(Errc::invalid_argument, fmt::format("there is no group {}", group.value));
   Target& target = routes_[group.value].target;
   if (target.channel != nullptr) return target;
@@ -98,11 +98,6 @@ Result<srpc::Channel*> Routes::channel_to(engine::GroupId group, raft::MemberId 
   const auto found = std::ranges::find(entry.members, member.value);
   if (found == entry.members.end()) return Error(Errc::unavailable, "the member is not in the cluster map");
   return channel_to(entry.replicas[static_cast<size_t>(found - entry.members.begin())]);
-}
-
-srpc::Channel* Routes::channel_to(const control::ReplicaEntry& replica) {
-  // Older nodes identify even a tagged write by its connection.
-  return open(replica, context_.map.format >= control::kScaleFormat);
 }
 
 srpc::Channel* Routes::open(const control::ReplicaEntry& replica, bool is_shared) {

@@ -60,7 +60,7 @@ class Routes {
   // Errors: closed, unavailable (the map doesn't have the member).
   Result<srpc::Channel*> channel_to(engine::GroupId group, raft::MemberId member);
   // The map has the place, and the routes are not closed.
-  srpc::Channel* channel_to(const control::ReplicaEntry& replica);
+  srpc::Channel* channel_to(const control::ReplicaEntry& replica) { return open(replica, true); }
   // A call to `target` has failed; `hint` came with the error, if anything did. True: there is news, so that a retry
   // needn't wait.
   bool failed(engine::GroupId group, const Target& target, const replica::LeaderHint& hint);

@@ -10,8 +10,8 @@
 #include "engine/overload.h"
 #include "reactor/deadline.h"
 #include "replica/copy_rate.h"
-#include "replica/hint_text.h"
 #include "replica/kv_frames.h"
+#include "replica/leader_hint.h"
 #include "replica/methods.h"
 #include "replica/small_or_data.h"
 
@@ -198,7 +198,7 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
     return false;
   }
   if (!is_replicated(group)) return false;
-  return routes_.failed(group, target, replica::hint_in(error.message()));
+  return routes_.failed(group, target, replica::hint_of(error));
 }
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,

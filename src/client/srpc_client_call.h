@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/reason.h"
 #include "client/backlogs.h"
 #include "client/losses.h"
 #include "client/srpc_client.h"
@@ -131,8 +132,8 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
       if (reply) co_return reply;
     }
     if (reply.code() == Errc::timed_out && !context.cancel.cancelled() && has_backlog_at(place_of(group, target))) {
-      if (is_unsent(reply.error())) {
-        reply = Error(Errc::busy, reply.error().message());
+      if (reply.reason() == Reason::no_credits) {
+        reply = Error(Errc::busy, Reason::queue_full, reply.error().message());
       } else if (renewed(deadline, context) > deadline) {
         // As after a lost connection, write_once() asks for the outcome.
         if (write != nullptr) co_return Error(Errc::closed, reply.error().message());

@@ -1,5 +1,6 @@
 // How SrpcClient waits for the copies of a group that no acknowledgement waits for.
 #include "client/srpc_client.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 #include "replica/member_tail.h"
 
@@ -20,8 +21,9 @@ Task<bool> SrpcClient::await_copies(engine::GroupId group, Time written_by, Canc
   indexes.reserve(members.size());
   for (const uint32_t member : members) indexes.push_back(co_await last_index_of(group, member, context));
   const std::optional<uint64_t> newest = std::ranges::max(indexes);
+  Backoff backoff(context_.loop, {kReplicaLagPoll}, context.deadline, cancel);
   for (size_t i = 0; i < members.size(); ++i) {
-    while (indexes[i] && indexes[i] < newest && co_await context_.loop.sleep(kReplicaLagPoll, cancel)) {
+    while (indexes[i] && indexes[i] < newest && co_await backoff.wait()) {
       indexes[i] = co_await last_index_of(group, members[i], context);
     }
   }

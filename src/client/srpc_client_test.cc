@@ -110,9 +110,6 @@ TEST_F(SrpcClientTest, OwnGroupsAreAskedWithoutAMessage) {
 }
 
 TEST_F(SrpcClientTest, AWriteToAFullOwnGroupWaitsWhileRoomIsExpected) {
-  rig.stop();
-  control::upgrade_format(rig.map);
-  rig.start();
   int forecasts = 0;
   rig.service->set_room_forecast([&forecasts](engine::GroupId) { return ++forecasts < 3; });
   SrpcClient near({.loop = rig.loop,

@@ -8,6 +8,7 @@
 #include "engine/geometry.h"
 #include "engine/overload.h"
 #include "mem/checksums.h"
+#include "reactor/backoff.h"
 #include "replica/full_shards.h"
 #include "replica/kv_frames.h"
 #include "replica/member_tail.h"
@@ -81,7 +82,8 @@ Task<WriteOutcome> SrpcClient::ask_each_replica(engine::GroupId group, replica::
   const Time until = std::min(context.deadline, context_.loop.now() + kAskOthersTime);
   const uint64_t life = life_;
   std::vector<uint32_t> members = map_.find_group(group)->members;
-  while (!members.empty() && context_.loop.now() < until) {
+  Backoff backoff(context_.loop, {kAskOthersPause}, until, context.cancel);
+  do {
     for (const uint32_t member : std::exchange(members, {})) {
       const auto channel = routes_.channel_to(group, raft::MemberId(member));
       if (!channel || life != life_) continue;
@@ -98,10 +100,7 @@ Task<WriteOutcome> SrpcClient::ask_each_replica(engine::GroupId group, replica::
       if (outcome == WriteOutcome::applied || outcome == WriteOutcome::dead) co_return outcome;
       members.pop_back();
     }
-    if (!members.empty() &&
-        !co_await context_.loop.sleep_until(std::min(until, context_.loop.now() + kAskOthersPause), context.cancel))
-      break;
-  }
+  } while (!members.empty() && co_await backoff.wait());
   co_return WriteOutcome::unknown;
 }
 

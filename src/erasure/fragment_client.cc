@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "base/reason.h"
 #include "client/backlogs.h"
 #include "client/outages.h"
 #include "client/srpc_client_call.h"
@@ -89,7 +90,7 @@ Task<Result<mem::BufChain>> FragmentClient::call_at(Holder holder, Request reque
     if (map().groups[holder.group.value].epoch != holder.epoch)
       co_return Error(Errc::stale_epoch, "the position has changed");
     const bool is_queued =
-        (client::is_queue_full(reply.error()) || (kServesClients && reply.code() == Errc::timed_out)) &&
+        (reply.reason() == Reason::queue_full || (kServesClients && reply.code() == Errc::timed_out)) &&
         !context.cancel.cancelled() && client_.has_backlog_at(holder.place);
     if (is_queued || engine::is_overload(reply.error())) {
       context.deadline = context.last_deadline();  // The client limits each attempt.
@@ -131,7 +132,7 @@ Task<Result<void>> FragmentClient::remove(engine::ChunkId fragment, CallContext 
   // With m >= k and m failed positions, a fragment left on a source looks like the rest of an acknowledged stripe.
   const std::optional<Holder> source = source_of(map(), map().group_of_chunk(fragment));
   const control::ErasureCode code = map().code_of(control::pool_of(fragment));
-  const bool may_block_rebuild = map().format >= control::kScaleFormat && code.parity >= code.data;
+  const bool may_block_rebuild = code.parity >= code.data;
   if (source && (may_block_rebuild || has_lost_fragments(map(), source->group)) && !fails_probes(*source))
     (void)co_await call_at<methods::FragmentDelete>(*source, request_for(fragment), context);
   co_return Result<void>();

@@ -66,7 +66,7 @@ struct FragmentMethod {
   using Reply = srpc::None;
 };
 
-// With this text in no_space, a move is expected to make room, and the write may be repeated.
+// The message of Reason::room_expected.
 inline constexpr std::string_view kRoomExpectedText = "the shard is full, and data is being moved to others";
 
 struct FragmentWrite : FragmentMethod<0x0901> {
@@ -98,8 +98,6 @@ struct FragmentCheck : FragmentMethod<0x0908> {
 struct CorruptChunks : FragmentMethod<0x0909> {
   static constexpr std::string_view kName = "corrupt_chunks";
 };
-
-// The following need cluster format 4.
 
 // The reply is empty while the shard runs a requested scrub.
 struct FragmentSign : FragmentMethod<0x090a> {

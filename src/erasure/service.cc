@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/reason.h"
 #include "erasure/rebuild/page_repair.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
@@ -120,7 +121,7 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
     // Not busy: the writer would go on without this fragment.
     if (stored.code() == Errc::no_space &&
         context_.replicas.should_wait_for_room(request.meta.group, request.meta.chunk))
-      co_return Error(Errc::no_space, std::string(methods::kRoomExpectedText));
+      co_return Error(Errc::no_space, Reason::room_expected, std::string(methods::kRoomExpectedText));
     CO_TRY(std::move(stored));
   }
   // A rebuild lists this position as soon as it has the new epoch. What that list may lack is not acknowledged.
@@ -145,8 +146,7 @@ Service::Reply Service::read(srpc::CallContext& context, Request request) {
   std::erase(for_repairs_, own_token.token());
   Empty reply;
   CO_TRY(reply.data, std::move(bytes));
-  if (meta.use == Use::rebuild && context_.host.map().format >= control::kScaleFormat)
-    reply.tail.push_back(static_cast<char>(context_.host.client_load().state()));
+  if (meta.use == Use::rebuild) reply.tail.push_back(static_cast<char>(context_.host.client_load().state()));
   co_return reply;
 }
 

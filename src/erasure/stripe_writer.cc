@@ -6,9 +6,11 @@
 #include <bit>
 #include <utility>
 
+#include "base/reason.h"
 #include "engine/geometry.h"
 #include "erasure/methods.h"
 #include "mem/copy.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::erasure {
@@ -23,10 +25,6 @@ constexpr Duration kHungProbeInterval = seconds(1);
 constexpr Duration kNoteTimeout = seconds(5);
 constexpr Duration kRoomTimeout = seconds(25);
 constexpr Duration kRoomRetryInterval = milliseconds(250);
-
-bool is_room_expected(const Error& error) {
-  return error.code() == Errc::no_space && error.message().contains(methods::kRoomExpectedText);
-}
 
 uint32_t count_of(Positions positions) { return static_cast<uint32_t>(std::popcount(positions)); }
 
@@ -177,12 +175,13 @@ Task<void> StripeWriter::store(std::shared_ptr<Flight> flight, uint32_t position
   const CallContext context{.deadline = deadline_, .cancel = flight->give_up};
   Loop& loop = client_.loop();
   Result<void> written;
-  for (const Time until = std::min(deadline_, loop.now() + kRoomTimeout);;) {
+  const Time last_attempt = loop.now() + (std::min(deadline_ - loop.now(), kRoomTimeout) - kStragglerTimeout);
+  Backoff backoff(loop, {kRoomRetryInterval}, last_attempt, context.cancel);
+  do {
     written = co_await client_.write(control::fragment_of(flight->id, position), bytes, context);
-    if (written || !is_room_expected(written.error()) || error_ || loop.now() + kStragglerTimeout >= until) break;
+    if (written.reason() != Reason::room_expected || error_) break;
     flight->awaits_room_until = loop.now() + kRoomRetryInterval + kStragglerTimeout;
-    if (!co_await loop.sleep(kRoomRetryInterval, context.cancel)) break;
-  }
+  } while (co_await backoff.wait());
   bytes.clear();
   flight->pending &= ~position_bit(position);
   if (written) flight->stored |= position_bit(position);
@@ -221,7 +220,7 @@ Task<void> StripeWriter::await_fragments(Flight* flight) {
 
 Task<Result<void>> StripeWriter::secure(Flight* flight) {
   // A full disk must refuse uploads, and not silently cost them their redundancy.
-  if (flight->error && is_room_expected(*flight->error))
+  if (flight->error && flight->error->reason() == Reason::room_expected)
     co_return Error(Errc::busy, fmt::format("{}: try again", methods::kRoomExpectedText));
   if (flight->error && flight->error->code() == Errc::no_space) co_return *flight->error;
   const auto at = [flight](uint32_t position) { return control::fragment_of(flight->id, position); };

@@ -15,7 +15,7 @@
 
 namespace cairn::replica {
 
-// These values are sent. Releases before cluster format 4 send the first two, and take all others for the second.
+// These values are sent.
 enum class ClientState : uint8_t { idle = 0, measuring = 1, unaffected = 2, delayed = 3 };
 
 class ClientLoad {

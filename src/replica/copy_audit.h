@@ -90,8 +90,8 @@ class CopyAudit {
 Task<std::set<engine::GroupId>> groups_of_chunks(GroupHost* host, const engine::Shard* shard,
                                                  std::optional<engine::GroupId> label);
 
-// Repairs the replicated pools from a shard whose device has left the cluster, and which has just been opened. Does
-// nothing before cluster format 4. Errors: the first of an audit; the other groups are still repaired.
+// Repairs the replicated pools from a shard whose device has left the cluster, and which has just been opened.
+// Errors: the first of an audit; the other groups are still repaired.
 Task<Result<void>> salvage_pages(GroupHost* host, engine::Shard* shard, uint64_t* repaired_pages, CancelToken token);
 
 }  // namespace cairn::replica

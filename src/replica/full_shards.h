@@ -7,7 +7,6 @@
 namespace cairn::replica {
 
 inline bool may_wait_for_room(const control::ClusterMap& map, const engine::ChunkId& chunk) {
-  if (map.format < control::kScaleFormat) return false;
   // In a cluster, a narrow volume may have filled the shard for the other volumes, files and objects on it.
   return map.is_cluster() || engine::window_of(chunk).has_value();
 }

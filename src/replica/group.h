@@ -23,6 +23,7 @@
 #include "engine/placement_hash.h"
 #include "engine/shard.h"
 #include "kv/kv_machine.h"
+#include "kv/scan_cursor.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 #include "replica/groups/lease_table.h"
@@ -124,8 +125,8 @@ class Group final : private StateMachine {
   Task<Result<void>> chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, WriteContext write);
   // Any bytes, atomically; all others stay as they are. Reads the pages at the two ends if it has only parts of them.
   Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, WriteContext write);
-  // The same if the chunk has `expected` there, of the data's size; what isn't there reads as zeroes. condition_failed:
-  // the message is the offset in `expected` of the first byte that differs, and nothing has changed.
+  // The same if the chunk has `expected` there, of the data's size; what isn't there reads as zeroes. Else
+  // mismatch_at() is the offset in `expected` of the first byte that differs, and nothing has changed.
   Task<Result<void>> chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,
                                              mem::BufChain data, WriteContext write);
   // Several ranges of whole pages, all of them or none: see engine::EntryKind::chunk_scatter.
@@ -159,9 +160,11 @@ class Group final : private StateMachine {
   Task<Result<std::vector<engine::ChunkId>>> chunk_list_until(engine::ChunkId after, engine::ChunkId until,
                                                               size_t limit, CancelToken cancel);
 
-  // The ordered map. condition_failed: the message is the number of the first condition that doesn't hold.
+  // The ordered map. mismatch_at() is the number of the first condition that doesn't hold.
   Task<Result<std::optional<std::string>>> kv_get(std::string key, CancelToken cancel);
   Task<Result<kv::ScanResult>> kv_scan(kv::ScanOptions options, CancelToken cancel);
+  // The cursor's next page. After an error the cursor has not moved.
+  Task<Result<kv::ScanResult>> kv_next_page(kv::ScanCursor* cursor, CancelToken cancel);
   // One that brings data is refused with no_space when the shard has none left for clients, although it takes none
   // there: else a full device would fill the store's disk, too.
   Task<Result<void>> kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write);

@@ -48,8 +48,6 @@ class LateWrites {
   bool vouch_for(const Write& write, Duration period, Time now);
   // A group has moved here from a reactor that has seen its earlier writes.
   void note_moved_group(Time now) { complete_since_ = now; }
-  // Whether the error is that of admit().
-  static bool is_refusal(const Error& error);
 
  private:
   // Who has written something: enough to tell for any client whether another one has.

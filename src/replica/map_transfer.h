@@ -1,5 +1,5 @@
 // How a newer cluster map gets to a node, gateway or client when no message has brought it: as a delta if the server
-// has one, and else whole, in pieces. From cluster format 2 on.
+// has one, and else whole, in pieces.
 //
 //   method      request                              reply: struct | data
 //   map_fetch   the caller's epoch                   0             | an update for control::apply_update()

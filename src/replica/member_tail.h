@@ -1,5 +1,5 @@
 // Most requests reach a replica through its reactor alone. One that is meant for a certain member names that member in
-// its tail, but only if the reactor has several: earlier releases refuse a tail, and their maps have no such group.
+// its tail, but only if the reactor has several.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ inline std::string member_tail(const control::ClusterMap& map, engine::GroupId g
     return std::pair(location.node, location.poll_group);
   };
   const bool is_shared = std::ranges::count(entry.replicas, reactor_of(entry.replicas[at]), reactor_of) > 1;
-  return is_shared && map.format >= control::kRecoveryFormat ? std::to_string(member) : std::string();
+  return is_shared ? std::to_string(member) : std::string();
 }
 
 }  // namespace cairn::replica

@@ -97,7 +97,7 @@ struct ChunkUpdate {
   using Reply = srpc::None;
 };
 
-// Errors: condition_failed, with the offset of the first byte that differs as message.
+// Errors: mismatch_error(), with the offset of the first byte that differs.
 struct ChunkCompareAndWrite {
   static constexpr srpc::MethodId kId{0x0106};
   static constexpr std::string_view kName = "chunk_compare_and_write";

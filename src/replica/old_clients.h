@@ -12,37 +12,32 @@
 #include "control/cluster_map.h"
 #include "srpc/call_context.h"
 #include "srpc/wire.h"
+#include "upgrade/formats.h"
+#include "upgrade/old_texts.h"
 
 namespace cairn::replica {
 
-// SRPC's own features use the lower 32 bits.
-inline constexpr uint64_t kFeatureGrowthFormat = uint64_t{1} << 32;
-inline constexpr uint64_t kFeatureRecoveryFormat = uint64_t{1} << 33;
-inline constexpr uint64_t kFeatureScaleFormat = uint64_t{1} << 34;
-inline constexpr uint64_t kFeatureFingerprintFormat = uint64_t{1} << 35;
-// For servers that send cluster maps, and channels that receive them.
-inline constexpr srpc::Protocol kClusterProtocol{.features = srpc::kFeatures | kFeatureGrowthFormat |
-                                                             kFeatureRecoveryFormat | kFeatureScaleFormat |
-                                                             kFeatureFingerprintFormat};
+// SRPC's own features use the lower 32 bits. The previous release sets three bits, and expects them from us.
+inline constexpr uint64_t kPreviousReleaseBits = uint64_t{7} << 32;
+inline constexpr uint64_t kThisReleaseBits = uint64_t{15} << 32;
+// For all servers and channels between Cairn's programs.
+inline constexpr srpc::Protocol kClusterProtocol{.features = srpc::kFeatures | kThisReleaseBits,
+                                                 .infer_reason = &upgrade::infer_reason};
 
-// The highest cluster format that a client with these features knows.
-constexpr uint32_t format_of_features(uint64_t features) {
-  if ((features & kFeatureFingerprintFormat) != 0) return control::kFingerprintFormat;
-  if ((features & kFeatureScaleFormat) != 0) return control::kScaleFormat;
-  if ((features & kFeatureRecoveryFormat) != 0) return control::kRecoveryFormat;
-  return (features & kFeatureGrowthFormat) != 0 ? control::kGrowthFormat : control::kFirstFormat;
+// Whether a program whose connection has these features can read the map.
+inline bool can_read_map(uint64_t features, const control::ClusterMap& map) {
+  const uint64_t needed = upgrade::is_stepped(map) ? kThisReleaseBits : kPreviousReleaseBits;
+  return (features & needed) == needed;
 }
 
 class OldClients {
  public:
-  // A server that doesn't offer the feature can't tell its clients apart, and takes none for old.
-  void watch(const srpc::Protocol& server) { watching_ = (server.features & kFeatureGrowthFormat) != 0; }
-  uint32_t format_of(const srpc::CallContext& call) const {
-    return watching_ ? format_of_features(call.features) : control::kLatestFormat;
-  }
+  // A server that doesn't offer the bits can't tell its clients apart, and takes none for old.
+  void watch(const srpc::Protocol& server) { offered_ = server.features & kThisReleaseBits; }
+  bool is_old(const srpc::CallContext& call) const { return (call.features & offered_) != offered_; }
 
   void note(const srpc::CallContext& call) {
-    if (format_of(call) == control::kLatestFormat || connections_.contains(call.client)) return;
+    if (!is_old(call) || connections_.contains(call.client)) return;
     std::erase_if(connections_, [](const auto& item) { return item.first.expired(); });
     connections_.emplace(call.client, call.peer);
   }
@@ -57,7 +52,7 @@ class OldClients {
   }
 
  private:
-  bool watching_ = false;
+  uint64_t offered_ = 0;
   std::map<std::weak_ptr<srpc::PushTarget>, std::string, std::owner_less<>> connections_;
 };
 

@@ -35,7 +35,7 @@ struct ReplicaRead {
   using Request = ReplicaReadRequest;
   using Reply = ReplicaReadReply;
 };
-// For a copy of the state, from cluster format 4 on: the reply's tail has the unit_digests() of those bytes.
+// For a copy of the state: the reply's tail has the unit_digests() of those bytes.
 struct CopyDigests : ReplicaRead {
   static constexpr srpc::MethodId kId{0x0522};
   static constexpr std::string_view kName = "copy_digests";

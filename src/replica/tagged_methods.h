@@ -7,7 +7,7 @@
 //   write_outcome WriteOutcome                                   Outcome
 //   group_leader  GroupOnly                                      LeaderFrame
 //
-// An error with unavailable, of any method, may name the leader (hint_text.h).
+// An error with unavailable, of any method, may name the leader (leader_hint.h).
 #pragma once
 
 #include "replica/methods.h"

@@ -87,7 +87,7 @@ class UsageMeter {
   uint64_t listed_at_bytes_ = 0;
 };
 
-// Samples the meters of the groups that this reactor leads, from cluster format 4 on. Its work is bounded.
+// Samples the meters of the groups that this reactor leads. Its work is bounded.
 Task<void> measure_usage(GroupHost* host, Loop* loop);
 
 }  // namespace cairn::replica

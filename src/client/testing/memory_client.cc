@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mismatch.h"
 #include "control/placement.h"
 #include "kv/map_scan.h"
 
@@ -140,7 +141,7 @@ Task<Result<void>> MemoryClient::chunk_compare_and_write(engine::ChunkId chunk, 
   for (size_t i = 0; i < wanted.size(); ++i) {
     const bool there = found != chunks_.end() && offset + i < found->second.bytes.size();
     if (wanted[i] != (there ? found->second.bytes[offset + i] : std::byte{})) {
-      co_return Error(Errc::condition_failed, std::to_string(i));
+      co_return mismatch_error(i);
     }
   }
   CO_TRY(Chunk * target, grow(chunk, offset + data.size()));
@@ -284,7 +285,7 @@ bool MemoryClient::holds(const Map& map, const kv::Condition& condition) {
 
 Result<void> MemoryClient::commit(Map& map, kv::Batch batch) {
   for (size_t i = 0; i < batch.conditions.size(); ++i) {
-    if (!holds(map, batch.conditions[i])) return Error(Errc::condition_failed, std::to_string(i));
+    if (!holds(map, batch.conditions[i])) return mismatch_error(i);
   }
   for (kv::Mutation& mutation : batch.mutations) {
     if (mutation.value) {

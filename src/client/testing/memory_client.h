@@ -91,8 +91,8 @@ class MemoryClient final : public Client {
   Task<Result<void>> lease_renew(engine::GroupId group, Id128 what, Duration ttl, CallContext context) override;
   Task<Result<LeaseCheck>> lease_check(engine::GroupId group, std::vector<Id128> what, CallContext context) override;
 
-  // A map that is derived from map(): upgraded from format 1, with groups split, or with more pools. Or an earlier
-  // one, to act as a client that lags behind: the newer groups keep their contents.
+  // A map that is derived from map(): with groups split, or with more pools. Or an earlier one, to act as a client that
+  // lags behind: the newer groups keep their contents.
   void set_map(control::ClusterMap map);
   void power_off() { ++power_losses_, powered_ = false; }
   void power_on();

@@ -168,7 +168,7 @@ Task<std::vector<Companion>> FragmentRepair::lacking_companions(engine::ChunkId 
     if (lacking.size() + 1 == code.parity || budget_for(fragment, lacking.size() + 2) == budget_bytes_) break;
     if (owner_here(other.fragment)) {
       if (needs_repair(other.fragment, Pace::as_rebuild).value_or(false)) lacking.push_back(other);
-    } else if (host_.map().format >= control::kScaleFormat) {
+    } else {
       const CallContext context{.deadline = client_.loop().now() + kCompanionTimeout, .cancel = cancel};
       const Errc outcome = (co_await client_.read_at(other.owner, other.fragment, {}, Use::rebuild, context)).code();
       if (outcome == Errc::not_found) lacking.push_back(other);
@@ -179,7 +179,6 @@ Task<std::vector<Companion>> FragmentRepair::lacking_companions(engine::ChunkId 
 
 Task<Result<void>> FragmentRepair::offer(Companion companion, mem::BufChain bytes, CancelToken cancel) {
   if (owner_here(companion.fragment)) co_return co_await accept(companion.fragment, std::move(bytes), cancel);
-  if (host_.map().format < control::kScaleFormat) co_return Error(Errc::stale_epoch, "the position has moved");
   const CallContext context{.deadline = client_.loop().now() + kCompanionTimeout, .cancel = cancel};
   const Result<void> stored = co_await client_.offer(companion.owner, companion.fragment, std::move(bytes), context);
   if (stored.code() == Errc::timed_out || stored.code() == Errc::no_space) client_.mark_slow(companion.owner.place);
@@ -242,8 +241,7 @@ Task<Result<void>> FragmentRepair::repair(engine::ChunkId fragment, Pace pace, C
 
 // It holds neither memory nor a stripe's turn meanwhile, and the callee asks nobody, so no cycle can form.
 Task<std::optional<FragmentRepair::Cost>> FragmentRepair::ask_companions(engine::ChunkId fragment, CancelToken cancel) {
-  if (host_.map().format < control::kScaleFormat || budget_for(fragment, 2) == budget_bytes_ ||
-      !rebuilds_by_decoding(client_, host_.map().group_of_chunk(fragment)))
+  if (budget_for(fragment, 2) == budget_bytes_ || !rebuilds_by_decoding(client_, host_.map().group_of_chunk(fragment)))
     co_return std::nullopt;
   const uint64_t sources = host_.map().code_of(control::pool_of(fragment)).data;
   for (const Companion& other : companions_of(client_, fragment)) {

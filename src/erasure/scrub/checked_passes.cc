@@ -18,8 +18,7 @@ std::optional<uint64_t> CheckedPasses::get(const control::ReplicaEntry& place) {
 void CheckedPasses::set(const control::ReplicaEntry& place, uint64_t passes) { entry_of(place).wanted = passes; }
 
 void CheckedPasses::poll() {
-  if (client_.map().format >= control::kScaleFormat && scope_.running() == 0 && !scope_.token().cancelled())
-    scope_.spawn(&CheckedPasses::run, this);
+  if (scope_.running() == 0 && !scope_.token().cancelled()) scope_.spawn(&CheckedPasses::run, this);
 }
 
 Task<void> CheckedPasses::run() {

@@ -18,7 +18,7 @@ class CheckedPasses {
   // None: it has yet to be loaded. UINT64_MAX: nothing is stored, so no check is pending.
   std::optional<uint64_t> get(const control::ReplicaEntry& place);
   void set(const control::ReplicaEntry& place, uint64_t passes);
-  // Loads and stores in the background, from cluster format 4 on. The next call repeats whatever fails.
+  // Loads and stores in the background. The next call repeats whatever fails.
   void poll();
   Task<void> close() { return scope_.close(); }
 

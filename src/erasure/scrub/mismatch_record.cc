@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/pagers.h"
 #include "client/srpc_client.h"
 #include "control/sets.h"
 #include "erasure/scrub/mismatch_keys.h"
@@ -24,15 +25,16 @@ constexpr const char* kUnreadMismatchesKey = "parity/unread";
 Task<Result<std::set<engine::ChunkId>>> read_mismatches(FragmentClient* client, CallContext context) {
   std::set<engine::ChunkId> fragments;
   const std::string prefix(kMismatchKeys);
-  for (kv::ScanOptions rest{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
-    CO_TRY(const kv::ScanResult page, co_await client->storage().kv_scan(control::kSystemGroup, rest, context));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(client->storage(), control::kSystemGroup,
+                              {.begin = prefix, .end = kv::prefix_end(prefix)});
+       pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    for (const kv::KeyValue& item : items) {
       const auto fragment = Id128::parse(std::string_view(item.key).substr(prefix.size()));
       if (fragment) fragments.insert(*fragment);
     }
-    if (!page.more || page.items.empty()) co_return fragments;
-    rest.begin = page.items.back().key + '\0';
   }
+  co_return fragments;
 }
 
 bool is_in_coded_pool(const control::ClusterMap& map, const engine::ChunkId& fragment) {

@@ -52,8 +52,7 @@ bool has_rebuilding_position(const control::ClusterMap& map, engine::GroupId gro
 
 bool needs_parity_check(const control::ClusterMap& map, engine::GroupId group) {
   return map.is_coded(group) && !map.pools[map.groups[group.value].pool.value].removed &&
-         !map.groups[group.value].replicas.empty() &&
-         (map.format >= control::kScaleFormat || !is_data_position(map, group));
+         !map.groups[group.value].replicas.empty();
 }
 
 bool has_fragments_here(const replica::GroupHost& host, const std::optional<Holder>& holder) {
@@ -101,7 +100,7 @@ void ParityScrub::follow_scrubs() {
     if (!map.is_coded(group.id())) return;
     const control::GroupEntry& entry = map.groups[group.id().value];
     const bool is_data = is_data_position(map, group.id());
-    if ((is_data && map.format < control::kScaleFormat) || place != entry.replicas.front()) return;
+    if (place != entry.replicas.front()) return;
     const engine::Shard* shard = shard_at(host_, place);
     if (shard == nullptr || !shard->health()) return;
     owned.insert(group.id());
@@ -240,7 +239,7 @@ Task<Result<void>> ParityScrub::check_page(engine::GroupId group, Check* check) 
   CO_TRY(const auto stripes,
          co_await client_.list(owner_of(host_.map(), group), check->after.value_or(engine::ChunkId()),
                                methods::kMaxSignedStripes, {.cancel = scope_.token()}));
-  const bool uses_signatures = host_.map().format >= control::kScaleFormat && check->failures < kSignatureAttempts;
+  const bool uses_signatures = check->failures < kSignatureAttempts;
   SignatureCheck found{.unproven = stripes};
   const auto repeat_if_degraded = [&] {
     if (!check->repeat_after && !has_all_data_positions(client_, group)) check->repeat_after = check->after;

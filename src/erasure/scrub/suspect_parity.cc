@@ -40,24 +40,25 @@ Task<Result<void>> SuspectParity::wait_for_first_load(CancelToken cancel) {
   co_return co_await tried_.wait(cancel);
 }
 
+Task<Result<void>> SuspectParity::reload() {
+  const CallContext context{.deadline = client_.loop().now() + kSuspectsLoadTimeout, .cancel = scope_.token()};
+  CO_TRY(fragments_, co_await read_mismatches(&client_, context));
+  std::erase_if(fragments_, [this](const engine::ChunkId& one) { return !is_in_coded_pool(client_.map(), one); });
+  co_return Result<void>{};
+}
+
 Task<void> SuspectParity::run() {
   Loop& loop = client_.loop();
-  while (!scope_.token().cancelled()) {
-    auto loaded =
-        co_await read_mismatches(&client_, {.deadline = loop.now() + kSuspectsLoadTimeout, .cancel = scope_.token()});
-    if (loaded) {
-      fragments_ = *std::move(loaded);
-      std::erase_if(fragments_, [this](const engine::ChunkId& one) { return !is_in_coded_pool(client_.map(), one); });
-      has_loaded_ = true;
-    }
-    Duration pause = reload_interval(client_.map());
+  Duration pause;
+  do {
+    if (co_await reload()) has_loaded_ = true;
+    pause = reload_interval(client_.map());
     if (is_full()) pause = std::max(pause, kFullListReloadInterval);
     if (!has_loaded_) pause = nanoseconds(pause.ns / kFirstLoadsPerInterval);
     tried_.set();
     // Reactors that reload in step would look like active clients, to which rebuilds yield.
-    const Duration jitter = nanoseconds(static_cast<int64_t>(loop.rng().below(static_cast<uint64_t>(pause.ns / 3))));
-    (void)co_await loop.sleep(pause - jitter, scope_.token());
-  }
+    pause = pause - nanoseconds(static_cast<int64_t>(loop.rng().below(static_cast<uint64_t>(pause.ns / 3))));
+  } while (co_await loop.sleep(pause, scope_.token()));
 }
 
 bool SuspectParity::is_full() const { return fragments_.size() >= kMostRecordedMismatches; }

@@ -46,6 +46,7 @@ class SuspectParity {
                                         Positions preferred, Use use, CallContext context);
 
  private:
+  Task<Result<void>> reload();
   Task<void> run();
   bool is_full() const;
 

@@ -1,4 +1,4 @@
-// The methods with which a dropped copy has a remaining one verified and repaired. From cluster format 4 on.
+// The methods with which a dropped copy has a remaining one verified and repaired.
 #pragma once
 
 #include <string_view>

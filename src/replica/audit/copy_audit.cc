@@ -7,6 +7,7 @@
 #include "engine/geometry.h"
 #include "engine/own_crc.h"
 #include "engine/placement_hash.h"
+#include "reactor/backoff.h"
 #include "replica/audit/page_search.h"
 #include "replica/group_host.h"
 #include "replica/peers/stale_pages.h"
@@ -263,7 +264,6 @@ Task<std::set<engine::GroupId>> groups_of_chunks(GroupHost* host, const engine::
 
 Task<Result<void>> salvage_pages(GroupHost* host, engine::Shard* shard, uint64_t* repaired_pages, CancelToken token) {
   Result<void> outcome;
-  if (host->map().format < control::kScaleFormat) co_return outcome;
   std::set<engine::GroupId> groups = co_await groups_of_chunks(host, shard, std::nullopt);
   for (const engine::Entry& entry : shard->recovered()) {
     if (!entry.chunk.is_zero()) groups.insert(host->map().group_of_chunk(entry.chunk));
@@ -271,12 +271,12 @@ Task<Result<void>> salvage_pages(GroupHost* host, engine::Shard* shard, uint64_t
   for (const engine::GroupId group : groups) {
     if (host->map().is_coded(group)) continue;
     CopyAudit audit(*host, *shard, group);
-    Result<void> done = co_await audit.run({}, token);
-    for (int attempts = 1; !done && outcome && attempts < kSalvageAttempts; ++attempts) {
-      CO_TRY(co_await host->loop().sleep(kSalvageRetryPause, token));
-      done = co_await audit.run({}, token);
-    }
+    int attempts_left = outcome ? kSalvageAttempts : 1;
+    Result<void> done = co_await retry(
+        host->loop(), {kSalvageRetryPause}, Time::never(), token, [&] { return audit.run({}, token); },
+        [&](Errc) { return --attempts_left > 0; });
     *repaired_pages += audit.repaired_pages();
+    if (!done && token.cancelled()) co_return done;
     if (outcome) outcome = std::move(done);
   }
   co_return outcome;

@@ -28,9 +28,7 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkI
                                                                   CancelToken cancel) {
   CopyRate& rate = context_.rate;
   if (paced_) CO_TRY(co_await rate.take(range.length, cancel));
-  // A change log that is only in memory would overflow if changed pages yielded.
-  const bool may_yield = !copies_pages_ || context_.peers.cluster_format() >= control::kScaleFormat;
-  if (paced_ && may_yield && rate.yields()) CO_TRY(co_await rate.wait_for_gap(cancel, range.length));
+  if (paced_ && rate.yields()) CO_TRY(co_await rate.wait_for_gap(cancel, range.length));
   srpc::Message<methods::ReplicaReadRequest> request;
   request.meta.chunk = chunk;
   request.meta.offset = range.offset;
@@ -171,7 +169,6 @@ Task<Result<void>> CatchUp::delete_what_is_gone() {
 }
 
 Task<Result<TermHistory>> CatchUp::fetch_terms() {
-  if (context_.peers.cluster_format() < control::kRecoveryFormat) co_return TermHistory();
   srpc::Message<methods::RaftTermsRequest> request;
   request.meta.to = context_.log.raft().leader().value;
   request.meta.from = context_.log.raft().self().value;
@@ -196,7 +193,7 @@ Task<Result<CopiedState>> CatchUp::finish() {
   CO_TRY(raft::Members members, raft::Members::decode(held.tail));
   if (members.last_hash != UINT32_MAX) {
     // A split that this replica has missed is in no list of changes.
-    if (has_digests()) CO_TRY(co_await split_audit_.run(members.last_hash, context_.stopping));
+    CO_TRY(co_await split_audit_.run(members.last_hash, context_.stopping));
     note_seen(held.meta.index);
     CO_TRY(co_await save_progress());
     CO_TRY(co_await context_.copy.clear_chunks(members.last_hash + 1, context_.stopping));

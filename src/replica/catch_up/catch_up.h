@@ -74,7 +74,7 @@ class CatchUp final : private ChunkReader {
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                    CancelToken cancel) override;
   uint32_t next_piece_bytes() override;
-  bool has_digests() const override { return context_.peers.cluster_format() >= control::kScaleFormat; }
+  bool has_digests() const override { return true; }
   Task<Result<std::string>> digests(engine::ChunkId chunk, engine::Extent range, CancelToken cancel) override;
   // A paced call that makes the leader read the range.
   template <srpc::Method M>
@@ -153,7 +153,6 @@ class CatchUp final : private ChunkReader {
   bool step_open_ = true;  // a restart may have interrupted one
   std::set<engine::ChunkId> unfinished_;  // left by interrupted steps
   bool paced_ = true;                     // the rate limit and the automatic pacing apply to what is copied next
-  bool copies_pages_ = false;
   bool throttles_ = false;  // writes came faster than they were copied, the last time that changes were followed
   Duration clone_hold_ = seconds(1);
   struct Verified {

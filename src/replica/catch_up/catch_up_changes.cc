@@ -153,8 +153,7 @@ Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>*
     CO_TRY(co_await save_progress());
   }
   // These outlive their cloning. If the shard fills up before that, run() deletes them.
-  std::vector<engine::ChunkId> gone_parents;
-  if (has_digests()) gone_parents = co_await assign_local_parents(&context_, &whole, &gone);
+  std::vector<engine::ChunkId> gone_parents = co_await assign_local_parents(&context_, &whole, &gone);
   CO_TRY(co_await delete_together(&context_, std::move(gone)));
   const auto hints = range_clone_hints(context_.copy, *chunks);
   CO_TRY(co_await share_or_copy_pieces(std::move(updates), &hints));
@@ -178,21 +177,15 @@ Task<Result<void>> CatchUp::share_or_copy_pieces(std::vector<CopyTarget::Piece> 
   const CopyTarget::Context context{
       .loop = context_.loop, .pool = context_.peers.pool(), .source = *this, .stopping = context_.stopping};
   for (auto& [chunk, of_chunk] : cloned) {
-    copies_pages_ = true;
-    auto remaining = co_await share_pieces(&context, &context_.copy, hints->at(chunk), std::move(of_chunk));
-    copies_pages_ = false;
-    if (!remaining) co_return std::move(remaining).error();
-    CO_TRY(co_await copy_pieces(*std::move(remaining)));
+    CO_TRY(auto remaining, co_await share_pieces(&context, &context_.copy, hints->at(chunk), std::move(of_chunk)));
+    CO_TRY(co_await copy_pieces(std::move(remaining)));
   }
   co_return Result<void>{};
 }
 
 Task<Result<void>> CatchUp::copy_pieces(std::vector<CopyTarget::Piece> pieces) {
   const Time began = context_.loop.now();
-  copies_pages_ = true;
-  Result<uint64_t> taken = co_await target_.take_pieces(std::move(pieces));
-  copies_pages_ = false;
-  CO_TRY(const uint64_t bytes, std::move(taken));
+  CO_TRY(const uint64_t bytes, co_await target_.take_pieces(std::move(pieces)));
   piece_pace_.set_rests(paced_ && context_.rate.yields());
   if (bytes > 0) {
     const Duration rest = piece_pace_.after(bytes, context_.loop.now() - began);

@@ -12,7 +12,6 @@ namespace cairn::replica {
 
 Task<Result<void>> CatchUp::verify_replacements(std::vector<engine::ChunkId> chunks, Change change) {
   constexpr size_t kChunksPerCall = 32;
-  if (!has_digests()) co_return Result<void>{};
   std::erase_if(chunks, [this](const engine::ChunkId& id) { return !context_.copy.chunk_stat(id); });
   uint32_t highest_hash = 0;
   for (const engine::ChunkId& id : chunks) highest_hash = std::max(highest_hash, engine::chunk_hash(id));
@@ -78,7 +77,7 @@ Task<Result<void>> CatchUp::verify_versions(std::vector<methods::VersionFrame> v
 Task<Result<void>> CatchUp::verify_replacements_of_unlisted(const ChunkList* list) {
   constexpr size_t kChunksPerList = 1000;
   engine::ChunkId after = list->after;
-  for (bool more = has_digests(); more;) {
+  for (bool more = true; more;) {
     CO_TRY(auto ids, co_await context_.copy.chunk_list_until(after, list->until, kChunksPerList, context_.stopping));
     more = ids.size() == kChunksPerList;
     if (more) after = ids.back();

@@ -7,6 +7,7 @@
 
 #include "base/sha256.h"
 #include "kv/batch.h"
+#include "kv/scan_cursor.h"
 #include "replica/catch_up/catch_up.h"
 #include "replica/kv_frames.h"
 #include "replica/small_or_data.h"
@@ -19,7 +20,8 @@ constexpr size_t kKeysPerCall = 128;
 // Ends the leader's page where this replica can read again, so that few keys become suspect.
 Task<void> cut_after_gap(Group* copy, kv::ScanResult* page, CancelToken cancel) {
   for (size_t count = 1; count < page->items.size(); ++count) {
-    if (!co_await copy->kv_scan({.begin = page->items[count - 1].key + '\0', .max_items = 1}, cancel)) continue;
+    kv::ScanCursor next({.begin = page->items[count - 1].key + '\0', .max_items = 1});
+    if (!co_await copy->kv_next_page(&next, cancel)) continue;
     page->items.resize(count);
     page->more = true;
   }
@@ -48,10 +50,10 @@ Task<Result<void>> CatchUp::scan_keys() {
 
 Task<Result<std::string>> CatchUp::copy_key_page(std::string begin) {
   // Most of it may be here, from before or from an attempt that was cut off.
-  const Result<kv::ScanResult> own = co_await context_.copy.kv_scan(
-      {.begin = begin, .max_items = SIZE_MAX, .max_bytes = methods::kPageOfKeyBytes}, context_.stopping);
+  kv::ScanCursor own_keys({.begin = begin, .max_items = SIZE_MAX, .max_bytes = methods::kPageOfKeyBytes});
+  const Result<kv::ScanResult> own = co_await context_.copy.kv_next_page(&own_keys, context_.stopping);
   if (!own && own.code() != Errc::corrupt) co_return own.error();
-  std::string end = own && own->more ? own->items.back().key + '\0' : std::string();
+  std::string end = own && own_keys.more() ? own_keys.rest().begin : std::string();
   srpc::Message<methods::CopyKeysRequest> request;
   request.meta.begin_bytes = static_cast<uint16_t>(begin.size());
   if (own) request.meta.digest = sha256(encode_items(*own));
@@ -86,11 +88,12 @@ Task<Result<std::string>> CatchUp::copy_key_page(std::string begin) {
 Task<Result<void>> CatchUp::make_same(KeyRange range, const std::vector<kv::KeyValue>* wanted, bool has_gaps) {
   std::vector<bool> there(wanted->size());
   std::vector<kv::Mutation> mutations;
-  kv::ScanOptions rest{.begin = range.begin, .end = range.end, .max_bytes = methods::kPageOfKeyBytes};
-  for (;;) {
-    const Result<kv::ScanResult> page = co_await context_.copy.kv_scan(rest, context_.stopping);
-    if (page.code() == Errc::corrupt && !std::exchange(rest.skip_corrupt, true)) {
-      CO_TRY(co_await context_.log.suspect_keys({rest.begin, rest.end}));
+  for (kv::ScanCursor own({.begin = range.begin, .end = range.end, .max_bytes = methods::kPageOfKeyBytes});
+       own.more();) {
+    const Result<kv::ScanResult> page = co_await context_.copy.kv_next_page(&own, context_.stopping);
+    if (page.code() == Errc::corrupt && !own.rest().skip_corrupt) {
+      own.skip_corrupt();
+      CO_TRY(co_await context_.log.suspect_keys({own.rest().begin, own.rest().end}));
       continue;
     }
     if (!page) co_return page.error();
@@ -106,10 +109,8 @@ Task<Result<void>> CatchUp::make_same(KeyRange range, const std::vector<kv::KeyV
       }
     }
     CO_TRY(co_await copy_changed_keys(&unlisted));
-    if (!page->more) break;
-    rest.begin = page->items.back().key + '\0';
     // Deletes of keys that only the replica has, however many.
-    CO_TRY(co_await target_.put(std::exchange(mutations, {})));
+    if (own.more()) CO_TRY(co_await target_.put(std::exchange(mutations, {})));
   }
   for (size_t i = 0; i < wanted->size(); ++i) {
     if (!there[i]) mutations.push_back({.key = (*wanted)[i].key, .value = (*wanted)[i].value});

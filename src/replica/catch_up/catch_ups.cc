@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/group_host.h"
 
@@ -200,10 +201,10 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
   if (result) result = co_await copy->note_copy(attempt->stopping);
   attempt->catch_up = &catch_up;
   // A new replica hears of its leader soon.
-  while (result && group.raft()->raft().leader() == raft::MemberId() &&
-         !group.raft()->installer().members_after_recovery()) {
-    result = co_await loop_.sleep(kPoll, attempt->stopping);
-  }
+  const auto has_source = [&group] {
+    return group.raft()->raft().leader() != raft::MemberId() || group.raft()->installer().members_after_recovery();
+  };
+  if (result) result = co_await poll_until(loop_, {kPoll}, Time::never(), attempt->stopping, has_source);
   // Before its turn, so that the end of all can be foretold.
   if (result && !group.raft()->installer().members_after_recovery()) (void)co_await catch_up.measure();
   Duration pause = kShortestPause;

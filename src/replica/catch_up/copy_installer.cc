@@ -15,15 +15,13 @@ constexpr Duration kStarvedTime = seconds(2);
 
 }  // namespace
 
-CopyInstaller::CopyInstaller(Loop& loop, const Clock& clock, engine::Shard& shard, const Peers& peers,
-                             engine::GroupId group, const RaftOptions& options, std::optional<raft::Raft>& raft,
-                             Participation& status, StateStore& state, LogWriter& writer, LocalLog& log,
-                             LogRetention& retention, WriteAttempts& attempts, Proposals& proposals,
-                             HistoryGuard& guard, CorruptKeys& keys)
+CopyInstaller::CopyInstaller(Loop& loop, const Clock& clock, engine::Shard& shard, engine::GroupId group,
+                             const RaftOptions& options, std::optional<raft::Raft>& raft, Participation& status,
+                             StateStore& state, LogWriter& writer, LocalLog& log, LogRetention& retention,
+                             WriteAttempts& attempts, Proposals& proposals, HistoryGuard& guard, CorruptKeys& keys)
     : loop_(loop),
       clock_(clock),
       shard_(shard),
-      peers_(peers),
       group_(group),
       options_(options),
       raft_(raft),
@@ -80,8 +78,7 @@ Task<Result<void>> CopyInstaller::leave(raft::Term own_term) {
   while (log_.applied() < applicable()) {
     CO_TRY(co_await log_.until_applied(applicable()));
   }
-  if (peers_.cluster_format() < control::kScaleFormat || !may_have_unapplied_acknowledged_data(own_term))
-    co_return co_await stop_applying();
+  if (!may_have_unapplied_acknowledged_data(own_term)) co_return co_await stop_applying();
   std::vector<Committed> entries;
   for (raft::Index at = log_.applied() + 1; at <= log_.persisted(); ++at) {
     const engine::Entry& entry = log_.at(at).entry;
@@ -114,7 +111,7 @@ Task<Result<void>> CopyInstaller::stop_applying(raft::Index keep_until) {
   }
   raft_->begin_copy();
   raft_->resign(clock_.now());
-  CopyProgress progress = first_copy_progress(peers_.cluster_format());
+  CopyProgress progress{.finished_until = CopyProgress::kAllFinished};
   progress.seen = progress.since = std::max(log_.applied(), keep_until);
   if (progress.since > raft::Index()) progress.scan = CopyProgress::Scan::none;
   if (std::exchange(must_compare_keys_, false)) progress.scan = CopyProgress::Scan::keys;
@@ -150,7 +147,7 @@ Task<Result<void>> CopyInstaller::end(CopiedState copied) {
   CO_TRY(co_await state_.saved());
   raft_->resign(clock_.now());
   raft_->restore(copied.index, copied.term, std::move(copied.members));
-  (void)state_.note_term(*raft_, copied.index, peers_.cluster_format());
+  (void)state_.note_term(*raft_, copied.index);
   retention_.restart_at(copied.index);
   attempts_.widen_gap(copied.index);
   proposals_.truncate({});

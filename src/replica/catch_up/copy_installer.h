@@ -22,7 +22,6 @@
 #include "replica/log/log.h"
 #include "replica/log/participation.h"
 #include "replica/log/raft_options.h"
-#include "replica/peers/peers.h"
 #include "replica/recovery/corrupt_keys.h"
 #include "replica/recovery/history_guard.h"
 #include "replica/storage/local_log.h"
@@ -37,10 +36,10 @@ namespace cairn::replica {
 class CopyInstaller {
  public:
   // What it refers to outlives it.
-  CopyInstaller(Loop& loop, const Clock& clock, engine::Shard& shard, const Peers& peers, engine::GroupId group,
-                const RaftOptions& options, std::optional<raft::Raft>& raft, Participation& status, StateStore& state,
-                LogWriter& writer, LocalLog& log, LogRetention& retention, WriteAttempts& attempts,
-                Proposals& proposals, HistoryGuard& guard, CorruptKeys& keys);
+  CopyInstaller(Loop& loop, const Clock& clock, engine::Shard& shard, engine::GroupId group, const RaftOptions& options,
+                std::optional<raft::Raft>& raft, Participation& status, StateStore& state, LogWriter& writer,
+                LocalLog& log, LogRetention& retention, WriteAttempts& attempts, Proposals& proposals,
+                HistoryGuard& guard, CorruptKeys& keys);
   CopyInstaller(const CopyInstaller&) = delete;
   CopyInstaller& operator=(const CopyInstaller&) = delete;
 
@@ -74,7 +73,6 @@ class CopyInstaller {
   Loop& loop_;
   const Clock& clock_;
   engine::Shard& shard_;
-  const Peers& peers_;
   const engine::GroupId group_;
   const RaftOptions& options_;
   std::optional<raft::Raft>& raft_;

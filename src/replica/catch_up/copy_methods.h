@@ -163,7 +163,7 @@ struct SalvageValues : CopyValues {
   static constexpr std::string_view kName = "salvage_values";
 };
 
-// From cluster format 4 on. The request's data has `count` chunk ids, and the response's data has a VersionFrame for
+// The request's data has `count` chunk ids, and the response's data has a VersionFrame for
 // each version of them that the leader has.
 struct CopyVersionsRequest {
   Le32 group;
@@ -192,7 +192,7 @@ struct CopyVersions {
   using Reply = CopyVersionsReply;
 };
 
-// From cluster format 4 on. The leader reads the chunk from its device, and durably repairs its corrupt pages.
+// The leader reads the chunk from its device, and durably repairs its corrupt pages.
 struct CopyVerifyRequest {
   Le32 group;
   Id128 chunk;

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/overload.h"
+#include "reactor/backoff.h"
 #include "replica/solo_log.h"
 
 namespace cairn::replica {
@@ -203,7 +204,8 @@ Task<Result<void>> Group::before_key_read(CancelToken cancel) {
 Task<Result<void>> Group::propose(engine::Entry&& entry, mem::Purpose purpose, const WriteContext& write) {
   entry.group = id_;
   const CancelToken cancel = write.cancel;
-  while (raft_ != nullptr && raft_->holds_writes()) CO_TRY(co_await context_.loop.sleep(kHeldWritePoll, cancel));
+  const auto may_propose = [this] { return raft_ == nullptr || !raft_->holds_writes(); };
+  if (!may_propose()) CO_TRY(co_await poll_until(context_.loop, {kHeldWritePoll}, Time::never(), cancel, may_propose));
   if (raft_ != nullptr && raft_->has_old_reports()) CO_TRY(co_await raft_->refresh_reports(cancel));
   const bool is_usual = purpose == mem::Purpose::client && !cancel.cancelled();
   engine::Permit permit = is_usual ? context_.shard.try_admit(entry) : engine::Permit();
@@ -314,6 +316,12 @@ Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
   co_return checked(or_elsewhere(co_await scan_readable_keys(std::move(options))), began);
+}
+
+Task<Result<kv::ScanResult>> Group::kv_next_page(kv::ScanCursor* cursor, CancelToken cancel) {
+  CO_TRY(kv::ScanResult page, co_await kv_scan(cursor->rest(), cancel));
+  CO_TRY(cursor->advance(page));
+  co_return page;
 }
 
 Task<Result<void>> Group::kv_batch(kv::Batch batch, mem::Purpose purpose, WriteContext write) {

@@ -3,6 +3,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/mismatch.h"
 #include "engine/geometry.h"
 #include "engine/overload.h"
 #include "mem/compare.h"
@@ -195,7 +196,7 @@ Task<Result<void>> Group::chunk_compare_and_write(ChunkId chunk, uint32_t offset
   {
     CO_TRY(const mem::BufChain found, co_await read_for_write(chunk, range, write.cancel));
     if (const auto at = mem::first_difference(expected, found)) {
-      co_return Error(Errc::condition_failed, std::to_string(*at));
+      co_return mismatch_error(*at);
     }
   }
   co_return co_await write_bytes(chunk, offset, std::move(data), write);

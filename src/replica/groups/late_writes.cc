@@ -5,6 +5,7 @@
 #include <bit>
 #include <ranges>
 
+#include "base/reason.h"
 #include "control/placement.h"
 #include "srpc/server.h"
 
@@ -51,7 +52,9 @@ bool writes_compete(const LateWrites::Write& one, const LateWrites::Write& other
   return one.client != other.client && one.offset < end_of_write(other) && other.offset < end_of_write(one);
 }
 
-Error write_must_be_repeated() { return {Errc::busy, "another gateway writes the same blocks; send the write again"}; }
+Error write_must_be_repeated() {
+  return {Errc::busy, Reason::late_write, "another gateway writes the same blocks; send the write again"};
+}
 
 }  // namespace
 
@@ -89,10 +92,6 @@ bool LateWrites::vouch_for(const Write& write, Duration period, Time now) {
   if (!control::VersionedChunk::is(write.chunk) || follows_another(write, period, now)) return false;
   long_window_until_ = now + kLongWindow;
   return true;
-}
-
-bool LateWrites::is_refusal(const Error& error) {
-  return error.code() == Errc::busy && error.message().contains(write_must_be_repeated().message());
 }
 
 void LateWrites::forget_old(Time now) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/reason.h"
 #include "base/rng.h"
 #include "control/placement.h"
 #include "srpc/server.h"
@@ -58,7 +59,7 @@ TEST_F(LateWritesTest, ACheckLooksBackBeyondTheWindowAndLengthensIt) {
   now = now + seconds(25 + 25 + 4);
   const Result<void> late = writes.admit(overdue, now);
   ASSERT_FALSE(late);
-  EXPECT_TRUE(LateWrites::is_refusal(late.error()));
+  EXPECT_EQ(late.reason(), Reason::late_write);
   now = now + LateWrites::kHistory * 2;
   EXPECT_FALSE(writes.vouch_for(overdue, LateWrites::kHistory + seconds(1), now));
   writes.note_moved_group(now);

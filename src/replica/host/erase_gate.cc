@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "control/sets.h"
+#include "reactor/backoff.h"
 #include "replica/group_host.h"
 #include "replica/solo_log.h"
 
@@ -146,13 +147,13 @@ Task<Result<void>> EraseGate::audit(Case* one, CancelToken token) {
 Task<Result<EraseGate::Verdict>> EraseGate::decide(Case* one, CancelToken token) {
   Loop& loop = host_.loop();
   Time blocked_at = Time::never();
-  for (Duration pause = kShortestAuditPause;; pause = std::min(pause * 2, kLongestAuditPause)) {
+  for (Backoff backoff(loop, {kShortestAuditPause, kLongestAuditPause}, Time::never(), token);;) {
     Result<void> done = co_await find_groups(one, token);
     if (done) {
       if (const auto verdict = verdict_of_map(*one)) co_return *verdict;
       if (one->audits.empty()) co_return Verdict::erase;
       if (running_audits_ == kAuditsPerReactor) {
-        CO_TRY(co_await loop.sleep(pause, token));
+        CO_TRY(co_await backoff.wait());
         continue;
       }
       ++running_audits_;
@@ -162,7 +163,7 @@ Task<Result<EraseGate::Verdict>> EraseGate::decide(Case* one, CancelToken token)
     if (done && one->group_count == host_.map().group_count()) co_return verdict_of_map(*one).value_or(Verdict::erase);
     blocked_at = std::min(blocked_at, loop.now() + kAuditBlockedAfter);
     if (!done && (loop.now() >= blocked_at || one->kept.diverged)) one->kept.obstacle = done.error().to_string();
-    CO_TRY(co_await loop.sleep(pause, token));
+    CO_TRY(co_await backoff.wait());
   }
 }
 
@@ -170,8 +171,7 @@ Task<Result<EraseGate::Verdict>> EraseGate::pass(control::ReplicaEntry place, Gr
   const control::ClusterMap& map = host_.map();
   // A group without redundancy moves by reading all of its only copy, just before the map changes.
   const bool is_redundant = map.is_coded(copy->id()) || map.find_group(copy->id())->replicated();
-  if (map.format < control::kScaleFormat || !is_redundant ||
-      host_.peers()->bug() == raft::PlantedBug::erase_without_audit) {
+  if (!is_redundant || host_.peers()->bug() == raft::PlantedBug::erase_without_audit) {
     co_await copy->quiet();
     co_return Verdict::erase;
   }

@@ -1,6 +1,6 @@
 // EraseGate: the one rule for erasing a replica, or a position's fragments, that the cluster map has dropped.
 //
-// Invariant: from cluster format 4 on, such a copy is erased only after an audit (copy_audit.h) has found that the
+// Invariant: such a copy is erased only after an audit (copy_audit.h) has found that the
 // remaining copy needs nothing from it, or after a command has named the loss. Why the map dropped it does not matter.
 // Nothing is stored: after a restart the audit begins again.
 #pragma once

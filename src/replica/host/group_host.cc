@@ -10,9 +10,11 @@
 #include "base/decimal.h"
 #include "base/log.h"
 #include "control/splits.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/catch_ups.h"
 #include "replica/leadership/steering.h"
+#include "upgrade/formats.h"
 
 namespace cairn::replica {
 namespace {
@@ -86,14 +88,12 @@ raft::MemberId GroupHost::member_ahead_of_map(const engine::Shard& shard, engine
 }
 
 bool GroupHost::holds_earlier_member(const ShardRef& ref, engine::GroupId group) const {
-  if (map_.format < control::kScaleFormat) return false;
   const Result<ReplicaState> state = ReplicaState::decode(ref.shard->group_state(group));
   return state && state->self < member_at(group, {.device = ref.device, .shard = ref.number});
 }
 
 std::vector<KeptCopy> GroupHost::kept_copies() const {
   std::vector<KeptCopy> kept = gate_.kept();
-  if (map_.format < control::kScaleFormat) return kept;
   for (const auto& [device, shard, id] : retiring_) kept.push_back({.group = id, .place = {device, shard}});
   for (const auto& [id, copy] : groups_) {
     if (!belongs(id, copy.place)) kept.push_back({.group = id, .place = copy.place});
@@ -165,7 +165,7 @@ void GroupHost::tick(void* self) {
     }
     copy.group->raft()->prefetch();
     copy.group->raft()->tick();
-    if (host.map_.format >= control::kGrowthFormat) copy.group->raft()->seek_quiet(entry);
+    copy.group->raft()->seek_quiet(entry);
     if (entry.epoch >= copy.group->raft()->state().map_epoch) steer(*copy.group->raft(), host.map_, id);
     // Not before its shard's other groups are open.
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
@@ -208,10 +208,9 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
 }
 
 void GroupHost::follow_format(engine::Shard& shard) const {
-  if (map_.format < control::kRecoveryFormat) return;
   shard.allow_map_deltas(peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots);
-  if (map_.format >= control::kScaleFormat) shard.allow_scale_formats();
-  if (map_.format >= control::kFingerprintFormat) shard.allow_fingerprints();
+  shard.start_conversions();
+  if (upgrade::is_stepped(map_)) shard.allow_fingerprints();
 }
 
 void GroupHost::give_up(void* self) {
@@ -222,9 +221,8 @@ void GroupHost::give_up(void* self) {
 
 Task<void> GroupHost::hand_over(Time until) {
   loop_.arm(give_up_, until);
-  const Time patience = std::min(until, loop_.now() + kHandOverTime);
-  for (bool waiting = true; waiting;) {
-    waiting = false;
+  const auto has_handed_over = [this] {
+    bool waiting = false;
     for (auto& [id, copy] : groups_) {
       RaftLog* log = copy.group->raft();
       if (log == nullptr) continue;
@@ -232,9 +230,9 @@ Task<void> GroupHost::hand_over(Time until) {
       const bool transferring = log->health() && log->raft().role() == raft::Role::leader && !log->raft().leads();
       waiting |= transferring || log->hand_over(map_.find_group(id)->leaving) || log->hand_over();
     }
-    if (loop_.now() >= patience) break;
-    if (waiting) (void)co_await loop_.sleep(kHandOverPoll);
-  }
+    return !waiting;
+  };
+  (void)co_await poll_until(loop_, {kHandOverPoll}, std::min(until, loop_.now() + kHandOverTime), {}, has_handed_over);
 }
 
 const GroupHost::ShardRef* GroupHost::find_shard(const control::ReplicaEntry& place) const {
@@ -292,7 +290,7 @@ Task<void> GroupHost::open_new(ShardRef ref, engine::GroupId id) {
   const control::ReplicaEntry here{.device = ref.device, .shard = ref.number};
   const control::GroupEntry& entry = *map_.find_group(id);
   // Any other group with a single replica comes here by a move.
-  const bool may_open = entry.replicated() ? peers_ != nullptr : !map_.pools.empty() && id.value >= map_.first_groups;
+  const bool may_open = entry.replicated() ? peers_ != nullptr : id.value >= map_.first_groups;
   const auto is_in_the_way = [&](const Copy& copy) {
     return copy.place == here || !belongs(id, copy.place) || (!copy.group->replicated() && !map_.is_coded(id));
   };

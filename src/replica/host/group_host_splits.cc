@@ -44,7 +44,7 @@ std::optional<engine::GroupId> GroupHost::pending_child(const ShardRef& ref, eng
 }
 
 void GroupHost::follow_range(const ShardRef& ref, Group& group) const {
-  if (group.replicated() || map_.pools.empty()) return;
+  if (group.replicated()) return;
   group.follow_range(map_.range_of(group.id()).last, pending_child(ref, group.id()).has_value());
 }
 

@@ -172,7 +172,6 @@ TEST_F(GroupHostTest, ADeviceMayGoAndComeBackWithItsGroups) {
 
 // A drain of the failed device would take the child's chunks away with the parent, and leave the child empty.
 TEST_F(GroupHostTest, NeitherHalfIsCopiedFromAShardThatFailedBeforeTheSplit) {
-  control::upgrade_format(map);
   const uint32_t half = map.range_of(kGroup).last / 2;
   ChunkId upper = kChunk;
   while (map.group_of_chunk(upper) != kGroup || engine::chunk_hash(upper) <= half) ++upper.bytes[1];
@@ -315,13 +314,13 @@ TEST_F(GroupCopyTest, ACloneKeepsSharingWithASourceThatHasGrown) {
 
 TEST_F(GroupCopyTest, ATargetReplacesItsChunkWithACorruptMap) {
   const ChunkId id = version(1);
-  old_rig.shard().allow_scale_formats();
+  old_rig.shard().start_conversions();
   fill(1, 0, engine::kUnitBytes, 'a');
   ASSERT_TRUE(loop.run(&engine::Shard::checkpoint, &old_rig.shard()));
   stop();
   old_rig.store().corrupt_key(std::string{engine::kEngineKeyByte, 'c'}.append(id.bytes.begin(), id.bytes.end()));
   start();
-  old_rig.shard().allow_scale_formats();
+  old_rig.shard().start_conversions();
   // The shards swap roles, because a restart erases a received copy.
   copy = *host->find(kGroup);
   source = *receive();
@@ -336,7 +335,7 @@ TEST_F(GroupCopyTest, ATargetReplacesItsChunkWithACorruptMap) {
 TEST_F(GroupCopyTest, AChunkWithACorruptMapIsCopiedAsLostOnceThatIsAccepted) {
   constexpr uint32_t kSize = engine::kUnitBytes + engine::kPageBytes;
   const ChunkId lost = version(2);
-  old_rig.shard().allow_scale_formats();
+  old_rig.shard().start_conversions();
   fill(1, 0, kSize, 'a');
   clone();
   ASSERT_TRUE(loop.run(&engine::Shard::checkpoint, &old_rig.shard()));

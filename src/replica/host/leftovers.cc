@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "reactor/backoff.h"
 
 namespace cairn::replica {
 namespace {
@@ -29,20 +30,16 @@ Task<void> Leftovers::empty(Item* item) {
   Group& group = *item->group;
   const Result<EraseGate::Verdict> verdict = co_await gate_.pass(item->place, &group, item->stop);
   group.thaw();
-  while (verdict && *verdict == EraseGate::Verdict::erase) {
-    const Result<void> cleared = co_await group.clear(item->stop);
-    if (cleared) break;
-    if (item->stop.cancelled()) break;
+  if (verdict && *verdict == EraseGate::Verdict::erase) {
     // Busy and the like pass; a fenced or damaged shard doesn't.
-    if (const Result<void> health = group.status().health; !health) {
-      if (health.code() != Errc::device_fenced) {  // of which others have told
-        LOG(warn, "group {}: its old copy on shard {} will be deleted at the next start: {}", group.id().value,
-            item->place.shard, health.error().to_string());
-      }
-      item->stuck = health.error();
-      break;
+    const Result<void> cleared = co_await retry(
+        loop_, {kPause}, Time::never(), item->stop, [&] { return group.clear(item->stop); },
+        [&](Errc) { return group.status().health.has_value(); });
+    if (!cleared && !item->stop.cancelled()) item->stuck = group.status().health.error();
+    if (item->stuck && item->stuck->code() != Errc::device_fenced) {  // of which others have told
+      LOG(warn, "group {}: its old copy on shard {} will be deleted at the next start: {}", group.id().value,
+          item->place.shard, item->stuck->to_string());
     }
-    (void)co_await loop_.sleep(kPause, item->stop);
   }
   co_await group.close();
   // An empty group gets here without having waited, while the caller of add() is still changing its groups.

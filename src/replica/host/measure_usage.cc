@@ -10,7 +10,6 @@ Task<void> measure_usage(GroupHost* host, Loop* loop) {
   // A report waits for these. The next call continues.
   constexpr int kListingsPerCall = 256;
   constexpr Duration kListingTime = milliseconds(50);
-  if (host->map().format < control::kScaleFormat) co_return;
   std::vector<engine::GroupId> due;
   for (Group* group : host->groups()) {
     const control::GroupEntry* entry = host->map().find_group(group->id());

@@ -106,8 +106,7 @@ MemberId defer_second_vote(const RaftLog& log, const control::ClusterMap& map, c
   const raft::Members& now = log.raft().log().members();
   const MemberId replaced(entry.replaced);
   const MemberId replacement(entry.last_member);
-  // The controller of an earlier release could not cancel the move if the replacement failed.
-  if (map.format < control::kScaleFormat || now.voters.size() < 3) return {};
+  if (now.voters.size() < 3) return {};
   if (!now.votes(replaced) || now.votes(replacement) || !next.votes(replacement)) return {};
   if (!std::ranges::includes(next.voters, now.voters) || !is_move_within_node(map, entry)) return {};
   if (entry.is_leaving(log.raft().self().value) && !can_another_voter_lead(log, entry)) return {};

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "reactor/backoff.h"
 #include "replica/peers/entry_frames.h"
 #include "replica/solo_log.h"
 #include "replica/storage/replica_state.h"
@@ -31,13 +32,12 @@ ReplicaState state_of_child(raft::MemberId self, const raft::Members& of_parent,
 
 }  // namespace
 
-LogApplier::LogApplier(engine::Shard& shard, StateMachine& machine, const Peers& peers, engine::GroupId group,
-                       const RaftOptions& options, std::optional<raft::Raft>& raft, const Participation& status,
-                       StateStore& state, LogWriter& writer, LocalLog& log, LogRetention& retention,
-                       WriteAttempts& attempts, Proposals& proposals, Scope& scope, Listener& listener)
+LogApplier::LogApplier(engine::Shard& shard, StateMachine& machine, engine::GroupId group, const RaftOptions& options,
+                       std::optional<raft::Raft>& raft, const Participation& status, StateStore& state,
+                       LogWriter& writer, LocalLog& log, LogRetention& retention, WriteAttempts& attempts,
+                       Proposals& proposals, Scope& scope, Listener& listener)
     : shard_(shard),
       machine_(machine),
-      peers_(peers),
       group_(group),
       options_(options),
       raft_(raft),
@@ -108,12 +108,9 @@ Task<Result<void>> LogApplier::apply_split(raft::Index index, raft::Members memb
   CO_TRY(co_await state_.saved());
   const auto state = [&](engine::Index first) { return state_of_child(options_.self, members, first).encode(); };
   const engine::Split split{.parent = group_, .child = child, .first_hash = members.last_hash + 1, .state = state};
-  for (;;) {
-    Result<void> done = co_await shard_.split(split);
-    const bool may_pass = done.code() == Errc::no_space || done.code() == Errc::busy;
-    if (!may_pass || status_.is_stopping()) co_return done;
-    CO_TRY(co_await scope_.loop().sleep(kSplitRetry, scope_.token()));
-  }
+  co_return co_await retry(
+      scope_.loop(), {kSplitRetry}, Time::never(), scope_.token(), [&] { return shard_.split(split); },
+      [this](Errc code) { return (code == Errc::no_space || code == Errc::busy) && !status_.is_stopping(); });
 }
 
 bool LogApplier::is_in_split() const {
@@ -127,7 +124,7 @@ void LogApplier::note_applied() {
   const raft::Index applied = state_->of_group(shard_.applied_index(group_));
   bool has_new_term = false;
   for (raft::Index at = log_.applied() + 1; at <= applied; ++at) {
-    has_new_term |= state_.note_term(*raft_, at, peers_.cluster_format());
+    has_new_term |= state_.note_term(*raft_, at);
     if (!raft_->has(raft::PlantedBug::forget_applied_writes)) attempts_.record(log_.at(at).id, at);
     const engine::Entry& entry = log_.at(at).entry;
     if (!engine::is_of_chunk(entry.kind)) continue;

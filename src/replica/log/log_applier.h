@@ -22,7 +22,6 @@
 #include "replica/log/log.h"
 #include "replica/log/participation.h"
 #include "replica/log/raft_options.h"
-#include "replica/peers/peers.h"
 #include "replica/storage/local_log.h"
 #include "replica/storage/log_retention.h"
 #include "replica/storage/log_writer.h"
@@ -47,10 +46,10 @@ class LogApplier {
   };
 
   // What it refers to outlives it.
-  LogApplier(engine::Shard& shard, StateMachine& machine, const Peers& peers, engine::GroupId group,
-             const RaftOptions& options, std::optional<raft::Raft>& raft, const Participation& status,
-             StateStore& state, LogWriter& writer, LocalLog& log, LogRetention& retention, WriteAttempts& attempts,
-             Proposals& proposals, Scope& scope, Listener& listener);
+  LogApplier(engine::Shard& shard, StateMachine& machine, engine::GroupId group, const RaftOptions& options,
+             std::optional<raft::Raft>& raft, const Participation& status, StateStore& state, LogWriter& writer,
+             LocalLog& log, LogRetention& retention, WriteAttempts& attempts, Proposals& proposals, Scope& scope,
+             Listener& listener);
   LogApplier(const LogApplier&) = delete;
   LogApplier& operator=(const LogApplier&) = delete;
 
@@ -79,7 +78,6 @@ class LogApplier {
 
   engine::Shard& shard_;
   StateMachine& machine_;
-  const Peers& peers_;
   const engine::GroupId group_;
   const RaftOptions& options_;
   std::optional<raft::Raft>& raft_;

@@ -44,7 +44,7 @@ RaftLog::~RaftLog() = default;
 // --- Starting and stopping ---
 
 Task<Result<void>> RaftLog::recover() {
-  CO_TRY(ReplicaState loaded, load_replica_state(shard_, group_, options_, peers_.cluster_format()));
+  CO_TRY(ReplicaState loaded, load_replica_state(shard_, group_, options_));
   state_.load(std::move(loaded));
   const StoredChanges::EntryId settled = co_await stored_changes_.open();
   CO_TRY(co_await replay_copy(shard_, group_, *state_, machine_));
@@ -56,6 +56,8 @@ Task<Result<void>> RaftLog::recover() {
 
 void RaftLog::start_raft(raft::Outline outline) {
   const raft::Index base = outline.base();
+  ASSERT(log_.window().base() == base);
+  ASSERT(log_.window().last() == outline.last());
   retention_.restart_at(base);
   if (!state_->copying) attempts_.widen_gap(outline.last());
   raft::Raft::Options options{.self = options_.self,
@@ -70,7 +72,7 @@ void RaftLog::start_raft(raft::Outline outline) {
   retention_.start();
   raft_->set_vote_floor(state_->floor_term, state_->floor);
   if (state_->copying) raft_->begin_copy();
-  if (!state_->copying) (void)state_.note_term(*raft_, base, peers_.cluster_format());
+  if (!state_->copying) (void)state_.note_term(*raft_, base);
   if (state_->ballot.term.value == SoloLog::kTerm.value && shard_.split_children().contains(group_)) {
     raft_->hasten_first_election(options_.preferred, now());
     retention_.keep_entries(kKeepEntriesAfterSplit);
@@ -159,6 +161,7 @@ void RaftLog::act() {
   for (const raft::Index index : output.own) {
     const raft::EntryInfo& info = raft_->log().at(index);
     if (std::exchange(won_term_, info.term) != info.term) won_at_ = loop_.now();
+    ASSERT(index == log_.window().last() + 1);
     KeptEntry kept;
     kept.entry.group = group_;
     kept.entry.term = engine::Term(info.term.value);
@@ -205,6 +208,7 @@ Task<Result<void>> RaftLog::propose(engine::Entry&& entry, engine::Permit&& perm
   if (!leads()) co_return Error(Errc::unavailable, "this replica is not the group's leader");
   const uint32_t bytes = EntryPacker::bytes_of(entry);
   const raft::Index index = raft_->propose(bytes);
+  ASSERT(index == log_.window().last() + 1);
   throttle_.note_proposal(bytes);
   Proposals::Proposal mine(proposals_, index, write);
   entry.group = group_;
@@ -315,6 +319,7 @@ Result<raft::AppendReply> RaftLog::take_entries(raft::Append request, std::span<
   }
   if (taken.first != raft::Index()) {
     if (taken.cut) cut(taken.first);
+    ASSERT(taken.first == log_.window().last() + 1);
     for (raft::Index index = taken.first; index <= request.last(); ++index) {
       KeptEntry& kept = entries[index - request.prev - 1];
       kept.entry.group = group_;
@@ -323,6 +328,7 @@ Result<raft::AppendReply> RaftLog::take_entries(raft::Append request, std::span<
       mem::BufChain payload = kept.pages.slice(0, std::min<size_t>(kept.pages.size(), kept.entry.length));
       log_.append(std::move(kept), std::move(payload), {});
     }
+    ASSERT(log_.window().last() == raft_->log().last());
   }
   act();
   return taken.reply;
@@ -517,9 +523,6 @@ void RaftLog::on_diverged() {
 
 Task<Result<void>> RaftLog::suspect_keys(KeyRange range) {
   CO_TRY(status_.health());
-  if (peers_.cluster_format() < control::kRecoveryFormat) {
-    co_return Error(Errc::corrupt, "this replica has corrupt keys, and can skip them only after cairn cluster upgrade");
-  }
   state_.add_suspect_keys(std::move(range));
   state_.save();
   co_return co_await state_.saved();

@@ -269,16 +269,16 @@ class RaftLog final : public Log,
   FollowerSpace space_{options_.heartbeat * 2};
   WriteThrottle throttle_;
   AppendSender appends_{{loop_, shard_, peers_, log_.window_to_fill(), group_}};
-  LogApplier applier_{shard_,  machine_, peers_,     group_,    options_,   raft_,  status_, state_,
-                      writer_, log_,     retention_, attempts_, proposals_, scope_, *this};
+  LogApplier applier_{shard_,  machine_, group_,     options_,  raft_,      status_, state_,
+                      writer_, log_,     retention_, attempts_, proposals_, scope_,  *this};
   QuietMode quiet_{loop_, clock_, peers_, group_, options_, raft_};
   HistoryGuard guard_{loop_, peers_, group_, raft_, status_, scope_, *this};
   Succession succession_{clock_, options_, raft_, status_};
   // No message needs the parts from here on, so prefetch() leaves them out.
   CorruptKeys keys_{clock_, raft_};
   ElectionTimer election_timer_{loop_, clock_, raft_, [this] { tick(); }};
-  CopyInstaller installer_{loop_,  clock_,  shard_, peers_,     group_,    options_,   raft_,  status_,
-                           state_, writer_, log_,   retention_, attempts_, proposals_, guard_, keys_};
+  CopyInstaller installer_{loop_,   clock_, shard_,     group_,    options_,   raft_,  status_, state_,
+                           writer_, log_,   retention_, attempts_, proposals_, guard_, keys_};
 };
 
 }  // namespace cairn::replica

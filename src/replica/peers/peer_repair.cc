@@ -9,6 +9,7 @@
 #include "engine/geometry.h"
 #include "engine/own_crc.h"
 #include "mem/copy.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/member_tail.h"
 #include "replica/peers/stale_pages.h"
@@ -129,14 +130,16 @@ Task<Result<mem::BufChain>> PeerRepair::fetch(engine::ChunkId chunk, uint32_t fi
   const Time began = host_.loop().now();
   // Only volumes and files overwrite their pages.
   const Duration lag = control::VersionedChunk::is(chunk) ? kFollowerLag : Duration();
+  Backoff backoff(host_.loop(), {kRest}, began + kRepairPatience, token);
   while (!co_await ask_all(&request, crcs, &best, token)) {
     // A stale replica may have the last intact copy, and its catch-up may be waiting for this very page.
     if (host_.loop().now() >= began + lag && co_await ask_all(&of_any_age, crcs, &best, token)) {
       // Followers apply a write or a clone after the leader, so only the answer of one that has caught up is final.
       if (best.matches == crcs.size() || !leads) break;
     }
-    if (host_.loop().now() >= began + kRepairPatience) break;
-    CO_TRY(co_await host_.loop().sleep(kRest, token));
+    if (co_await backoff.wait()) continue;
+    if (token.cancelled()) co_return Error(token.reason());
+    break;
   }
   // One corrupt page fails a replica's read of the range. Repairs ask for at most a unit.
   if (best.matches == 0 && !best.damaged_members.empty() && crcs.size() > 1 && crcs.size() <= engine::kPagesPerUnit)
@@ -158,8 +161,7 @@ Task<bool> PeerRepair::ask_all(const srpc::Message<methods::ReplicaReadRequest>*
     named.tail = member_tail(host_.map(), group, member);
     // Of several replicas on this reactor, any may be the one that asks. That one just reports its corruption.
     if (named.tail.empty() && raft::MemberId(member) == own->raft()->state().self) continue;
-    if (named.meta.seen == 0 && control::VersionedChunk::is(named.meta.chunk) &&
-        host_.map().format >= control::kScaleFormat) {
+    if (named.meta.seen == 0 && control::VersionedChunk::is(named.meta.chunk)) {
       const std::vector<Le32> encoded(crcs.begin(), crcs.end());
       const std::string bytes(reinterpret_cast<const char*>(encoded.data()), encoded.size() * sizeof(Le32));
       auto chain = co_await metadata_chain(&host_.peers()->pool(), bytes, mem::Purpose::internal, token);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/geometry.h"
+#include "reactor/backoff.h"
 #include "replica/member_tail.h"
 #include "replica/peer_repair.h"
 #include "replica/peers/stale_pages.h"
@@ -42,6 +43,7 @@ Task<Result<mem::BufChain>> fetch_chunk_from(GroupHost* host, const engine::Shar
   CO_TRY(auto reply,
          co_await channel->call<methods::ReplicaRead>(std::move(request), {.deadline = deadline, .cancel = token}));
   const raft::Index applied(reply.meta.applied);
+  Backoff backoff(host->loop(), {kApplyPollInterval}, deadline, token);
   while (const Group* own = replica_on_shard(*host, shard, id)) {
     const RaftLog& log = *own->raft();
     // The shard has no entry for the chunk, so the first one is beyond its last entry.
@@ -49,10 +51,9 @@ Task<Result<mem::BufChain>> fetch_chunk_from(GroupHost* host, const engine::Shar
       co_return Error(Errc::corrupt, "the other replica may have changed the chunk since");
     if (applied <= log.state().of_group(log.applied_index()) && shares_log_until(log, member, applied))
       co_return std::move(reply.data);
-    if (host->loop().now() >= deadline) break;
-    CO_TRY(co_await host->loop().sleep(kApplyPollInterval, token));
+    if (!co_await backoff.wait()) break;
   }
-  co_return Error(Errc::unavailable);
+  co_return Error(token.cancelled() ? token.reason() : Errc::unavailable);
 }
 
 }  // namespace

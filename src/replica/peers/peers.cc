@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "replica/idle_channels.h"
+#include "replica/old_clients.h"
 
 namespace cairn::replica {
 namespace {
@@ -23,7 +24,8 @@ srpc::ChannelOptions options_for(const Peers::Context& context, uint16_t poll_gr
           // Heartbeats are sent more often than that.
           .keepalive = seconds(2),
           .silence_timeout = seconds(3),
-          .keys = context.keys};
+          .keys = context.keys,
+          .protocol = kClusterProtocol};
 }
 
 }  // namespace

@@ -77,7 +77,6 @@ class Peers {
   void set_map(control::ClusterMap map);
   // Whether the map gives the group more than one replica.
   bool has_several(engine::GroupId group) const;
-  uint32_t cluster_format() const { return map_.format; }
   void set_gate(PeerGate gate);
   const PeerGate& gate() const { return gate_; }
   // Errors: unavailable (the gate is closed for the member, or a recovery has dropped it).

@@ -38,10 +38,9 @@ struct RaftQuestion {
 static_assert(sizeof(RaftQuestion) == 48);
 
 struct RaftAnswer {
-  // For may_lead: it may, but its node is demoted. Earlier releases take any value but 0 for yes.
+  // For may_lead: it may, but its node is demoted.
   static constexpr uint8_t kDemoted = 2;
-  // In `granted`, for a heartbeat. A leader of an older release may take it for consent to go quiet, which is safe
-  // because the sender does not vote.
+  // In `granted`, for a heartbeat.
   static constexpr uint8_t kAbstains = 2;
 
   Le16 error;           // Errc
@@ -94,7 +93,7 @@ struct RaftAppend {
 struct SessionId {
   Le64 id;
 };
-// Opens or renews a QuietSession. From cluster format 2 on.
+// Opens or renews a QuietSession.
 struct RaftSession {
   static constexpr srpc::MethodId kId{0x0503};
   static constexpr std::string_view kName = "raft_session";
@@ -108,7 +107,6 @@ struct RaftTermsRequest {
   Le32 from;
 };
 static_assert(sizeof(RaftTermsRequest) == 12);
-// From cluster format 3 on.
 struct RaftTerms {
   static constexpr srpc::MethodId kId{0x0508};
   static constexpr std::string_view kName = "raft_terms";

@@ -56,7 +56,6 @@ void UnconfirmedRepairs::add(engine::ChunkId chunk, engine::Extent range) {
   const kv::Mutation record{.key = UnconfirmedRepair{.chunk = chunk, .range = range}.key(), .value = ""};
   keys_.insert(record.key);
   update_alarm();
-  if (host_.map().format < control::kScaleFormat) return;
   // Any shard that has the chunk may be the one that is repaired.
   for (const GroupHost::ShardRef& ref : host_.shards()) {
     if (!ref.shard->health() || !ref.shard->stat(chunk)) continue;

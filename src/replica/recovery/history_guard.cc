@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "control/cluster_map.h"
 
 namespace cairn::replica {
 namespace {
@@ -21,8 +20,7 @@ HistoryGuard::HistoryGuard(Loop& loop, Peers& peers, engine::GroupId group, std:
 
 // An entry of the leader's term was accepted only after a comparison of the logs.
 bool HistoryGuard::shares_leaders_history() const {
-  return raft_->log().last_term() == raft_->term() || compared_term_ == raft_->term() ||
-         peers_.cluster_format() < control::kRecoveryFormat;
+  return raft_->log().last_term() == raft_->term() || compared_term_ == raft_->term();
 }
 
 bool HistoryGuard::must_save_commit(raft::Index applied, raft::Index saved) {

@@ -6,8 +6,8 @@
 #include "control/splits.h"
 #include "engine/types.h"
 #include "replica/full_shards.h"
-#include "replica/hint_text.h"
 #include "replica/kv_frames.h"
+#include "replica/leader_hint.h"
 #include "replica/member_tail.h"
 #include "replica/small_or_data.h"
 
@@ -109,7 +109,7 @@ Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
   if (context.map_epoch != 0) old_clients_.note(context);
   if (found.code() != Errc::stale_epoch) return found;
-  if (host_.map().format > old_clients_.format_of(context)) {
+  if (old_clients_.is_old(context) && !can_read_map(context.features, host_.map())) {
     return Error(Errc::unsupported, "the cluster's format was upgraded: restart this process with the nodes' release");
   }
   // Without it the client calls fetch_map().

@@ -52,6 +52,7 @@ Result<raft::Outline> LocalLog::load(engine::GroupId group) {
 }
 
 void LocalLog::append(KeptEntry&& kept, mem::BufChain&& payload, engine::Permit&& permit) {
+  ASSERT(kept.entry.index == state_->local(window_.last() + 1));
   engine::Entry entry = kept.entry;
   entry.payload = std::move(payload);
   // Also a follower's, if its leader is on another reactor of this node.

@@ -63,7 +63,7 @@ void LogRetention::tick() {
 }
 
 void LogRetention::save_changes() {
-  if (!status_.has_complete_state() || !shard_.health() || peers_.cluster_format() < control::kScaleFormat) return;
+  if (!status_.has_complete_state() || !shard_.health()) return;
   if (peers_.change_log_bytes() == 0U) return;
   changes_.forget(std::min(raft_->settled(), log_.applied()));
   const auto term = raft_->log().term_at(log_.applied());

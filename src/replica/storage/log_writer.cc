@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "reactor/backoff.h"
 #include "replica/peers/entry_frames.h"
 
 namespace cairn::replica {
@@ -95,21 +96,22 @@ Task<Result<void>> LogWriter::admit(Item* item) {
   admission_ = &taken_back;
   admitting_ = item->entry.index;
   admitting_since_ = loop_.now();
-  Result<void> result;
-  for (;;) {
-    // An overwrite counts as taking space until the chunk's map is loaded, which units() does.
-    if (must_leave_reserve(item->entry)) (void)co_await shard_.units(item->entry.chunk);
-    auto permit = must_leave_reserve(item->entry)
-                      ? Result<engine::Permit>(Errc::no_space)
-                      : co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);
-    if (permit && !taken_back.cancelled()) item->permit = *std::move(permit);
-    result = permit ? Result<void>{} : std::move(permit).error();
-    if (taken_back.cancelled()) result = Error(taken_back.reason());
-    if (result.code() != Errc::busy && result.code() != Errc::no_space) break;
-    (void)co_await loop_.sleep(kTryAgain, taken_back);
-  }
+  Result<void> result = co_await retry(
+      loop_, {kTryAgain}, Time::never(), taken_back, [&] { return admit_once(item, taken_back); },
+      [](Errc code) { return code == Errc::busy || code == Errc::no_space; });
   admission_ = nullptr;
   co_return result;
+}
+
+Task<Result<void>> LogWriter::admit_once(Item* item, CancelToken taken_back) {
+  // An overwrite counts as taking space until the chunk's map is loaded, which units() does.
+  if (must_leave_reserve(item->entry)) (void)co_await shard_.units(item->entry.chunk);
+  auto permit = must_leave_reserve(item->entry)
+                    ? Result<engine::Permit>(Errc::no_space)
+                    : co_await shard_.admit(item->entry, mem::Purpose::internal, taken_back);
+  if (taken_back.cancelled()) co_return Error(taken_back.reason());
+  CO_TRY(item->permit, std::move(permit));
+  co_return Result<void>{};
 }
 
 // The shard's reserve is for the entries that a quorum waits for, of all its groups. One that is behind leaves half.

@@ -68,6 +68,7 @@ class LogWriter {
   bool is_cut(engine::Index index) const;
   Task<void> run();
   Task<Result<void>> admit(Item* item);
+  Task<Result<void>> admit_once(Item* item, CancelToken taken_back);
   bool must_leave_reserve(const engine::Entry& entry) const;
   void write(engine::Entry&& entry, engine::Permit&& permit);
   static void on_appended(Result<void>&& result, void* in_flight);

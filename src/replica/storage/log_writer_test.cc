@@ -45,7 +45,7 @@ class ColdFollowerTest : public ::testing::Test, public LogWriter::Listener {
   uint64_t written = kColdChunks;
   uint64_t gets = 0;
   uint64_t failing_get = 0;
-  engine::test::Rig rig{{.has_scale_formats = true}};
+  engine::test::Rig rig{{.starts_conversions = true}};
 };
 
 TEST_F(ColdFollowerTest, StartsAllMapLoadsWhenTheEntriesArrive) {

@@ -2,13 +2,11 @@
 
 #include <algorithm>
 
-#include "control/cluster_map.h"
 #include "replica/solo_log.h"
 
 namespace cairn::replica {
 
-Result<ReplicaState> load_replica_state(engine::Shard& shard, engine::GroupId group, const RaftOptions& options,
-                                        uint32_t cluster_format) {
+Result<ReplicaState> load_replica_state(engine::Shard& shard, engine::GroupId group, const RaftOptions& options) {
   ReplicaState state;
   if (const std::string& saved = shard.group_state(group); !saved.empty()) {
     TRY(state, ReplicaState::decode(saved));
@@ -23,7 +21,7 @@ Result<ReplicaState> load_replica_state(engine::Shard& shard, engine::GroupId gr
   state.ballot.term = raft::Term(SoloLog::kTerm.value);
   if (options.founders.voters.empty()) {
     state.copying = true;
-    state.progress = first_copy_progress(cluster_format);
+    state.progress = {.finished_until = CopyProgress::kAllFinished};
     state.begin_local = shard.effective_index(group);
   } else if (options.begins_empty) {
     // The shard may have numbered the entries of an earlier replica.
@@ -52,11 +50,6 @@ Task<Result<void>> replay_copy(engine::Shard& shard, engine::GroupId group, cons
   const engine::Index applied = shard.applied_index(group);
   if (state.copying && shard.last_index(group) > applied) shard.truncate(group, applied + 1);
   co_return Result<void>{};
-}
-
-CopyProgress first_copy_progress(uint32_t cluster_format) {
-  if (cluster_format < control::kRecoveryFormat) return {};
-  return {.finished_until = CopyProgress::kAllFinished};
 }
 
 }  // namespace cairn::replica

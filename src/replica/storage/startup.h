@@ -11,14 +11,10 @@
 namespace cairn::replica {
 
 // The saved state of this member, or its initial one. Errors: corrupt, unsupported.
-Result<ReplicaState> load_replica_state(engine::Shard& shard, engine::GroupId group, const RaftOptions& options,
-                                        uint32_t cluster_format);
+Result<ReplicaState> load_replica_state(engine::Shard& shard, engine::GroupId group, const RaftOptions& options);
 
 // Applies the recovered entries that brought a copy, and removes those of a log that was given up for it.
 Task<Result<void>> replay_copy(engine::Shard& shard, engine::GroupId group, const ReplicaState& state,
                                StateMachine& machine);
-
-// The progress of a copy that has not begun.
-CopyProgress first_copy_progress(uint32_t cluster_format);
 
 }  // namespace cairn::replica

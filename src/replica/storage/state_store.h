@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "control/cluster_map.h"
 #include "raft/members.h"
 #include "raft/raft.h"
 #include "reactor/loop.h"
@@ -43,8 +42,8 @@ class StateStore {
   void add_suspect_keys(KeyRange range) { state_.suspect_keys.add(std::move(range)); }
   void forget_suspect_keys() { state_.suspect_keys = {}; }
   // Records the term of a committed entry, and returns whether it is a new one.
-  bool note_term(const raft::Raft& raft, raft::Index index, uint32_t cluster_format) {
-    if (cluster_format < control::kRecoveryFormat || index == raft::Index()) return false;
+  bool note_term(const raft::Raft& raft, raft::Index index) {
+    if (index == raft::Index()) return false;
     return state_.terms.note(index, *raft.log().term_at(index), raft.settled());
   }
 
