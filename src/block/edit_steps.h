@@ -13,8 +13,6 @@ namespace cairn::block {
 // `what` is the kind of resource.
 Result<void> check_name(std::string_view what, std::string_view name);
 Result<void> check_size(uint64_t bytes, uint32_t block_bytes);
-// `what` names the feature that needs cluster format 3. Errors: condition_failed.
-Result<void> require_format_3(const client::Client& client, std::string_view what);
 
 // A hidden volume of a backup job (manager/staged_volumes.h).
 inline bool is_staged(const VolumeRecord& volume) { return volume.name.starts_with('.'); }

@@ -84,6 +84,7 @@ class GatewayService {
   // `anew`: its hosts of before have gone.
   Task<void> introduce(Session* session, bool anew);
   Task<void> release_later(uint16_t number);
+  Task<Result<void>> release_unless_back(uint16_t number);
   // Until it is gone.
   Task<void> watch(Id128 client, Session* session);
   Result<std::shared_ptr<Session>> find(Id128 client);
@@ -94,6 +95,7 @@ class GatewayService {
   Event gone_;                                          // set and reset
   Takeovers takeovers_{context_.rejoin_time};
   size_t changing_ = 0;
+  Event changed_{context_.loop};  // set when changing_ returns to 0
   bool retired_ = false;
   Scope scope_;
 };

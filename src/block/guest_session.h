@@ -62,7 +62,7 @@ class GuestSession {
 
   // After open(). No offers are made, and the front end refuses to migrate or save its guest.
   void forbid_migration() { allows_migration_ = false; }
-  bool can_migrate() const { return allows_migration_ && context_.client.map().format >= control::kScaleFormat; }
+  bool can_migrate() const { return allows_migration_; }
   // Such a guest must complete no request at all before admit(), since its queues identify it.
   bool is_in_handover(GuestTicket ticket) const {
     return !session_ || ticket.is_provisional() || order().is_offered_to(ticket);

@@ -8,6 +8,7 @@
 #include "block/cluster/cluster_methods.h"
 #include "control/cluster_map.h"
 #include "reactor/loop.h"
+#include "reactor/sync.h"
 #include "srpc/server.h"
 
 namespace cairn::block {
@@ -38,6 +39,7 @@ class LeaseService {
   Context context_;
   const Id128 incarnation_;  // a timestamp from before a reboot means nothing
   size_t granting_ = 0;
+  Event granted_{context_.loop};  // set when granting_ returns to 0
   bool closed_ = false;
 };
 

@@ -54,7 +54,6 @@ class Paths {
  public:
   static constexpr uint16_t kGroups = 16;
   static constexpr uint16_t kMostGateways = 255;
-  static constexpr uint16_t kMostGatewaysOfFormat2 = 15;
   static constexpr uint16_t kLastGroup = kGroups + kMostGateways;
 
   Paths() = default;

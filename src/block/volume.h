@@ -81,7 +81,7 @@ class Volume {
   //
   // At most kMaxTransfer. Copies nothing if each slice is aligned to 4 KiB in memory, offset and length too.
   virtual Task<Result<void>> write(uint64_t offset, mem::BufChain data, CallContext context) = 0;
-  // Writes if the volume has `expected` there, of the data's size, in one atomic step. condition_failed: the message is
+  // Writes if the volume has `expected` there, of the data's size, in one atomic step. Else mismatch_at() is
   // the offset in `expected` of the first byte that differs.
   virtual Task<Result<void>> compare_and_write(uint64_t offset, mem::BufChain expected, mem::BufChain data,
                                                CallContext context) = 0;

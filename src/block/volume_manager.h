@@ -6,8 +6,7 @@
 // So a snapshot of one or many volumes holds one moment: no write is under way in it, and what was answered before is
 // in it. What nobody can see any more is removed in the background (LayerCleaner).
 //
-// A call names an existing volume as find_volume() does. Labels, closed targets and exclusive attachments need cluster
-// format 3.
+// A call names an existing volume as find_volume() does.
 //
 // Errors of all calls: invalid_argument (with what would be right), not_found, already_exists, condition_failed (still
 // in use), no_space, and the client's. After an error that leaves it open whether the change was made, the catalog is
@@ -185,7 +184,8 @@ class VolumeManager final : public CatalogKeeper {
   Task<void> remove_direct(Id128 slot);
   std::vector<DirectClient> direct_clients_of(Id128 volume) const;
   // All hosts that had come by it have gone: SPC-2 reservations end with them.
-  Task<void> release_hosts_of(uint16_t gateway);
+  // Errors: unavailable, if some are left.
+  Task<Result<void>> release_hosts_of(uint16_t gateway);
   const Paths& paths() const { return hosts_.paths(); }
   // Tells all gateways, unless nothing has changed.
   Task<void> publish_leaders(WindowLeaders leaders, CancelToken cancel);

@@ -203,11 +203,12 @@ Task<Result<void>> CatalogBackup::restore_families(uint64_t loss, CallContext co
 
 Task<Result<void>> CatalogBackup::find_newer(engine::GroupId group, Families& newest, CallContext context) {
   const size_t key_bytes = backup_key(0, 0).size();
-  for (kv::ScanOptions next{.begin = std::string(kBackups), .end = kv::prefix_end(kBackups), .max_items = 1};;) {
-    CO_TRY(const auto page, co_await client_.kv_scan(group, next, context));
-    if (page.items.empty()) co_return Result<void>{};
-    const std::string& key = page.items.front().key;
-    next.begin = kv::prefix_end(key.substr(0, key_bytes));
+  const kv::ScanOptions range{.begin = std::string(kBackups), .end = kv::prefix_end(kBackups), .max_items = 1};
+  for (client::KeyPager pages(client_, group, range, client::KeyPager::End::empty_page); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    if (items.empty()) break;
+    const std::string& key = items.front().key;
+    pages.skip_to(kv::prefix_end(key.substr(0, key_bytes)));
     if (key.size() != key_bytes) continue;  // incomplete
     const auto family = parse_decimal(key.substr(kBackups.size(), kBackupDigits));
     const auto version = parse_decimal(key.substr(kBackups.size() + kBackupDigits));
@@ -221,6 +222,7 @@ Task<Result<void>> CatalogBackup::find_newer(engine::GroupId group, Families& ne
     backup = {*family, *version};
     for (const auto& item : records) backup.records.push_back(item.second);
   }
+  co_return Result<void>{};
 }
 
 Task<Result<CatalogBackup::Family>> CatalogBackup::take(const Catalog& catalog, uint64_t family, CallContext context) {
@@ -253,17 +255,18 @@ Task<Result<void>> CatalogBackup::write(const Family& backup, engine::GroupId gr
 
 Task<Result<void>> CatalogBackup::erase(engine::GroupId group, std::string begin, std::string end,
                                         CallContext context) {
-  for (kv::ScanOptions next{.begin = std::move(begin), .end = std::move(end), .keys_only = true};;) {
-    CO_TRY(const auto page, co_await client_.kv_scan(group, next, context));
-    if (page.items.empty()) co_return Result<void>{};
+  for (client::KeyPager pages(client_, group, {.begin = std::move(begin), .end = std::move(end), .keys_only = true});
+       pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    if (items.empty()) break;
     // Proves that these are not the backups of a later manager.
     CO_TRY(co_await store_({}, context));
     if (is_outdated()) co_return Error(Errc::unavailable, "the volume catalog has gone back");
     kv::Batch batch;
-    for (const kv::KeyValue& item : page.items) batch.mutations.push_back({item.key, std::nullopt});
+    for (const kv::KeyValue& item : items) batch.mutations.push_back({item.key, std::nullopt});
     CO_TRY(co_await client_.kv_batch(group, std::move(batch), mem::Purpose::internal, context));
-    if (!page.more) co_return Result<void>{};
   }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> CatalogBackup::erase_all(client::Outages& outages, CancelToken cancel) {

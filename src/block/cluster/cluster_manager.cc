@@ -2,6 +2,7 @@
 #include "block/cluster_manager.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/log.h"
@@ -36,10 +37,10 @@ uint64_t first_manager_epoch(const client::Client& client) {
   return client::last_loss(client, client.system_group()) << 24;
 }
 
-Task<void> renew_candidate_lease(Loop* loop, client::Client* client, Id128 lease, CancelToken token) {
-  while (co_await loop->sleep(kManagerTick, token)) {
+Task<void> renew_candidate_lease(Loop& loop, client::Client* client, Id128 lease, CancelToken token) {
+  while (co_await loop.sleep(kManagerTick, token)) {
     (void)co_await client->lease_renew(client->system_group(), lease, kManagerLease,
-                                       {.deadline = loop->now() + kManagerTick * 2, .cancel = token});
+                                       {.deadline = loop.now() + kManagerTick * 2, .cancel = token});
   }
 }
 
@@ -119,7 +120,7 @@ Task<Result<ManagerRecord>> ClusterManager::store_next_epoch() {
   const client::CallContext call = call_within(kElectionTimeout, scope_.token());
   CO_TRY(co_await client.lease_renew(client.system_group(), record.lease, kManagerLease, call));
   Scope renewals(context_.loop);
-  renewals.spawn(&renew_candidate_lease, &context_.loop, &client, record.lease, renewals.token());
+  renewals.spawn(&renew_candidate_lease, std::ref(context_.loop), &client, record.lease, renewals.token());
   const Result<void> stored = co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal,
                                                        call_within(kEpochCommitTimeout, scope_.token()));
   co_await renewals.close();

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/mismatch.h"
+#include "base/reason.h"
 #include "block/cluster/fence_barrier.h"
 #include "block/cluster_manager.h"
 #include "block/direct/guest_record.h"
@@ -14,6 +16,7 @@
 #include "block/gateways/spc2_holders.h"
 #include "block/manager/waiting.h"
 #include "control/sealed_message.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
 
@@ -31,11 +34,6 @@ constexpr Duration kMaxStepTime = seconds(60);
 Error not_managing() { return {Errc::unavailable, "this node is not the volume manager"}; }
 Error session_revoked() { return {Errc::unavailable, "the gateway's session has been revoked"}; }
 
-// The message of condition_failed is the condition's index.
-bool failed_at(const Result<void>& stored, size_t condition) {
-  return stored.code() == Errc::condition_failed && stored.error().message() == std::to_string(condition);
-}
-
 SessionRecord as_revoked(SessionRecord record) {
   record.revoked = true;
   return record;
@@ -43,12 +41,10 @@ SessionRecord as_revoked(SessionRecord record) {
 
 // False: the term has ended first.
 Task<bool> release_spc2_holders(Loop* loop, VolumeManager* volumes, uint16_t gateway, CancelToken token) {
-  do {
-    co_await volumes->release_hosts_of(gateway);
-    if (!volumes->known()) co_return false;
-    if (!has_spc2_holders(volumes->catalog(), gateway)) co_return true;
-  } while (co_await loop->sleep(kCatalogRetryInterval, token));
-  co_return false;
+  const Result<void> released = co_await retry(
+      *loop, {kCatalogRetryInterval}, Time::never(), token, [&] { return volumes->release_hosts_of(gateway); },
+      [&](Errc) { return volumes->known().has_value(); });
+  co_return released && volumes->known();
 }
 
 void pulse(Event& event) {
@@ -154,13 +150,14 @@ Task<Result<void>> ClusterManager::replace_session(Term* term, SessionRecord fro
       .conditions = {term->record.condition(),
                      {.key = from.key(), .kind = kv::Condition::Kind::equals, .value = from.encode()}},
       .mutations = std::move(also)};
-  for (;;) {
-    const Result<void> stored = co_await client.kv_batch(client.system_group(), batch, mem::Purpose::internal,
-                                                         call_within(kRosterWriteTimeout, token));
-    if (stored || failed_at(stored, 1)) co_return Result<void>{};
-    if (failed_at(stored, 0)) co_return not_managing();
-    CO_TRY(co_await context_.loop.sleep(kRosterRetryPause, token));
-  }
+  const auto store = [&] {
+    return client.kv_batch(client.system_group(), batch, mem::Purpose::internal,
+                           call_within(kRosterWriteTimeout, token));
+  };
+  const Result<void> stored = co_await retry(context_.loop, {kRosterRetryPause}, Time::never(), token, store,
+                                             [](const Error& error) { return error.reason() != Reason::mismatch; });
+  if (mismatch_at(stored) == 0U) co_return not_managing();
+  co_return mismatch_at(stored) ? Result<void>{} : stored;
 }
 
 Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record, Id128 identity,
@@ -175,7 +172,7 @@ Task<Result<void>> ClusterManager::list_session(Term* term, SessionRecord record
   if (record.direct) batch.conditions.erase(batch.conditions.begin() + 1);  // It has no number.
   const Result<void> stored =
       co_await client.kv_batch(client.system_group(), std::move(batch), mem::Purpose::internal, context);
-  if (!record.direct && failed_at(stored, 1)) {
+  if (!record.direct && mismatch_at(stored) == 1U) {
     co_return Error(Errc::condition_failed,
                     fmt::format("gateway {} has been removed: restart it to get a new number", record.gateway));
   }
@@ -236,7 +233,7 @@ ClusterManager::Reply<methods::VolumesJoin> ClusterManager::join(srpc::CallConte
       CO_TRY(co_await term->changed.wait(call.cancel));
     }
     if (term->scope.token().cancelled()) co_return not_managing();
-    if (record.direct) CO_TRY(check_direct_admission(context_.map().format, term->direct_slots.size()));
+    if (record.direct) CO_TRY(check_direct_admission(term->direct_slots.size()));
     if (record.direct) CO_TRY(term->takeovers.admit(*record.direct, last_writer, is_handover, context_.loop.now()));
     const auto member = add_member(*term, record);
     const client::CallContext context{.deadline = call.deadline, .cancel = term->scope.token()};

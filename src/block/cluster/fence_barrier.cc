@@ -95,7 +95,6 @@ Task<std::vector<kv::Mutation>> send_fence_barrier(Loop& loop, client::Client& c
   GroupFlush flush(loop, client, kFlushesAtOnce, cancel);
   co_await flush.run(std::nullopt);
   std::vector<kv::Mutation> marks;
-  if (client.map().format < control::kScaleFormat) co_return marks;
   std::set<control::PoolId> pools;
   for (const engine::GroupId group : flush.pending()) {
     const control::PoolId pool = client.map().find_group(group)->pool;
@@ -106,7 +105,6 @@ Task<std::vector<kv::Mutation>> send_fence_barrier(Loop& loop, client::Client& c
 
 Task<Result<void>> complete_fence_barrier(Loop& loop, client::Client& client, control::PoolId pool,
                                           client::CallContext context) {
-  if (client.map().format < control::kScaleFormat) co_return Result<void>{};
   const std::string key = unflushed_key(pool);
   CO_TRY(const auto mark, co_await client.kv_get(client.system_group(), key, context));
   if (!mark) co_return Result<void>{};

@@ -4,7 +4,7 @@
 // One stuck group must not keep gateways from rejoining, so the fence only marks the pool of a group that does not
 // respond in time. A change that pauses a volume of a marked pool completes the barrier first.
 //
-//   system group   L/unflushed/POOL   a random value, which differs for each fence; from cluster format 4 on
+//   system group   L/unflushed/POOL   a random value, which differs for each fence
 #pragma once
 
 #include <vector>

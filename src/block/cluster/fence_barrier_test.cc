@@ -23,9 +23,6 @@ Task<Result<void>> fence_and_mark(BlockWorld* world) {
 class FenceBarrier : public ::testing::Test {
  protected:
   void SetUp() override {
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    world_.client.set_map(std::move(map));
     ASSERT_TRUE(world_.create("v", kChunk));
     world_.client.set_leaderless({engine::GroupId(3)});
     ASSERT_TRUE(world_.loop.run(&fence_and_mark, &world_));

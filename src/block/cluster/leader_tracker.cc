@@ -53,7 +53,6 @@ WindowLeaders find_window_leaders(const control::ClusterMap& map, std::span<cons
 
 Task<std::optional<WindowLeaders>> LeaderTracker::poll(const Catalog* catalog, NodeGateways gateways,
                                                        CancelToken cancel) {
-  if (client_.map().format < control::kScaleFormat) co_return std::nullopt;
   const bool is_new_map = map_epoch_ != client_.map().epoch || gateways_ != gateways;
   gateways_ = std::move(gateways);
   if (is_new_map) read_map();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/log.h"
 #include "block/cluster/cluster_records.h"
 #include "reactor/deadline.h"
 #include "replica/map_transfer.h"
@@ -87,14 +86,9 @@ Task<void> LeaseRenewer::keep_renewing(std::shared_ptr<Node> node) {
       node->latest = {.incarnation = reply->meta.incarnation, .there = Time{there}, .arrival = loop.now()};
       node->contact = sent;
       if (is_new) context_.on_new_node();
-      if (context_.take_map && reply->meta.map_epoch > map_->epoch) {
-        if (map_->format == control::kFirstFormat) {
-          co_await fetch_map(node.get());
-        } else if (!std::exchange(fetching_, true)) {
-          // From one node at a time, and beside the renewals, since a whole map may take long.
-          scope_.spawn(&LeaseRenewer::fetch_update, this, node);
-        }
-      }
+      // From one node at a time, and beside the renewals, since a whole map may take long.
+      if (context_.take_map && reply->meta.map_epoch > map_->epoch && !std::exchange(fetching_, true))
+        scope_.spawn(&LeaseRenewer::fetch_update, this, node);
     }
     if (renewal != renewals_) continue;
     Deadline next(loop, sent + kContactInterval, node->gone);
@@ -107,18 +101,6 @@ Task<void> LeaseRenewer::fetch_update(std::shared_ptr<Node> node) {
   auto map = co_await replica::fetch_map(node->channel.get(), map_, node->gone);
   if (map && *map) co_await context_.take_map(**std::move(map));
   fetching_ = false;
-}
-
-Task<void> LeaseRenewer::fetch_map(Node* node) {
-  const auto reply = co_await node->channel->call<methods::VolumesMap>(
-      {}, {.deadline = context_.loop.now() + kRenewalTimeout, .cancel = node->gone});
-  if (!reply) co_return;
-  auto map = co_await replica::receive_map(node->channel.get(), reply->data, node->gone);
-  if (map) {
-    co_await context_.take_map(*std::move(map));
-  } else {
-    LOG(warn, "the node at {} sent a cluster map that can't be used: {}", node->address, map.error().to_string());
-  }
 }
 
 }  // namespace cairn::block

@@ -62,7 +62,6 @@ class LeaseRenewer {
     CancelSource gone{};
   };
   Task<void> keep_renewing(std::shared_ptr<Node> node);
-  Task<void> fetch_map(Node* node);
   Task<void> fetch_update(std::shared_ptr<Node> node);
 
   Context context_;

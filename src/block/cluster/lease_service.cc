@@ -16,7 +16,7 @@ void LeaseService::register_with(srpc::Server& server) {
 
 Task<void> LeaseService::close() {
   closed_ = true;
-  while (granting_ > 0) (void)co_await context_.loop.sleep(milliseconds(1));
+  while (granting_ > 0) (void)co_await granted_.wait();
 }
 
 Task<Result<srpc::Message<methods::VolumesLeaseReply>>> LeaseService::lease(
@@ -25,9 +25,9 @@ Task<Result<srpc::Message<methods::VolumesLeaseReply>>> LeaseService::lease(
   const Time now = context_.loop.now();
   const Time until = std::min(Time{static_cast<int64_t>(request.meta.until_ns)}, now + kGatewayLease);
   if (request.meta.incarnation == incarnation_ && srpc::is_leased(request.meta.client) && until > now) {
-    ++granting_;
+    if (granting_++ == 0) granted_.reset();
     co_await context_.serve_until(request.meta.client, until);
-    --granting_;
+    if (--granting_ == 0) granted_.set();
   }
   srpc::Message<methods::VolumesLeaseReply> reply;
   reply.meta.incarnation = incarnation_;

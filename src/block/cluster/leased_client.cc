@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reason.h"
 #include "block/cluster/cluster_records.h"
 #include "client/backlogs.h"
 #include "client/losses.h"
@@ -44,7 +45,7 @@ bool may_start_later(Errc code) {
 }
 
 bool is_refused_for_other_requests(const Error& error) {
-  return engine::is_overload(error) || client::is_queue_full(error) || replica::LateWrites::is_refusal(error);
+  return engine::is_overload(error) || error.reason() == Reason::queue_full || error.reason() == Reason::late_write;
 }
 
 Error no_lease() { return {Errc::unavailable, "this gateway has no lease: it can't reach a quorum of the cluster"}; }
@@ -108,8 +109,7 @@ class LeasedClient::WindowShare {
 
   // Only a write that its leader can vouch for may become overdue here.
   bool is_needed() const {
-    return client_.leased_.has_met_overload() && !turn_ && client_.usable() &&
-           client_.leased_.map().format >= control::kScaleFormat && control::VersionedChunk::is(chunk_);
+    return client_.leased_.has_met_overload() && !turn_ && client_.usable() && control::VersionedChunk::is(chunk_);
   }
   // True if it has waited. It returns without a share when the backlog stops moving, so that faults time out as usual.
   Task<bool> take(uint32_t length, CallContext context) {
@@ -215,7 +215,7 @@ Task<void> LeasedClient::fence(Id128 name) {
 
 Task<bool> LeasedClient::check_overdue(engine::ChunkId chunk, engine::Extent range, Time* checked,
                                        CallContext context) {
-  if (leased_.map().format < control::kScaleFormat || *checked >= context.deadline) co_return false;
+  if (*checked >= context.deadline) co_return false;
   const Id128 name = lease_.name;
   const std::shared_ptr<CancelSource> lapse = lapse_;
   AttemptLimit limit(loop_, *lapse, context.abandoned, loop_.now());
@@ -241,7 +241,7 @@ Task<bool> LeasedClient::check_overdue(engine::ChunkId chunk, engine::Extent ran
                  .term = leadership.latest_term}};
     const auto reply = co_await leased_.call_leader<replica::methods::WriteCheck>(
         leadership.group, &request, {.deadline = until, .cancel = limit.token()});
-    if (!reply && client::is_queue_full(reply.error())) continue;
+    if (reply.reason() == Reason::queue_full) continue;
     if (reply.code() == Errc::timed_out && may_write() && leased_.has_backlog_at(leased_.leader_place(chunk))) continue;
     if (!reply || loop_.now() > until || !may_write() || leadership != leased_.leadership_of(chunk)) break;
     *checked = ask_at;

@@ -4,7 +4,6 @@
 
 #include "base/printable.h"
 #include "block/catalog/records.pb.h"
-#include "control/cluster_map.h"
 #include "control/sealed_message.h"
 
 namespace cairn::block {
@@ -50,13 +49,7 @@ Result<DirectClient> DirectClient::decode(std::string_view bytes) {
   return out;
 }
 
-Result<void> check_direct_admission(uint32_t format, size_t sessions) {
-  if (format < control::kRecoveryFormat) {
-    return Error(Errc::condition_failed,
-                 fmt::format("serving a volume on a socket needs cluster format {}, and the cluster has format {}: "
-                             "upgrade all nodes, then run 'cairn cluster upgrade'",
-                             control::kRecoveryFormat, format));
-  }
+Result<void> check_direct_admission(size_t sessions) {
   if (sessions < DirectClient::kMaxSessions) return {};
   return Error(Errc::too_large, fmt::format("the limit of {} volume daemons is reached: stop one, or connect this "
                                             "volume by NVMe or iSCSI",

@@ -23,7 +23,7 @@ struct DirectClient {
   bool read_only = false;
   uint64_t generation = 0;  // of a writer: see last_writer.h
   // The guests of all earlier writers are in the volume's GuestRecord, and this one records its own. So if it dies
-  // before it has stored that record, no guest loses its disk. From cluster format 4.
+  // before it has stored that record, no guest loses its disk.
   bool guests_are_recorded = false;
   // For people.
   std::string host{};
@@ -41,8 +41,8 @@ struct DirectClient {
   static Result<DirectClient> decode(std::string_view bytes);
 };
 
-// Whether a cluster of this format, which has so many other direct clients, takes one more.
-Result<void> check_direct_admission(uint32_t format, size_t sessions);
+// Whether a cluster that has so many other direct clients takes one more.
+Result<void> check_direct_admission(size_t sessions);
 // The slot is taken, or the limit is reached.
 constexpr bool is_direct_refusal(Errc code) {
   return code == Errc::already_exists || code == Errc::permission_denied || code == Errc::too_large;

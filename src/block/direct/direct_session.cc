@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "block/direct/last_writer.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::block {
@@ -77,31 +78,25 @@ Task<Result<void>> DirectSession::open(CancelToken cancel) {
 Task<Result<void>> DirectSession::load_predecessor(CancelToken cancel) {
   DirectClient& own = *own_.direct;
   CO_TRY(predecessor_, co_await load_last_writer(context_.client, own.volume, {.cancel = cancel}));
-  if (!predecessor_ || context_.client.map().format < control::kScaleFormat) co_return Result<void>{};
+  if (!predecessor_) co_return Result<void>{};
   CO_TRY(const auto guests, co_await load_guest_record(context_.client, own.volume, {.cancel = cancel}));
   own.guests_are_recorded = guests.record.covers(*predecessor_);
   co_return Result<void>{};
 }
 
 Task<Result<void>> DirectSession::find_generation(CancelToken cancel) {
-  bool has_waited = false;
-  for (;;) {
-    const Result<void> last = co_await load_predecessor(cancel);
-    if (!is_outage(last.code())) {
-      CO_TRY(last);
-      const uint64_t lowest = lowest_generation(context_.client);
-      const bool may_return = predecessor_ && predecessor_->generation >= generation_floor(context_.client);
-      if (may_return && predecessor_->generation < lowest && !std::exchange(has_waited, true)) {
-        LOG(warn, "a recovery may have lost the record of the volume's last daemon; waiting {} s for it to return",
-            kWaitAfterRecovery.ms() / 1000);
-        CO_TRY(co_await context_.loop.sleep(kWaitAfterRecovery, cancel));
-        continue;
-      }
-      own_.direct->generation = std::max(lowest, predecessor_ ? predecessor_->generation + 1 : 1);
-      co_return Result<void>{};
-    }
-    CO_TRY(co_await context_.loop.sleep(kSessionCheckInterval, cancel));
+  const auto load = [&] { return load_predecessor(cancel); };
+  CO_TRY(co_await retry(context_.loop, {kSessionCheckInterval}, Time::never(), cancel, load, &is_outage));
+  const bool may_return = predecessor_ && predecessor_->generation >= generation_floor(context_.client);
+  if (may_return && predecessor_->generation < lowest_generation(context_.client)) {
+    LOG(warn, "a recovery may have lost the record of the volume's last daemon; waiting {} s for it to return",
+        kWaitAfterRecovery.ms() / 1000);
+    CO_TRY(co_await context_.loop.sleep(kWaitAfterRecovery, cancel));
+    CO_TRY(co_await retry(context_.loop, {kSessionCheckInterval}, Time::never(), cancel, load, &is_outage));
   }
+  own_.direct->generation =
+      std::max(lowest_generation(context_.client), predecessor_ ? predecessor_->generation + 1 : 1);
+  co_return Result<void>{};
 }
 
 Task<void> DirectSession::run() {

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "block/direct/last_writer.h"
 #include "block/held_volume.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
@@ -150,11 +151,9 @@ Task<Result<void>> GuestOrder::restore(CancelToken cancel) {
 }
 
 Task<Result<void>> GuestOrder::update(Edit edit, CancelToken cancel) {
-  for (;;) {
-    Result<void> stored = co_await try_update(&edit, cancel);
-    if (!is_outage(stored.code()) && stored.code() != Errc::condition_failed) co_return stored;
-    CO_TRY(co_await loop_.sleep(kLastGuestRetryPause, cancel));
-  }
+  co_return co_await retry(
+      loop_, {kLastGuestRetryPause}, Time::never(), cancel, [&] { return try_update(&edit, cancel); },
+      [](Errc code) { return is_outage(code) || code == Errc::condition_failed; });
 }
 
 Task<Result<void>> GuestOrder::try_update(const Edit* edit, CancelToken cancel) {

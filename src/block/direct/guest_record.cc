@@ -69,9 +69,7 @@ Task<Result<LoadedGuestRecord>> load_guest_record(client::Client& client, Id128 
   const engine::GroupId group = client.system_group();
   LoadedGuestRecord loaded;
   GuestRecord& record = loaded.record;
-  if (client.map().format >= control::kScaleFormat) {
-    CO_TRY(loaded.offer_value, co_await client.kv_get(group, handover_key(volume), context));
-  }
+  CO_TRY(loaded.offer_value, co_await client.kv_get(group, handover_key(volume), context));
   CO_TRY(loaded.guest_value, co_await client.kv_get(group, last_guest_key(volume), context));
   if (loaded.guest_value) {
     CO_TRY(const auto guest, unseal_guest_value<StoredGuest>(*loaded.guest_value));
@@ -120,7 +118,6 @@ kv::Mutation void_offer(Id128 volume, uint32_t layer, uint32_t nonce) {
 
 Task<Result<uint64_t>> void_stored_offer(client::Client& client, Id128 volume, uint64_t seen, bool voids_unseen,
                                          client::CallContext context) {
-  // In any format, since a single node's gateway doesn't learn of an upgrade.
   CO_TRY(const auto value, co_await client.kv_get(client.system_group(), handover_key(volume), context));
   if (!value) co_return uint64_t{0};
   CO_TRY(auto offer, unseal_guest_value<StoredOffer>(*value));

@@ -4,7 +4,9 @@
 
 #include "base/log.h"
 #include "block/direct/last_writer.h"
+#include "client/pagers.h"
 #include "kv/prefix_store.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
 
@@ -48,15 +50,15 @@ Task<Result<VolumeRecord>> load_volume_record(client::Client& client, Id128 id, 
     if (record.id == id) co_return record;
   }
   const std::string prefix = VolumeRecord().key();
-  for (kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix)};;) {
-    CO_TRY(const auto page, co_await client.kv_scan(client.system_group(), range, {.cancel = cancel}));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(client, client.system_group(), {.begin = prefix, .end = kv::prefix_end(prefix)});
+       pages.more();) {
+    CO_TRY(const auto items, co_await pages.next({.cancel = cancel}));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(VolumeRecord record, VolumeRecord::decode(item.value));
       if (record.id == id) co_return record;
     }
-    if (!page.more || page.items.empty()) co_return Error(Errc::not_found);
-    range.begin = page.items.back().key + '\0';
   }
+  co_return Error(Errc::not_found);
 }
 
 GuestSession::GuestSession(DirectSession::Context context, DirectClient own)
@@ -70,13 +72,10 @@ Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToke
   CO_TRY(co_await lock_.take(1, cancel));
   const Turn turn(lock_);
   info_ = std::move(info);
-  Result<bool> standby = co_await begins_on_standby(incoming, cancel);
-  while (is_outage(standby.code())) {
-    CO_TRY(co_await context_.loop.sleep(kSlowHandoverPoll, cancel));
-    standby = co_await begins_on_standby(incoming, cancel);
-  }
-  if (!standby) co_return std::move(standby).error();
-  if (!*standby) co_return co_await join(true, cancel);
+  const auto decide = [&] { return begins_on_standby(incoming, cancel); };
+  CO_TRY(const bool standby,
+         co_await retry(context_.loop, {kSlowHandoverPoll}, Time::never(), cancel, decide, &is_outage));
+  if (!standby) co_return co_await join(true, cancel);
   if (cancel.cancelled()) co_return Error(cancel.reason());
   scope_.spawn(&GuestSession::watch_offers, this);
   LOG(info, "on standby until a guest migrates here");
@@ -84,11 +83,7 @@ Task<Result<void>> GuestSession::open(VolumeInfo info, bool incoming, CancelToke
 }
 
 Task<Result<bool>> GuestSession::begins_on_standby(bool incoming, CancelToken cancel) {
-  if (own_.read_only || (!incoming && !can_migrate())) co_return false;
-  if (!can_migrate()) {
-    co_return Error(Errc::condition_failed,
-                    "live migration needs cluster format 4: upgrade all nodes, then run 'cairn cluster upgrade'");
-  }
+  if (own_.read_only) co_return false;
   CO_TRY(const auto last, co_await load_last_writer(context_.client, own_.volume, {.cancel = cancel}));
   if (last && last->identity == own_.identity) co_return false;
   if (incoming || !last) co_return incoming;

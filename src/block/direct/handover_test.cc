@@ -22,7 +22,6 @@ class Handover : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(world_.create("v", 1 << 20));
     volume_ = world_.volume("v")->info().id;
-    set_format(control::kScaleFormat);
     open_next_daemon();
     source_ = order_->issue();
     ASSERT_EQ(claim(source_), Errc::ok);
@@ -30,11 +29,6 @@ class Handover : public ::testing::Test {
     ASSERT_EQ(sync(), Errc::ok);
   }
 
-  void set_format(uint32_t format) {
-    control::ClusterMap map = world_.client.map();
-    map.format = format;
-    world_.client.set_map(std::move(map));
-  }
   DirectClient next_daemon() {
     DirectClient daemon{.identity = Id128::random(world_.loop.rng()),
                         .generation = last_ ? last_->generation + 1 : 1,

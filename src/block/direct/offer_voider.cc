@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "block/direct/guest_record.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::block {
@@ -42,19 +43,18 @@ Task<void> OfferVoider::watch(Id128 volume, std::shared_ptr<State> state) {
 
 Task<uint64_t> OfferVoider::check(Id128 volume, uint64_t seen, bool voids_unseen) {
   const CancelToken cancel = scope_.token();
-  while (!cancel.cancelled()) {
-    const auto left = co_await void_stored_offer(client_, volume, seen, voids_unseen, {.cancel = cancel});
-    if (left) co_return *left;
-    (void)co_await scope_.loop().sleep(kOfferCheckRetryPause, cancel);
-  }
-  co_return uint64_t{0};
+  const auto left = co_await retry(
+      scope_.loop(), {kOfferCheckRetryPause}, Time::never(), cancel,
+      [&] { return void_stored_offer(client_, volume, seen, voids_unseen, {.cancel = cancel}); },
+      [](Errc) { return true; });
+  co_return left.value_or(0);
 }
 
 Task<void> OfferVoider::close() {
   closing_.set();
   Loop& loop = scope_.loop();
-  const Time until = loop.now() + kLastOfferCheckTime;
-  while (scope_.running() > 0 && loop.now() < until) (void)co_await loop.sleep(milliseconds(1));
+  (void)co_await poll_until(loop, {milliseconds(1)}, loop.now() + kLastOfferCheckTime, {},
+                            [this] { return scope_.running() == 0; });
   co_await scope_.close();
 }
 

@@ -66,10 +66,6 @@ TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
 }
 
 TEST_F(Fencing, AnExclusiveAttachWaitsForTheWritesOfARemovedTarget) {
-  control::ClusterMap map = world_.client.map();
-  control::upgrade_format(map);
-  ++map.epoch;
-  world_.client.set_map(std::move(map));
   ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("next"), VolumeManager::TargetSettings{}));
   const auto attach = [&] {
     return world_.run(&VolumeManager::attach, std::string("next"), std::string("v"),

@@ -64,7 +64,7 @@ Task<void> GatewayLink::close() { co_await scope_.close(); }
 Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
   Errc said = Errc::ok;
   contact_ = Time::never();
-  for (; !scope_.token().cancelled(); (void)co_await context_.loop.sleep(kLinkRetryPause, scope_.token())) {
+  do {
     if (context_.loop.now() >= bar_at()) co_await bar();
     // Of the time before: they end soon, or when bar() has let them.
     if (steps_.running() > 0) continue;
@@ -98,7 +98,7 @@ Task<void> GatewayLink::run(Id128 gateway, Gateway own) {
       LOG(warn, "can't join the node at {}; retrying: {}", context_.node.address, joined.error().to_string());
     }
     co_await channel->close();
-  }
+  } while (co_await context_.loop.sleep(kLinkRetryPause, scope_.token()));
   co_await context_.reactors.bar();
   co_await steps_.join();
 }

@@ -41,19 +41,16 @@ Task<Result<uint16_t>> number_of_gateway(client::Client& client, Id128 gateway, 
                                          uint16_t lowest) {
   for (size_t collisions = 0;; ++collisions) {
     CO_TRY(const auto numbers, co_await gateway_numbers(client, context));
-    const bool is_upgraded = client.map().format >= control::kRecoveryFormat;
-    const uint16_t most = is_upgraded ? Paths::kMostGateways : Paths::kMostGatewaysOfFormat2;
     std::vector<uint16_t> unused;
     for (uint16_t number = lowest; number <= Paths::kMostGateways; ++number) {
       const auto at = numbers.find(number);
       if (at != numbers.end() && at->second == gateway) co_return number;
-      if (at == numbers.end() && number <= most) unused.push_back(number);
+      if (at == numbers.end()) unused.push_back(number);
     }
     if (unused.empty()) {
-      co_return Error(Errc::no_space,
-                      fmt::format("the limit of {} gateways is reached: {}", most,
-                                  is_upgraded ? "remove an unused one (cairn gateway list, cairn gateway remove)"
-                                              : "raise it with cairn cluster upgrade"));
+      co_return Error(Errc::no_space, fmt::format("the limit of {} gateways is reached: remove an unused one (cairn "
+                                                  "gateway list, cairn gateway remove)",
+                                                  Paths::kMostGateways));
     }
     // The lowest, unless many ask at once, as after an upgrade: each round would have only one winner.
     const size_t choice =

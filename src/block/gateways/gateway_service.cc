@@ -10,8 +10,8 @@
 #include "block/direct/last_writer.h"
 #include "block/gateways/gateway_numbers.h"
 #include "block/gateways/gateway_wire.h"
-#include "block/gateways/spc2_holders.h"
 #include "block/manager/waiting.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "replica/small_or_data.h"
 
@@ -43,7 +43,7 @@ void GatewayService::register_with(srpc::Server& server) {
 Task<void> GatewayService::close() {
   manager_ = nullptr;
   co_await scope_.close();
-  while (changing_ > 0) (void)co_await context_.loop.sleep(milliseconds(1));
+  while (changing_ > 0) (void)co_await changed_.wait();
 }
 
 Result<std::shared_ptr<GatewayService::Session>> GatewayService::find(Id128 client) {
@@ -106,7 +106,7 @@ GatewayService::Reply<methods::GatewayJoin> GatewayService::join(srpc::CallConte
   if (manager_ == nullptr) co_return not_open();
   if (gateway.direct) {
     const auto is_direct = [](const auto& one) { return one.second->remote.gateway().direct.has_value(); };
-    CO_TRY(check_direct_admission(context_.client.map().format, std::ranges::count_if(sessions_, is_direct)));
+    CO_TRY(check_direct_admission(std::ranges::count_if(sessions_, is_direct)));
     CO_TRY(takeovers_.admit(*gateway.direct, last_writer, is_handover, context_.loop.now()));
     LOG(info, "{} joined", gateway.name());
   } else {
@@ -126,14 +126,13 @@ Task<void> GatewayService::introduce(Session* session, bool anew) {
   RemoteGateway& remote = session->remote;
   VolumeManager& manager = *manager_;
   // Once it serves, the reservations of its new hosts look like those of the old ones.
-  while (anew && !remote.gateway().direct) {
-    co_await manager.release_hosts_of(remote.gateway().number);
-    if (!has_spc2_holders(manager.catalog(), remote.gateway().number)) break;
-    if (!co_await context_.loop.sleep(kCatalogRetryInterval, scope_.token()) || session->leaves || remote.failed() ||
-        context_.loop.now() >= remote.due()) {
-      remote.fail();
-      co_return;
-    }
+  if (anew && !remote.gateway().direct) {
+    const auto release = [&] { return manager.release_hosts_of(remote.gateway().number); };
+    const auto is_alive = [&](Errc) {
+      return !session->leaves && !remote.failed() && context_.loop.now() < remote.due();
+    };
+    if (!co_await retry(context_.loop, {kCatalogRetryInterval}, Time::never(), scope_.token(), release, is_alive))
+      co_return remote.fail();
   }
   const auto added = co_await manager.add_gateway(
       remote.gateway(), &remote, {.deadline = context_.loop.now() + kIntroduction, .cancel = scope_.token()});
@@ -171,13 +170,16 @@ Task<void> GatewayService::watch(Id128 client, Session* session) {
 
 // When it isn't back by then, it has let its hosts go.
 Task<void> GatewayService::release_later(uint16_t number) {
+  if (!co_await context_.loop.sleep(kHostsKept, scope_.token())) co_return;
+  (void)co_await retry(
+      context_.loop, {kHostsKept}, Time::never(), scope_.token(), [&] { return release_unless_back(number); },
+      [](Errc) { return true; });
+}
+
+Task<Result<void>> GatewayService::release_unless_back(uint16_t number) {
   const auto is_back = [number](const auto& one) { return one.second->remote.gateway().number == number; };
-  while (co_await context_.loop.sleep(kHostsKept, scope_.token())) {
-    if (manager_ == nullptr || std::ranges::any_of(sessions_, is_back)) co_return;
-    VolumeManager& manager = *manager_;
-    co_await manager.release_hosts_of(number);
-    if (!has_spc2_holders(manager.catalog(), number)) co_return;
-  }
+  if (manager_ == nullptr || std::ranges::any_of(sessions_, is_back)) co_return Result<void>{};
+  co_return co_await manager_->release_hosts_of(number);
 }
 
 GatewayService::Reply<methods::GatewayNext> GatewayService::next(srpc::CallContext& context,
@@ -215,9 +217,9 @@ GatewayService::Reply<methods::GatewayReserve> GatewayService::reserve(srpc::Cal
   if (auto known = find(context.client_id); !known) co_return std::move(known).error();
   if (manager_ == nullptr) co_return not_open();
   CO_TRY(VolumeReservation wanted, decode_reservation(replica::metadata_bytes(request.data)));
-  ++changing_;
+  if (changing_++ == 0) changed_.reset();
   auto reserved = co_await manager_->reserve(wanted.volume, std::move(wanted.command), {.deadline = context.deadline});
-  --changing_;
+  if (--changing_ == 0) changed_.set();
   if (!reserved) co_return std::move(reserved).error();
   co_return srpc::Message<srpc::None>();
 }
@@ -226,10 +228,10 @@ GatewayService::Reply<methods::GatewayFamily> GatewayService::join_family(srpc::
                                                                           Request<methods::GatewayFamily> request) {
   CO_TRY(find(context.client_id));
   if (manager_ == nullptr) co_return not_open();
-  ++changing_;
+  if (changing_++ == 0) changed_.reset();
   auto joined =
       co_await manager_->join_family(request.meta.volume, request.meta.relative, {.deadline = context.deadline});
-  --changing_;
+  if (--changing_ == 0) changed_.set();
   if (!joined) co_return std::move(joined).error();
   co_return srpc::Message<srpc::None>();
 }

@@ -200,8 +200,7 @@ Task<bool> LayerCleaner::has_all_copies(LayerId layer, CancelToken token) {
 
 Task<Result<bool>> LayerCleaner::try_to_retain(LayerId layer, CancelToken token) {
   const auto subtree = LayerSurvey::subtree_of(changer_.catalog(), layer);
-  // The gateways of earlier releases don't expect a layer in their chain to lose chunks.
-  if (!subtree || client_.map().format < control::kRecoveryFormat) co_return false;
+  if (!subtree) co_return false;
   const uint64_t loss = client::last_loss(client_, layer.pool());
   LayerSurvey survey(walker_, *subtree);
   Result<void> surveyed = co_await survey.run(token);
@@ -261,10 +260,8 @@ Task<Result<bool>> LayerCleaner::hand_down(LayerId layer, CancelToken token) {
       layer, [&](engine::GroupId group) { return clone_group(group, layer, &children, &cloned, token); }, token);
   if (token.cancelled()) co_return Error(token.reason());
   const bool has_chunks = !cloned.empty();
-  // The gateways of earlier releases don't expect a layer to be emptied.
-  const bool may_keep = client_.map().format >= control::kRecoveryFormat;
-  if (!first_error && (!may_keep || !has_chunks)) co_return first_error.error();
-  const bool unlinks = first_error && (co_await has_all_copies(layer, token) || !may_keep);
+  if (!first_error && !has_chunks) co_return first_error.error();
+  const bool unlinks = first_error && co_await has_all_copies(layer, token);
   if (!first_error) kept_[layer] = loop_.now() + kPauseAfterPartialEmptying;
   CO_TRY(co_await pause_readers(layer, loss, unlinks, token));
   if (unlinks) co_return true;

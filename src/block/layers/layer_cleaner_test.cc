@@ -18,9 +18,6 @@ class LargeVolume : public ::testing::Test {
   static constexpr uint64_t kChunks = 400;
 
   void SetUp() override {
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    world_.client.set_map(std::move(map));
     ASSERT_TRUE(world_.create("v", kChunks * kChunk));
     for (uint64_t i = 0; i < kChunks; ++i) write("v", i, 'a');
     snapshot("v", "0");

@@ -9,6 +9,8 @@
 #include "block/layers/mapped_chunks.h"
 #include "block/manager/waiting.h"
 #include "client/outages.h"
+#include "reactor/backoff.h"
+#include "reactor/turn.h"
 
 namespace cairn::block {
 namespace {
@@ -208,11 +210,17 @@ Task<Result<void>> CatalogCommitter::settle(std::set<Id128> frozen) {
 }
 
 Task<void> CatalogCommitter::settle_later() {
-  while (!settled_ && co_await loop_.sleep(kCatalogRetryInterval, term_.token())) {
-    if (!co_await change_lock_.take(1, term_.token())) co_return;
-    if (!settled_ && co_await settle()) LOG(info, "volumes can be changed again");
-    change_lock_.give();
-  }
+  if (settled_ || !co_await loop_.sleep(kCatalogRetryInterval, term_.token())) co_return;
+  (void)co_await retry(
+      loop_, {kCatalogRetryInterval}, Time::never(), term_.token(), [this] { return lock_and_settle(); },
+      [this](Errc) { return !settled_; });
+}
+
+Task<Result<void>> CatalogCommitter::lock_and_settle() {
+  CO_TRY(co_await change_lock_.take(1, term_.token()));
+  const Turn turn(change_lock_);
+  if (!settled_ && co_await settle()) LOG(info, "volumes can be changed again");
+  co_return settled_ ? Result<void>{} : Error(Errc::unavailable);
 }
 
 Task<Result<void>> CatalogCommitter::reload() {

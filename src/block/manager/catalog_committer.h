@@ -75,6 +75,7 @@ class CatalogCommitter {
   // If the reload fails on a single node, the `frozen` volumes become read-only.
   Task<Result<void>> settle(std::set<Id128> frozen = {});
   Task<void> settle_later();
+  Task<Result<void>> lock_and_settle();
   Task<Result<void>> reload();
 
   Loop& loop_;

@@ -107,9 +107,4 @@ Result<LayerId> add_layer(CatalogEdit& edit, uint64_t family, uint32_t parent) {
   return id;
 }
 
-Result<void> require_format_3(const client::Client& client, std::string_view what) {
-  if (client.map().format >= control::kRecoveryFormat) return {};
-  return Error(Errc::condition_failed, fmt::format("{} needs cluster format 3; run 'cairn cluster upgrade'", what));
-}
-
 }  // namespace cairn::block

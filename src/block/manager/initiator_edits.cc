@@ -83,10 +83,10 @@ Task<Result<void>> InitiatorEdits::join_family(Id128 volume, Id128 relative, Cal
 }
 
 // RESERVE of SPC-2 goes with its initiator, and nobody else can tell that it has gone. It tries once.
-Task<void> InitiatorEdits::release_hosts_of(uint16_t gateway) {
+Task<Result<void>> InitiatorEdits::release_hosts_of(uint16_t gateway) {
   (void)co_await change_lock_.take();
   const Turn turn(change_lock_);
-  if (!has_spc2_holders(changes_.catalog(), gateway)) co_return;
+  if (!has_spc2_holders(changes_.catalog(), gateway)) co_return Result<void>{};
   const auto released = co_await changes_.change_locked(
       [&](CatalogEdit& edit) -> Result<void> {
         const auto reservations = edit.next().reservations;
@@ -99,6 +99,8 @@ Task<void> InitiatorEdits::release_hosts_of(uint16_t gateway) {
       {.deadline = loop_.now() + kCatalogStoreTimeout});
   if (!released)
     LOG(warn, "can't release the reservations held by gateway {}: {}", gateway, released.error().to_string());
+  if (has_spc2_holders(changes_.catalog(), gateway)) co_return Error(Errc::unavailable, "reservations are still held");
+  co_return Result<void>{};
 }
 
 }  // namespace cairn::block

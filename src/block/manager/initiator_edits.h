@@ -26,7 +26,7 @@ class InitiatorEdits final : public CatalogKeeper {
   Task<Result<void>> reserve(Id128 volume, ReservationCommand command, CallContext context) override;
   Task<Result<void>> reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt, CallContext context);
   Task<Result<void>> join_family(Id128 volume, Id128 relative, CallContext context) override;
-  Task<void> release_hosts_of(uint16_t gateway);
+  Task<Result<void>> release_hosts_of(uint16_t gateway);
 
  private:
   Loop& loop_;

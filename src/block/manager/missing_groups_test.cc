@@ -119,9 +119,6 @@ TEST_F(Losses, StayInACloneWhenAnotherVolumeHasTakenTheNameOfItsSource) {
 }
 
 TEST_F(Losses, AreAcceptedForClonesByTheIdOfTheirSource) {
-  control::ClusterMap map = world_.client.map();
-  map.format = control::kScaleFormat;
-  world_.client.set_map(map);
   lose_half();
   ASSERT_TRUE(world_.clone("older", "v", "s"));
   ASSERT_TRUE(world_.clone("sibling", "v", "s"));

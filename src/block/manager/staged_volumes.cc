@@ -36,11 +36,6 @@ std::string label_or_empty(const ResourceLabels& labels, const char* name) {
   return found == labels.end() ? "" : found->second;
 }
 
-Result<void> check_staging_format(const client::Client& client) {
-  if (client.map().format >= control::kScaleFormat) return {};
-  return Error(Errc::condition_failed, "backups need cluster format 4; run 'cairn cluster upgrade'");
-}
-
 std::optional<VolumeRecord> find_staged(const Catalog& catalog, const std::string& name) {
   const auto found = catalog.volumes.find(name);
   return found == catalog.volumes.end() ? std::nullopt : std::optional(found->second);
@@ -108,7 +103,6 @@ Result<RestoreAttempt> take_over_restore(CatalogEdit& edit, const VolumeRecord& 
 }  // namespace
 
 Task<Result<Id128>> StagedVolumes::clone(Id128 job, SnapshotRecord snapshot, CallContext context) {
-  CO_TRY(check_staging_format(client_));
   VolumeRecord clone{.id = Id128::random(loop_.rng()),
                      .name = staged_prefix(job) + snapshot.volume.to_string().substr(0, 24),
                      .bytes = snapshot.bytes,
@@ -142,7 +136,6 @@ Task<Result<void>> StagedVolumes::remove(Id128 volume, CallContext context) {
 
 Task<Result<RestoreAttempt>> StagedVolumes::begin_restore(StagedContent content, CallContext context) {
   ASSERT(!content.backup.empty());
-  CO_TRY(check_staging_format(client_));
   CO_TRY(check_size(content.bytes, content.block_bytes));
   CO_TRY(check(content.limits));
   CO_TRY(const control::PoolId pool, control::replicated_pool_named(client_.map(), content.pool));

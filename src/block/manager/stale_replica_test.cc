@@ -16,9 +16,6 @@ class StaleReplica : public ::testing::Test {
   static constexpr uint64_t kChunks = 32;
 
   void SetUp() override {
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    world_.client.set_map(std::move(map));
     ASSERT_TRUE(world_.create("v", kChunks * kChunk));
     for (uint64_t i = 0; i < kChunks; ++i) write(i, 'a');
   }

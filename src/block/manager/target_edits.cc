@@ -48,8 +48,6 @@ Result<void> check_exclusion(const Catalog& catalog, const VolumeRecord& volume,
 }  // namespace
 
 Task<Result<void>> TargetEdits::create_target(std::string name, TargetSettings settings, CallContext context) {
-  if (settings.closed) CO_TRY(require_format_3(client_, "a closed target"));
-  if (!settings.labels.empty()) CO_TRY(require_format_3(client_, "a label"));
   const Id128 id = Id128::random(loop_.rng());
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -64,7 +62,6 @@ Task<Result<void>> TargetEdits::create_target(std::string name, TargetSettings s
 }
 
 Task<Result<void>> TargetEdits::restore_target(TargetRecord saved, CallContext context) {
-  CO_TRY(require_format_3(client_, "a restored target"));
   for (const auto& [number, volume] : saved.members) saved.retired.push_back({.number = number});
   saved.members.clear();
   saved.exclusive.clear();
@@ -79,11 +76,9 @@ Task<Result<void>> TargetEdits::restore_target(TargetRecord saved, CallContext c
 
 Task<Result<void>> TargetEdits::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
   return changes_.change(
-      [this, name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {
+      [name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord target, find_target(edit.next(), name));
         TRY(TargetSettings settings, revise({.closed = target.closed, .labels = target.labels}));
-        if (settings.closed) TRY(require_format_3(client_, "a closed target"));
-        if (!settings.labels.empty()) TRY(require_format_3(client_, "a label"));
         // Also if it was closed already, as in detach().
         if (settings.closed && target.hosts.empty()) drain_members(edit, target);
         target.closed = settings.closed;
@@ -106,7 +101,6 @@ Task<Result<void>> TargetEdits::remove_target(std::string name, CallContext cont
 }
 
 Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, Attachment how, CallContext context) {
-  if (how.exclusive) CO_TRY(require_format_3(client_, "an exclusive attachment"));
   const std::set<uint32_t> stale = co_await numbers_.prepare_attachment(target, context.cancel);
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -114,8 +108,7 @@ Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, A
         TRY(add_member(edit, target, member.id, how.number, stale));
         TRY(check_exclusion(edit.next(), member, target, how.exclusive));
         // The target's hosts can write, and a saved guest would not know.
-        if (client_.map().format >= control::kScaleFormat)
-          edit.receipt = void_offer(member.id, member.layer.number, static_cast<uint32_t>(loop_.rng().next()));
+        edit.receipt = void_offer(member.id, member.layer.number, static_cast<uint32_t>(loop_.rng().next()));
         if (!how.exclusive) return {};
         TRY(TargetRecord to, find_target(edit.next(), target));
         to.exclusive.insert(member.id);
@@ -174,10 +167,7 @@ Task<Result<void>> TargetEdits::expel_host(std::string target, std::string host,
         TRY(TargetRecord of, find_target(edit.next(), target));
         found = std::erase_if(of.hosts, [&](const HostEntry& entry) { return is_same_name(entry.name, host); }) > 0;
         // An empty list would otherwise let in more hosts than before.
-        if (found && of.hosts.empty()) {
-          TRY(require_format_3(client_, "a closed target"));
-          of.closed = true;
-        }
+        if (found && of.hosts.empty()) of.closed = true;
         drain_members(edit, of);
         edit.put(std::move(of));
         return {};

@@ -18,8 +18,8 @@ class TargetEdits {
   using CallContext = client::CallContext;
 
   // The referenced objects outlive this one.
-  TargetEdits(Loop& loop, client::Client& client, CatalogChanger& changes, NumberGuard& numbers)
-      : loop_(loop), client_(client), changes_(changes), numbers_(numbers) {}
+  TargetEdits(Loop& loop, CatalogChanger& changes, NumberGuard& numbers)
+      : loop_(loop), changes_(changes), numbers_(numbers) {}
 
   Task<Result<void>> create_target(std::string name, TargetSettings settings, CallContext context);
   Task<Result<void>> restore_target(TargetRecord saved, CallContext context);
@@ -32,7 +32,6 @@ class TargetEdits {
 
  private:
   Loop& loop_;
-  client::Client& client_;
   CatalogChanger& changes_;
   NumberGuard& numbers_;
 };

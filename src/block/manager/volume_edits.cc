@@ -48,11 +48,11 @@ Result<void> freeze_layer(CatalogEdit& edit, VolumeRecord volume) {
   return {};
 }
 
-Result<void> make_clone(CatalogEdit& edit, const NewVolume& wanted, uint32_t format, VolumeRecord& clone) {
+Result<void> make_clone(CatalogEdit& edit, const NewVolume& wanted, VolumeRecord& clone) {
   TRY(const VolumeRecord source, find_volume(edit.next(), wanted.source_volume));
   SnapshotRecord state{.layer = source.layer.number, .bytes = source.bytes};
   clone.source = source.name;
-  if (format >= control::kScaleFormat) clone.source_id = source.id;
+  clone.source_id = source.id;
   if (wanted.source_snapshot.empty()) {
     TRY(freeze_layer(edit, source));
   } else {
@@ -73,14 +73,12 @@ Result<void> make_clone(CatalogEdit& edit, const NewVolume& wanted, uint32_t for
 }  // namespace
 
 Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
-  if (!wanted.labels.empty()) CO_TRY(require_format_3(client_, "a label"));
   const std::set<uint32_t> stale = co_await numbers_.prepare_attachment(wanted.target.value_or(""), context.cancel);
   const Id128 id = Id128::random(loop_.rng());
   const Id128 target_id = Id128::random(loop_.rng());
   CO_TRY(const control::PoolId pool, control::replicated_pool_named(client_.map(), wanted.pool));
   const uint64_t random = loop_.rng().next();
   const PoolSurvey survey = co_await widths_.survey_for(&wanted, pool);
-  const uint32_t format = client_.map().format;
   const int64_t now = wall_.unix_ns();
   Result<void> created = co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -97,14 +95,14 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
         if (wanted.source_volume.empty()) {
           TRY(widths_.place(edit, volume, wanted.width, pool, survey, random));
         } else {
-          TRY(make_clone(edit, wanted, format, volume));
+          TRY(make_clone(edit, wanted, volume));
           if (!wanted.pool.empty() && pool != volume.layer.pool()) {
             return Error(Errc::invalid_argument,
                          "a clone shares its source's data, and stays in that pool; to copy a "
                          "volume to another pool, use cairn volume export and import");
           }
         }
-        if (wanted.width) TRY(widths_.set_explicit(volume, *wanted.width));
+        if (wanted.width) TRY(VolumeWidths::set_explicit(volume, *wanted.width));
         TRY(check_size(volume.bytes, volume.block_bytes));
         edit.put(std::move(volume));
         if (!wanted.target) return {};
@@ -154,7 +152,6 @@ Task<Result<void>> VolumeEdits::limit(std::string name, Revise<Limits> revise, C
 }
 
 Task<Result<void>> VolumeEdits::label(std::string name, Revise<ResourceLabels> revise, CallContext context) {
-  CO_TRY(require_format_3(client_, "a label"));
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
@@ -193,7 +190,6 @@ Task<Result<void>> VolumeEdits::remove(std::string name, bool with_snapshots, Ca
 }
 
 Task<Result<void>> VolumeEdits::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot, CallContext context) {
-  if (!snapshot.labels.empty()) CO_TRY(require_format_3(client_, "a label"));
   const int64_t now = wall_.unix_ns();
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -223,7 +219,6 @@ Task<Result<void>> VolumeEdits::snapshot(std::vector<std::string> volumes, NewSn
 
 Task<Result<void>> VolumeEdits::label_snapshot(std::string volume, std::string snapshot, Revise<ResourceLabels> revise,
                                                CallContext context) {
-  CO_TRY(require_format_3(client_, "a label"));
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord of, find_volume(edit.next(), volume));
@@ -248,14 +243,13 @@ Task<Result<void>> VolumeEdits::remove_snapshot(std::string volume, std::string 
 }
 
 Task<Result<void>> VolumeEdits::roll_back(std::string volume, std::string snapshot, CallContext context) {
-  const bool may_be_offered = client_.map().format >= control::kScaleFormat;
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord of, find_volume(edit.next(), volume));
         TRY(const SnapshotRecord to, find_snapshot(edit.next(), of, snapshot));
         TRY(of.layer, add_layer(edit, of.layer.family, to.layer));
         of.bytes = to.bytes;
-        if (may_be_offered) edit.receipt = void_offer(of.id, of.layer.number);
+        edit.receipt = void_offer(of.id, of.layer.number);
         edit.pauses.insert(of.id);
         edit.put(std::move(of));
         return {};

@@ -14,6 +14,7 @@
 #include "block/volumes/volume_metrics.h"
 #include "client/outages.h"
 #include "control/pool_names.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
@@ -33,7 +34,7 @@ VolumeManager::VolumeManager(const Context& context)
       widths_(client_, changes_, context.surveyor),
       volumes_(loop_, client_, context.wall, changes_, numbers_, widths_),
       staged_(loop_, client_, context.wall, changes_, numbers_, widths_),
-      targets_(loop_, client_, changes_, numbers_),
+      targets_(loop_, changes_, numbers_),
       initiators_(loop_, client_, term_, changes_, change_lock_),
       resizer_(loop_, client_, context.pool, term_, changes_, initiators_, resize_lock_),
       cleaner_(loop_, client_, changes_, backup_) {}
@@ -47,12 +48,11 @@ Task<Result<void>> VolumeManager::start(CallContext context) {
 }
 
 Task<void> VolumeManager::start_later() {
-  while (co_await loop_.sleep(kCatalogRetryInterval, term_.token())) {
-    if (co_await try_to_start({.deadline = loop_.now() + seconds(30), .cancel = term_.token()})) {
-      LOG(info, "volumes are served again");
-      co_return;
-    }
-  }
+  const CancelToken token = term_.token();
+  const auto start = [&] { return try_to_start({.deadline = loop_.now() + seconds(30), .cancel = token}); };
+  if (co_await loop_.sleep(kCatalogRetryInterval, token) &&
+      co_await retry(loop_, {kCatalogRetryInterval}, Time::never(), token, start, [](Errc) { return true; }))
+    LOG(info, "volumes are served again");
 }
 
 Task<Result<void>> VolumeManager::try_to_start(CallContext context) {
@@ -286,7 +286,7 @@ Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, Call
   return initiators_.join_family(volume, relative, context);
 }
 
-Task<void> VolumeManager::release_hosts_of(uint16_t gateway) { return initiators_.release_hosts_of(gateway); }
+Task<Result<void>> VolumeManager::release_hosts_of(uint16_t gateway) { return initiators_.release_hosts_of(gateway); }
 
 Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node) {
   return admission_.add_gateway(std::move(gateway), host, context, is_node);

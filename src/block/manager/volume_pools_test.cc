@@ -14,7 +14,6 @@ class VolumePools : public ::testing::Test {
  protected:
   void SetUp() override {
     old_map_ = world_.client.map();
-    control::upgrade_format(old_map_);
     control::ClusterMap map = old_map_;
     fast_ = control::add_pool(map, {.name = "fast"}, std::vector(3, map.groups[0].replicas));
     ++map.epoch;

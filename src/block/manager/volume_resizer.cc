@@ -39,7 +39,7 @@ Task<Result<void>> VolumeResizer::resize_locked(std::string name, uint64_t bytes
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
         if (volume != before) return Error(Errc::busy, "the volume was changed concurrently: try again");
         // A saved guest would not know that its data is gone.
-        if (bytes < volume.bytes && client_.map().format >= control::kScaleFormat)
+        if (bytes < volume.bytes)
           edit.receipt = void_offer(volume.id, volume.layer.number, static_cast<uint32_t>(loop_.rng().next()));
         volume.bytes = bytes;
         edit.put(std::move(volume));

@@ -59,9 +59,7 @@ class NarrowVolumes : public ::testing::Test, private PoolSurveyor {
  protected:
   // Three nodes, which lead the groups in turn.
   void SetUp() override {
-    EXPECT_EQ(create("early", 1).code(), Errc::condition_failed);
     control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
     for (const uint8_t number : {uint8_t{101}, uint8_t{102}}) {
       const Id128 id{{number}};
       map.nodes.push_back({.id = id, .name = std::to_string(number), .address = {}});

@@ -14,19 +14,17 @@ namespace cairn::block {
 Task<PoolSurvey> VolumeWidths::survey_for(const NewVolume* wanted, control::PoolId pool) {
   const control::ClusterMap& map = client_.map();
   const bool may_be_narrow = wanted->width ? *wanted->width != kWidthAll : map.nodes.size() > 1;
-  if (surveyor_ == nullptr || !may_be_narrow || map.format < control::kScaleFormat || !wanted->source_volume.empty())
-    co_return PoolSurvey();
+  if (surveyor_ == nullptr || !may_be_narrow || !wanted->source_volume.empty()) co_return PoolSurvey();
   co_return co_await surveyor_->survey_pool(pool);
 }
 
-Result<void> VolumeWidths::check_width(uint32_t width) const {
+Result<void> VolumeWidths::check_width(uint32_t width) {
   if (width == kWidthAll) return {};
   if (width == 0 || width > control::kMaxWindowWidth) {
     return Error(Errc::invalid_argument,
                  fmt::format("the width must be from 1 to {}, or 'all'", control::kMaxWindowWidth));
   }
-  if (client_.map().format >= control::kScaleFormat) return {};
-  return Error(Errc::condition_failed, "a width other than 'all' needs cluster format 4; run 'cairn cluster upgrade'");
+  return {};
 }
 
 Result<void> VolumeWidths::place(CatalogEdit& edit, VolumeRecord& volume, std::optional<uint32_t> width,
@@ -47,7 +45,7 @@ Result<void> VolumeWidths::place(CatalogEdit& edit, VolumeRecord& volume, std::o
   return {};
 }
 
-Result<void> VolumeWidths::set_explicit(VolumeRecord& volume, uint32_t width) const {
+Result<void> VolumeWidths::set_explicit(VolumeRecord& volume, uint32_t width) {
   TRY(check_width(width));
   const bool is_narrow = volume.layer.window().has_value();
   if (is_narrow == (width == kWidthAll)) {
@@ -57,7 +55,7 @@ Result<void> VolumeWidths::set_explicit(VolumeRecord& volume, uint32_t width) co
                              is_narrow ? "to" : "from"));
   }
   if (is_narrow) volume.width = width;
-  volume.has_explicit_width = client_.map().format >= control::kScaleFormat;
+  volume.has_explicit_width = true;
   return {};
 }
 

@@ -31,7 +31,7 @@ class VolumeWidths {
   Result<void> place(CatalogEdit& edit, VolumeRecord& volume, std::optional<uint32_t> width, control::PoolId pool,
                      const PoolSurvey& survey, uint64_t random) const;
   // For a volume that has a family.
-  Result<void> set_explicit(VolumeRecord& volume, uint32_t width) const;
+  static Result<void> set_explicit(VolumeRecord& volume, uint32_t width);
   void announce() const;
 
   Task<Result<void>> widen(std::string name, uint32_t width, client::CallContext context);
@@ -42,7 +42,7 @@ class VolumeWidths {
   std::vector<WindowWidth> missing() const;
 
  private:
-  Result<void> check_width(uint32_t width) const;
+  static Result<void> check_width(uint32_t width);
 
   const client::Client& client_;
   CatalogChanger& changes_;

@@ -166,7 +166,6 @@ uint32_t default_width(const PoolSurvey& survey, uint64_t bytes) {
 
 engine::Window choose_window(const control::ClusterMap& map, const Catalog& catalog, const PoolSurvey& survey,
                              control::PoolId pool, uint32_t width, uint64_t random) {
-  ASSERT(map.format >= control::kScaleFormat);
   return WindowChooser(map, catalog, survey, pool).choose(width, random);
 }
 

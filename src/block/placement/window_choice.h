@@ -15,7 +15,7 @@ uint32_t width_for_size(const PoolSurvey& survey, uint64_t bytes);
 // The same, or kWidthAll.
 uint32_t default_width(const PoolSurvey& survey, uint64_t bytes);
 
-// Visits each group of the pool, and each window in use, once. The map has format 4 and the pool.
+// Visits each group of the pool, and each window in use, once. The map has the pool.
 engine::Window choose_window(const control::ClusterMap& map, const Catalog& catalog, const PoolSurvey& survey,
                              control::PoolId pool, uint32_t width, uint64_t random);
 

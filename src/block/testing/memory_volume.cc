@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/mismatch.h"
 #include "engine/types.h"
 #include "reactor/turn.h"
 
@@ -82,7 +83,7 @@ Task<Result<void>> MemoryVolume::compare_and_write(uint64_t offset, mem::BufChai
   const auto there = std::span(bytes_).subspan(offset, wanted.size());
   const auto differs = std::ranges::mismatch(wanted, there);
   if (differs.in1 != wanted.end()) {
-    co_return Error(Errc::condition_failed, std::to_string(differs.in1 - wanted.begin()));
+    co_return mismatch_error(static_cast<size_t>(differs.in1 - wanted.begin()));
   }
   data.copy_metadata_to(there);
   co_await take_time();

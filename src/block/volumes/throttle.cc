@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
@@ -53,13 +54,12 @@ Task<Result<void>> Throttle::pass(uint64_t bytes, CancelToken cancel) {
     kept = budgets_;
     if (kept == nullptr) break;
     const Time from = std::max(take(kept->operations, operations_, 1), take(kept->bytes, bytes_, bytes));
-    while (budgets_ == kept && loop_.now() < from) {
-      auto slept = co_await loop_.sleep(std::min(from - loop_.now(), kThrottleLook), cancel);
-      if (slept) continue;
-      // The rest of the portion isn't earned yet: the next one must not use it now.
-      begin_anew();
-      co_return slept;
-    }
+    if (loop_.now() >= from) continue;
+    if (co_await poll_until(loop_, {kThrottleLook}, from, cancel, [&] { return budgets_ != kept; })) continue;
+    if (!cancel.cancelled()) continue;
+    // The rest of the portion isn't earned yet: the next one must not use it now.
+    begin_anew();
+    co_return Error(cancel.reason());
   }
   co_return Result<void>{};
 }

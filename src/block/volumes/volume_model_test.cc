@@ -18,13 +18,7 @@ using Content = std::map<uint64_t, char>;
 
 class Model {
  public:
-  explicit Model(uint64_t seed) : world_(seed), rng_(seed) {
-    if (seed <= 12) return;
-    // From format 3 on, the layers of removed snapshots may be retained.
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    world_.client.set_map(std::move(map));
-  }
+  explicit Model(uint64_t seed) : world_(seed), rng_(seed) {}
 
   void run(int steps) {
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) {

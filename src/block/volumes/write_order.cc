@@ -4,6 +4,8 @@
 #include <functional>
 #include <ranges>
 
+#include "reactor/backoff.h"
+
 namespace cairn::block {
 namespace {
 
@@ -53,11 +55,12 @@ uint64_t WriteOrder::Write::find_overlap(uint64_t limit) const {
 
 // It polls, because the other writes may end on any thread.
 Task<Result<void>> WriteOrder::Write::wait(const client::Client* storage, client::CallContext context) {
-  for (Duration pause = milliseconds(1); must_wait(); pause = std::min(pause * 2, kLongestOrderPoll)) {
+  for (Backoff backoff(recent_.loop_, {milliseconds(1), kLongestOrderPoll}, Time::never(), context.cancel);
+       must_wait();) {
     const Time now = recent_.loop_.now();
     if (now >= context.last_deadline() || (now >= context.retry_until && !storage->has_met_overload()))
       co_return Error(Errc::busy, "an earlier write to the same blocks is still in flight: try again");
-    CO_TRY(co_await recent_.loop_.sleep(pause, context.cancel));
+    CO_TRY(co_await backoff.wait());
     newest_awaited_ = find_overlap(newest_awaited_);
   }
   co_return Result<void>{};

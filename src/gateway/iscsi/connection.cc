@@ -230,20 +230,21 @@ Task<void> Connection::send() {
 Task<void> Connection::watch() {
   Loop& loop = server_.context_.loop;
   const Time login_until = loop.now() + options_.login_time;
-  for (;;) {
-    const Duration look = std::min({options_.ping_after / 2, options_.login_time / 2, kWatchInterval});
-    if (!co_await loop.sleep(look, receiving_)) co_return;
-    if (stalled_.cancelled()) co_return end(CloseReason::stalled);
-    if (!session_) {
-      if (loop.now() >= login_until) co_return end(CloseReason::login_timeout);
-      continue;
-    }
-    const Duration silence = loop.now() - last_received_;
-    if (silence >= options_.silence_time) co_return end(CloseReason::silent);
-    const bool writes_wait = silence >= kWritePingAfter && session_->has_writes();
-    if (writes_wait && silence >= kWriteExpiry) session_->expire_writes();
-    if ((writes_wait || silence >= options_.ping_after) && !std::exchange(pinged_, true)) session_->ping();
+  const Duration look = std::min({options_.ping_after / 2, options_.login_time / 2, kWatchInterval});
+  while (co_await loop.sleep(look, receiving_)) check_liveness(loop.now(), login_until);
+}
+
+void Connection::check_liveness(Time now, Time login_until) {
+  if (stalled_.cancelled()) return end(CloseReason::stalled);
+  if (!session_) {
+    if (now >= login_until) end(CloseReason::login_timeout);
+    return;
   }
+  const Duration silence = now - last_received_;
+  if (silence >= options_.silence_time) return end(CloseReason::silent);
+  const bool writes_wait = silence >= kWritePingAfter && session_->has_writes();
+  if (writes_wait && silence >= kWriteExpiry) session_->expire_writes();
+  if ((writes_wait || silence >= options_.ping_after) && !std::exchange(pinged_, true)) session_->ping();
 }
 
 }  // namespace cairn::iscsi

@@ -54,6 +54,7 @@ class Connection {
   Task<void> offer_session(uint32_t reactor);
   Task<void> send();
   Task<void> watch();
+  void check_liveness(Time now, Time login_until);
   void fail(const Error& error);
   // What is queued leaves, if there is somebody who may still take it.
   Task<void> say_goodbye();

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "mem/copy.h"
 #include "mem/heap_chain.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::iscsi {
@@ -109,8 +110,8 @@ Task<Result<void>> TaskSet::unstage(Entry& task) {
 }
 
 Task<Result<void>> TaskSet::wait_for_initiator(CancelToken token) {
-  while (context_.ping_if_silent()) CO_TRY(co_await context_.loop.sleep(kPingPollInterval, token));
-  co_return Result<void>{};
+  return poll_until(context_.loop, {kPingPollInterval}, Time::never(), token,
+                    [this] { return !context_.ping_if_silent(); });
 }
 
 bool TaskSet::try_share(Entry& task, uint64_t bytes) {

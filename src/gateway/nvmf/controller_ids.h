@@ -2,7 +2,7 @@
 //
 //   1 ... | gateways 16 to 255, 144 each | gateways 2 to 15, 2,048 each | 0xffef
 //
-// Gateways 2 to 15 have the same ids in every release. Before cluster format 3, gateway 1 may use all below theirs.
+// Gateways 2 to 15 have the same ids in every release.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct ControllerIds {
   constexpr bool contains(uint16_t id) const { return id >= first && id < end(); }
 
   static constexpr ControllerIds of_gateway(uint32_t number) {
-    constexpr uint32_t kLastLarge = block::Paths::kMostGatewaysOfFormat2;
+    constexpr uint32_t kLastLarge = 15;
     constexpr uint32_t kLarge = 2048;
     constexpr uint32_t kSmall = 144;
     constexpr uint32_t kLargeBegin = 0xfff0 - (kLastLarge - 1) * kLarge;

@@ -7,6 +7,7 @@
 #include "gateway/nvmf/server.h"
 #include "gateway/nvmf/wire_bytes.h"
 #include "mem/heap_chain.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::nvmf {
@@ -161,9 +162,9 @@ Task<void> IoQueue::wait_for_turn(Place& place, uint64_t bytes, const Command& c
 
 Task<void> IoQueue::wait_for_host(Place& place, const Command& command) const {
   Abortable waiting(host_.abortables(), command.cid, host_.listening());
-  while (place.status.ok() && expiry_.host_is_overdue()) {
-    if (!co_await server_.context_.loop.sleep(kOverdueHostPoll, waiting.token())) place.status = status::unanswered;
-  }
+  const auto may_go_on = [&] { return !place.status.ok() || !expiry_.host_is_overdue(); };
+  if (!co_await poll_until(server_.context_.loop, {kOverdueHostPoll}, Time::never(), waiting.token(), may_go_on))
+    place.status = status::unanswered;
   if (waiting.aborted()) place.status = status::aborted;
   if (place.status.ok()) place = find_again(place, command, Access::write);
 }

@@ -78,10 +78,13 @@ Task<Result<void>> Connection::serve_messages() {
 // The socket is not read while a queue stops, which lasts as long as an outage of the cluster.
 Task<void> Connection::supervise() {
   while (co_await reactor_.sleep(kSupervisionInterval, scope_.token())) {
-    if (is_over()) co_return end();
     idle_time_ = idle_time_ + kSupervisionInterval;
-    // Not while the front end is starting or stopping the device, when it can't act on it.
-    if (reactor_.now() - idle_since_ > kSupervisionInterval) control_.announce_size();
+    if (is_over()) {
+      end();
+    } else if (reactor_.now() - idle_since_ > kSupervisionInterval) {
+      // Not while the front end is starting or stopping the device, when it can't act on it.
+      control_.announce_size();
+    }
   }
 }
 

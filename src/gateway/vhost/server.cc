@@ -66,15 +66,10 @@ Task<void> Server::close() {
 Task<void> Server::accept_all() {
   const CancelToken token = accepting_.token();
   FdWatch watch(context_.reactor, listener_);
-  while (!token.cancelled()) {
-    const bool is_drained = accept_pending();
-    if (is_drained && waiting_.empty()) {
-      (void)co_await watch.readable(token);
-    } else {
-      if (!waiting_.empty()) co_await dispatch_first();
-      (void)co_await context_.reactor.sleep(kDispatchInterval, token);
-    }
-  }
+  do {
+    while (!token.cancelled() && accept_pending() && waiting_.empty()) (void)co_await watch.readable(token);
+    if (!token.cancelled() && !waiting_.empty()) co_await dispatch_first();
+  } while (co_await context_.reactor.sleep(kDispatchInterval, token));
 }
 
 bool Server::accept_pending() {

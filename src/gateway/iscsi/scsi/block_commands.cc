@@ -1,8 +1,8 @@
 // Reading, writing and comparing (SBC-3 section 5). admit() has checked that the extent is within the medium.
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "base/mismatch.h"
 #include "gateway/iscsi/scsi/chains.h"
 #include "gateway/iscsi/scsi/command.h"
 #include "mem/compare.h"
@@ -108,10 +108,7 @@ Task<Reply> compare_and_write(Call& call) {
       co_await call.volume->compare_and_write(offset, std::move(expected), std::move(call.data_out), call.context);
   if (written) co_return Reply();
   if (written.code() != Errc::condition_failed) co_return written.error();
-  const std::string& where = written.error().message();
-  size_t at = 0;
-  std::from_chars(where.data(), where.data() + where.size(), at);
-  co_return miscompare(at);
+  co_return miscompare(mismatch_at(written).value_or(0));
 }
 
 // By compare-and-write, so that nobody's write in between is lost.
