@@ -49,7 +49,7 @@ class SimulatedCluster {
     while (map_.nodes.size() < nodes) add_node();
     stored_bytes_ = kFill * nodes * kDevicesPerNode * kShardsPerDevice * kShardBytes / kReplicas;
     map_.groups.resize(std::bit_floor(groups));
-    control::upgrade_format(map_);
+    control::add_default_pool(map_);
     for (uint32_t group = 0; map_.group_count() < groups; ++group) control::split_group(map_, engine::GroupId(group));
     ++map_.epoch;
     map_.pools.front().domain = control::FailureDomain::rack;

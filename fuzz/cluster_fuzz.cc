@@ -13,6 +13,7 @@
 #include "control/sealed.h"
 #include "reactor/host_name.h"
 #include "replica/recovery/term_history.h"
+#include "upgrade/migration.h"
 
 namespace cairn::cluster {
 namespace {
@@ -54,7 +55,7 @@ void run(std::string_view input) {
   if (const auto report = NodeReport::decode(control::seal(0x70, 1, input))) {
     ASSERT(NodeReport::decode(report->encode()).value() == *report);
   }
-  if (const auto map = control::ClusterMap::decode(control::seal(1, 4, input))) check_map(*map);
+  if (const auto read = upgrade::read_map(control::seal(1, 4, input))) check_map(read->map);
 }
 
 }  // namespace

@@ -14,7 +14,6 @@ namespace {
 ClusterMap make_base() {
   ClusterMap map = *make_single_node_map({{1}}, {.id = {{2}}, .name = "node", .address = "address"},
                                          {{.id = {{3}}, .node = {{2}}, .shards = 2}}, 4);
-  upgrade_format(map);
   return map;
 }
 

@@ -16,10 +16,11 @@
 #include "engine/geometry.h"
 #include "mem/pool.h"
 #include "replica/catch_up/change_frames.h"
-#include "replica/hint_text.h"
+#include "replica/leader_hint.h"
 #include "replica/peers/entry_frames.h"
 #include "replica/storage/replica_state.h"
 #include "srpc/testing/manual_loop.h"
+#include "upgrade/old_texts.h"
 
 namespace {
 
@@ -78,8 +79,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   fuzz_entries(world, bytes);
   if (const auto changes = replica::decode_changes(bytes)) ASSERT(replica::encode_changes(*changes) == bytes);
-  const replica::LeaderHint hint = replica::hint_in(bytes);
-  ASSERT(replica::hint_in(replica::with_hint(Error(Errc::unavailable), hint).message()).leader == hint.leader);
+  const replica::LeaderHint hint =
+      replica::hint_of(upgrade::infer_reason(Error(Errc::unavailable, std::string(bytes))));
+  ASSERT(replica::hint_of(replica::with_hint(Error(Errc::unavailable), hint)).leader == hint.leader);
   if (const auto members = raft::Members::decode(bytes)) ASSERT(members->encode() == bytes);
   if (const auto state = replica::ReplicaState::decode(bytes)) {
     const std::string again = state->encode();

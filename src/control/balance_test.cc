@@ -106,7 +106,6 @@ TEST(Balance, FillsDevicesOfDifferentSizesEvenly) {
 
 TEST(Balance, SpreadsSplitGroupsOverAllShards) {
   Node node({16}, 1000 * kMiB, 16);
-  upgrade_format(node.map);
   for (uint32_t count = 16; count < 192; count *= 2) {
     for (uint32_t group = 0; group < count && node.map.group_count() < 192; ++group)
       split_group(node.map, engine::GroupId(group));
@@ -127,7 +126,6 @@ TEST(Balance, SpreadsSplitGroupsOverAllShards) {
 
 TEST(Balance, KeepsAPoolOnItsClass) {
   Node node({2, 2}, 1000 * kMiB);
-  upgrade_format(node.map);
   node.map.devices[1].device_class = "ssd";
   add_pool(node.map, {.name = "fast", .device_class = "ssd"},
            std::vector(4, std::vector{ReplicaEntry{Node::device(0), 0}}));

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "base/reason.h"
 #include "control/map_proto.h"
 #include "control/pools.h"
 #include "control/sealed_message.h"
@@ -16,9 +17,6 @@ namespace cairn::control {
 namespace {
 
 constexpr uint8_t kSealType = 1;
-// Version 1 knows one device for each node, whose shards are numbered from 0. What needs no more is still written so,
-// and a node of an older release reads it. Version 2 knows one replica for each group, version 3 no cluster,
-// version 4 only cluster format 1.
 constexpr uint8_t kMapVersion = 5;
 // Far above what is planned for; keeps a damaged or hostile map from being worked with.
 constexpr uint32_t kMaxNodes = 4096;
@@ -35,18 +33,6 @@ bool shard_numbers_differ(std::vector<DeviceEntry> devices) {
     return a.node == b.node && a.first_shard + a.shards > b.first_shard;
   };
   return std::ranges::adjacent_find(devices, collide) == devices.end();
-}
-
-// What the first release with this format could read.
-uint8_t version_for(const ClusterMap& map) {
-  if (map.format > kFirstFormat) return 5;
-  if (map.is_cluster()) return 4;
-  if (std::ranges::any_of(map.groups, &GroupEntry::replicated)) return 3;
-  std::set<Id128> nodes;
-  for (const DeviceEntry& device : map.devices) {
-    if (device.first_shard != 0 || device.draining || !nodes.insert(device.node).second) return 2;
-  }
-  return 1;
 }
 
 bool are_members(const GroupEntry& group) {
@@ -79,7 +65,7 @@ bool default_pool_has_devices_for(const ClusterMap& map, ReplicaRule rule) {
 // A rule that survives as many node failures as `on_nodes`, and up to `device_failures` failed devices.
 ReplicaRule with_device_tolerance(const ClusterMap& map, ReplicaRule on_nodes, uint32_t device_failures) {
   const uint32_t node_failures = (on_nodes.replicas - 1) / 2;
-  if (map.format < kScaleFormat || on_nodes.domain != FailureDomain::node || node_failures == 0) return on_nodes;
+  if (on_nodes.domain != FailureDomain::node || node_failures == 0) return on_nodes;
   for (uint32_t failures = device_failures; failures > node_failures; --failures) {
     const ReplicaRule rule{
         .replicas = 2 * failures + 1, .domain = FailureDomain::device, .max_per_node = failures / node_failures};
@@ -95,7 +81,6 @@ Error wrong(std::string what) { return {Errc::invalid_argument, "cluster map: " 
 bool GroupEntry::is_leaving(uint32_t member) const { return std::ranges::find(leaving, member) != leaving.end(); }
 
 engine::GroupId ClusterMap::group_of_chunk(const engine::ChunkId& chunk) const {
-  if (pools.empty()) return control::group_of_chunk(chunk, group_count());
   const PoolId pool = pool_of(chunk);
   if (pool.value >= pools.size()) return kSystemGroup;
   const auto end_of = [this](engine::GroupId group) { return groups[group.value].range.last; };
@@ -112,7 +97,6 @@ engine::GroupId ClusterMap::group_of_chunk(const engine::ChunkId& chunk) const {
 }
 
 bool ClusterMap::holds(engine::GroupId group, const engine::ChunkId& chunk) const {
-  if (pools.empty()) return pool_of(chunk) == kDefaultPool && group_of_chunk(chunk) == group;
   const GroupEntry* entry = find_group(group);
   return entry != nullptr && entry->pool == pool_of(chunk) && entry->range.contains(engine::chunk_hash(chunk)) &&
          (!code_of(entry->pool) || entry->position == position_of(chunk));
@@ -120,12 +104,10 @@ bool ClusterMap::holds(engine::GroupId group, const engine::ChunkId& chunk) cons
 
 engine::GroupId ClusterMap::group_of_key(const Id128& salt) const {
   if (const auto named = group_named_by(salt)) return *named;
-  return group_of(salt, pools.empty() ? group_count() : first_groups);
+  return group_of(salt, first_groups);
 }
 
-engine::HashRange ClusterMap::range_of(engine::GroupId group) const {
-  return pools.empty() ? equal_range(group.value, group_count()) : groups.at(group.value).range;
-}
+engine::HashRange ClusterMap::range_of(engine::GroupId group) const { return groups.at(group.value).range; }
 
 uint32_t ClusterMap::replicas_of(PoolId pool) const {
   const uint32_t own = pool.value < pools.size() ? pools[pool.value].replicas : 0;
@@ -234,7 +216,7 @@ Result<void> ClusterMap::check() const {
         return wrong(fmt::format("group {} is placed on a shard that doesn't exist", i));
       }
       // A replica that moves between two shards of its device has both places for a while.
-      const bool may_share = coded || (format >= kScaleFormat && std::ranges::count(group.replicas, replica) == 1);
+      const bool may_share = coded || std::ranges::count(group.replicas, replica) == 1;
       if (!used.insert(replica.device).second && !may_share)
         return wrong(fmt::format("group {} has two replicas on one device", i));
     }
@@ -250,7 +232,7 @@ proto::Map to_proto(const ClusterMap& map) {
   for (const Id128& node : map.removed_nodes) message.add_removed_nodes(id_bytes(node));
   message.set_rebuild_rate(map.rebuild_rate);
   message.set_etcd_generation(map.etcd_generation);
-  if (map.format > kFirstFormat) message.set_format(map.format);
+  message.set_format(map.format);
   message.set_first_groups(map.first_groups);
   message.set_bucket_pool(map.bucket_pool.value);
   message.set_encrypts_network(map.encrypts_network);
@@ -318,13 +300,11 @@ proto::Map to_proto(const ClusterMap& map) {
     out.set_position(group.position);
     out.set_placed(group.placed);
     out.set_rebuilding(group.rebuilding);
-    if (!map.pools.empty()) {
-      out.set_pool(group.pool.value);
-      out.set_first_hash(group.range.first);
-      out.set_last_hash(group.range.last);
-      out.set_split_epoch(group.split_epoch);
-      out.set_parent(group.parent.value);
-    }
+    out.set_pool(group.pool.value);
+    out.set_first_hash(group.range.first);
+    out.set_last_hash(group.range.last);
+    out.set_split_epoch(group.split_epoch);
+    out.set_parent(group.parent.value);
     for (const ReplicaEntry& replica : group.replicas) {
       proto::Replica& added = *out.add_replicas();
       added.set_device(id_bytes(replica.device));
@@ -346,11 +326,11 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
   }
   map.rebuild_rate = message.rebuild_rate();
   map.etcd_generation = message.etcd_generation();
-  map.format = std::max(message.format(), kFirstFormat);
-  if (map.format > kLatestFormat) {
+  map.format = std::max(message.format(), 1U);  // Format 1 has no such field.
+  if (map.format > kNewestMapFormat) {
     return Error(Errc::unsupported, fmt::format("the cluster uses format {}, and this release knows only up to {}: "
                                                 "install a newer one",
-                                                map.format, kLatestFormat));
+                                                map.format, kNewestMapFormat));
   }
   map.first_groups = message.first_groups();
   const auto pool_number = [](uint32_t stored) { return PoolId(static_cast<uint8_t>(std::min(stored, kMaxPools))); };
@@ -419,14 +399,12 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
                      .lost_writes = group.lost_writes(),
                      .losses_at_lost_writes = group.losses_at_lost_writes(),
                      .window_mode = static_cast<WindowMode>(std::min(group.window_mode(), 2U))};
-    if (!map.pools.empty()) {
-      if (group.pool() >= std::min<size_t>(map.pools.size(), kMaxPools))
-        return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");
-      entry.pool = PoolId(static_cast<uint8_t>(group.pool()));
-      entry.range = {.first = group.first_hash(), .last = group.last_hash()};
-      entry.split_epoch = group.split_epoch();
-      entry.parent = engine::GroupId(group.parent());
-    }
+    if (group.pool() >= std::clamp<size_t>(map.pools.size(), 1, kMaxPools))
+      return Error(Errc::corrupt, "cluster map: a group belongs to an unknown pool");
+    entry.pool = PoolId(static_cast<uint8_t>(group.pool()));
+    entry.range = {.first = group.first_hash(), .last = group.last_hash()};
+    entry.split_epoch = group.split_epoch();
+    entry.parent = engine::GroupId(group.parent());
     for (const proto::Replica& replica : group.replicas()) {
       TRY(const Id128 device, parse_id(replica.device(), kWhat));
       entry.replicas.push_back({.device = device, .shard = replica.shard()});
@@ -436,14 +414,30 @@ Result<ClusterMap> from_proto(const proto::Map& message) {
   return map;
 }
 
-std::string ClusterMap::encode() const { return seal_message(kSealType, version_for(*this), to_proto(*this)); }
+std::string ClusterMap::encode() const { return seal_message(kSealType, kMapVersion, to_proto(*this)); }
 
-Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
+Result<ClusterMap> parse_map(std::string_view bytes) {
   TRY(const auto message, unseal_message<proto::Map>(kSealType, kMapVersion, "cluster map", bytes));
-  TRY(ClusterMap map, from_proto(message));
+  return from_proto(message);
+}
+
+Result<ClusterMap> index_and_check(ClusterMap map) {
   index_pools(map);
   if (Result<void> checked = map.check(); !checked) return Error(Errc::corrupt, checked.error().message());
   return map;
+}
+
+Result<void> check_not_old(uint32_t format) {
+  if (format >= kOldestMapFormat) return {};
+  return Error(Errc::unsupported, Reason::old_format,
+               fmt::format("the cluster uses format {}, and this release needs at least {}: upgrade its nodes first",
+                           format, kOldestMapFormat));
+}
+
+Result<ClusterMap> ClusterMap::decode(std::string_view bytes) {
+  TRY(ClusterMap map, parse_map(bytes));
+  TRY(check_not_old(map.format));
+  return index_and_check(std::move(map));
 }
 
 Result<ClusterMap> make_single_node_map(Id128 cluster, NodeEntry node, std::vector<DeviceEntry> devices,
@@ -461,6 +455,7 @@ Result<ClusterMap> make_single_node_map(Id128 cluster, NodeEntry node, std::vect
   for (uint32_t group = 0; group < groups; ++group) {
     map.groups.push_back({.epoch = map.epoch, .replicas = {shards[group % shards.size()]}, .lost_chunks = 0});
   }
+  add_default_pool(map);
   TRY(map.check());
   return map;
 }

@@ -22,17 +22,9 @@
 
 namespace cairn::control {
 
-// The cluster format says which stored and sent formats the nodes may use. Only the operator raises it, once every node
-// has a release that knows it. Format 2 has pools, splits, and devices with their own metadata stores.
-inline constexpr uint32_t kFirstFormat = 1;
-inline constexpr uint32_t kGrowthFormat = 2;
-// Format 3 has what recovery from corruption and from lost replicas needs, replicas within a node, and erasure coding.
-inline constexpr uint32_t kRecoveryFormat = 3;
-// Format 4 has what makes the cost of starts, catch-up and maintenance independent of the amount of stored data.
-inline constexpr uint32_t kScaleFormat = 4;
-// Format 5 has fingerprints of pages in chunk maps.
-inline constexpr uint32_t kFingerprintFormat = 5;
-inline constexpr uint32_t kLatestFormat = 5;
+// The cluster formats that a map can have here. upgrade/ says what they mean, and raises older maps.
+inline constexpr uint32_t kOldestMapFormat = 4;
+inline constexpr uint32_t kNewestMapFormat = 5;
 
 struct NodeEntry {
   Id128 id;
@@ -48,9 +40,9 @@ struct NodeEntry {
   // Empty: not set.
   std::string rack = {};
   std::string zone = {};
-  // From format 3 on: the host name that `address` was resolved from, if any.
+  // The host name that `address` was resolved from, if any.
   std::string host = {};
-  // From format 4 on: when the controller ends its maintenance (cluster/maintenance.h); 0: it is not in maintenance.
+  // When the controller ends its maintenance (cluster/maintenance.h); 0: it is not in maintenance.
   uint64_t maintenance_until_unix_s = 0;
 
   bool in_maintenance() const { return maintenance_until_unix_s != 0; }
@@ -97,21 +89,21 @@ struct GroupEntry {
   std::vector<uint32_t> leaving = {};
   // The highest member number ever given out; 0: the highest of `members`.
   uint32_t last_member = 0;
-  // From format 2 on. The group holds the pool's chunks whose hash is in `range`.
+  // The group holds the pool's chunks whose hash is in `range`.
   PoolId pool = {};
   engine::HashRange range = {};
   // The epoch of the map that split it off `parent`; 0: it began empty.
   uint64_t split_epoch = 0;
   engine::GroupId parent = {};
-  // From format 3 on: the epoch of the last map that restarted the group without a quorum; 0: never. Acknowledged
+  // The epoch of the last map that restarted the group without a quorum; 0: never. Acknowledged
   // writes from before it may be missing. If `lost_chunks` is the same epoch, it began empty or from a partial copy.
   uint64_t recovered = 0;
   // The member that is to restart the group as its only voter; 0 once it has.
   uint32_t survivor = 0;
   // How often `recovered` or `lost_chunks` has been set. Earlier releases do not count.
   uint32_t losses = 0;
-  // The member that `last_member` is to replace on the same node, or from format 4 on anywhere; 0: none.
-  // In a coded group that has a source, from format 4 on: 1 if that source has every write that the position
+  // The member that `last_member` is to replace; 0: none.
+  // In a coded group that has a source: 1 if that source has every write that the position
   // acknowledged before its owner changed; 0: it may lack some.
   uint32_t replaced = 0;
 
@@ -121,14 +113,14 @@ struct GroupEntry {
   uint64_t placed = 0;      // the epoch of the map that gave it its owner
   bool rebuilding = false;  // the owner may lack fragments that were written before that
 
-  // From format 4 on: the members that have writes which the group has lost, and the leaving members whose writes the
+  // The members that have writes which the group has lost, and the leaving members whose writes the
   // operator has given up.
   std::vector<uint32_t> diverged = {};
   std::vector<uint32_t> discarded = {};
-  // From format 4 on: the epoch of the last recovery that may have lost acknowledged writes, and `losses` after it.
+  // The epoch of the last recovery that may have lost acknowledged writes, and `losses` after it.
   uint64_t lost_writes = 0;
   uint32_t losses_at_lost_writes = 0;
-  WindowMode window_mode = WindowMode::none;  // from format 4 on
+  WindowMode window_mode = WindowMode::none;
 
   bool is_leaving(uint32_t member) const;
   bool replicated() const { return !members.empty(); }
@@ -172,7 +164,7 @@ struct PoolEntry {
   // Invariant: ascending by range and position, and the ranges cover all hashes. Derived from the groups' entries
   // (pools.h).
   std::vector<engine::GroupId> groups = {};
-  // From format 3 on. Group numbers are permanent, so a removed pool keeps its groups for the next new pool.
+  // Group numbers are permanent, so a removed pool keeps its groups for the next new pool.
   bool removed = false;
   // The S3 storage classes whose objects have their data here.
   std::vector<std::string> storage_classes = {};
@@ -181,9 +173,9 @@ struct PoolEntry {
   ErasureCode code = {};
   uint32_t fragments_per_domain = 0;  // of one stripe, at most
   PoolId index_pool = {};             // for the indexes and the small objects of buckets that are created in it
-  // From format 4 on: a storage class was taken from it, and objects of that class may remain.
+  // A storage class was taken from it, and objects of that class may remain.
   bool had_storage_classes = false;
-  // From format 4 on: the windows that have fewer groups than they are to have (windows.h).
+  // The windows that have fewer groups than they are to have (windows.h).
   std::map<engine::Window, uint32_t> pending_widths = {};
 
   bool operator==(const PoolEntry&) const = default;
@@ -203,14 +195,14 @@ struct ClusterMap {
   uint64_t rebuild_rate = 0;
   // Grows each time etcd is founded anew; data of an earlier generation is worthless.
   uint32_t etcd_generation = 0;
-  uint32_t format = kFirstFormat;
-  // From format 2 on, by number. In format 1 the groups have equal ranges, in the order of their numbers.
+  uint32_t format = kOldestMapFormat;
+  // By number; the first is the default pool.
   std::vector<PoolEntry> pools = {};
-  // From format 2 on: the number of groups in format 1. An id that names no group has its keys in one of these.
+  // How many groups the map began with. An id that names no group has its keys in one of these.
   uint32_t first_groups = 0;
-  // From format 3 on: the pool of new buckets that name none.
+  // The pool of new buckets that name none.
   PoolId bucket_pool = {};
-  // From format 4 on: TCP between machines uses TLS. It is decided when the cluster is formed.
+  // TCP between machines uses TLS. It is decided when the cluster is formed.
   bool encrypts_network = false;
 
   bool is_cluster() const { return replicas != 0; }
@@ -265,12 +257,12 @@ struct ClusterMap {
   Result<void> check() const;
 
   std::string encode() const;
-  // Checked. Errors: corrupt, unsupported.
+  // Checked. Errors: corrupt, unsupported (with Reason::old_format if upgrade::read_map() can read it).
   static Result<ClusterMap> decode(std::string_view bytes);
 };
 
-// The first map of a cluster of one node: group g on shard g modulo the shards of all its devices. The devices get
-// their numbers here.
+// The first map of a cluster of one node, with the default pool: group g on shard g modulo the shards of all its
+// devices. The devices get their numbers here.
 Result<ClusterMap> make_single_node_map(Id128 cluster, NodeEntry node, std::vector<DeviceEntry> devices,
                                         uint32_t groups = kDefaultGroups);
 

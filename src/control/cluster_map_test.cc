@@ -63,16 +63,6 @@ TEST(ClusterMap, KeepsNumbersOfShardsWhenADeviceGoes) {
   EXPECT_EQ(map.next_shard(kCluster), 0u);
 }
 
-TEST(ClusterMap, IsReadByAnOlderReleaseWhenItHasOneDevice) {
-  const auto version_of = [](const ClusterMap& map) { return unseal(1, 1, "map", map.encode()).code(); };
-  ClusterMap map =
-      *make_single_node_map(kCluster, {.id = kNode, .name = "n", .address = "a:1"}, {{kDeviceA, kNode, 3}});
-  EXPECT_EQ(version_of(map), Errc::ok);
-  map.devices[0].draining = true;
-  EXPECT_EQ(version_of(map), Errc::unsupported);
-  EXPECT_EQ(version_of(two_devices(1)), Errc::unsupported);
-}
-
 TEST(ClusterMap, FindsEveryDamage) {
   const std::string good = two_devices(3).encode();
   for (size_t i = 0; i < good.size(); ++i) {

@@ -9,7 +9,6 @@
 
 #include "base/crc32c.h"
 #include "control/map_proto.h"
-#include "control/pools.h"
 #include "control/sealed_message.h"
 
 namespace cairn::control {
@@ -90,9 +89,7 @@ Result<ClusterMap> verified(ClusterMap map, uint32_t checksum) {
   if (checksum_of(map) != checksum || !std::ranges::all_of(map.groups, has_pool)) {
     return Error(Errc::condition_failed, fmt::format("the {} does not lead to epoch {}", kDeltaName, map.epoch));
   }
-  index_pools(map);
-  if (Result<void> checked = map.check(); !checked) return Error(Errc::corrupt, checked.error().message());
-  return map;
+  return index_and_check(std::move(map));
 }
 
 }  // namespace
@@ -119,7 +116,6 @@ uint32_t checksum_of(const ClusterMap& map) {
 }
 
 std::string encode_delta(const ClusterMap& map, uint32_t checksum, const MapChanges& changes, uint64_t since) {
-  ASSERT(map.format >= kGrowthFormat);
   ClusterMap part{.cluster = map.cluster,
                   .epoch = map.epoch,
                   .nodes = written_entries(map.nodes, changes),
@@ -173,6 +169,7 @@ Result<std::optional<ClusterMap>> apply_update(const ClusterMap& map, std::strin
   if (delta->changed().epoch() <= map.epoch) return std::optional<ClusterMap>();
   ClusterMap next = map;
   TRY(patch(next, *delta));
+  TRY(check_not_old(next.format));
   TRY(next, verified(std::move(next), delta->checksum()));
   return std::optional(std::move(next));
 }

@@ -1,4 +1,4 @@
-// Deltas of the cluster map: the entries that have changed, in place of a map of many megabytes. From format 2 on.
+// Deltas of the cluster map: the entries that have changed, in place of a map of many megabytes.
 //
 //   const std::string delta = diff(before, after);
 //   apply_update(before, delta);                     // after
@@ -34,8 +34,8 @@ uint32_t checksum_of(const ClusterMap& map);
 std::string encode_delta(const ClusterMap& map, uint32_t checksum, const MapChanges& changes, uint64_t since);
 std::string diff(const ClusterMap& before, const ClusterMap& after);
 
-// Applies deltas in their order, and checks the result. Errors: corrupt, unsupported, condition_failed (they don't
-// fit).
+// Applies deltas in their order, and checks the result. It has the last delta's format, which may be an old one.
+// Errors: corrupt, unsupported, condition_failed (they don't fit).
 Result<ClusterMap> apply_deltas(ClusterMap map, std::span<const std::string> deltas);
 // `bytes` are a delta or a whole map. None: they are not newer than `map`. Errors: the same.
 Result<std::optional<ClusterMap>> apply_update(const ClusterMap& map, std::string_view bytes);

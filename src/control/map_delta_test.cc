@@ -17,7 +17,6 @@ ClusterMap first_delta_map(Rng& rng, uint32_t groups) {
   const Id128 node = Id128::random(rng);
   ClusterMap map = *make_single_node_map(Id128::random(rng), {.id = node, .name = "first", .address = "a"},
                                          {{.id = Id128::random(rng), .node = node, .shards = 4}}, groups);
-  upgrade_format(map);
   return map;
 }
 

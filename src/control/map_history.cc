@@ -5,7 +5,6 @@
 namespace cairn::control {
 
 std::string encode_inline(const ClusterMap& map) {
-  if (map.format == kFirstFormat) return map.encode();
   // No entry is shorter. Encoding a large map only to measure it would hold up the reactor.
   constexpr size_t kLeastEntryBytes = 32;
   if ((map.groups.size() + map.devices.size()) * kLeastEntryBytes > kMaxInlineMapBytes) return {};
@@ -17,7 +16,7 @@ void MapHistory::record(const ClusterMap& before, const ClusterMap& after) {
   checksum_.reset();
   whole_.reset();
   delta_since_.reset();
-  if (before.format == kFirstFormat || after.epoch == before.epoch) return;
+  if (after.epoch == before.epoch) return;
   steps_.push_back({.from = before.epoch, .to = after.epoch, .changes = MapChanges::between(before, after)});
   entries_ += steps_.back().changes.size();
   while (steps_.size() > kMaxSteps || entries_ > kMaxEntries) {

@@ -10,7 +10,7 @@
 
 namespace cairn::control {
 
-// From format 2 on, what is larger goes in pieces (replica/map_transfer.h).
+// What is larger goes in pieces (replica/map_transfer.h).
 inline constexpr size_t kMaxInlineMapBytes = size_t{512} << 10;
 
 // The whole map for one message; empty if it is too large.

@@ -12,7 +12,7 @@ PoolId fallback_pool(const ClusterMap& map, PoolId coded, PoolId index) {
   // SSDs that hold only the index are not sized for large objects, and all uploads stop when they are full.
   const bool has_index_ssds =
       map.pools[index.value].device_class == kSsdClass && map.pools[coded.value].device_class != kSsdClass;
-  if (map.format < kScaleFormat || !has_index_ssds) return index;
+  if (!has_index_ssds) return index;
   const auto is_hard_disk = [](const DeviceEntry& device) { return device.device_class == kHddClass; };
   const PoolEntry& pool = map.pools[kDefaultPool.value];
   const bool has_hard_disks =

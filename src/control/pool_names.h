@@ -13,10 +13,7 @@ namespace cairn::control {
 // An empty name means the default pool. Errors: not_found.
 inline Result<PoolId> pool_named(const ClusterMap& map, std::string_view name) {
   if (const auto pool = find_pool(map, name.empty() ? kDefaultPoolName : name)) return *pool;
-  return Error(Errc::not_found,
-               fmt::format("there is no pool '{}'; {}", printable(name),
-                           map.format < kGrowthFormat ? "pools need cluster format 2: cairn cluster upgrade"
-                                                      : "cairn pool list shows them"));
+  return Error(Errc::not_found, fmt::format("there is no pool '{}'; cairn pool list shows them", printable(name)));
 }
 
 // The same for volumes and file systems. Errors also: invalid_argument.

@@ -46,8 +46,7 @@ engine::HashRange equal_range(uint32_t index, uint32_t parts) {
   return {.first = static_cast<uint32_t>(begin_of(index)), .last = static_cast<uint32_t>(begin_of(index + 1) - 1)};
 }
 
-void upgrade_format(ClusterMap& map) {
-  if (std::exchange(map.format, kLatestFormat) >= kGrowthFormat) return;
+void add_default_pool(ClusterMap& map) {
   map.first_groups = map.group_count();
   map.pools = {{.name = std::string(kDefaultPoolName)}};
   for (uint32_t group = 0; group < map.group_count(); ++group) {
@@ -57,7 +56,6 @@ void upgrade_format(ClusterMap& map) {
 }
 
 PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<ReplicaEntry>>& groups) {
-  ASSERT(map.format >= kGrowthFormat);
   ASSERT(map.pools.size() < kMaxPools);
   const PoolId id(static_cast<uint8_t>(map.pools.size()));
   const auto count = static_cast<uint32_t>(groups.size());
@@ -89,7 +87,6 @@ engine::GroupId split_group(ClusterMap& map, engine::GroupId parent) {
 }
 
 engine::GroupId split_group(ClusterMap& map, engine::GroupId parent, uint32_t first_hash) {
-  ASSERT(map.format >= kGrowthFormat);
   GroupEntry& lower = map.groups.at(parent.value);
   ASSERT(lower.range.first < first_hash);
   ASSERT(first_hash <= lower.range.last);
@@ -134,7 +131,6 @@ std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_v
 uint32_t groups_per_range(const PoolEntry& pool) { return std::max(pool.code.width(), 1U); }
 
 Id128 new_keyed_id(const ClusterMap& map, PoolId pool, Id128 random) {
-  if (map.pools.empty()) return random;
   const std::vector<engine::GroupId>& groups = map.pools.at(pool.value).groups;
   return id_naming_group(groups[group_of(random, static_cast<uint32_t>(groups.size())).value], random);
 }
@@ -157,9 +153,7 @@ void index_pools(ClusterMap& map) {
 }
 
 Result<void> check_pools(const ClusterMap& map) {
-  if (map.pools.empty() != (map.format == kFirstFormat)) return invalid_map("the pools do not match the format");
-  if (map.pools.empty()) return {};
-  if (map.pools.size() > kMaxPools) return invalid_map(fmt::format("{} pools", map.pools.size()));
+  if (map.pools.empty() || map.pools.size() > kMaxPools) return invalid_map(fmt::format("{} pools", map.pools.size()));
   if (map.pools.front().name != kDefaultPoolName) return invalid_map("the first pool is not the default pool");
   if (map.first_groups == 0 || map.first_groups > map.group_count()) return invalid_map("the first groups are missing");
   if (map.bucket_pool.value >= map.pools.size()) return invalid_map("the pool for new buckets is missing");

@@ -16,11 +16,11 @@ inline constexpr std::string_view kDefaultPoolName = "default";
 // Part `index` of `parts`: the hashes that group_of() gives that number.
 engine::HashRange equal_range(uint32_t index, uint32_t parts);
 
-// To the latest format. The groups of format 1 become those of the default pool, and keep their chunks and keys.
-void upgrade_format(ClusterMap& map);
+// For a map without pools. All its groups become those of the default pool, with equal ranges in their order.
+void add_default_pool(ClusterMap& map);
 
 // Adds a pool with one empty group for each element of `groups`, which says where its replicas are. They are all
-// founders of their group. A coded pool's groups come set by set. The map has format 2 and fewer than kMaxPools pools.
+// founders of their group. A coded pool's groups come set by set. The map has fewer than kMaxPools pools.
 PoolId add_pool(ClusterMap& map, PoolEntry pool, const std::vector<std::vector<ReplicaEntry>>& groups);
 
 // Gives the upper half of the group's range to a new group with the same replicas, and returns that one. The keys stay
@@ -30,7 +30,6 @@ engine::GroupId split_group(ClusterMap& map, engine::GroupId parent);
 // The same for the hashes from `first_hash` on, which is in the range and not its first.
 engine::GroupId split_group(ClusterMap& map, engine::GroupId parent, uint32_t first_hash);
 
-// The default pool exists in every format.
 std::optional<PoolId> find_pool(const ClusterMap& map, std::string_view name);
 std::string_view name_of(const ClusterMap& map, PoolId pool);
 std::optional<PoolId> pool_of_storage_class(const ClusterMap& map, std::string_view storage_class);

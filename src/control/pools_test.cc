@@ -24,12 +24,10 @@ engine::ChunkId random_chunk(Rng& rng, PoolId pool) {
   return chunk;
 }
 
-TEST(Pools, AnUpgradeMovesNoChunkAndNoKey) {
+TEST(Pools, TheDefaultPoolPlacesChunksAndKeysAsFormat1Did) {
   SeededRng rng(1);
   for (const uint32_t groups : {1U, 3U, 16U, 20U, 4095U}) {
-    const ClusterMap before = map_with_groups(groups);
-    ClusterMap after = before;
-    upgrade_format(after);
+    const ClusterMap after = map_with_groups(groups);
     ASSERT_TRUE(after.check());
     for (uint32_t group = 0; group < groups; ++group) {
       const engine::HashRange range = after.groups[group].range;
@@ -38,8 +36,8 @@ TEST(Pools, AnUpgradeMovesNoChunkAndNoKey) {
     }
     for (int i = 0; i < 1000; ++i) {
       const engine::ChunkId chunk = random_chunk(rng, kDefaultPool);
-      ASSERT_EQ(after.group_of_chunk(chunk), before.group_of_chunk(chunk));
-      ASSERT_EQ(after.group_of_key(chunk), before.group_of_key(chunk));
+      ASSERT_EQ(after.group_of_chunk(chunk), group_of_chunk(chunk, groups));
+      ASSERT_EQ(after.group_of_key(chunk), group_named_by(chunk).value_or(group_of(chunk, groups)));
     }
   }
 }
@@ -47,7 +45,6 @@ TEST(Pools, AnUpgradeMovesNoChunkAndNoKey) {
 TEST(Pools, ASplitMovesOnlyChunksOfTheParent) {
   SeededRng rng(2);
   ClusterMap map = map_with_groups(3);
-  upgrade_format(map);
   for (int split = 0; split < 40; ++split) {
     const ClusterMap before = map;
     const engine::GroupId parent(static_cast<uint32_t>(rng.below(map.group_count())));
@@ -68,7 +65,6 @@ TEST(Pools, ASplitMovesOnlyChunksOfTheParent) {
 TEST(Pools, IdsStayInTheirPool) {
   SeededRng rng(3);
   ClusterMap map = map_with_groups(4);
-  upgrade_format(map);
   const ClusterMap before = map;
   const PoolId fast = add_pool(map, {.name = "fast", .domain = FailureDomain::rack, .device_class = "nvme"},
                                {3, map.groups[0].replicas});
@@ -88,7 +84,6 @@ TEST(Pools, IdsStayInTheirPool) {
 
 TEST(Pools, AMapWithAGapInItsRangesIsRejected) {
   ClusterMap map = map_with_groups(4);
-  upgrade_format(map);
   --map.groups[1].range.last;
   EXPECT_EQ(ClusterMap::decode(map.encode()).code(), Errc::corrupt);
 }

@@ -31,7 +31,7 @@ void replace_position(ClusterMap& map, engine::GroupId group, ReplicaEntry owner
   // In a position with a source, `replaced` is 1 if that source has all that the position acknowledged until now. It
   // lacks some if it was itself being rebuilt, or if another owner came in between.
   const bool is_source_complete = !entry.rebuilding && source == entry.replicas.front();
-  entry.replaced = map.format >= kScaleFormat && is_source_complete ? 1 : 0;
+  entry.replaced = is_source_complete ? 1 : 0;
   entry.replicas = {owner};
   if (source && source != owner) entry.replicas.push_back(*source);
   entry.placed = entry.epoch;

@@ -110,7 +110,7 @@ bool is_urgent(const ClusterMap& map, const SplitLoad& load, const PoolLimits& l
 // A split gives away the upper part, so the child's range follows the parent's.
 std::optional<engine::GroupId> latest_child(const ClusterMap& map, engine::GroupId group) {
   const GroupEntry* entry = map.find_group(group);
-  if (map.pools.empty() || entry == nullptr || entry->range.last == UINT32_MAX) return std::nullopt;
+  if (entry == nullptr || entry->range.last == UINT32_MAX) return std::nullopt;
   const auto begin_of = [&map](engine::GroupId other) { return map.groups[other.value].range.first; };
   const engine::GroupId next =
       std::ranges::upper_bound(map.pools[entry->pool.value].groups, entry->range.last, {}, begin_of)[entry->position];
@@ -120,7 +120,6 @@ std::optional<engine::GroupId> latest_child(const ClusterMap& map, engine::Group
 
 std::vector<Cut> groups_to_split(const ClusterMap& map, const SplitLoad& load) {
   std::vector<Cut> wanted;
-  if (map.format < kGrowthFormat) return wanted;
   const std::vector<PoolLimits> limits = limits_of_pools(map, load);
   const std::map<engine::GroupId, Cut> for_widths = cuts_for_widths(map);
   const size_t most = std::min<size_t>(kSplitsAtOnce, kMaxGroups - map.group_count());

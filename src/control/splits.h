@@ -40,7 +40,7 @@ struct Cut {
 };
 
 // The groups to split next: those whose pool has too few groups for its shards or nodes, those that are too large
-// or too busy, and those of windows that are to be wider. None in format 1. The groups of a set come together, in the
+// or too busy, and those of windows that are to be wider. The groups of a set come together, in the
 // order of their positions.
 std::vector<Cut> groups_to_split(const ClusterMap& map, const SplitLoad& load);
 

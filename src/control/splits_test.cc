@@ -14,7 +14,6 @@ class SplitsTest : public ::testing::Test {
     const Id128 node{{1}};
     map_ = *make_single_node_map(Id128{{9}}, {.id = node, .name = "n", .address = "a"},
                                  {{.id = Id128{{2, 1}}, .node = node, .shards = shards}}, groups);
-    upgrade_format(map_);
   }
   void add_device(const Id128& node, uint32_t shards) {
     const Id128 id{{2, static_cast<uint8_t>(map_.devices.size() + 1)}};

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "control/pools.h"
 
 namespace cairn::control {
 namespace {
@@ -36,7 +35,6 @@ double share_of(const ClusterMap& map, engine::GroupId group) {
 
 Topology::Topology(const ClusterMap& map)
     : map_(map),
-      default_pool_{.name = std::string(kDefaultPoolName)},
       first_shards_{0},
       racks_(number_domains(map, FailureDomain::rack)),
       zones_(number_domains(map, FailureDomain::zone)) {
@@ -47,8 +45,6 @@ Topology::Topology(const ClusterMap& map)
     nodes_.push_back(nodes.at(map.devices[device].node));
     first_shards_.push_back(first_shards_.back() + map.devices[device].shards);
   }
-  if (!map.pools.empty()) return;
-  for (uint32_t group = 0; group < map.group_count(); ++group) default_pool_.groups.emplace_back(group);
 }
 
 std::optional<Slot> Topology::find(const ReplicaEntry& place) const {
@@ -64,7 +60,7 @@ Slot Topology::slot_of(const ReplicaEntry& place) const {
 }
 
 std::vector<PoolId> Topology::pools() const {
-  std::vector<PoolId> all = {kDefaultPool};
+  std::vector<PoolId> all;
   while (all.size() < map_.pools.size()) all.emplace_back(static_cast<uint8_t>(all.size()));
   return all;
 }

@@ -49,9 +49,8 @@ class Topology {
     return (map_.devices[slot.device].first_shard + slot.shard) % map_.nodes[node_of(slot)].poll_groups;
   }
 
-  // A map of format 1 has the default pool.
   std::vector<PoolId> pools() const;
-  const PoolEntry& pool(PoolId pool) const { return map_.pools.empty() ? default_pool_ : map_.pools[pool.value]; }
+  const PoolEntry& pool(PoolId pool) const { return map_.pools[pool.value]; }
   bool has_class_of(PoolId pool, uint32_t device) const;
   // The device has the pool's class, its node has the label of the pool's failure domain, and neither is draining.
   bool allows(PoolId pool, uint32_t device) const;
@@ -60,7 +59,6 @@ class Topology {
 
  private:
   const ClusterMap& map_;
-  PoolEntry default_pool_;
   std::map<Id128, uint32_t> devices_;
   std::vector<uint32_t> nodes_;       // by device
   std::vector<size_t> first_shards_;  // by device, and one more

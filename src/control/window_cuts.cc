@@ -86,7 +86,7 @@ Cut middle_cut(const ClusterMap& map, engine::GroupId group, const GroupUsage& u
   const engine::HashRange range = map.range_of(group);
   const auto middle = static_cast<uint32_t>(range.first + range.size() / 2);
   const bool has_whole_windows = range.first % kHashesPerWindow == 0 && range.size() % kHashesPerWindow == 0;
-  if (map.format >= kScaleFormat && (has_whole_windows || !usage.windows.empty())) {
+  if (has_whole_windows || !usage.windows.empty()) {
     if (const auto cut = cut_at_end_of(map, group, window_of_hash(middle))) return *cut;
   }
   return {.group = group, .first_hash = middle, .widens = !usage.windows.empty()};

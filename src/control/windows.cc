@@ -49,8 +49,6 @@ uint32_t wanted_width(const ClusterMap& map, PoolId pool, engine::Window window)
 }
 
 Result<void> widen_window(ClusterMap& map, PoolId pool, engine::Window window, uint32_t width) {
-  if (map.format < kScaleFormat)
-    return Error(Errc::unsupported, "a volume's width needs cluster format 4: run 'cairn cluster upgrade'");
   if (pool.value >= map.pools.size() || map.pools[pool.value].removed)
     return Error(Errc::not_found, "the volume's pool does not exist");
   if (map.code_of(pool)) return Error(Errc::invalid_argument, "an erasure-coded pool can't hold volumes");

@@ -32,7 +32,7 @@ std::optional<Id128> leading_node(const ClusterMap& map, PoolId pool, engine::Wi
 uint32_t wanted_width(const ClusterMap& map, PoolId pool, engine::Window window);
 
 // Asks the planner for at least `width` groups. It changes nothing if wanted_width() is that high, and never changes
-// the epoch. Errors: unsupported (before format 4), not_found, invalid_argument, no_space (too many groups).
+// the epoch. Errors: not_found, invalid_argument, no_space (too many groups).
 Result<void> widen_window(ClusterMap& map, PoolId pool, engine::Window window, uint32_t width);
 
 }  // namespace cairn::control

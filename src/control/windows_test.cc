@@ -21,7 +21,6 @@ class WindowsTest : public ::testing::Test {
   void make(uint32_t groups) {
     map_ = *make_single_node_map(Id128{{9}}, {.id = kNode, .name = "n", .address = "a", .poll_groups = 4},
                                  {{.id = kDevice, .node = kNode, .shards = 4}}, groups);
-    upgrade_format(map_);
   }
   // Each map must also arrive as a delta.
   void widen(engine::Window window, uint32_t width) {
@@ -76,8 +75,6 @@ TEST_F(WindowsTest, BadWidthsAreRefused) {
   EXPECT_EQ(widen_window(map_, kDefaultPool, 1, 0).code(), Errc::invalid_argument);
   EXPECT_EQ(widen_window(map_, kDefaultPool, 1, kMaxWindowWidth + 1).code(), Errc::invalid_argument);
   EXPECT_EQ(widen_window(map_, PoolId(1), 1, 2).code(), Errc::not_found);
-  map_.format = kRecoveryFormat;
-  EXPECT_EQ(widen_window(map_, kDefaultPool, 1, 2).code(), Errc::unsupported);
 }
 
 TEST_F(WindowsTest, ASingleNodePutsAWindowOnDifferentShards) {

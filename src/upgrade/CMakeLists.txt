@@ -1,0 +1,1 @@
+cairn_module(upgrade DEPS cairn_base cairn_control)
