@@ -21,7 +21,6 @@ TEST(DeviceMove, LeavesTheSplitOfASingleReplicaPending) {
   ModelCluster model(1, 1);
   model.add_node();
   control::ClusterMap map = model.map;
-  control::upgrade_format(map);
   control::split_group(map, engine::GroupId(0));
   ++map.epoch;
   const control::GroupEntry& child = map.groups.back();

@@ -32,7 +32,6 @@ Result<control::ClusterMap> first_map_of(uint32_t hard_disks, uint32_t ssds, Pro
     shards.push_back({.place = {map.devices.back().id, 0}, .total_bytes = number < hard_disks ? 20 * kTiB : kTiB});
   }
   TRY(map, control::make_single_node_map(Id128{{2}}, map.nodes.front(), map.devices, 8));
-  control::upgrade_format(map);
   return with_first_pools(map, shards, protection);
 }
 
@@ -119,7 +118,6 @@ TEST(MediaClasses, AdviceDropsAClassThatHasTooFewPlaces) {
 
 TEST(MediaClasses, AnIndexNeedsSsdsInEnoughFailureDomains) {
   ModelCluster model = cluster_of(3, 4);
-  control::upgrade_format(model.map);
   for (control::DeviceEntry& device : model.map.devices) device.device_class = kHddClass;
   const auto index_class_with_ssd_on = [&model](uint32_t node, const std::string& pool) {
     model.add_device(node);

@@ -6,7 +6,6 @@
 #include <set>
 #include <span>
 
-#include "control/pools.h"
 #include "reactor/address.h"
 
 namespace cairn::cluster {
@@ -38,7 +37,7 @@ Formats formats_of(const Survey& survey) {
       continue;
     }
     formats.releases[node.id] = {.version = report->version, .format = report->format};
-    if (report->format < control::kLatestFormat) formats.old_nodes.push_back(node.name);
+    if (report->format < upgrade::kLatestFormat) formats.old_nodes.push_back(node.name);
     for (const std::string& peer : report->old_clients) hosts.insert(host_of_client(peer, node));
   }
   // An old node is an old client of the others, and can't be told from a gateway process on its machine.
@@ -68,12 +67,12 @@ Result<void> check_format_step(const Formats& formats, bool force) {
 }
 
 Result<void> take_format_step(control::ClusterMap& map, const Formats& checked) {
-  if (map.format >= control::kLatestFormat) return {};
+  if (upgrade::is_stepped(map)) return {};
   for (const control::NodeEntry& node : map.nodes) {
     if (checked.releases.contains(node.id)) continue;
     return Error(Errc::busy, fmt::format("node {} has just joined; run this again", node.name));
   }
-  control::upgrade_format(map);
+  upgrade::take_step(map);
   return {};
 }
 

@@ -7,15 +7,16 @@
 #include <vector>
 
 #include "cluster/survey.h"
+#include "upgrade/formats.h"
 
 namespace cairn::cluster {
 
 struct Formats {
   struct Release {
-    std::string version{};  // empty: it reports none
-    uint32_t format = 0;    // the highest that it knows
+    std::string version{};
+    uint32_t format = 0;  // the highest that it knows
   };
-  uint32_t current = control::kFirstFormat;
+  uint32_t current = upgrade::kPreviousFormat;
   std::map<Id128, Release> releases{};  // of the nodes that respond
   // By name.
   std::vector<std::string> old_nodes{};
@@ -23,7 +24,7 @@ struct Formats {
   // Hosts that run gateway processes, mounts or tools of an older release.
   std::vector<std::string> old_clients{};
 
-  bool is_latest() const { return current >= control::kLatestFormat; }
+  bool is_latest() const { return current >= upgrade::kLatestFormat; }
 };
 
 Formats formats_of(const Survey& survey);

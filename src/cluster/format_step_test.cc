@@ -13,9 +13,8 @@ class FormatStep : public ::testing::Test {
   FormatStep() {
     for (uint8_t number = 1; number <= 3; ++number) {
       survey_.map.nodes.push_back({.id = id_of(number), .name = "n" + std::to_string(number), .address = ""});
-      survey_.nodes[id_of(number)] = {.state = NodeState::up, .report = NodeReport{.format = control::kLatestFormat}};
+      survey_.nodes[id_of(number)] = {.state = NodeState::up, .report = NodeReport{.format = upgrade::kLatestFormat}};
     }
-    survey_.map.groups.resize(4);
   }
 
   static Id128 id_of(uint8_t number) {
@@ -33,7 +32,7 @@ class FormatStep : public ::testing::Test {
 };
 
 TEST_F(FormatStep, NamesOldAndSilentNodesAlsoWhenForced) {
-  report(2) = *NodeReport::decode(NodeReport{.format = 0}.encode());
+  report(2) = NodeReport{.format = upgrade::kPreviousFormat};
   report(3).reset();
   EXPECT_THAT(refusal(true), HasSubstr("older release: n2 "));
   EXPECT_THAT(refusal(true), HasSubstr("do not respond: n3 "));
@@ -51,9 +50,9 @@ TEST_F(FormatStep, RefusesANodeThatJoinedAfterTheCheck) {
   control::ClusterMap grown = survey_.map;
   grown.nodes.push_back({.id = id_of(4), .name = "n4", .address = ""});
   EXPECT_EQ(take_format_step(grown, checked).code(), Errc::busy);
-  EXPECT_EQ(grown.format, control::kFirstFormat);
+  EXPECT_EQ(grown.format, upgrade::kPreviousFormat);
   EXPECT_TRUE(take_format_step(survey_.map, checked));
-  EXPECT_EQ(survey_.map.format, control::kLatestFormat);
+  EXPECT_EQ(survey_.map.format, upgrade::kLatestFormat);
 }
 
 }  // namespace

@@ -82,7 +82,6 @@ TEST(Health, AvailableSpaceIsWhatFitsAfterReplication) {
 
 TEST(Health, CountsTheDevicesOfOneDiskAsOneFailureDomain) {
   ModelCluster model(4, 3);
-  control::upgrade_format(model.map);
   model.copies_locally = true;
   model.map.pools.front().domain = control::FailureDomain::device;
   const std::string first = model.add_device(0).to_string().substr(0, 8);
@@ -217,7 +216,6 @@ TEST(Health, PromisesNoRebuildOfAnOnlyCopy) {
       "the node has the only copy of some data in 'default', which can't be rebuilt, and which its removal discards");
 
   ModelCluster mixed = cluster_of(3, 16);
-  control::upgrade_format(mixed.map);
   ASSERT_EQ(mixed.apply(create_pool(mixed.survey(), "scratch", {.replicas = 1})), Errc::ok);
   mixed.settle();
   mixed.down = unreplicated.down;
@@ -283,7 +281,6 @@ TEST(Health, ADrainingNodeCountsItsDroppedCopiesAsReplicas) {
 
 TEST(Health, MirrorsThatHaveFormedAClusterLackNodesAndNotRoom) {
   ModelCluster model = cluster_of(1, 8);
-  control::upgrade_format(model.map);
   for (int device = 0; device < 2; ++device) model.add_device(0);
   model.map.pools.front().domain = control::FailureDomain::device;
   model.settle();
@@ -295,7 +292,6 @@ TEST(Health, MirrorsThatHaveFormedAClusterLackNodesAndNotRoom) {
 // One node with three replicas on three devices.
 ModelCluster mirrored_node() {
   ModelCluster model = cluster_of(1, 8);
-  control::upgrade_format(model.map);
   for (int device = 0; device < 2; ++device) model.add_device(0);
   model.map.pools.front().domain = control::FailureDomain::device;
   model.settle();

@@ -173,10 +173,6 @@ Result<MapChange> begin_maintenance(const Survey& survey, const control::NodeEnt
   if (!survey.map.is_cluster())
     return Error(Errc::condition_failed,
                  "this node is not part of a cluster, so all data would be unavailable without it");
-  if (survey.map.format < control::kScaleFormat) {
-    return Error(Errc::condition_failed,
-                 "maintenance needs cluster format 4; when all nodes run this release, run: cairn cluster upgrade");
-  }
   if (node.removing) return Error(Errc::condition_failed, fmt::format("node {} is being removed", node.name));
   if (const std::string harm = harm_of_stopping(survey, assess(survey), node.id); !harm.empty()) {
     return Error(Errc::condition_failed,

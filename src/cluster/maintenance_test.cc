@@ -10,10 +10,7 @@ namespace {
 
 class MaintenanceTest : public testing::Test {
  protected:
-  void form(uint32_t nodes, uint32_t replicas = 3) {
-    model_ = cluster_of(nodes, 8, replicas);
-    control::upgrade_format(model_.map);
-  }
+  void form(uint32_t nodes, uint32_t replicas = 3) { model_ = cluster_of(nodes, 8, replicas); }
   Result<MapChange> begin(uint32_t node) const {
     return begin_maintenance(model_.survey(), model_.map.nodes[node], seconds(3600));
   }
@@ -170,12 +167,6 @@ TEST_F(MaintenanceTest, RefusesWhileALinkBetweenTheOthersIsCut) {
   ASSERT_FALSE(refused);
   EXPECT_THAT(refused.error().message(), testing::HasSubstr("node n0 can't call node n1; repair"));
   for (const size_t end : {0, 1}) EXPECT_TRUE(begin_maintenance(survey, survey.map.nodes[end], seconds(60)));
-}
-
-TEST_F(MaintenanceTest, NeedsTheFormatThatStoresIt) {
-  form(3);
-  model_.map.format = control::kRecoveryFormat;
-  EXPECT_THAT(refusal(0), testing::HasSubstr("cairn cluster upgrade"));
 }
 
 TEST_F(MaintenanceTest, EndsWithARemovalOrAfterAWrongClock) {

@@ -148,7 +148,6 @@ control::ClusterMap with_new_etcd(control::ClusterMap map, const control::NodeEn
 
 std::set<engine::GroupId> unreplicated_groups_on(const Survey& survey, const Id128& owner) {
   std::set<engine::GroupId> found;
-  if (survey.map.format < control::kRecoveryFormat) return found;
   const auto is_there = [&](const ReplicaCondition& replica) {
     return replica.node == owner || replica.place.device == owner;
   };

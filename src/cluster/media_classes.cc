@@ -14,14 +14,14 @@ bool has_mixed_media(const control::ClusterMap& map) {
   const auto has = [&map](const std::string& name) {
     return std::ranges::count(map.devices, name, &control::DeviceEntry::device_class) > 0;
   };
-  return map.format >= control::kScaleFormat && has(kHddClass) && has(kSsdClass);
+  return has(kHddClass) && has(kSsdClass);
 }
 
 void settle_media_classes(control::ClusterMap& map, size_t first_new) {
   if (has_mixed_media(map)) return;
   for (control::DeviceEntry& device : std::span(map.devices).subspan(first_new)) {
     const bool is_selected = std::ranges::count(map.pools, device.device_class, &control::PoolEntry::device_class) > 0;
-    if (!is_selected || map.format < control::kScaleFormat) device.device_class.clear();
+    if (!is_selected) device.device_class.clear();
   }
 }
 

@@ -11,10 +11,12 @@
 #include "cluster/health/group_gauges.h"
 #include "cluster/join/token.h"
 #include "reactor/address.h"
+#include "reactor/backoff.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
 #include "replica/old_clients.h"
 #include "replica/small_or_data.h"
+#include "upgrade/formats.h"
 
 namespace cairn::cluster {
 namespace {
@@ -163,11 +165,10 @@ Task<Result<void>> Member::change(MapChange change) {
     local_controller_.wake();
     co_return applied;
   }
-  for (const Time until = context_.reactor.now() + kEtcdGraceTime;;) {
-    Result<void> changed = co_await controller_.change(change);
-    if (changed.code() != Errc::unavailable || context_.reactor.now() >= until || plane_ == nullptr) co_return changed;
-    CO_TRY(co_await context_.reactor.sleep(kEtcdRetryPause));
-  }
+  co_return co_await retry(
+      context_.reactor, {kEtcdRetryPause}, context_.reactor.now() + kEtcdGraceTime, {},
+      [&] { return controller_.change(change); },
+      [this](Errc code) { return code == Errc::unavailable && plane_ != nullptr; });
 }
 
 Task<Survey> Member::survey_with_buckets() {
@@ -180,11 +181,9 @@ Task<Survey> Member::survey_with_buckets() {
 
 Task<Health> Member::health() {
   Survey survey = co_await controller_.survey();
-  const Time until = context_.reactor.now() + kElectionWait;
-  for (ElectionWatch elections; context_.reactor.now() < until && elections.should_wait(survey);) {
-    if (!co_await context_.reactor.sleep(kElectionPoll)) break;
+  Backoff backoff(context_.reactor, {kElectionPoll}, context_.reactor.now() + kElectionWait, {});
+  for (ElectionWatch elections; elections.should_wait(survey) && co_await backoff.wait();)
     survey = co_await controller_.survey();
-  }
   Health health = health_of(survey);
   const bool has_weaker_pool = has_weaker_replicated_pool(health);
   const bool has_removed_pool = std::ranges::any_of(survey.map.pools, &control::PoolEntry::removed);
@@ -210,9 +209,9 @@ Task<Result<void>> Member::reconfigure(std::function<Result<MapChange>(const Sur
   CO_TRY(co_await change(prepared));
   // The next command may go to another node.
   const uint64_t epoch = local_.map().epoch;
-  for (const Time until = context_.reactor.now() + kSpreadTime; context_.reactor.now() < until;) {
-    if (has_spread(co_await controller_.survey(), epoch, before.map.pools.size())) break;
-    if (!co_await context_.reactor.sleep(kSpreadPause) || (before.map.is_cluster() && plane_ == nullptr)) break;
+  Backoff backoff(context_.reactor, {kSpreadPause}, context_.reactor.now() + kSpreadTime, {});
+  while (!has_spread(co_await controller_.survey(), epoch, before.map.pools.size())) {
+    if (!co_await backoff.wait() || (before.map.is_cluster() && plane_ == nullptr)) break;
   }
   co_return Result<void>();
 }
@@ -236,7 +235,7 @@ Task<Result<void>> Member::init(uint32_t replicas, bool trusted_network) {
   CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
   control::ClusterMap map = with_new_etcd(local_.map(), prepared.own.node);
   set_cluster_replicas(map, replicas);
-  map.encrypts_network = !trusted_network && !prepared.trusts_network && map.format >= control::kScaleFormat;
+  map.encrypts_network = !trusted_network && !prepared.trusts_network;
   const Result<void> founded = co_await controller_.found(*prepared.plane, std::move(map));
   co_await context_.founder.conclude();
   CO_TRY(founded);
@@ -249,7 +248,7 @@ Task<Result<void>> Member::init(uint32_t replicas, bool trusted_network) {
 
 Task<Result<uint32_t>> Member::upgrade(bool force) {
   const uint32_t before = local_.map().format;
-  if (before >= control::kLatestFormat) co_return before;
+  if (upgrade::is_stepped(local_.map())) co_return before;
   CO_TRY(co_await reconfigure([force](const Survey& survey) -> Result<MapChange> {
     const Formats formats = formats_of(survey);
     if (Result<void> checked = check_format_step(formats, force); !checked) {
@@ -257,7 +256,7 @@ Task<Result<uint32_t>> Member::upgrade(bool force) {
     }
     return MapChange([formats](control::ClusterMap& map) { return take_format_step(map, formats); });
   }));
-  LOG(info, "the cluster format was upgraded from {} to {}", before, control::kLatestFormat);
+  LOG(info, "the cluster format was upgraded from {} to {}", before, upgrade::kLatestFormat);
   co_return before;
 }
 
@@ -269,7 +268,7 @@ Result<IssuedToken> Member::token(Duration valid_for) {
   for (const control::NodeEntry& node : map.nodes) {
     if (!peers_.answers(node.id)) continue;
     const bool is_own = node.id == context_.watch.node;
-    const std::string& host = is_own && map.format >= control::kRecoveryFormat ? addresses_.own().host : node.host;
+    const std::string& host = is_own ? addresses_.own().host : node.host;
     addresses.insert(is_own ? addresses.begin() : addresses.end(),
                      host.empty() ? node.address : host + node.address.substr(node.address.rfind(':')));
   }
@@ -285,7 +284,7 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
                                                         srpc::Message<methods::JoinRequest> request) {
   if (plane_ == nullptr) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(const srpc::SharedKey secret, check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));
-  if (local_.map().format > replica::format_of_features(context.features)) {
+  if (!replica::can_read_map(context.features, local_.map())) {
     // The only code with which an older release shows the message as it is, and tries no other node.
     co_return Error(Errc::permission_denied,
                     fmt::format("the cluster uses format {}, which this cairnd does not know; install the release that "
@@ -295,12 +294,10 @@ Task<Result<srpc::Message<srpc::None>>> Member::on_join(srpc::CallContext& conte
   // The quorum of etcd may depend on the member that returns.
   const bool needs_etcd = request.tail != methods::kRenewTail;
   // Said now, the joiner has changed nothing yet.
-  for (const Time until = context_.reactor.now() + kEtcdGraceTime; needs_etcd && !controller_.etcd_problem().empty();) {
-    if (context_.reactor.now() >= until || plane_ == nullptr) {
-      co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
-    }
-    CO_TRY(co_await context_.reactor.sleep(kEtcdRetryPause, context.cancel));
-  }
+  const auto may_join = [&] { return !needs_etcd || controller_.etcd_problem().empty(); };
+  (void)co_await poll_until(context_.reactor, {kEtcdRetryPause}, context_.reactor.now() + kEtcdGraceTime,
+                            context.cancel, [&] { return may_join() || plane_ == nullptr; });
+  if (!may_join()) co_return Error(Errc::unavailable, "no node can join while etcd is unavailable; see cairn health");
   if (local_.is_rotating_keys()) co_return Error(Errc::permission_denied, kNoJoinInRotation);
   // The keys may have changed during the wait.
   CO_TRY(check_request(request.meta, context_.watch.keys.accepted(), now_unix_s()));

@@ -156,10 +156,8 @@ Task<Result<void>> PeerWatch::ping(Peer* peer) {
       context_.clock->note_peer(context_.local.map(), peer->entry.id, static_cast<int64_t>(its_unix_ns));
     }
   }
-  // A node in format 1 sends the whole map or nothing, and may not know the method.
-  const bool may_fetch = reply.data.empty() || context_.local.map().format > control::kFirstFormat;
   (void)co_await take_update(std::move(reply.data));
-  if (may_fetch && peer->epoch > context_.local.map().epoch && !std::exchange(fetching_, true)) {
+  if (peer->epoch > context_.local.map().epoch && !std::exchange(fetching_, true)) {
     scope_.spawn(&PeerWatch::fetch_map, this, peer->channel);
   }
   co_return Result<void>();

@@ -49,8 +49,7 @@ void align_removed_pools(control::ClusterMap& map) {
 // The default pool's count is the map's, which other pools may have inherited.
 void apply_rule(const PoolRule& rule, control::PoolId pool, control::ClusterMap& map) {
   control::PoolEntry& entry = map.pools[pool.value];
-  entry.had_storage_classes |=
-      map.format >= control::kScaleFormat && rule.storage_classes && !entry.storage_classes.empty();
+  entry.had_storage_classes |= rule.storage_classes && !entry.storage_classes.empty();
   apply_rule(rule, entry);
   choose_for_new_buckets(rule, pool, map);
   if (pool != control::kDefaultPool) return;
@@ -216,14 +215,12 @@ Result<MapChange> add_coded_pool(const Survey& survey, control::PoolEntry pool, 
 
 void set_cluster_replicas(control::ClusterMap& map, uint32_t replicas) {
   map.replicas = replicas;
-  if (map.pools.empty()) return;
   map.pools.front().replicas = 0;
   map.pools.front().domain = std::max(map.pools.front().domain, control::FailureDomain::node);
   align_removed_pools(map);
 }
 
 Result<MapChange> create_pool(const Survey& survey, const std::string& name, const PoolRule& rule) {
-  TRY(require_pools(survey.map));
   if (name.empty()) return Error(Errc::invalid_argument, "a pool needs a name");
   TRY(check_label("pool name", name));
   using Code = control::ErasureCode;
@@ -252,7 +249,6 @@ Result<MapChange> create_pool(const Survey& survey, const std::string& name, con
 }
 
 Result<MapChange> change_pool(const Survey& survey, const std::string& name, PoolRule rule) {
-  TRY(require_pools(survey.map));
   TRY(const control::PoolId pool, control::pool_named(survey.map, name));
   if (rule.code) {
     return Error(Errc::invalid_argument,
@@ -280,10 +276,6 @@ Result<MapChange> change_pool(const Survey& survey, const std::string& name, Poo
 Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
   TRY(const control::PoolId pool, control::pool_named(survey.map, name));
   if (pool == control::kDefaultPool) return Error(Errc::invalid_argument, "the default pool can't be removed");
-  if (survey.map.format < control::kRecoveryFormat) {
-    return Error(Errc::condition_failed,
-                 "removing a pool needs cluster format 3; when all nodes run this release, run: cairn cluster upgrade");
-  }
   for (const control::PoolEntry& other : survey.map.pools) {
     if (!other.code || other.removed || other.index_pool != pool) continue;
     return Error(Errc::condition_failed,
@@ -317,7 +309,6 @@ Result<MapChange> remove_pool(const Survey& survey, const std::string& name) {
 }
 
 Result<MapChange> label_node(const Survey& survey, std::string_view node, const NodeLabels& labels) {
-  TRY(require_pools(survey.map));
   TRY(check_label("rack name", labels.rack.value_or("")));
   TRY(check_label("zone name", labels.zone.value_or("")));
   TRY(const control::NodeEntry found, find_node(survey.map, node));
@@ -331,7 +322,6 @@ Result<MapChange> label_node(const Survey& survey, std::string_view node, const 
 }
 
 Result<MapChange> label_device(const Survey& survey, const Id128& device, const std::string& device_class) {
-  TRY(require_pools(survey.map));
   TRY(check_label("device class", device_class));
   if (device_class == kAnyClass) {
     return Error(Errc::invalid_argument, "'any' is reserved for pools; an empty class removes a device's class");

@@ -1,7 +1,7 @@
 // The changes of pools, and of the labels that pools refer to. Each function checks against a survey that the change
 // is valid and can be met, and returns it for the current map.
 //
-// Errors of all: invalid_argument, not_found, condition_failed (also in cluster format 1), no_space.
+// Errors of all: invalid_argument, not_found, condition_failed, no_space.
 #pragma once
 
 #include <cstdint>

@@ -17,7 +17,6 @@ using control::FailureDomain;
 
 ModelCluster pooled_cluster(uint32_t nodes, uint32_t groups = 32, uint32_t replicas = 3) {
   ModelCluster model = cluster_of(nodes, groups, replicas);
-  control::upgrade_format(model.map);
   model.pool_bytes = 64 * kMiB;
   model.settle();
   model.copies = 0;
@@ -75,16 +74,6 @@ void expect_shares_even(const ModelCluster& model) {
   for (const control::NodeEntry& node : model.map.nodes) {
     EXPECT_NEAR(held[node.id], mean * model.map.replicas, std::max(largest, 0.05 * mean * model.map.replicas));
     EXPECT_NEAR(led[node.id], mean, std::max(largest, 0.05 * mean));
-  }
-}
-
-TEST(Pools, NeedTheSecondFormat) {
-  const Survey survey = cluster_of(3).survey();
-  for (const auto& change :
-       {create_pool(survey, "p", {}), change_pool(survey, "default", {.replicas = 2}),
-        label_node(survey, "n0", {.rack = "a"}), label_device(survey, survey.map.devices[0].id, "ssd")}) {
-    ASSERT_FALSE(change);
-    EXPECT_THAT(change.error().message(), testing::HasSubstr("cairn cluster upgrade"));
   }
 }
 
@@ -205,7 +194,6 @@ TEST(Pools, ANewNodeReceivesItsShareOfUnequalGroups) {
     for (const uint32_t splits : {16U, 37U}) {
       SCOPED_TRACE(testing::Message() << shards << " shards, " << splits << " splits");
       ModelCluster model(64, 3, shards);
-      control::upgrade_format(model.map);
       model.pool_bytes = 512 * kMiB;
       for (uint32_t group = 0; group < splits; ++group) model.split(group);
       model.add_node(shards);

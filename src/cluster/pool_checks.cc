@@ -57,13 +57,6 @@ Result<void> check_coded_rule(const PoolRule& rule, const control::PoolEntry& po
 
 }  // namespace
 
-Result<void> require_pools(const control::ClusterMap& map) {
-  if (map.format >= control::kGrowthFormat) return {};
-  return Error(Errc::condition_failed,
-               "pools, racks, zones and device classes need cluster format 2; when all nodes "
-               "run this release, run: cairn cluster upgrade");
-}
-
 Result<void> check_label(std::string_view what, std::string_view label) {
   const auto is_alphanumeric = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
@@ -81,13 +74,6 @@ Result<void> check_label(std::string_view what, std::string_view label) {
 
 Result<void> check_rule(const control::ClusterMap& map, const PoolRule& rule, const control::PoolEntry& pool) {
   TRY(check_label("device class", rule.device_class.value_or("")));
-  const bool needs_format =
-      rule.code || rule.storage_classes || rule.for_new_buckets || rule.domain == control::FailureDomain::device;
-  if (needs_format && map.format < control::kRecoveryFormat) {
-    return Error(Errc::condition_failed,
-                 "erasure coding, the failure domain device, storage classes and a pool for new buckets need cluster "
-                 "format 3; when all nodes run this release, run: cairn cluster upgrade");
-  }
   if (rule.storage_classes) TRY(check_storage_classes(map, pool.name, *rule.storage_classes));
   TRY(check_coded_rule(rule, pool));
   const uint64_t replicas = rule.replicas.value_or(1);

@@ -7,7 +7,6 @@
 
 namespace cairn::cluster {
 
-Result<void> require_pools(const control::ClusterMap& map);
 // An empty one is valid.
 Result<void> check_label(std::string_view what, std::string_view label);
 Result<void> check_rule(const control::ClusterMap& map, const PoolRule& rule, const control::PoolEntry& pool);

@@ -4,6 +4,7 @@
 #include "control/sealed_message.h"
 #include "replica/group.h"
 #include "replica/group_host.h"
+#include "upgrade/old_admin_texts.h"
 
 namespace cairn::cluster {
 namespace {
@@ -105,15 +106,8 @@ Alarm decode_alarm(const proto::Alarm& in) {
   using LostKeys = Alarm::LostKeys;
   const auto lost_keys =
       static_cast<LostKeys>(std::min<uint32_t>(in.lost_keys(), std::to_underlying(LostKeys::only_copy)));
-  Alarm alarm{in.code(),   in.what(), in.danger(), in.cure(), in.unhealthy(), duration_of(in.since_ms()),
-              in.device(), lost_keys};
-  // Releases before cluster format 4 send only the text.
-  constexpr std::string_view kPrefix = "device ";
-  if (in.has_device() || !alarm.what.starts_with(kPrefix)) return alarm;
-  alarm.device = alarm.what.substr(kPrefix.size(), 8);
-  if (alarm.code == kMetadataAlarm && !alarm.danger.starts_with("nothing is lost"))
-    alarm.lost_keys = LostKeys::one_copy;
-  return alarm;
+  return {in.code(),   in.what(), in.danger(), in.cure(), in.unhealthy(), duration_of(in.since_ms()),
+          in.device(), lost_keys};
 }
 
 void encode_dropped(const DroppedReport& copy, proto::Dropped& out) {
@@ -244,6 +238,7 @@ std::string NodeReport::encode() const {
     out.set_hangs(shard.hangs);
     out.set_slow_latency_ms(shard.slow_latency.ms());
     out.set_rotational(shard.rotational);
+    if (!shard.problem.empty() || shard.corrupt) out.set_corrupt(shard.corrupt);
   }
   for (const ReplicaReport& replica : replicas) {
     proto::Replica& out = *message.add_replicas();
@@ -293,7 +288,7 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
     report.unheard.push_back(id);
   }
   report.version = message.version();
-  report.format = std::max(message.format(), control::kFirstFormat);
+  report.format = message.format();
   report.old_clients = {message.old_clients().begin(), message.old_clients().end()};
   for (const proto::Alarm& alarm : message.alarms()) report.alarms.push_back(decode_alarm(alarm));
   for (const proto::Dropped& copy : message.dropped()) {
@@ -301,16 +296,18 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
   }
   for (const proto::Shard& shard : message.shards()) {
     TRY(const Id128 device, control::parse_id(shard.device(), kWhat));
-    report.shards.push_back({.place = {.device = device, .shard = shard.shard()},
-                             .total_bytes = shard.total_bytes(),
-                             .used_bytes = shard.used_bytes(),
-                             .reserve_bytes = shard.reserve_bytes(),
-                             .damaged_pages = shard.damaged_pages(),
-                             .problem = shard.problem(),
-                             .failed_for = duration_of(shard.failed_ms()),
-                             .hangs = shard.hangs(),
-                             .slow_latency = duration_of(shard.slow_latency_ms()),
-                             .rotational = shard.rotational()});
+    report.shards.push_back(
+        {.place = {.device = device, .shard = shard.shard()},
+         .total_bytes = shard.total_bytes(),
+         .used_bytes = shard.used_bytes(),
+         .reserve_bytes = shard.reserve_bytes(),
+         .damaged_pages = shard.damaged_pages(),
+         .problem = shard.problem(),
+         .failed_for = duration_of(shard.failed_ms()),
+         .hangs = shard.hangs(),
+         .slow_latency = duration_of(shard.slow_latency_ms()),
+         .rotational = shard.rotational(),
+         .corrupt = shard.has_corrupt() ? shard.corrupt() : upgrade::is_text_of_corrupt_shard(shard.problem())});
   }
   for (const proto::Replica& replica : message.replicas()) {
     report.replicas.push_back({.group = replica.group(),

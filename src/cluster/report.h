@@ -42,6 +42,7 @@ struct ShardReport {
   bool hangs = false;       // the problem is that requests do not complete
   Duration slow_latency{};  // of its device, if that is far above the other nodes'
   bool rotational = false;
+  bool corrupt = false;  // the problem is corruption
 
   uint64_t free_bytes() const { return total_bytes - std::min(total_bytes, used_bytes + reserve_bytes); }
   bool operator==(const ShardReport&) const = default;
@@ -99,7 +100,7 @@ struct ReplicaReport {
   bool corrupt = false;  // it has pages that are not repaired yet
   // From a leader whose voters are changing: an election may still need a quorum of these.
   std::vector<uint32_t> earlier_voters{};
-  control::GroupUsage usage{};  // from a leader, from format 4 on
+  control::GroupUsage usage{};  // from a leader
 
   bool operator==(const ReplicaReport&) const = default;
 };
@@ -136,9 +137,9 @@ struct NodeReport {
   std::vector<LinkFault> link_faults{};
   std::vector<Id128> heard_from{};  // see LinkWatch
   std::string not_serving{};        // why requests through it fail, or ""
-  // Its release, and the highest cluster format that this knows. Releases with only format 1 report neither.
+  // Its release, and the highest cluster format that this knows.
   std::string version{};
-  uint32_t format = control::kFirstFormat;
+  uint32_t format = 0;
   std::vector<std::string> old_clients{};  // see replica::OldClients
   std::vector<Alarm> alarms{};
   std::vector<DroppedReport> dropped{};

@@ -139,7 +139,7 @@ std::vector<GroupCondition> sides_of_voter_swap(const control::ClusterMap& map, 
                                                 const GroupCondition& group) {
   const control::GroupEntry& entry = map.groups[id.value];
   const std::vector<ReplicaCondition>& all = group.replicas;
-  if (map.format < control::kScaleFormat || entry.replaced == 0 || all.size() < 4) return {};
+  if (entry.replaced == 0 || all.size() < 4) return {};
   const auto old = std::ranges::find(all, entry.replaced, &ReplicaCondition::member);
   const auto fresh = std::ranges::find(all, entry.last_member, &ReplicaCondition::member);
   if (old == all.end() || fresh == all.end() || old == fresh || old->node != fresh->node) return {};

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "cluster/map_changes.h"
+#include "reactor/backoff.h"
 #include "reactor/host_name.h"
 #include "reactor/turn.h"
 
@@ -125,9 +126,7 @@ Task<void> AddressManager::claim_place() {
 }
 
 Task<void> AddressManager::publish_host_name() {
-  if (map().format < control::kRecoveryFormat || mapped().host == own_.host ||
-      !context_.controller.etcd_problem().empty())
-    co_return;
+  if (mapped().host == own_.host || !context_.controller.etcd_problem().empty()) co_return;
   (void)co_await context_.controller.change([this](control::ClusterMap& next) {
     for (control::NodeEntry& node : next.nodes) {
       if (node.id == own_.node.id) node.host = own_.host;
@@ -163,8 +162,7 @@ Task<Result<AddressManager::Nodes>> AddressManager::find_nodes(std::vector<std::
     if (entry == nullptr) continue;
     if (identity.epoch > map().epoch)
       co_return Error(Errc::busy, "another node has a newer cluster map; run this again in a moment");
-    // An older release runs only at the map's addresses.
-    control::NodeEntry node = identity.node.etcd_peer.empty() ? *entry : identity.node;
+    control::NodeEntry node = identity.node;
     node.name = entry->name;
     node.poll_groups = entry->poll_groups;
     const control::NodeEntry& first = found.try_emplace(node.id, node).first->second;
@@ -214,12 +212,9 @@ Task<Result<void>> AddressManager::readdress_by_names() {
 Task<Result<std::vector<control::NodeEntry>>> AddressManager::readdress(std::vector<std::string> addresses) {
   CO_TRY(co_await context_.founding.take(1, scope_.token()));
   const Turn turn(context_.founding);
-  Result<Nodes> found = co_await find_nodes(addresses);
-  for (const Time until = context_.reactor.now() + kNodeStartTime;
-       found.code() == Errc::unavailable && context_.reactor.now() < until;) {
-    CO_TRY(co_await context_.reactor.sleep(kAddressRound, scope_.token()));
-    found = co_await find_nodes(addresses);
-  }
+  Result<Nodes> found = co_await retry(
+      context_.reactor, {kAddressRound}, context_.reactor.now() + kNodeStartTime, scope_.token(),
+      [&] { return find_nodes(addresses); }, [](Errc code) { return code == Errc::unavailable; });
   if (!found) co_return std::move(found).error();
   std::vector<control::NodeEntry> moved;
   for (const auto& [id, node] : *found) {

@@ -18,18 +18,32 @@ constexpr uint8_t kIdentitySeal = 0x79;
 constexpr uint8_t kIdentityVersion = 1;
 constexpr Duration kProbeMapTime = seconds(10);
 
-Task<Result<NodeIdentity>> identify(srpc::Channel* channel, std::string address, Id128 cluster, Time deadline,
-                                    CancelToken cancel) {
+Task<Result<NodeIdentity>> identify(srpc::Channel* channel, Time deadline, CancelToken cancel) {
   CO_TRY(co_await channel->wait_attempt(cancel));
-  const auto reply = co_await channel->call<methods::Identify>({}, {.deadline = deadline, .cancel = cancel});
-  if (reply) co_return NodeIdentity::decode(reply->tail);
-  if (reply.code() != Errc::unsupported) co_return reply.error();
-  // An older release. With this epoch it sends no map.
-  CO_TRY(const auto pong, co_await channel->call<methods::Ping>({.meta = {.epoch = UINT64_MAX}},
-                                                                {.deadline = deadline, .cancel = cancel}));
-  co_return NodeIdentity{.cluster = cluster,
-                         .epoch = pong.meta.epoch,
-                         .node = {.id = pong.meta.node, .name = {}, .address = std::move(address)}};
+  CO_TRY(const auto reply, co_await channel->call<methods::Identify>({}, {.deadline = deadline, .cancel = cancel}));
+  co_return NodeIdentity::decode(reply.tail);
+}
+
+// Every release with clusters responds to a ping from epoch 0 with its map, unless that is too large for one message.
+Task<Result<mem::BufChain>> ping_for_map(srpc::Channel* channel, Time deadline, CancelToken cancel) {
+  CO_TRY(co_await channel->wait_attempt(cancel));
+  CO_TRY(auto reply,
+         co_await channel->call<methods::Ping>({.meta = {.epoch = 0}}, {.deadline = deadline, .cancel = cancel}));
+  co_return std::move(reply.data);
+}
+
+template <typename Findings, typename Ask>
+Result<Findings> with_own_reactor(const control::ClusterMap& map, const srpc::KeyRing& keys, bool tls, Ask ask) {
+  TRY(const auto host,
+      srpc::ReactorHost::create({.mode = Mode::economy, .wake_cost = microseconds(50), .memory = size_t{16} << 20}));
+  srpc::tcp::AutoTls automatic{.required = map.encrypts_network};
+  const auto connect = [&](const std::string& address) -> std::unique_ptr<srpc::Connector> {
+    const Address to = Address::parse(address).value_or(Address());
+    if (tls) return host->connector(to, srpc::Way::tcp, &keys);
+    return std::make_unique<srpc::tcp::AutoTlsConnector>(host->tcp(), keys, automatic, to);
+  };
+  NodeProbe probe({.loop = host->reactor(), .metrics = host->metrics(), .keys = keys, .connect = connect});
+  return ask(*host, probe);
 }
 
 }  // namespace
@@ -81,7 +95,7 @@ Task<void> NodeProbe::ask_one(std::string address, Id128 cluster, Time deadline,
                               ProbeFindings* findings) {
   const std::unique_ptr<srpc::Channel> channel = open(address);
   Deadline until(context_.loop, deadline, cancel);
-  auto identity = co_await identify(channel.get(), address, cluster, deadline, until.token());
+  auto identity = co_await identify(channel.get(), deadline, until.token());
   // With TLS, a wrong key is a protocol error.
   if (identity.code() == Errc::unauthenticated || identity.code() == Errc::protocol_error) ++findings->refusals;
   if (identity && identity->cluster == cluster) findings->nodes[address] = *std::move(identity);
@@ -106,19 +120,47 @@ Task<ProbeFindings> NodeProbe::ask(std::set<std::string> addresses, const contro
   co_return findings;
 }
 
+Task<void> NodeProbe::ask_format(const control::NodeEntry* node, Id128 cluster, Time deadline,
+                                 upgrade::RespondingNodes* found) {
+  const std::unique_ptr<srpc::Channel> channel = open(node->address);
+  Deadline responds(context_.loop, deadline);
+  if (auto bytes = co_await ping_for_map(channel.get(), deadline, responds.token())) {
+    Deadline sends(context_.loop, context_.loop.now() + kProbeMapTime);
+    const auto map = co_await replica::receive_map(channel.get(), *std::move(bytes), sends.token());
+    // A node that runs counts as old unless it has shown a current map.
+    if (!map) found->old.push_back(node->name);
+    if (map && map->cluster == cluster) found->has_migrated_node = true;
+  } else if (channel->connected() && (channel->features() & replica::kThisReleaseBits) != replica::kThisReleaseBits) {
+    found->old.push_back(node->name);  // It is starting or stopping.
+  }
+  co_await channel->close();
+}
+
+Task<upgrade::RespondingNodes> NodeProbe::ask_formats(const control::ClusterMap* map, Id128 self, Duration timeout) {
+  upgrade::RespondingNodes found;
+  Scope asking(context_.loop);
+  for (const control::NodeEntry& node : map->nodes) {
+    if (node.id == self) continue;
+    asking.spawn(&NodeProbe::ask_format, this, &node, map->cluster, context_.loop.now() + timeout, &found);
+  }
+  co_await asking.join();
+  std::ranges::sort(found.old);
+  co_return found;
+}
+
 Result<ProbeFindings> probe_before_start(std::set<std::string> addresses, const control::ClusterMap& map,
                                          const srpc::KeyRing& keys, bool tls, Duration timeout) {
   if (addresses.empty()) return ProbeFindings();
-  TRY(const auto host,
-      srpc::ReactorHost::create({.mode = Mode::economy, .wake_cost = microseconds(50), .memory = size_t{16} << 20}));
-  srpc::tcp::AutoTls automatic{.required = map.encrypts_network};
-  const auto connect = [&](const std::string& address) -> std::unique_ptr<srpc::Connector> {
-    const Address to = Address::parse(address).value_or(Address());
-    if (tls) return host->connector(to, srpc::Way::tcp, &keys);
-    return std::make_unique<srpc::tcp::AutoTlsConnector>(host->tcp(), keys, automatic, to);
-  };
-  NodeProbe probe({.loop = host->reactor(), .metrics = host->metrics(), .keys = keys, .connect = connect});
-  return host->run(&NodeProbe::ask, &probe, std::move(addresses), &map, timeout, CancelToken());
+  return with_own_reactor<ProbeFindings>(map, keys, tls, [&](srpc::ReactorHost& host, NodeProbe& probe) {
+    return host.run(&NodeProbe::ask, &probe, std::move(addresses), &map, timeout, CancelToken());
+  });
+}
+
+Result<upgrade::RespondingNodes> probe_formats(const control::ClusterMap& map, Id128 self, const srpc::KeyRing& keys,
+                                               bool tls, Duration timeout) {
+  return with_own_reactor<upgrade::RespondingNodes>(map, keys, tls, [&](srpc::ReactorHost& host, NodeProbe& probe) {
+    return host.run(&NodeProbe::ask_formats, &probe, &map, self, timeout);
+  });
 }
 
 }  // namespace cairn::cluster

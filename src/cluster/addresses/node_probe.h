@@ -11,13 +11,14 @@
 
 #include "control/cluster_map.h"
 #include "srpc/channel.h"
+#include "upgrade/migration.h"
 
 namespace cairn::cluster {
 
 struct NodeIdentity {
   Id128 cluster{};
   uint64_t epoch = 0;         // of its map
-  control::NodeEntry node{};  // only the id and the addresses; of an older release, only the SRPC address
+  control::NodeEntry node{};  // only the id and the addresses
 
   std::string encode() const;
   // Errors: corrupt, unsupported.
@@ -48,16 +49,21 @@ class NodeProbe {
   // `map` outlives the call.
   Task<ProbeFindings> ask(std::set<std::string> addresses, const control::ClusterMap* map, Duration timeout,
                           CancelToken cancel);
+  // Of all nodes of `map` but `self`, whatever their release.
+  Task<upgrade::RespondingNodes> ask_formats(const control::ClusterMap* map, Id128 self, Duration timeout);
 
  private:
+  Task<void> ask_format(const control::NodeEntry* node, Id128 cluster, Time deadline, upgrade::RespondingNodes* found);
   std::unique_ptr<srpc::Channel> open(const std::string& address);
   Task<void> ask_one(std::string address, Id128 cluster, Time deadline, CancelToken cancel, ProbeFindings* findings);
 
   const Context context_;
 };
 
-// The same for a node whose reactors do not run yet. Blocks.
+// The same for a node whose reactors do not run yet. They block.
 Result<ProbeFindings> probe_before_start(std::set<std::string> addresses, const control::ClusterMap& map,
                                          const srpc::KeyRing& keys, bool tls, Duration timeout);
+Result<upgrade::RespondingNodes> probe_formats(const control::ClusterMap& map, Id128 self, const srpc::KeyRing& keys,
+                                               bool tls, Duration timeout);
 
 }  // namespace cairn::cluster

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
+#include "base/blocking_backoff.h"
 #include "base/log.h"
 
 namespace cairn::cluster {
@@ -97,12 +97,10 @@ Result<void> ControlPlane::found(const control::ClusterMap& map) {
   TRY(map.check());
   TRY(supervisor_.found(map));
   client_.set_endpoints(etcd_endpoints(map, node_));
-  const SystemClock clock;
-  for (const Time until = clock.now() + kFoundTime; supervisor_.running() && clock.now() < until;) {
+  for (BlockingBackoff backoff({milliseconds(100)}, kFoundTime); supervisor_.running();) {
     // The key is there only if an earlier attempt of this loop has put it.
     if (stored_.create(map)) return {};
-    // cairn-allow(blocking): on the control thread, which is there to block
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    if (!backoff.wait()) break;
   }
   supervisor_.stop();
   return Error(Errc::unavailable, fmt::format("etcd did not start; see {}", supervisor_.log_path()));
@@ -172,6 +170,11 @@ Result<ControlPlane::Round> ControlPlane::poll() {
     TRY(read_live_nodes());
   }
   TRY(corrupt_as_unavailable(read_map_from_sound_member()));
+  // The format step of a migrated cluster. From then on, no older release can change the map.
+  if (stored_.is_old()) {
+    TRY(change([](control::ClusterMap&) { return Result<void>(); }));
+    TRY(corrupt_as_unavailable(read_map()));
+  }
   Round round{.map = {}, .live_nodes = live_nodes_};
   if (stored_.map().epoch > known_epoch_) round.map = stored_.map();
   return round;
@@ -194,7 +197,7 @@ Result<control::ClusterMap> ControlPlane::change(const MapChange& change) {
     ++next.epoch;
     TRY(change(next));
     --next.epoch;
-    if (next == stored) return next;
+    if (next == stored && !stored_.is_old()) return next;
     ++next.epoch;
     TRY(next.check());
     if (stored_.replace(next).value_or(false)) return next;

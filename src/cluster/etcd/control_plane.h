@@ -74,6 +74,8 @@ class ControlPlane {
 
   // The map after the change. Errors: those of `change`; unavailable (nothing has changed), timed_out (unknown).
   Result<control::ClusterMap> change(const MapChange& change);
+  // Within a change: etcd's map has an old format, which the change would raise.
+  bool holds_old_map() const { return stored_.is_old(); }
 
   bool member_failing() const { return supervisor_.failing(); }
   EtcdClient& client() { return client_; }

@@ -7,8 +7,9 @@
 #include <filesystem>
 
 #include "cluster/etcd/program.h"
-#include "control/pools.h"
 #include "reactor/held_port.h"
+#include "upgrade/formats.h"
+#include "upgrade/testing/old_maps.h"
 
 namespace cairn::cluster {
 namespace {
@@ -33,7 +34,7 @@ class ControlPlaneTest : public ::testing::Test {
     if (!directory_.empty()) std::filesystem::remove_all(directory_);
   }
 
-  void found(uint32_t groups, uint32_t format) {
+  void found(uint32_t groups, uint32_t format = upgrade::kLatestFormat) {
     control::NodeEntry node{.id = options_.node, .name = "node", .address = "127.0.0.1:1", .runs_etcd = true};
     {
       const HeldPort client = HeldPort::take(Address::loopback(0)).value();
@@ -45,7 +46,7 @@ class ControlPlaneTest : public ::testing::Test {
         control::make_single_node_map(options_.cluster, node, {{.id = {{3}}, .node = node.id, .shards = 2}}, groups)
             .value();
     first_.replicas = first_.etcd_generation = 1;
-    if (format >= control::kGrowthFormat) control::upgrade_format(first_);
+    first_.format = format;
     const Result<void> founded = plane_->found(first_);
     ASSERT_TRUE(founded) << founded.error().message();
   }
@@ -73,7 +74,7 @@ class ControlPlaneTest : public ::testing::Test {
 };
 
 TEST_F(ControlPlaneTest, KeepsAMemberThatTheQuorumNeeds) {
-  ASSERT_NO_FATAL_FAILURE(found(4, control::kGrowthFormat));
+  ASSERT_NO_FATAL_FAILURE(found(4));
   // The map names two more members, which have not joined yet.
   control::ClusterMap map = first_;
   for (const Id128 id : {Id128{{5}}, Id128{{6}}}) map.nodes.emplace_back(first_.nodes.front()).id = id;
@@ -82,7 +83,7 @@ TEST_F(ControlPlaneTest, KeepsAMemberThatTheQuorumNeeds) {
 }
 
 TEST_F(ControlPlaneTest, StoresAMapThatIsLargerThanARequest) {
-  ASSERT_NO_FATAL_FAILURE(found(60'000, control::kGrowthFormat));
+  ASSERT_NO_FATAL_FAILURE(found(60'000));
   ASSERT_GT(first_.encode().size(), size_t{2} << 20);
   const auto other = other_node();
   EXPECT_TRUE(count_up(*plane_) == other->poll().value().map);
@@ -97,19 +98,40 @@ TEST_F(ControlPlaneTest, StoresAMapThatIsLargerThanARequest) {
   EXPECT_EQ(keys_of("/cairn/deltas/"), 0U);
 }
 
-TEST_F(ControlPlaneTest, KeepsOneValueUntilTheFormatStepAndLosesNoChangeAfterIt) {
-  ASSERT_NO_FATAL_FAILURE(found(16, control::kFirstFormat));
-  const auto other = other_node();
-  const control::ClusterMap old = count_up(*plane_);
-  EXPECT_EQ(plane_->client().get("/cairn/map", false).value().at(0).value, old.encode());
-  const auto step = [](control::ClusterMap& map) {
-    control::upgrade_format(map);
+TEST_F(ControlPlaneTest, RaisesAWholeMapOfFormat1InOneNewEpoch) {
+  ASSERT_NO_FATAL_FAILURE(found(16, upgrade::kPreviousFormat));
+  const uint64_t revision = plane_->client().get("/cairn/map", false).value().at(0).modified;
+  const EtcdClient::Writes old{.puts = {{"/cairn/map", upgrade::encode_in_format(first_, 1)}}};
+  ASSERT_TRUE(plane_->client().write_if("/cairn/map", revision, old).value());
+  plane_->locate(first_);
+
+  control::ClusterMap stepped = first_;
+  ++stepped.epoch;
+  EXPECT_TRUE(plane_->poll().value().map == stepped);
+  EXPECT_FALSE(plane_->holds_old_map());
+  EXPECT_TRUE(other_node()->poll().value().map == stepped);
+}
+
+TEST_F(ControlPlaneTest, RaisesOldDeltasAlthoughTheNodeHasTheirEpoch) {
+  ASSERT_NO_FATAL_FAILURE(found(16, 3));
+  const auto as_old_release = [](control::ClusterMap& map) {
+    map.format = 3;
     return Result<void>();
   };
-  ASSERT_TRUE(other->change(step));
-  EXPECT_EQ(control::ClusterMap::decode(plane_->client().get("/cairn/map", false).value().at(0).value).code(),
-            Errc::unsupported);
+  const control::ClusterMap raised = upgrade::raise_map(plane_->change(as_old_release).value()).map;
+  const auto migrated = other_node();
+  migrated->locate(raised);
 
+  control::ClusterMap stepped = raised;
+  ++stepped.epoch;
+  EXPECT_TRUE(migrated->poll().value().map == stepped);
+  // A later reader begins with the old snapshot, and does not take the step again.
+  EXPECT_TRUE(other_node()->poll().value().map == stepped);
+}
+
+TEST_F(ControlPlaneTest, LosesNoChangeThatAnotherOvertakes) {
+  ASSERT_NO_FATAL_FAILURE(found(16));
+  const auto other = other_node();
   // The other node gets in between each read and write.
   constexpr uint64_t kRounds = StoredMap::kMaxDeltas / 2 + 10;
   for (uint64_t round = 0; round < kRounds; ++round) {
@@ -120,7 +142,7 @@ TEST_F(ControlPlaneTest, KeepsOneValueUntilTheFormatStepAndLosesNoChangeAfterIt)
       return Result<void>();
     }));
   }
-  EXPECT_EQ(other_node()->poll().value().map->rebuild_rate, old.rebuild_rate + kRounds * 1001);
+  EXPECT_EQ(other_node()->poll().value().map->rebuild_rate, kRounds * 1001);
   EXPECT_EQ(keys_of("/cairn/snapshots/"), 1U);
   EXPECT_LT(keys_of("/cairn/deltas/"), 25U);
 }

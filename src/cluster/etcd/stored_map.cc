@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -76,50 +77,56 @@ Result<void> StoredMap::read() {
 Result<void> StoredMap::load(const EtcdClient::Item& item) {
   const bool is_whole = control::unseal(kHeadSeal, kHeadVersion - 1, "", item.value).has_value();
   Head head;
-  if (is_whole) {
-    TRY(map_, control::ClusterMap::decode(item.value));
-  } else {
+  if (!is_whole) {
     TRY(head, Head::decode(item.value));
   }
-  if (!is_whole && (map_.cluster != head.cluster || map_.epoch != head.epoch)) {
-    // The delta that leads to the snapshot's epoch is kept, if it was small enough.
-    const bool is_near = map_.epoch + 1 >= head.snapshot_epoch && map_.epoch < head.epoch;
-    auto map = is_near ? read_deltas(map_, head.epoch) : Result<control::ClusterMap>(Errc::not_found);
-    if (!map && map.code() != Errc::unavailable) {
-      TRY(control::ClusterMap snapshot, read_snapshot(head));
-      map = read_deltas(std::move(snapshot), head.epoch);
-    }
-    TRY(map_, std::move(map));
+  if (is_whole || is_old() || map_.cluster != head.cluster || map_.epoch != head.epoch) {
+    TRY(upgrade::RaisedMap read, is_whole ? upgrade::read_map(item.value) : read_map(head));
+    has_current_format_ = !read.was_old();
+    map_ = std::move(read.map);
   }
   head_ = head;
   revision_ = item.modified;
   return {};
 }
 
-Result<control::ClusterMap> StoredMap::read_snapshot(const Head& head) {
+Result<upgrade::RaisedMap> StoredMap::read_map(const Head& head) {
+  // The delta that leads to the snapshot's epoch is kept, if it was small enough.
+  if (map_.epoch + 1 >= head.snapshot_epoch && map_.epoch <= head.epoch) {
+    control::ClusterMap base = map_;
+    // The last delta is read in any case: an offered map may have been raised, and does not tell etcd's format.
+    base.epoch = std::min(base.epoch, head.epoch - 1);
+    auto map = read_deltas(std::move(base), head.epoch);
+    if (map || map.code() == Errc::unavailable) return map;
+  }
+  TRY(upgrade::RaisedMap snapshot, read_snapshot(head));
+  if (snapshot.map.epoch == head.epoch) return snapshot;
+  return read_deltas(std::move(snapshot.map), head.epoch);
+}
+
+Result<upgrade::RaisedMap> StoredMap::read_snapshot(const Head& head) {
   std::string bytes;
   for (uint32_t piece = 0; piece < head.snapshot_pieces; ++piece) {
     TRY(const auto items, client_.get(head.piece_key(piece), false));
     if (items.empty()) return replaced_meanwhile();
     bytes += items.front().value;
   }
-  return control::ClusterMap::decode(bytes);
+  return upgrade::read_map(bytes);
 }
 
-Result<control::ClusterMap> StoredMap::read_deltas(control::ClusterMap base, uint64_t epoch) {
-  if (base.epoch == epoch) return base;
+Result<upgrade::RaisedMap> StoredMap::read_deltas(control::ClusterMap base, uint64_t epoch) {
   TRY(auto items, client_.get_range(delta_key(base.epoch + 1), delta_key(epoch + 1)));
   if (items.size() != epoch - base.epoch) return replaced_meanwhile();
   std::vector<std::string> deltas;
   deltas.reserve(items.size());
   for (EtcdClient::Item& item : items) deltas.push_back(std::move(item.value));
-  return control::apply_deltas(std::move(base), deltas);
+  TRY(control::ClusterMap map, control::apply_deltas(std::move(base), deltas));
+  return upgrade::raise_map(std::move(map));
 }
 
 Result<bool> StoredMap::create(const control::ClusterMap& map) {
   map_ = map;
   revision_ = 0;
-  if (map.format == control::kFirstFormat) return client_.write_if(kMapKey, 0, {.puts = {{kMapKey, map.encode()}}});
   return write_snapshot(map, {});
 }
 
@@ -127,9 +134,6 @@ Result<bool> StoredMap::replace(const control::ClusterMap& next) {
   ASSERT(revision_ != 0);
   ASSERT(next.epoch == map_.epoch + 1);
   EtcdClient::Writes writes;
-  if (next.format == control::kFirstFormat) {
-    return client_.write_if(kMapKey, revision_, {.puts = {{kMapKey, next.encode()}}});
-  }
   if (head_.snapshot_pieces == 0) return write_snapshot(next, {});
   std::string delta = control::diff(map_, next);
   Head head = head_;

@@ -1,6 +1,6 @@
 // StoredMap: the cluster map in etcd, whose requests are limited to 1.5 MiB. Blocks, as its client does.
 //
-//   /cairn/map                         format 1: the map. From format 2 on: the head, which names what follows
+//   /cairn/map                         the head, which names what follows; in format 1, the whole map
 //   /cairn/snapshots/EPOCH-CRC/PIECE   the whole map of an earlier epoch, in pieces
 //   /cairn/deltas/EPOCH                what leads to that epoch from the one before, for each since the snapshot
 //
@@ -14,6 +14,7 @@
 
 #include "cluster/etcd/client.h"
 #include "control/cluster_map.h"
+#include "upgrade/migration.h"
 
 namespace cairn::cluster {
 
@@ -29,6 +30,8 @@ class StoredMap {
   // Brings map() to what etcd has. Errors: unavailable, corrupt, unsupported.
   Result<void> read();
   const control::ClusterMap& map() const { return map_; }
+  // After read(): map() was raised from an old format, which etcd keeps until the next replace().
+  bool is_old() const { return !has_current_format_; }
   // After read(). False: etcd's map has changed since. After an error, the outcome is unknown.
   Result<bool> replace(const control::ClusterMap& next);
   // Into an empty etcd. False: it has a map.
@@ -49,8 +52,9 @@ class StoredMap {
   };
 
   Result<void> load(const EtcdClient::Item& item);
-  Result<control::ClusterMap> read_snapshot(const Head& head);
-  Result<control::ClusterMap> read_deltas(control::ClusterMap base, uint64_t epoch);
+  Result<upgrade::RaisedMap> read_map(const Head& head);
+  Result<upgrade::RaisedMap> read_snapshot(const Head& head);
+  Result<upgrade::RaisedMap> read_deltas(control::ClusterMap base, uint64_t epoch);
   Result<bool> write_snapshot(const control::ClusterMap& next, EtcdClient::Writes writes);
 
   EtcdClient& client_;
@@ -58,6 +62,7 @@ class StoredMap {
   // Of /cairn/map at the last read(). 0: map_ may be another than etcd had then.
   uint64_t revision_ = 0;
   Head head_;
+  bool has_current_format_ = false;  // etcd was seen with a map that needs no raising, and never goes back
 };
 
 }  // namespace cairn::cluster

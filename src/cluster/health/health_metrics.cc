@@ -37,9 +37,8 @@ void HealthMetrics::start() {
 }
 
 Task<void> HealthMetrics::run() {
-  for (;;) {
-    const Duration interval = std::max(kHealthInterval, ping_interval(context_.local.map().nodes.size()));
-    if (!co_await context_.reactor.sleep(interval, scope_.token())) co_return;
+  const auto interval = [this] { return std::max(kHealthInterval, ping_interval(context_.local.map().nodes.size())); };
+  while (co_await context_.reactor.sleep(interval(), scope_.token())) {
     if (evaluating_) {
       // A thread that hangs must not freeze a healthy verdict.
       unhealthy_.set(1);

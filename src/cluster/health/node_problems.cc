@@ -45,9 +45,7 @@ std::string cure_of_failed(const ShardReport& shard, const control::NodeEntry& n
 std::string with_salvage(std::string cure, const control::ClusterMap& map, const ShardReport& shard,
                          const control::NodeEntry& node) {
   const auto is_coded = [](const control::PoolEntry& pool) { return pool.code && !pool.removed; };
-  // The report of a closed device has its cause only as text.
-  const bool is_corrupt = shard.problem.contains("corrupt") || shard.problem.contains("superblocks");
-  if (shard.hangs || !is_corrupt || std::ranges::none_of(map.pools, is_coded)) return cure;
+  if (shard.hangs || !shard.corrupt || std::ranges::none_of(map.pools, is_coded)) return cure;
   if (control::owns_positions(map, shard.place.device, shard.place.shard))
     return fmt::format("{}; if objects are lost after that: cairn device salvage PATH --node {}", cure, node.name);
   return fmt::format("if objects are unreadable: cairn device salvage {} --node {}; {}",

@@ -11,9 +11,11 @@
 #include "base/units.h"
 #include "cluster/messages.pb.h"
 #include "control/map_history.h"
+#include "control/pools.h"
 #include "control/sealed_message.h"
 #include "reactor/address.h"
 #include "reactor/host_name.h"
+#include "upgrade/migration.h"
 
 namespace cairn::cluster {
 namespace {
@@ -77,12 +79,13 @@ Result<proto::Token> unseal_wrapped(std::string_view text) {
 std::string encode_for_joiner(const control::ClusterMap& map) {
   if (std::string whole = control::encode_inline(map); !whole.empty()) return whole;
   const control::DeviceEntry& device = map.devices.front();
-  const control::ClusterMap nodes{.cluster = map.cluster,
-                                  .epoch = map.epoch,
-                                  .nodes = map.nodes,
-                                  .devices = {device},
-                                  .groups = {{.replicas = {{.device = device.id}}}},
-                                  .replicas = map.replicas};
+  control::ClusterMap nodes{.cluster = map.cluster,
+                            .epoch = map.epoch,
+                            .nodes = map.nodes,
+                            .devices = {device},
+                            .groups = {{.replicas = {{.device = device.id}}}},
+                            .replicas = map.replicas};
+  control::add_default_pool(nodes);
   return nodes.encode();
 }
 
@@ -213,7 +216,7 @@ Result<Invitation> open_invitation(std::string_view sealed, const srpc::SharedKe
   const std::optional<std::string> body = decrypt_secrets(sealed, secret, nonce);
   if (!body) return Error(Errc::corrupt, "the cluster's reply does not match the join token");
   TRY(const auto message, control::unseal_message<proto::Secrets>(kSecretsSeal, kJoinVersion, "invitation", *body));
-  TRY(control::ClusterMap map, control::ClusterMap::decode(message.map()));
+  TRY(control::ClusterMap map, upgrade::read_invitation_map(message.map()));
   return Invitation{.secrets = {.cluster_keys = message.cluster_keys(),
                                 .admin_token = message.admin_token(),
                                 .access_key = message.access_key(),

@@ -102,9 +102,8 @@ Task<void> LinkWatch::probe(Id128 node, Link* link, srpc::Channel* channel) {
                                                    {.deadline = sent + kProbeTimeout, .cancel = scope_.token()});
   }
   if (channel->connected()) link->transport = channel->transport();
-  // An earlier release lacks the method.
-  const bool responded = reply ? reply->meta.sender == node : reply.code() == Errc::unsupported;
-  if (responded && reply && !is_client()) take(reply->meta);
+  const bool responded = reply && reply->meta.sender == node;
+  if (responded && !is_client()) take(reply->meta);
   has_reached_a_peer_ = has_reached_a_peer_ || responded;
   if (link->fails() && link->failing_since + kLinkDownAfter <= loop.now()) {
     link->round_trips = {};

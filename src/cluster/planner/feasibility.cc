@@ -37,9 +37,7 @@ uint32_t excused_replicas(const control::ClusterMap& map, engine::GroupId id, co
   // Two failed devices must not block each other's removal, which may lower the system group's count.
   if (const control::ReplicaRule rule = map.rule_of(id); rule.max_per_node != 0)
     return rule.replicas - map.replicas_of(control::kDefaultPool);
-  if (!map.is_cluster() || map.format < control::kRecoveryFormat ||
-      map.rule_of(id).domain == control::FailureDomain::device)
-    return 0;
+  if (!map.is_cluster() || map.rule_of(id).domain == control::FailureDomain::device) return 0;
   const uint32_t wanted = map.rule_of(id).replicas;
   return std::min(before.unplaced, wanted - std::min(wanted, static_cast<uint32_t>(map.nodes.size())));
 }
@@ -67,13 +65,9 @@ Result<void> check_new_rules(const control::ClusterMap& map, const control::Topo
 // Adds the group's missing replicas to the loads. False: more than `excused` have no place.
 bool place_missing(const control::Topology& topology, control::ShardLoads& loads, engine::GroupId id,
                    const GroupCondition& group, uint32_t excused) {
-  // In a cluster of an older format, a replica moves within its node by leaving first, and the only one can't do that.
-  const bool may_stay_on_node =
-      !topology.map().is_cluster() || group.replicas.size() > 1 || topology.map().format >= control::kRecoveryFormat;
   Exclusion excluded(topology, id);
   for (const ReplicaCondition& replica : group.replicas) {
     if (!replica.misplaced && !replica.leaving) excluded.add_domain_of(replica.slot);
-    if (!may_stay_on_node) excluded.add_host_of(replica.slot);
   }
   while (excluded.domain_count() + excused < group.wanted) {
     const auto place = loads.best(id, group.bytes, excluded.filter());
@@ -178,14 +172,6 @@ Result<void> check_feasible(const Survey& survey, const control::ClusterMap& nex
       continue;
     if (after[group].unplaced <= before[group].unplaced) continue;
     const control::PoolId pool = next.groups[group].pool;
-    if (next.is_cluster() && next.format < control::kRecoveryFormat && after[group].replicas.size() == 1 &&
-        usable_places(topology, loads, pool) == 1 && !next.is_coded(id) && after[group].wanted == 1 &&
-        loads.nodes_for(pool).front() == topology.node_of(after[group].replicas[0].slot)) {
-      return Error(Errc::condition_failed,
-                   fmt::format("pool '{}' has one replica, and in a cluster that can only move to another node; add a "
-                               "node with a device for the pool first, or run: cairn cluster upgrade",
-                               topology.pool(pool).name));
-    }
     return no_place(topology, loads, pool, needed_bytes[pool.value]);
   }
   return {};

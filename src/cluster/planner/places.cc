@@ -132,8 +132,7 @@ std::set<control::PoolId> index_pools_of(const control::ClusterMap& map, control
     return map.code_of(one) ? map.pools[one.value].index_pool : one;
   };
   std::set<control::PoolId> pools{index_of(pool)};
-  if (!map.pools.empty() && !map.pools[pool.value].storage_classes.empty())
-    pools.insert({control::kDefaultPool, index_of(map.bucket_pool)});
+  if (!map.pools[pool.value].storage_classes.empty()) pools.insert({control::kDefaultPool, index_of(map.bucket_pool)});
   if (const auto more = buckets.find(pool); more != buckets.end())
     pools.insert(more->second.begin(), more->second.end());
   pools.erase(pool);

@@ -230,7 +230,6 @@ TEST(Planner, AFailedDeviceIsRebuiltOnAnotherOfItsNode) {
 
 TEST(Planner, ANewDeviceRelievesAFullOneWhileANodeIsDown) {
   ModelCluster model = cluster_of(3);
-  control::upgrade_format(model.map);
   model.group_bytes = 63 * kMiB;
   model.down[ModelCluster::node_id(2)] = seconds(30);
   model.copies_locally = true;
@@ -264,7 +263,6 @@ TEST(Planner, ReplicasThatLackTheSpaceToCatchUpMoveToANewDevice) {
 
 TEST(Planner, ADeviceIsDrainedWhileANodeIsDown) {
   ModelCluster model = cluster_of(3);
-  control::upgrade_format(model.map);
   model.down[ModelCluster::node_id(2)] = kAnHour;
   model.copies_locally = true;
   const Id128 added = model.add_device(0);
@@ -279,7 +277,6 @@ TEST(Planner, ADeviceIsDrainedWithinItsNodeInASmallCluster) {
   for (const auto& [nodes, replicas] : {std::pair(1U, 1U), std::pair(1U, 3U), std::pair(2U, 3U)}) {
     SCOPED_TRACE(testing::Message() << nodes << " nodes, " << replicas << " replicas");
     ModelCluster model = cluster_of(nodes, 8, replicas);
-    control::upgrade_format(model.map);
     model.copies_locally = true;
     const Id128 old = model.map.devices.front().id;
     EXPECT_FALSE(check_device_drain(model.survey(), old));
@@ -295,7 +292,6 @@ TEST(Planner, ADeviceIsDrainedWithinItsNodeInASmallCluster) {
 
 TEST(Planner, ADrainKeepsAllCopiesOfANodeThatHasFormedACluster) {
   ModelCluster model = cluster_of(1, 8);
-  control::upgrade_format(model.map);
   model.copies_locally = true;
   for (int device = 0; device < 3; ++device) model.add_device(0);
   model.map.pools.front().domain = control::FailureDomain::device;
@@ -310,7 +306,6 @@ TEST(Planner, ADrainKeepsAllCopiesOfANodeThatHasFormedACluster) {
 TEST(Planner, ADrainKeepsItsSourceIfTheCopyIsOnAWipedDevice) {
   for (const bool within_node : {false, true}) {
     ModelCluster model = cluster_of(1, 1, 1);
-    control::upgrade_format(model.map);
     model.copies_locally = true;
     within_node ? void(model.add_device(0)) : model.add_node();
     model.map.devices.front().draining = true;
@@ -326,7 +321,6 @@ TEST(Planner, ADrainKeepsItsSourceIfTheCopyIsOnAWipedDevice) {
 
 TEST(Planner, AWipedReplicaMovesWithinItsNodeWithoutWaitingForALearner) {
   ModelCluster model = cluster_of(3, 1);
-  control::upgrade_format(model.map);
   model.add_device(0);
   model.map.devices.front().draining = true;
   const Survey seen = model.survey();
@@ -363,7 +357,6 @@ TEST(Planner, AWipedVoterLeavesOnceItIsCopiedAlthoughAnotherIsAbsent) {
 TEST(Planner, TheLastIntactReplicaIsNotDroppedToMoveWithinItsNode) {
   for (const bool draining : {false, true}) {
     ModelCluster model = cluster_of(3, 8);
-    control::upgrade_format(model.map);
     model.add_device(0);
     model.map.devices.front().draining = draining;
     const Survey seen = model.survey();
@@ -437,7 +430,6 @@ TEST(Planner, AMoveBetweenTheDevicesOfANodeCopiesFirst) {
     ModelCluster model(8, 3, 1);
     model.add_node(1);
     model.add_node(1);
-    control::upgrade_format(model.map);
     model.settle();
     model.fewest_working = 100;
     const Id128 added = model.add_device(0, 1);
@@ -461,14 +453,12 @@ TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
 
 TEST(Planner, AMissingReplicaDoesNotExcuseARuleThatCannotBeMet) {
   ModelCluster model = cluster_of(4, 1);
-  control::upgrade_format(model.map);
   ASSERT_EQ(model.apply(change_pool(model.survey(), "default", {.replicas = 4})), Errc::ok);
   EXPECT_EQ(model.apply(change_pool(model.survey(), "default", {.replicas = 5})), Errc::condition_failed);
 }
 
 TEST(Planner, AStandbyThatIsBehindIsDrainedWithinItsNode) {
   ModelCluster model(1, 3);
-  control::upgrade_format(model.map);
   model.copies_locally = true;
   model.copies_finish = false;
   model.add_node();
@@ -512,7 +502,6 @@ TEST(Planner, AMoveBetweenTheShardsOfADeviceCopiesFirst) {
   model.add_node();
   model.add_node();
   model.settle();
-  control::upgrade_format(model.map);
   for (control::GroupEntry& group : model.map.groups) {
     for (control::ReplicaEntry& place : group.replicas) place.shard = 0;
   }

@@ -19,8 +19,7 @@ using control::ShardLoads;
 constexpr uint32_t kCopiesPerHost = 16;
 // Groups in which a replica moves within its node at a time.
 constexpr uint32_t kLocalMoves = 4;
-// Before format 4 such a move gives one node two votes for a moment, so it must gain more than others; most of all if
-// replicas can also change nodes.
+// Such a move must gain more than others; most of all if replicas can also change nodes.
 constexpr double kLocalTolerance = 0.05;
 constexpr double kLocalToleranceWithSpareNodes = 0.15;
 // The best replica to give up depends on what the other groups give up, so the choice is made several times.
@@ -292,9 +291,7 @@ class ReplicaPlanner {
     return std::ranges::any_of(group.replicas, [&](const ReplicaCondition& one) { return one.slot.device == device; });
   }
 
-  // Before format 4, the map allows a group only one replica on a device.
-  bool may_copy_to(const GroupCondition& group, const ReplicaCondition& replica, control::Slot place) const {
-    if (survey_.map.format < control::kScaleFormat) return !has_replica_on(group, place.device);
+  static bool may_copy_to(const GroupCondition& group, const ReplicaCondition& replica, control::Slot place) {
     return place != replica.slot && std::ranges::none_of(group.replicas, [&](const ReplicaCondition& other) {
              return other.member != replica.member && other.slot.device == place.device;
            });
@@ -322,7 +319,6 @@ class ReplicaPlanner {
 
   // The others may have corruption that only the copy finds, and that only this replica can repair.
   bool must_be_copied_first(const GroupCondition& group, const ReplicaCondition& replica) const {
-    if (survey_.map.format < control::kRecoveryFormat) return false;
     // A standby on a full or failed device never catches up, and may not be dropped before it is replaced.
     const bool is_stuck = !replica.votes && !replica.diverged && fate_of(replica) != Fate::stays &&
                           !may_drop_replica(group, replica, DropGrounds::unreplaced);
@@ -352,15 +348,12 @@ class ReplicaPlanner {
     const bool shrinks = !replica.is_whole() && survey_.map.nodes[node_of(replica)].removing &&
                          places_by_rule(topology_, plan_.groups[number].pool, domain_of(number), 1) < group.wanted;
     if (!shrinks && !loads_.best(engine::GroupId(number), group.bytes, own_host)) return false;
-    // Older formats have no other way to drain a device within its node.
-    const bool is_ordered = !shrinks && replica.misplaced && survey_.map.format < control::kRecoveryFormat;
-    const DropGrounds grounds = is_ordered ? DropGrounds::ordered : DropGrounds::unreplaced;
-    if (!may_drop_replica(group, replica, grounds)) return !shrinks;
+    if (!may_drop_replica(group, replica, DropGrounds::unreplaced)) return !shrinks;
     if (fate_of(replica) == Fate::moves) {
       if (others + 1 < group.replicas.size() || short_groups_ >= kLocalMoves) return true;
       ++short_groups_;
     }
-    retire(number, replica, grounds);
+    retire(number, replica, DropGrounds::unreplaced);
     return true;
   }
 

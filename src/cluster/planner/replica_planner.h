@@ -8,7 +8,7 @@
 // Invariants: a replica is added to a node or failure domain that has one already only to
 // replace that one. A member number is never used twice. A replica leaves the map only after its group has committed a
 // membership without it. A working replica is given up before its replacement exists only to move it between the shards
-// of one device, or before format 3 of one node, while all others are in sync and drop_check.h allows it.
+// of one device, while all others are in sync and drop_check.h allows it.
 #pragma once
 
 #include <cstdint>

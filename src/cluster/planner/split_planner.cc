@@ -9,7 +9,6 @@ namespace cairn::cluster {
 
 std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups,
                                                SplitsOf which) {
-  if (survey.map.format < control::kGrowthFormat) return std::nullopt;
   control::SplitLoad load;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report) continue;

@@ -13,7 +13,6 @@ class SystemGroupTest : public testing::Test {
  protected:
   void SetUp() override {
     model_.copies_locally = true;
-    control::upgrade_format(model_.map);
     for (int i = 1; i < 6; ++i) model_.add_device(0);
     model_.map.pools.front().domain = control::FailureDomain::device;
     model_.settle();
@@ -66,8 +65,6 @@ TEST_F(SystemGroupTest, HasOneReplicaOnEachNodeUntilThereAreEnoughDevices) {
   model_.add_device(1);
   model_.settle();
   expect_full_protection();
-  model_.map.format = control::kRecoveryFormat;
-  EXPECT_EQ(model_.map.rule_of(control::kSystemGroup).replicas, 3U);
 }
 
 TEST_F(SystemGroupTest, NoNodeMayFailWhileOneMayGetTwoOfFourVotes) {

@@ -175,7 +175,7 @@ void move_to_emptier_node(VolumeMoves& moves, control::PoolId pool, Bundle windo
 }  // namespace
 
 void plan_volumes(const Survey& survey, const std::vector<GroupCondition>& groups, control::ClusterMap& map) {
-  if (survey.map.format < control::kScaleFormat || std::ranges::none_of(groups, &GroupCondition::is_narrow)) return;
+  if (std::ranges::none_of(groups, &GroupCondition::is_narrow)) return;
   VolumeMoves moves(survey, groups, map);
   // Unlike a balance, the order within a window need not wait for a node that is out.
   const bool arranges = !is_outage(survey, groups) && std::ranges::all_of(survey.map.nodes, [&](const auto& node) {

@@ -26,7 +26,7 @@ void DivergedReplicas::forget_resolved(const Survey& survey) {
     const auto [group, member] = item.first;
     if (group >= groups.size()) return false;  // Surveys may end out of order.
     const control::GroupEntry& entry = survey.map.groups[group];
-    const bool is_removed = !survey.map.pools.empty() && survey.map.pools[entry.pool.value].removed;
+    const bool is_removed = survey.map.pools[entry.pool.value].removed;
     const auto replica = std::ranges::find(groups[group].replicas, member, &ReplicaCondition::member);
     return is_removed || entry.recovered > item.second || replica == groups[group].replicas.end() || replica->in_sync;
   });
@@ -34,7 +34,6 @@ void DivergedReplicas::forget_resolved(const Survey& survey) {
 
 std::optional<control::ClusterMap> record_divergence(const Survey& survey, const std::vector<GroupCondition>& groups) {
   std::optional<control::ClusterMap> next;
-  if (survey.map.format < control::kScaleFormat) return next;
   for (size_t group = 0; group < groups.size(); ++group) {
     const control::GroupEntry& entry = survey.map.groups[group];
     std::vector<uint32_t> members;

@@ -24,7 +24,7 @@ class DivergedReplicas {
   std::map<std::pair<uint32_t, uint32_t>, uint64_t> seen_;  // by group and member: GroupEntry::recovered at that time
 };
 
-// From format 4 on the map remembers them, for all nodes and across restarts. None: it has the right ones.
+// The map remembers them, for all nodes and across restarts. None: it has the right ones.
 std::optional<control::ClusterMap> record_divergence(const Survey& survey, const std::vector<GroupCondition>& groups);
 
 }  // namespace cairn::cluster

@@ -29,7 +29,7 @@ struct JournalMarks {
   std::set<Id128> rolled_back{};  // only stored: own devices that have not caught up
   // Only sent: where own devices were opened, if their replicas may have voted since.
   MarksByDevice voted_from{};
-  std::set<Id128> unheard{};  // only in requests, from cluster format 4 on: see Witness::unheard()
+  std::set<Id128> unheard{};  // only in requests: see Witness::unheard()
 
   bool operator==(const JournalMarks&) const = default;
 

@@ -7,6 +7,7 @@
 #include "cluster/recovery/hidden_writes.h"
 #include "cluster/recovery/write_off.h"
 #include "cluster/sets/set_planner.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::cluster {
@@ -17,6 +18,8 @@ constexpr Duration kElectionTime = seconds(10);
 // For positions to compare their fragments after a start, and for those of failed uploads to be deleted.
 constexpr Duration kComparisonTime = seconds(20);
 constexpr Duration kSurveyPause = milliseconds(250);
+
+Backoff between_surveys(Loop& loop, Duration timeout) { return {loop, {kSurveyPause}, loop.now() + timeout, {}}; }
 
 }  // namespace
 
@@ -32,25 +35,24 @@ Task<Result<void>> Member::check_may_sweep() {
 }
 
 Task<Result<Recovery>> Member::prepare_recovery(RecoveryOptions options) {
-  for (const Time began = context_.reactor.now();;) {
+  const Time elected = context_.reactor.now() + kElectionTime;
+  for (Backoff backoff = between_surveys(context_.reactor, kConclusionTime);;) {
     CO_TRY(require_planner());
     Result<Recovery> recovery = Recovery::prepare(co_await survey_with_buckets(), options);
-    const Duration waited = context_.reactor.now() - began;
     // A replica takes a moment to notice that its leader is gone.
     const bool may_change = recovery ? recovery->plan.electing_groups > 0 && options.confirmed != recovery->digest() &&
-                                           waited < kElectionTime
-                                     : recovery.code() == Errc::busy && waited < kConclusionTime;
-    if (!may_change) co_return recovery;
-    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+                                           context_.reactor.now() < elected
+                                     : recovery.code() == Errc::busy;
+    if (!may_change || !co_await backoff.wait()) co_return recovery;
   }
 }
 
 Task<void> Member::wait_for_leaders(RecoveryPlan plan) {
-  for (const Time until = context_.reactor.now() + kElectionTime; !closed_ && context_.reactor.now() < until;) {
+  for (Backoff backoff = between_surveys(context_.reactor, kElectionTime); !closed_;) {
     const std::vector<GroupCondition> groups = assess(co_await controller_.survey());
     if (std::ranges::all_of(plan.groups, [&](const GroupRecovery& one) { return groups[one.group.value].stable; }))
       break;
-    (void)co_await context_.reactor.sleep(kSurveyPause);
+    if (!co_await backoff.wait()) break;
   }
 }
 
@@ -84,23 +86,21 @@ Task<Result<Recovery>> Member::recover(RecoveryOptions options) {
 }
 
 Task<Result<void>> Member::wait_until_dispensable(Id128 owner) {
-  for (const Time until = context_.reactor.now() + kComparisonTime;;) {
+  for (Backoff backoff = between_surveys(context_.reactor, kComparisonTime);;) {
     CO_TRY(require_planner());
     const Result<void> checked = check_dispensable(co_await controller_.survey(), owner);
     if (checked.code() != Errc::busy) co_return checked;
-    if (context_.reactor.now() >= until) co_return Error(Errc::condition_failed, checked.error().message());
-    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+    if (!co_await backoff.wait()) co_return Error(Errc::condition_failed, checked.error().message());
   }
 }
 
 Task<Result<void>> Member::give_up_positions(std::set<Id128> owners, std::set<control::PoolId> pools) {
-  for (const Time until = context_.reactor.now() + kConclusionTime;;) {
+  for (Backoff backoff = between_surveys(context_.reactor, kConclusionTime);;) {
     CO_TRY(require_planner());
     const std::optional<control::ClusterMap> next = abandon_positions(co_await controller_.survey(), owners, pools);
     if (!next) co_return Result<void>();
     const Result<void> changed = co_await change(replace_map_by(*next));
-    if (changed.code() != Errc::condition_failed || context_.reactor.now() >= until) co_return changed;
-    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+    if (changed.code() != Errc::condition_failed || !co_await backoff.wait()) co_return changed;
   }
 }
 
@@ -141,7 +141,7 @@ Task<Result<uint32_t>> Member::accept_loss(Id128 owner) {
 }
 
 Task<Result<uint32_t>> Member::restart_groups_on(Id128 owner) {
-  for (const Time until = context_.reactor.now() + kConclusionTime; context_.reactor.now() < until;) {
+  for (Backoff backoff = between_surveys(context_.reactor, kConclusionTime);;) {
     CO_TRY(require_planner());
     const Survey survey = co_await controller_.survey();
     const RecoveryRequest request{.groups = unreplicated_groups_on(survey, owner)};
@@ -149,8 +149,8 @@ Task<Result<uint32_t>> Member::restart_groups_on(Id128 owner) {
     CO_TRY(const RecoveryPlan plan, plan_recovery(survey, request));
     const auto is_suspect = [&](const Id128& node) { return survey.nodes.at(node).state == NodeState::suspect; };
     if (plan.electing_groups > 0 || std::ranges::any_of(plan.lost_nodes, is_suspect)) {
-      CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
-      continue;
+      if (co_await backoff.wait()) continue;
+      break;
     }
     CO_TRY(require_planner());
     CO_TRY(co_await change([&plan](control::ClusterMap& next) { return apply_recovery(next, plan); }));

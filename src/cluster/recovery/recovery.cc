@@ -6,23 +6,12 @@
 
 #include "base/crc32c.h"
 #include "cluster/map_changes.h"
-#include "control/pools.h"
 
 namespace cairn::cluster {
 namespace {
 
 // Longer than etcd needs to start and elect a leader.
 constexpr Duration kEtcdLostAfter = seconds(8);
-
-Result<void> check_releases(const Survey& survey, uint32_t format) {
-  for (const control::NodeEntry& node : survey.map.nodes) {
-    const std::optional<NodeReport>& report = survey.nodes.at(node.id).report;
-    if (!report || report->format >= format) continue;
-    return Error(Errc::condition_failed,
-                 fmt::format("node {} runs an older release; install this one there, and run this again", node.name));
-  }
-  return {};
-}
 
 Result<void> check_conclusive(const Survey& survey) {
   for (const control::NodeEntry& node : survey.map.nodes) {
@@ -50,7 +39,6 @@ Result<Recovery> Recovery::prepare(const Survey& survey, const RecoveryOptions& 
     TRY(const control::NodeEntry node, find_node(survey.map, options.keep));
     request.keep = node.id;
   }
-  TRY(check_releases(survey, control::kRecoveryFormat));
   TRY(check_conclusive(survey));
   if (request.keep && !survey.is_up(*request.keep)) {
     return Error(Errc::condition_failed,
@@ -59,13 +47,6 @@ Result<Recovery> Recovery::prepare(const Survey& survey, const RecoveryOptions& 
   }
   Recovery recovery{.map = survey.map, .restarts_etcd = !survey.etcd.problem.empty()};
   TRY(recovery.plan, plan_recovery(survey, request));
-  if (recovery.upgrades_format()) TRY(check_releases(survey, control::kLatestFormat));
-  if (recovery.upgrades_format() && survey.map.format >= control::kRecoveryFormat) {
-    // The new format keeps a diverged replica unless the plan marks it as discarded.
-    Survey upgraded = survey;
-    control::upgrade_format(upgraded.map);
-    TRY(recovery.plan, plan_recovery(upgraded, request));
-  }
   std::set<Id128> silent;
   for (const control::NodeEntry& node : survey.map.nodes) {
     if (!survey.is_up(node.id)) silent.insert(node.id);
@@ -90,10 +71,7 @@ std::string Recovery::digest() const {
   return fmt::format("{:08x}", crc32c(text.data(), text.size()));
 }
 
-Result<void> Recovery::apply(control::ClusterMap& next) const {
-  if (upgrades_format()) control::upgrade_format(next);
-  return apply_recovery(next, plan);
-}
+Result<void> Recovery::apply(control::ClusterMap& next) const { return apply_recovery(next, plan); }
 
 Result<control::ClusterMap> Recovery::apply_with_new_etcd(const control::NodeEntry& self) const {
   control::ClusterMap next = map;

@@ -24,13 +24,10 @@ struct Recovery {
   Losses losses{};
   std::set<control::PoolId> unverified{};  // see unverified_pools()
 
-  // Errors: condition_failed (a node runs an older release), busy (the survey is not conclusive), as plan_recovery().
+  // Errors: busy (the survey is not conclusive), as plan_recovery().
   static Result<Recovery> prepare(const Survey& survey, const RecoveryOptions& options);
 
   bool is_needed() const { return restarts_etcd || !plan.groups.empty(); }
-  // The format step needs all nodes and etcd, so a cluster that needs a recovery can't take it first.
-  // In an earlier format, a dropped replica that returns is erased before it can repair the remaining ones.
-  bool upgrades_format() const { return !plan.groups.empty() && map.format < control::kLatestFormat; }
   // Equal for two recoveries that give up the same nodes and data.
   std::string digest() const;
 

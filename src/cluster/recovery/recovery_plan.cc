@@ -212,10 +212,10 @@ class RecoveryPlanner {
     return {};
   }
 
-  // The quorum needs a catch-up that a corrupt page stops, and without a quorum nobody can delete that page. The copy
-  // may be dropped only in a format that audits it before it is erased.
+  // The quorum needs a catch-up that a corrupt page stops, and without a quorum nobody can delete that page. The
+  // dropped copy is audited before it is erased.
   bool is_blocked_by_corrupt_page(engine::GroupId group, const Remnants& whole) const {
-    if (whole.size() != 1 || request_.groups || survey_.map.format < control::kScaleFormat) return false;
+    if (whole.size() != 1 || request_.groups) return false;
     const Remnant& only = whole.front();
     return only.log.members.voters.size() > 1 &&
            std::ranges::any_of(groups_[group.value].replicas,
@@ -294,7 +294,7 @@ class RecoveryPlanner {
     for (const Remnant& one : remnants) {
       if (!one.has_diverged() || std::ranges::count(entry.members, one.member) == 0) continue;
       if (!entry.is_leaving(one.member)) entry.leaving.push_back(one.member);
-      if (survey_.map.format >= control::kScaleFormat) entry.discarded.push_back(one.member);
+      entry.discarded.push_back(one.member);
     }
     plan_.groups.push_back({.group = group, .loss = Loss::other_history, .entry = std::move(entry)});
   }
@@ -444,20 +444,17 @@ std::string divergence_cure(const Survey& survey, const Id128& node) {
 }
 
 Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan) {
-  ASSERT(plan.groups.empty() || map.format >= control::kRecoveryFormat);
   for (const auto& [group, loss, planned] : plan.groups) {
     control::GroupEntry& entry = map.groups.at(group.value);
     if (entry.recovered > planned.epoch) continue;  // a MapChange may be applied twice
     if (entry.epoch != planned.epoch) return Error(Errc::busy, "the cluster map has just changed; run this again");
-    const engine::HashRange range = entry.range;  // a map of format 1 had none
     entry = planned;
-    entry.range = range;
     // A single replica takes equal epochs to mean that the split may not be durable yet.
     if (!entry.replicated() && entry.split_epoch == entry.epoch) entry.split_epoch = map.epoch;
     entry.epoch = entry.recovered = map.epoch;
     ++entry.losses;
     if (loses_chunks(loss)) entry.lost_chunks = map.epoch;
-    if (loss != GroupRecovery::Loss::none && map.format >= control::kScaleFormat) {
+    if (loss != GroupRecovery::Loss::none) {
       entry.lost_writes = map.epoch;
       entry.losses_at_lost_writes = entry.losses;
     }

@@ -65,7 +65,7 @@ struct RecoveryPlan {
 // Errors: condition_failed (no replica has the system group's keys, or the request could mix two histories), no_space
 // (an empty group has no place).
 Result<RecoveryPlan> plan_recovery(const Survey& survey, const RecoveryRequest& request);
-// `map` has the next epoch and format 3. Errors: busy (one of the groups has changed since the survey).
+// `map` has the next epoch. Errors: busy (one of the groups has changed since the survey).
 Result<void> apply_recovery(control::ClusterMap& map, const RecoveryPlan& plan);
 // The next map, if groups have restarted. Their survivors must not do so again if they are rolled back later.
 std::optional<control::ClusterMap> finish_recoveries(const Survey& survey, const std::vector<GroupCondition>& groups);

@@ -18,14 +18,13 @@ namespace {
 const Id128 kLastNode = ModelCluster::node_id(0);
 const Id128 kLostNode = ModelCluster::node_id(2);
 
-// A cluster of format 1 that has lost two of three nodes.
+// A cluster that has lost two of three nodes.
 Survey survey_of_last_node() {
   ModelCluster model = cluster_of(3, 4);
   model.down = {{ModelCluster::node_id(1), seconds(60)}, {kLostNode, seconds(60)}};
   Survey survey = model.survey();
   survey.etcd = {.problem = "no quorum", .failed_for = seconds(60)};
   NodeReport& report = *survey.nodes[kLastNode].report;
-  report.format = control::kLatestFormat;
   const raft::Members members{
       .voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)}, .leaving = {}, .learners = {}};
   for (uint32_t group = 0; group < 4; ++group)
@@ -36,7 +35,6 @@ Survey survey_of_last_node() {
 
 ModelCluster cluster_with_lost_scratch_groups() {
   ModelCluster model = cluster_of(3, 16);
-  control::upgrade_format(model.map);
   EXPECT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
   model.settle();
   model.down[kLostNode] = seconds(3600);
@@ -144,7 +142,6 @@ TEST(Recovery, NeedsAChoiceIfARolledBackReplicaIsAhead) {
 
 TEST(Recovery, RestartsAGroupWhoseCatchUpACorruptPageBlocks) {
   Survey survey = survey_of_histories({"cc-", "cc-"});
-  survey.map.format = control::kScaleFormat;
   ReplicaReport& whole = survey.nodes[ModelCluster::node_id(2)].report->replicas[0];
   whole.corrupt = true;
   const RecoveryPlan plan = plan_recovery(survey, {}).value();
@@ -192,11 +189,11 @@ TEST(Recovery, HealthOffersDiscardingOnlyIfItIsAccepted) {
                   .ends_with("up: cairn cluster recover --keep " + ModelCluster::node_id(2).to_string().substr(0, 8)));
 }
 
-TEST(Recovery, TakesTheFormatStepAndStartsANewEtcd) {
+TEST(Recovery, StartsANewEtcdAndKeepsTheFormat) {
   const Survey survey = survey_of_last_node();
   const control::ClusterMap map = Recovery::prepare(survey, {})->apply_with_new_etcd(survey.map.nodes[0]).value();
   EXPECT_EQ(control::ClusterMap::decode(map.encode()).value(), map);
-  EXPECT_EQ(map.format, control::kLatestFormat);
+  EXPECT_EQ(map.format, survey.map.format);
   EXPECT_GT(map.etcd_generation, survey.map.etcd_generation);
   EXPECT_TRUE(map.find_node(kLostNode)->removing);
   for (const control::GroupEntry& group : map.groups) {
@@ -204,15 +201,6 @@ TEST(Recovery, TakesTheFormatStepAndStartsANewEtcd) {
     EXPECT_EQ(group.recovered, map.epoch);
     EXPECT_EQ(group.losses, 1U);
   }
-}
-
-TEST(Recovery, TakesTheStepFromFormat3UnlessANodeIsOld) {
-  Survey survey = survey_of_last_node();
-  control::upgrade_format(survey.map);
-  survey.map.format = control::kRecoveryFormat;
-  EXPECT_EQ(Recovery::prepare(survey, {})->apply_with_new_etcd(survey.map.nodes[0])->format, control::kLatestFormat);
-  survey.nodes[kLastNode].report->format = control::kRecoveryFormat;
-  EXPECT_EQ(Recovery::prepare(survey, {}).code(), Errc::condition_failed);
 }
 
 TEST(Recovery, IsNamedByARemovalThatLacksAQuorum) {
@@ -244,8 +232,6 @@ TEST(Recovery, NeedsAConclusiveSurvey) {
   EXPECT_EQ(code_with([](Survey& s) { s.nodes[kLostNode].state = NodeState::suspect; }), Errc::busy);
   EXPECT_EQ(code_with([](Survey& s) { s.etcd.failed_for = seconds(1); }), Errc::busy);
   EXPECT_EQ(code_with([](Survey& s) { ++s.nodes[kLastNode].report->epoch; }), Errc::busy);
-  EXPECT_EQ(code_with([](Survey& s) { s.nodes[kLastNode].report->format = control::kGrowthFormat; }),
-            Errc::condition_failed);
 }
 
 TEST(Recovery, AGreaterLossNeedsANewConfirmation) {
@@ -281,7 +267,6 @@ TEST(Recovery, UnavailableGroupsStopNoSplitAndNoChangeOfLeaders) {
 
 TEST(Recovery, PoolsCanBeRemovedAndCreatedWithoutEnd) {
   ModelCluster model = cluster_of(3, 4);
-  control::upgrade_format(model.map);
   for (uint32_t round = 0; round <= control::kMaxPools; ++round) {
     ASSERT_EQ(model.apply(create_pool(model.survey(), "scratch", {.replicas = 1})), Errc::ok);
     ASSERT_EQ(model.apply(remove_pool(model.survey(), "scratch")), Errc::ok);
@@ -401,7 +386,6 @@ TEST(Recovery, NamesThePoolsThatAreLeftWithUnverifiedReplicas) {
 
 TEST(Recovery, NamesTheWritesThatAnOnlyReplicaHasLostInARollback) {
   ModelCluster model(2, 1);
-  control::upgrade_format(model.map);
   Survey survey = model.survey();
   survey.nodes[kLastNode].report->alarms = {
       {.code = kRollbackAlarm, .device = model.map.devices.front().id.to_string().substr(0, 8)}};
@@ -415,7 +399,6 @@ TEST(Recovery, NamesTheWritesThatAnOnlyReplicaHasLostInARollback) {
 
 TEST(Recovery, TheMapRemembersADivergedReplicaAndItsDiscard) {
   ModelCluster model = cluster_of(3, 1);
-  control::upgrade_format(model.map);
   Survey survey = model.survey();
   const ReplicaCondition follower = assess(survey).front().replicas.back();
   diverge_in(survey, follower);

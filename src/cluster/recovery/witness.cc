@@ -148,10 +148,7 @@ void Witness::follow_map() {
   }
 }
 
-bool Witness::has_news_for(const Peer& peer) const {
-  return peer.told != marks_.own ||
-         (context_.node.map().format >= control::kScaleFormat && peer.told_unheard != unheard_);
-}
+bool Witness::has_news_for(const Peer& peer) const { return peer.told != marks_.own || peer.told_unheard != unheard_; }
 
 bool Witness::peer_awaits_witness() const {
   const auto is_other_member = [this](const Id128& id) {
@@ -182,8 +179,6 @@ Task<void> Witness::call(control::NodeEntry node, Peer* peer) {
                          .connect_timeout = kMarksTimeout,
                          .keys = context_.keys});
   Result<void> done = co_await exchange(node.id, &channel);
-  // A node of an older release remembers nothing. It calls by itself when it has been upgraded.
-  if (done.code() == Errc::unsupported) unheard_.erase(node.id);
   untried_.erase(node.id);
   // A small cluster that is being written to keeps the connection, also through pauses: over RDMA each new one costs a
   // queue pair and a line in the log.
@@ -212,7 +207,7 @@ Task<Result<void>> Witness::exchange(Id128 node, srpc::Channel* channel) {
   }
   follow_map();
   JournalMarks sent = marks_for(node);
-  if (context_.node.map().format >= control::kScaleFormat) sent.unheard = unheard_;
+  sent.unheard = unheard_;
   CO_TRY(Message request, co_await pack(sent));
   CO_TRY(Message reply,
          co_await channel->call<methods::Marks>(

@@ -20,8 +20,7 @@ std::optional<control::ClusterMap> plan_write_off(const Survey& survey, const st
       if (replica.leaving || !replica.is_absent_on(owners)) continue;
       if (!may_drop_replica(group, replica, lost ? DropGrounds::loss_named : DropGrounds::ordered)) continue;
       map.groups[number].leaving.push_back(replica.member);
-      if (replica.diverged && map.format >= control::kScaleFormat)
-        map.groups[number].discarded.push_back(replica.member);
+      if (replica.diverged) map.groups[number].discarded.push_back(replica.member);
       map.groups[number].epoch = map.epoch + 1;
     }
   }

@@ -20,7 +20,6 @@ constexpr control::ErasureCode kFourPlusTwo{.data = 4, .parity = 2};
 
 ModelCluster coded_cluster(uint32_t nodes, uint32_t devices_each = 1) {
   ModelCluster model = cluster_of(nodes, 4);
-  control::upgrade_format(model.map);
   for (uint32_t number = 0; number < nodes * (devices_each - 1); ++number) model.add_device(number % nodes);
   model.pool_bytes = 64 * kMiB;
   model.settle();
@@ -56,13 +55,9 @@ void expect_spread(const ModelCluster& model, uint32_t most_on_node) {
 
 TEST(CodedPools, ARuleThatCannotBeMetIsRefusedWithTheReason) {
   ModelCluster model = cluster_of(5, 4);
-  control::upgrade_format(model.map);
   const Result<MapChange> refused = create_pool(model.survey(), "ec", {.code = kFourPlusTwo});
   ASSERT_FALSE(refused);
   EXPECT_THAT(refused.error().message(), testing::HasSubstr("pool 'ec'"));
-  model.map.format = control::kGrowthFormat;
-  EXPECT_THAT(create_pool(model.survey(), "ec", {.code = control::ErasureCode{2, 1}}).error().message(),
-              testing::HasSubstr("cairn cluster upgrade"));
 }
 
 TEST(CodedPools, TheIndexAndTheSystemGroupSurviveAsMuchAsTheData) {

@@ -26,7 +26,6 @@ class ModelVolumes {
 
   ModelVolumes(uint32_t nodes, uint32_t shards, uint64_t seed = 1, uint32_t replicas = 3)
       : cluster(16, replicas, shards, kShardBytes), rng(seed) {
-    control::upgrade_format(cluster.map);
     for (uint32_t node = 1; node < nodes; ++node) cluster.add_node(shards, kShardBytes);
     for (control::NodeEntry& node : cluster.map.nodes) node.poll_groups = static_cast<uint16_t>(shards);
     cluster.group_bytes = 0;
