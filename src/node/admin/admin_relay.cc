@@ -49,9 +49,6 @@ Task<Result<std::string>> AdminRelay::call(srpc::Channel* channel, Id128 node, s
   const auto reply = co_await channel->call<Method>(std::move(message),
                                                     {.deadline = storage_.loop().now() + timeout, .cancel = closing_});
   if (reply) co_return replica::metadata_bytes(reply->data);
-  if (reply.code() == Errc::unsupported) {
-    co_return Error(Errc::unsupported, "it runs an older release; run the command on that node");
-  }
   if (reply.code() == Errc::timed_out && timeout < kMaxTimeout) {
     co_return Error(Errc::timed_out, fmt::format("it has not responded within {}", format_duration_exact(timeout)));
   }

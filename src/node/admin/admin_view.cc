@@ -240,8 +240,7 @@ std::string AdminView::metrics() {
     sources.push_back({&part->registry(), "reactor=\"" + std::to_string(part->index()) + "\""});
   }
   devices_.add_metrics(sources);
-  return metrics_page(sources, node_.settings.metrics_labels, node_.directory.identity().sums_metrics) +
-         backups_.metrics();
+  return metrics_page(sources, node_.settings.metrics_labels) + backups_.metrics();
 }
 
 uint64_t AdminView::uptime_seconds() const {
@@ -268,7 +267,7 @@ Task<void> AdminView::follow_requested_scrubs() {
     is_running = (co_await node_.home().sleep(seconds(2), cancel_)).has_value();
     if (is_running && scrub_.is_pending && node_.serving.load()) (void)co_await advance_scrub(false, false);
     const std::set<Id128> owed = scrub_.owed_devices;
-    if (owed == stored || node_.parts.first().storage().groups().map().format < control::kScaleFormat) continue;
+    if (owed == stored) continue;
     if (co_await offload(node_.helpers, node_.home(), [&] { return store_owed_scrubs(path, owed); })) stored = owed;
   }
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "control/cluster_map.h"
+#include "reactor/backoff.h"
 
 namespace cairn::node {
 namespace {
@@ -34,11 +35,12 @@ Task<Result<void>> AuditCopier::copy_some(client::CallContext context) {
 }
 
 Task<void> AuditCopier::copy_all() {
-  while (!waiting_.empty() && !scope_.token().cancelled()) {
-    const client::CallContext context{.deadline = scope_.loop().now() + kAuditCopyTimeout, .cancel = scope_.token()};
-    const Result<void> copied = co_await copy_some(context);
-    if (!copied) (void)co_await scope_.loop().sleep(kAuditCopyPause, scope_.token());
-  }
+  Loop& loop = scope_.loop();
+  const auto attempt = [&] {
+    return copy_some({.deadline = loop.now() + kAuditCopyTimeout, .cancel = scope_.token()});
+  };
+  while (!waiting_.empty() && !scope_.token().cancelled())
+    (void)co_await retry(loop, {kAuditCopyPause}, Time::never(), scope_.token(), attempt, [](Errc) { return true; });
 }
 
 Task<void> AuditCopier::stop() {

@@ -19,6 +19,7 @@
 #include "node/groups/node_map.h"
 #include "node/groups/storage_service.h"
 #include "reactor/offload_start.h"
+#include "upgrade/formats.h"
 #include "version/build_version.h"
 
 namespace cairn::node {
@@ -198,7 +199,7 @@ Task<Result<void>> ClusterAgent::change_alone(std::function<void(control::Cluste
 
 Task<cluster::NodeReport> ClusterAgent::report() {
   cluster::NodeReport report{
-      .epoch = map().epoch, .version = std::string(build_version()), .format = control::kLatestFormat};
+      .epoch = map().epoch, .version = std::string(build_version()), .format = upgrade::kLatestFormat};
   // Before the alarms are read, so that a report can't miss both a witness and the rollback that it reveals.
   report.unheard.assign(member_.unheard_witnesses().begin(), member_.unheard_witnesses().end());
   const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };

@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "cluster/media_classes.h"
-#include "control/pools.h"
 #include "node/devices/hardware/sysfs_disk.h"
+#include "upgrade/formats.h"
 
 namespace cairn::node {
 namespace {
@@ -65,19 +65,18 @@ std::vector<control::DeviceEntry> entries_of(const OwnDevices& devices, Id128 no
   return entries;
 }
 
-Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity) {
-  CO_TRY(auto map, co_await maps.load());
-  if (map && std::ranges::find(map->removed_nodes, identity.node_id) != map->removed_nodes.end()) {
-    co_return Error(Errc::condition_failed,
-                    "this node was removed from its cluster, and its data is out of date; to add it again, delete its "
-                    "data directory, zero the first MiB of its other devices, and start it with --join");
+Result<void> check_own_map(const control::ClusterMap& map, const Identity& identity) {
+  if (std::ranges::find(map.removed_nodes, identity.node_id) != map.removed_nodes.end()) {
+    return Error(Errc::condition_failed,
+                 "this node was removed from its cluster, and its data is out of date; to add it again, delete its "
+                 "data directory, zero the first MiB of its other devices, and start it with --join");
   }
-  if (map && (map->cluster != identity.cluster_id || map->find_node(identity.node_id) == nullptr)) {
-    co_return Error(Errc::corrupt,
-                    "the cluster map in the metadata store belongs to another cluster or node: the data directory "
-                    "mixes files of two nodes; restore all of it from one backup");
+  if (map.cluster != identity.cluster_id || map.find_node(identity.node_id) == nullptr) {
+    return Error(Errc::corrupt,
+                 "the cluster map in the metadata store belongs to another cluster or node: the data directory "
+                 "mixes files of two nodes; restore all of it from one backup");
   }
-  co_return map;
+  return {};
 }
 
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,
@@ -89,7 +88,7 @@ Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optiona
     CO_TRY(auto formed, control::make_single_node_map(cluster, self, entries_of(devices, self.id),
                                                       static_cast<uint32_t>(groups.value_or(groups_for(devices)))));
     spread_by_capacity(formed, devices);
-    control::upgrade_format(formed);
+    upgrade::take_step(formed);
     if (protection) {
       CO_TRY(formed, cluster::with_first_pools(formed, empty_shards_of(devices), *protection));
       for (const std::string& line : cluster::describe_first_pools(formed)) LOG(info, "{}", line);

@@ -12,8 +12,8 @@
 
 namespace cairn::node {
 
-// None: the store has no map. Errors: the map store's; corrupt when the map isn't about this cluster and node.
-Task<Result<std::optional<control::ClusterMap>>> load_map(control::MapStore& maps, const Identity& identity);
+// Errors: condition_failed (the node was removed), corrupt (the map isn't about this cluster and node).
+Result<void> check_own_map(const control::ClusterMap& map, const Identity& identity);
 // Of a single node. Forms its map when there is none, with `groups` or enough for its devices. Where this start differs
 // from what the map says about this node (its address, its number of poll groups), a newer map is kept first.
 Task<Result<control::ClusterMap>> join_map(control::MapStore& maps, std::optional<control::ClusterMap> stored,

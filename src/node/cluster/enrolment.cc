@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <thread>
 
+#include "base/blocking_backoff.h"
 #include "base/log.h"
 #include "cluster/etcd/program.h"
 #include "cluster/join/joiner.h"
@@ -231,6 +231,14 @@ Result<bool> Enrolment::is_clustered(const std::optional<control::ClusterMap>& s
                                           ClusterFile::path_in(line_.data_directory)));
 }
 
+Result<void> Enrolment::check_migration(const upgrade::RaisedMap& stored, const DataDirectory& directory) const {
+  const srpc::KeyRing keys(directory.cluster_keys());
+  const bool tls = line_.settings.values().srpc_tls == "required";
+  TRY(const upgrade::RespondingNodes others,
+      cluster::probe_formats(stored.map, directory.identity().node_id, keys, tls, kAskOriginalTime));
+  return upgrade::check_migration(stored.stored_format, others, line_.migrate);
+}
+
 Result<void> Enrolment::make_plane(const control::NodeEntry& self) {
   TRY(plane_, cluster::ControlPlane::create({.cluster = file_->cluster,
                                              .node = self.id,
@@ -302,13 +310,17 @@ Result<control::ClusterMap> Enrolment::register_with_etcd(const std::optional<co
     LOG(info, "this node's address or number of reactors has changed; updating the cluster map");
     if (known->etcd_peer == self.etcd_peer && known->etcd_client == self.etcd_client) plane_->start_member(*stored);
   }
-  const SystemClock clock;
-  for (const Time until = clock.now() + kRegisterTime;;) {
-    auto map = plane_->change([&](control::ClusterMap& next) { return cluster::register_node(next, self, devices); });
+  const auto enter_self = [&](control::ClusterMap& next) -> Result<void> {
+    if (stored || !plane_->holds_old_map()) return cluster::register_node(next, self, devices);
+    return Error(Errc::condition_failed,
+                 "the cluster uses a format that is too old for this release; upgrade its nodes first");
+  };
+  for (BlockingBackoff backoff({milliseconds(250)}, kRegisterTime);;) {
+    auto map = plane_->change(enter_self);
     if (map.code() != Errc::unavailable && map.code() != Errc::timed_out) return map;
     // The running node goes on trying, and can be told where the others are (cluster::AddressManager).
     if (known != nullptr && known->poll_groups == self.poll_groups) return *stored;
-    if (clock.now() >= until) {
+    if (!backoff.wait()) {
       return Error(
           Errc::unavailable,
           fmt::format("can't reach the cluster's etcd ({}); {}", map.error().message(),
@@ -316,7 +328,6 @@ Result<control::ClusterMap> Enrolment::register_with_etcd(const std::optional<co
                           ? fmt::format("start the other nodes, or this one with reactors={}", known->poll_groups)
                           : "restart this node when etcd is reachable, and the join will continue"));
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
 }
 

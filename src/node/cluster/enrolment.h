@@ -25,6 +25,7 @@
 #include "reactor/address.h"
 #include "reactor/held_port.h"
 #include "reactor/offload.h"
+#include "upgrade/migration.h"
 
 namespace cairn::node {
 
@@ -51,6 +52,8 @@ class Enrolment {
   // Zero: a single node.
   Id128 cluster() const { return file_ ? file_->cluster : Id128{}; }
 
+  // Asks the other nodes whether this one may raise its old map. Errors: as upgrade::check_migration().
+  Result<void> check_migration(const upgrade::RaisedMap& stored, const DataDirectory& directory) const;
   // Whether the node starts as part of a cluster, with this map in its store. Errors: corrupt.
   Result<bool> is_clustered(const std::optional<control::ClusterMap>& stored);
   // On thread(). The cluster's map with this node as it is now; with its earlier address, if etcd can't be reached;

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/reason.h"
 #include "node/faults/lost_data.h"
 #include "node/machine/buffer_alarm.h"
 #include "node/machine/index_alarm.h"
@@ -67,7 +68,8 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
          .reserve_bytes = usage.reserve_bytes,
          .damaged_pages = own.shard->scrub_status().damaged_pages,
          .problem = health ? "" : health.error().to_string(),
-         .hangs = !node->device_watch().health(own.device)});
+         .hangs = !node->device_watch().health(own.device),
+         .corrupt = health.code() == Errc::corrupt || health.reason() == Reason::device_corrupt});
   }
   const auto corrupt = corrupt_replicas(*node);
   const std::set<engine::GroupId> mismatched = node->parity_scrub().mismatched_groups();

@@ -114,6 +114,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
           ->type_name("TOKEN|@FILE");
   app.add_flag("--allow-missing-devices", line.allow_missing_devices,
                "recover a lost data directory although some of the node's devices are lost too");
+  app.add_flag("--migrate", line.migrate,
+               "upgrade this node's data from a cluster format below 4; stop all nodes of the cluster first");
   app.add_option("--set", assignments, "set a setting; overrides the config file; may be repeated")
       ->type_name("KEY=VALUE")
       ->expected(1)

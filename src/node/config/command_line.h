@@ -17,6 +17,7 @@ struct CommandLine {
   std::string ready_file;
   std::optional<std::string> join;  // a token, or @FILE
   bool allow_missing_devices = false;
+  bool migrate = false;
   Settings settings;
   int exit_code = 0;  // for Action::done: help and version were printed, or what was wrong
 };

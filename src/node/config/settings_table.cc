@@ -487,10 +487,9 @@ const Setting kTable[] = {
      .help = "how long a shutdown waits for in-flight requests before it cancels them"},
     {.name = "metrics.labels",
      .member = &S::metrics_labels,
-     .default_text = "auto",
-     .choices = "auto|summed|detailed",
-     .help = "detailed: a series for each reactor and shard; auto: summed, except on a node that an older release "
-             "has created, and in a gateway process"},
+     .default_text = "summed",
+     .choices = "summed|detailed|auto",
+     .help = "detailed: a series for each reactor and shard; auto is an old name for summed"},
     {.name = "log.level",
      .member = &S::log_level,
      .default_text = "info",

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "cluster/advice.h"
 #include "node/devices/device_file.h"
 #include "node/devices/hardware/encryption_checks.h"
@@ -82,6 +83,7 @@ Task<void> DeviceKeeper::watch_latencies() {
 }
 
 Task<void> DeviceKeeper::watch_devices() {
+  const auto is_plain = [](const auto& own) { return !own->encrypted; };
   Time next_note = node_.home().now();
   while (co_await node_.home().sleep(kLookInterval, map_.stopping())) {
     const bool is_note_due = node_.home().now() >= next_note;
@@ -89,14 +91,13 @@ Task<void> DeviceKeeper::watch_devices() {
       co_await usage_.update();
       next_note = node_.home().now() + kNoteInterval;
     }
-    if (!co_await devices_.lock()) co_return;
+    if (!co_await devices_.lock()) continue;
     const Turn turn(devices_.changing());
     co_await moves_.follow_moves();
     co_await wipes_.poll();
     co_await growth_.grow_enlarged_devices();
     co_await shared_disks_.update();
-    if (is_note_due || std::ranges::any_of(devices_.open(), [](const auto& own) { return !own->encrypted; }))
-      co_await update_encryption();
+    if (is_note_due || std::ranges::any_of(devices_.open(), is_plain)) co_await update_encryption();
     if (is_note_due) co_await store_journal_positions(node_, map_.current());
   }
 }
@@ -131,8 +132,7 @@ Task<void> DeviceKeeper::watch_missing() {
   while (co_await node_.home().sleep(kLookInterval, map_.stopping())) {
     const std::vector<MissingDevice> due = search_.due();
     for (const MissingDevice& gone : due) {
-      if (!co_await search_.responds(gone.path, map_.stopping())) continue;
-      if (!co_await devices_.lock()) co_return;
+      if (!co_await search_.responds(gone.path, map_.stopping()) || !co_await devices_.lock()) continue;
       const Turn turn(devices_.changing());
       // The device may belong to another node by now.
       co_await moves_.follow_moves();
@@ -169,7 +169,7 @@ Task<Result<void>> DeviceKeeper::salvage(std::string path) {
   for (const auto& own : devices_.open()) {
     if (is_named(own->info.device)) path = own->disk.path();
     if (is_path_of(own->disk, path) && !corrupt.contains(own->info.device))
-      co_return Error(Errc::invalid_argument,
+      co_return Error(Errc::invalid_argument, Reason::device_in_cluster,
                       fmt::format("this node is using {}, so there is nothing to take back", path));
   }
   co_return co_await salvager_.start(devices_.setup(), std::move(path), std::move(corrupt));

@@ -215,11 +215,9 @@ Task<Result<void>> DeviceSet::attach(std::unique_ptr<OwnDevice> device) {
   ASSERT(is_locked());
   ASSERT(find(device->info.device).code() == Errc::not_found);
   OwnDevice* own = open_.emplace_back(std::move(device)).get();
-  if (map_.current().format >= control::kGrowthFormat) {
-    CO_TRY(co_await NoKeyCopy(map_.control_store()).enter({own->info.device}));
-    CO_TRY(co_await create_first_store(setup(), node_.helpers, *own));
-    CO_TRY(co_await map_.records().add(own));
-  }
+  CO_TRY(co_await NoKeyCopy(map_.control_store()).enter({own->info.device}));
+  CO_TRY(co_await create_first_store(setup(), node_.helpers, *own));
+  CO_TRY(co_await map_.records().add(own));
   co_return co_await open_on_parts(own);
 }
 

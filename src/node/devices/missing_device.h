@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/id.h"
+#include "base/reason.h"
 #include "base/status.h"
 
 namespace cairn::node {
@@ -19,7 +20,10 @@ struct MissingDevice {
   bool keys_complete = false;  // complete_keys.h
 
   // For clients and for logs: Errc::device_fenced, which nobody tries again by himself.
-  Error answer() const { return {Errc::device_fenced, "device " + path + " is missing: " + why.message()}; }
+  Error answer() const {
+    const Reason reason = why.code() == Errc::corrupt ? Reason::device_corrupt : Reason::none;
+    return {Errc::device_fenced, reason, "device " + path + " is missing: " + why.message()};
+  }
 };
 
 // Whether an error of opening a device says that the device is gone or broken. Everything else is something that stands

@@ -150,8 +150,7 @@ Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& c
       if (exists(leftover)) return damaged(path, fmt::format("is missing although {} exists", leftover));
     }
     const Id128 cluster = identity_.cluster_id.is_zero() ? Id128::random(rng) : identity_.cluster_id;
-    identity_ = {
-        .cluster_id = cluster, .node_id = Id128::random(rng), .created_unix_ns = clock.unix_ns(), .sums_metrics = true};
+    identity_ = {.cluster_id = cluster, .node_id = Id128::random(rng), .created_unix_ns = clock.unix_ns()};
     return save_identity();
   }
   TRY(const json document, read_json(path));
@@ -166,8 +165,7 @@ Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& c
   const auto cluster = Id128::parse(text_member(document, "cluster_id"));
   const auto node = Id128::parse(text_member(document, "node_id"));
   if (!cluster || !node || cluster->is_zero() || node->is_zero()) return damaged(path, "has no valid identity");
-  identity_ = {
-      .cluster_id = *cluster, .node_id = *node, .sums_metrics = text_member(document, "metrics_labels") == "summed"};
+  identity_ = {.cluster_id = *cluster, .node_id = *node};
   if (const auto created = document.find("created_unix_ns");
       created != document.end() && created->is_number_integer()) {
     identity_.created_unix_ns = created->get<int64_t>();
@@ -213,7 +211,7 @@ Result<void> DataDirectory::save_identity() const {
                          {"cluster_id", identity_.cluster_id.to_string()},
                          {"node_id", identity_.node_id.to_string()},
                          {"created_unix_ns", identity_.created_unix_ns},
-                         {"metrics_labels", identity_.sums_metrics ? "summed" : "detailed"},
+                         {"metrics_labels", "summed"},  // for the previous release
                          {"devices", devices}};
   return write_file_durably(path_ + "/node.json", document.dump(2) + "\n", 0600);
 }

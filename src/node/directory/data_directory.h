@@ -34,8 +34,6 @@ struct Identity {
   Id128 cluster_id;
   Id128 node_id;
   int64_t created_unix_ns = 0;
-  // False for a node that an older release has created: its dashboards may rely on the labels of reactors and shards.
-  bool sums_metrics = false;
 };
 
 struct Credentials {

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "base/fd.h"
+#include "base/reason.h"
 
 namespace cairn::node {
 namespace {
@@ -45,7 +46,8 @@ Result<void> write_all(int fd, std::string_view content, const std::string& path
 }  // namespace
 
 Error file_error(int errno_value, std::string_view doing, std::string_view path) {
-  return Error(kind_of(errno_value), fmt::format("can't {} {}: {}", doing, path, std::strerror(errno_value)));
+  return Error(kind_of(errno_value), errno_value == EIO ? Reason::media_error : Reason::none,
+               fmt::format("can't {} {}: {}", doing, path, std::strerror(errno_value)));
 }
 
 bool exists(const std::string& path) {

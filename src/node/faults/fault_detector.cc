@@ -140,13 +140,13 @@ void FaultDetector::decide() {
 
 // Every service needs this group, and a real request finds any cause.
 Task<void> FaultDetector::read_system_group() {
-  for (Time began = loop_.now(); !scope_.token().cancelled(); began = loop_.now()) {
-    const client::CallContext call{.deadline = began + kSystemReadInterval, .cancel = scope_.token()};
+  client::CallContext call{.cancel = scope_.token()};
+  do {
+    call.deadline = loop_.now() + kSystemReadInterval;
     if (map().nodes.size() == 1 || co_await storage_.client().kv_get(control::kSystemGroup, "probe", call)) {
       served_at_ = loop_.now();
     }
-    (void)co_await loop_.sleep_until(call.deadline, scope_.token());
-  }
+  } while (co_await loop_.sleep_until(call.deadline, scope_.token()));
 }
 
 Result<void> FaultDetector::serves() const {

@@ -2,8 +2,12 @@
 
 #include <fmt/format.h>
 
+#include "base/reason.h"
 #include "node/faults/lost_data.h"
+#include "reactor/backoff.h"
 #include "replica/map_transfer.h"
+#include "replica/old_clients.h"
+#include "upgrade/formats.h"
 
 namespace cairn::node {
 namespace {
@@ -12,11 +16,6 @@ constexpr RemoteCluster::MapRequest kFileMapRequest{
     .call = &RemoteCluster::call_method<file::FetchMap>, .poll_group = srpc::kAnyPollGroup, .timeout = seconds(10)};
 constexpr Duration kFormatCheckInterval = seconds(2);
 constexpr Duration kRevocationCheckInterval = seconds(1);
-
-// Only the text tells these from a suspended key, which can be resumed.
-bool is_revocation(const Error& refusal) {
-  return refusal.message().contains("client key was removed") || refusal.message().contains("client key has expired");
-}
 
 }  // namespace
 
@@ -47,7 +46,7 @@ Task<void> RemoteFiles::await_format_step() {
   Reactor& reactor = context_.reactor;
   const CancelToken cancel = background_->token();
   const control::ClusterMap& map = cluster_.map();
-  while (map.format < control::kLatestFormat && co_await reactor.sleep(kFormatCheckInterval, cancel)) {
+  while (!upgrade::is_stepped(map) && co_await reactor.sleep(kFormatCheckInterval, cancel)) {
     srpc::Channel channel(reactor, cluster_.metrics(),
                           cluster_.make(map.nodes[reactor.rng().below(map.nodes.size())], 0),
                           {.client_id = Id128::random(reactor.rng()), .keys = &cluster_.keys()});
@@ -62,18 +61,18 @@ Task<Result<std::string>> RemoteFiles::await_revocation(CancelToken cancel) {
   Reactor& reactor = context_.reactor;
   const Counter& refusals = *cluster_.metrics().closed[static_cast<size_t>(srpc::CloseReason::not_authenticated)];
   for (uint64_t seen = 0;; seen = refusals.value()) {
-    while (refusals.value() == seen) {
-      CO_TRY(co_await reactor.sleep(kRevocationCheckInterval, cancel));
-    }
+    CO_TRY(co_await poll_until(reactor, {kRevocationCheckInterval}, Time::never(), cancel,
+                               [&] { return refusals.value() != seen; }));
     const std::vector<control::NodeEntry> nodes = cluster_.map().nodes;
     size_t refusing = 0;
     for (const control::NodeEntry& node : nodes) {
-      srpc::Channel channel(reactor, cluster_.metrics(), cluster_.make(node, 0),
-                            {.client_id = Id128::random(reactor.rng()), .keys = &cluster_.keys()});
+      srpc::Channel channel(
+          reactor, cluster_.metrics(), cluster_.make(node, 0),
+          {.client_id = Id128::random(reactor.rng()), .keys = &cluster_.keys(), .protocol = replica::kClusterProtocol});
       const Result<void> connected = co_await channel.wait_attempt(cancel);
       co_await channel.close();
       if (connected) break;
-      if (is_revocation(connected.error())) ++refusing;
+      if (connected.reason() == Reason::client_key_revoked) ++refusing;
       if (2 * refusing > nodes.size()) co_return std::string(connected.error().message());
     }
   }

@@ -44,14 +44,12 @@ Task<Result<void>> add_narrow_bytes(StorageNode* node, uint64_t* bytes) {
 
 Task<uint64_t> narrow_bytes_of(GroupMover& mover) {
   uint64_t bytes = 0;
-  if (mover.map().format < control::kScaleFormat) co_return bytes;
   for (uint16_t poll_group = 0; poll_group < mover.reactors().count(); ++poll_group)
     (void)co_await mover.reactors().on(poll_group, [&](StorageNode& node) { return add_narrow_bytes(&node, &bytes); });
   co_return bytes;
 }
 
 Task<Result<bool>> split_groups(GroupMover& mover, CancelToken cancel) {
-  if (mover.map().format < control::kGrowthFormat) co_return false;
   const uint32_t groups = mover.map().group_count();
   control::SplitLoad load{.group_bytes = std::vector<uint64_t>(groups),
                           .ready = std::vector<bool>(groups),

@@ -97,7 +97,7 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
                      .lost_writes = group.lost_writes,
                      .losses_at_lost_writes = group.losses_at_lost_writes};
             // The copy of the volume catalog may lack a snapshot in any pool, or the takeover of a guest.
-            if (home.group == control::kSystemGroup && next.format >= control::kScaleFormat) {
+            if (home.group == control::kSystemGroup) {
               group.lost_writes = next.epoch;
               group.losses_at_lost_writes = group.losses;
             }

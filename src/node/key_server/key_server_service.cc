@@ -10,6 +10,7 @@
 #include "base/alarms.h"
 #include "object/directory.h"
 #include "object/key_server_control.h"
+#include "reactor/backoff.h"
 #include "reactor/offload_start.h"
 
 namespace cairn::node {
@@ -95,13 +96,12 @@ Task<bool> KeyServerService::wait_for_next_probe() {
   const Duration interval = has_probed_ ? kKeyServerInterval : kKeyServerStartInterval;
   const Duration step = faulty_revision_ ? kKeyServerRepairPoll : interval;
   object::KeyServerControl server(node_.parts.first().storage().objects().directory().master_keys(), scope_.token());
-  for (const Time until = node_.home().now() + interval; node_.home().now() < until;) {
-    if (!co_await node_.home().sleep(step, scope_.token())) co_return false;
-    if (!faulty_revision_) break;
+  Backoff backoff(node_.home(), {step}, node_.home().now() + interval, scope_.token());
+  while (co_await backoff.wait() && faulty_revision_) {
     const Result<uint64_t> revision = co_await server.revision();
     if (revision && *revision != *faulty_revision_) break;
   }
-  co_return true;
+  co_return !scope_.token().cancelled();
 }
 
 Task<Result<void>> KeyServerService::update_alarms() {

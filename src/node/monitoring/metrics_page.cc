@@ -16,9 +16,9 @@ Registry::Merge merge_of_metric(std::string_view name) {
 
 }  // namespace
 
-std::string metrics_page(const std::vector<Registry::Source>& sources, std::string_view setting, bool sums_by_default) {
-  const bool sums = setting == "auto" ? sums_by_default : setting == "summed";
-  return sums ? Registry::expose(sources, {"reactor", "shard"}, &merge_of_metric) : Registry::expose(sources);
+std::string metrics_page(const std::vector<Registry::Source>& sources, std::string_view setting) {
+  return setting == "detailed" ? Registry::expose(sources)
+                               : Registry::expose(sources, {"reactor", "shard"}, &merge_of_metric);
 }
 
 }  // namespace cairn::node

@@ -10,6 +10,6 @@
 namespace cairn::node {
 
 // `sums_by_default`: what "auto" means for this process.
-std::string metrics_page(const std::vector<Registry::Source>& sources, std::string_view setting, bool sums_by_default);
+std::string metrics_page(const std::vector<Registry::Source>& sources, std::string_view setting);
 
 }  // namespace cairn::node

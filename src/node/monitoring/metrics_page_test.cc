@@ -21,7 +21,7 @@ TEST(MetricsPage, SumsOverReactorsAndShardsButKeepsStatesAndEachReactorsLoad) {
   registry.counter("reactor_rounds_total", "").add(7);
   const std::vector<Registry::Source> sources{{&registry, R"(reactor="0")"}, {&registry, R"(reactor="1")"}};
 
-  const std::string page = metrics_page(sources, "auto", true);
+  const std::string page = metrics_page(sources, "auto");
   for (const char* line :
        {R"(engine_space_bytes{device="d",state="free"} 40)", R"(engine_space_alarm_percent{device="d"} 90)",
         R"(engine_checkpoint_seconds_count{device="d"} 4)", "srpc_client_calls_total 6",
@@ -29,9 +29,8 @@ TEST(MetricsPage, SumsOverReactorsAndShardsButKeepsStatesAndEachReactorsLoad) {
         R"(reactor_rounds_total{reactor="1"} 7)"}) {
     EXPECT_THAT(page, ::testing::HasSubstr(line + std::string("\n")));
   }
-  EXPECT_EQ(metrics_page(sources, "summed", false), page);
-  EXPECT_EQ(metrics_page(sources, "auto", false), Registry::expose(sources));
-  EXPECT_EQ(metrics_page(sources, "detailed", true), Registry::expose(sources));
+  EXPECT_EQ(metrics_page(sources, "summed"), page);
+  EXPECT_EQ(metrics_page(sources, "detailed"), Registry::expose(sources));
 }
 
 }  // namespace

@@ -348,7 +348,7 @@ std::string GatewayProcess::metrics() {
   for (size_t i = 0; i < parts_.size(); ++i) {
     sources.push_back({&parts_[i]->registry(), fmt::format("reactor=\"{}\"", i)});
   }
-  return metrics_page(sources, settings().metrics_labels, false);
+  return metrics_page(sources, settings().metrics_labels);
 }
 
 // --- For the link, on the first part's reactor ---

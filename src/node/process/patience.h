@@ -3,10 +3,9 @@
 // a port in use.
 #pragma once
 
-#include <chrono>
-#include <thread>
 #include <utility>
 
+#include "base/blocking_backoff.h"
 #include "base/status.h"
 #include "base/time.h"
 
@@ -15,12 +14,9 @@ namespace cairn::node {
 // Calls `make`, which returns a Result, again and again while it says Errc::busy, for at most `limit`.
 template <typename Make>
 auto while_busy(Duration limit, Make make) {
-  const SystemClock clock;
-  const Time give_up = clock.now() + limit;
-  for (;;) {
+  for (BlockingBackoff backoff({milliseconds(50)}, limit);;) {
     auto made = make();
-    if (made.code() != Errc::busy || clock.now() >= give_up) return made;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    if (made.code() != Errc::busy || !backoff.wait()) return made;
   }
 }
 

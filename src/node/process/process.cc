@@ -156,7 +156,12 @@ DeviceSetup Process::device_setup(SetupReactor& setup, uint64_t map_epoch) {
 
 Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& maps, kv::OrderedStore& control) {
   Worker& worker = setup.worker();
-  TRY(auto stored, wait_for(worker.call(&load_map, std::ref(maps), std::cref(directory_->identity()))));
+  TRY(auto loaded, wait_for(worker.call(&upgrade::load_map, &control)));
+  std::optional<control::ClusterMap> stored;
+  if (loaded) {
+    TRY(check_own_map(loaded->map, directory_->identity()));
+    TRY(stored, accept_map(*std::move(loaded)));
+  }
   TRY(incarnation_, wait_for(worker.call(&load_incarnation, &control)));
   const bool is_first_start = directory_->devices().empty();
   if (is_first_start) {
@@ -174,6 +179,11 @@ Result<void> Process::set_up_devices(SetupReactor& setup, control::MapStore& map
   TRY(resources_,
       resolve_resources(line_.settings.values(), machine_, may_exceed_shards ? engine::kMaxShards : shard_count(),
                         capacity_of(devices_, missing_devices_.size())));
+  // As late as possible, so that the earlier release still starts after a start that has failed.
+  if (migrates_from_) {
+    TRY(stored, wait_for(worker.call(&upgrade::commit_migration, &control, *stored)));
+    LOG(info, "the cluster format was upgraded from {} to {}", *migrates_from_, stored->format);
+  }
   TRY(set_up_map(worker, maps, std::move(stored)));
   for (const auto& device : devices_) {
     const control::DeviceEntry* entry = map_.find_device(device->info.device);
@@ -207,10 +217,8 @@ Result<void> Process::set_up_map(Worker& worker, control::MapStore& maps, std::o
   TRY(map_, wait_for(worker.call(&enter_cluster, &enrolment_, &worker.reactor(), std::move(stored), self,
                                  entries_of(devices_, self.id), &keys)));
   if (map_.epoch > stored_epoch) TRY(wait_for(worker.call(&control::MapStore::replace, &maps, map_)));
-  if (map_.find_node(self.id) == nullptr) {
-    // As every later start will be refused.
-    return wait_for(worker.call(&load_map, std::ref(maps), std::cref(identity))).error();
-  }
+  // As every later start will be refused.
+  if (map_.find_node(self.id) == nullptr) return check_own_map(map_, identity);
   return enrolment_.confirm();
 }
 

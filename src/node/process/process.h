@@ -35,6 +35,7 @@
 #include "reactor/stop_signals.h"
 #include "remote/curl_factory.h"
 #include "replica/copying_reactors.h"
+#include "upgrade/migration.h"
 
 namespace cairn::node {
 
@@ -62,6 +63,8 @@ class Process {
   DeviceSetup device_setup(SetupReactor& setup, uint64_t map_epoch);
   Result<void> set_up_devices(SetupReactor& setup, control::MapStore& maps, kv::OrderedStore& control);
   // process_stores.cc
+  // Refuses a map of an old format unless this node may migrate. Writes nothing.
+  Result<control::ClusterMap> accept_map(upgrade::RaisedMap read);
   Result<std::optional<FoundNode>> find_on_devices();
   // Of a node that has been used. `stored` becomes the devices' map if the data directory is new or out of date.
   Result<void> find_own_devices(SetupReactor& setup, kv::OrderedStore& control,
@@ -100,6 +103,7 @@ class Process {
   OwnDevices devices_;                          // outlive the parts; DeviceSet changes the list
   std::vector<MissingDevice> missing_devices_;  // at the start
   control::ClusterMap map_;                     // at the start
+  std::optional<uint32_t> migrates_from_;       // the format of the stored map, if it is an old one
   uint64_t incarnation_ = 0;
   Resources resources_;
   std::optional<CacheBudget> file_cache_;

@@ -30,6 +30,12 @@ Task<Result<void>> create_first_stores(const DeviceSetup* setup, const OwnDevice
 
 }  // namespace
 
+Result<control::ClusterMap> Process::accept_map(upgrade::RaisedMap read) {
+  migrates_from_ = read.was_old() ? std::optional(read.stored_format) : std::nullopt;
+  if (read.was_old() && read.map.is_cluster()) TRY(enrolment_.check_migration(read, *directory_));
+  return std::move(read.map);
+}
+
 Result<std::optional<FoundNode>> Process::find_on_devices() {
   std::vector<std::string> paths = line_.settings.values().device_paths;
   if (paths.empty()) paths.push_back(directory_->default_device_path());
@@ -71,7 +77,8 @@ Result<void> Process::find_own_devices(SetupReactor& setup, kv::OrderedStore& co
   }
   const bool had_map = stored.has_value();
   if (!had_map || found->record.map_epoch >= stored->epoch) {
-    TRY(stored, control::ClusterMap::decode(found->record.map));
+    TRY(upgrade::RaisedMap recorded, upgrade::read_map(found->record.map));
+    TRY(stored, accept_map(std::move(recorded)));
   }
   for (const KnownDevice& device : found->devices) TRY(directory_->remember_device(device));
   // In this order, a crash in between leaves a directory that is still known to be out of date.
@@ -90,8 +97,7 @@ NodeRecord Process::node_record() const {
 
 Result<void> Process::set_up_device_stores(SetupReactor& setup, kv::OrderedStore& control, bool first_start) {
   const auto wait = [this](auto future) { return wait_while_starting(signals_, std::move(future)); };
-  const bool creates = first_start && map_.format >= control::kGrowthFormat;
-  if (creates) {
+  if (first_start) {
     NoKeyCopy marks(control);
     std::vector<Id128> ids;
     for (const auto& device : devices_) ids.push_back(device->info.device);
@@ -99,20 +105,20 @@ Result<void> Process::set_up_device_stores(SetupReactor& setup, kv::OrderedStore
   }
   TRY(wait(setup.worker().call(&save_incarnation, &control, ++incarnation_)));
   const DeviceSetup with = device_setup(setup, map_.epoch);
-  if (creates) TRY(wait(setup.worker().call(&create_first_stores, &with, &devices_)));
+  if (first_start) TRY(wait(setup.worker().call(&create_first_stores, &with, &devices_)));
   const NodeRecord record = node_record();
   StepResults written(devices_.size());
   progress_.begin("storing the cluster map", paths_of(devices_));
   run_on_threads(devices_.size(), [&](size_t i) {
     const OwnDevice& device = *devices_[i];
-    if (creates || device.is_self_contained())
+    if (first_start || device.is_self_contained())
       written[i] = write_node_record(*device.store, record, directory_->path());
     progress_.finish(device.disk.path());
   });
   for (size_t i = 0; i < devices_.size(); ++i) {
     if (written[i]) continue;
     Error why = std::move(written[i]).error().with_context(fmt::format("device {}", devices_[i]->disk.path()));
-    if (creates) return why;
+    if (first_start) return why;
     LOG(error, "can't store the cluster map: {}", why.message());
   }
   return {};

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "node/directory/files.h"
 #include "node/directory/ready_file.h"
+#include "reactor/backoff.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
 
@@ -163,8 +164,8 @@ Task<void> NodeSecrets::wait_for_etcd() {
     cluster::ControlPlane* plane = enrolment_.plane();
     return plane == nullptr || plane->client().is_serving(enrolment_.own_address().node.etcd_client);
   };
-  for (const Time until = node_.home().now() + kEtcdReturnTime; node_.home().now() < until;) {
-    if (!co_await node_.home().sleep(milliseconds(250), stopping_)) break;
+  Backoff backoff(node_.home(), {milliseconds(250)}, node_.home().now() + kEtcdReturnTime, stopping_);
+  while (co_await backoff.wait()) {
     if (co_await offload(enrolment_.thread(), node_.home(), is_serving)) break;
   }
 }

@@ -63,9 +63,6 @@ Task<Result<admin::KeyRotator::Progress>> RotationCoordinator::advance(Options o
   if (!node_.serving.load()) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(co_await advancing_.take(1, stopping_));
   const Turn turn(advancing_);
-  if (map().format < control::kScaleFormat) {
-    co_return Error(Errc::condition_failed, "rotating the keys needs cluster format 4; run: cairn cluster upgrade");
-  }
   Progress progress{.is_cluster = map().is_cluster()};
   Nodes nodes = map().nodes;
   for (const std::string& name : options.without) {

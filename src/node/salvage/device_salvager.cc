@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reason.h"
 #include "control/position_owners.h"
 #include "engine/salvage_reader.h"
 #include "engine/spare_root.h"
@@ -84,7 +85,7 @@ Task<Result<std::unique_ptr<DeviceSalvager::Source>>> DeviceSalvager::open(Devic
   }
   if (device->shards.empty()) {
     co_return Error(
-        Errc::invalid_argument,
+        Errc::invalid_argument, Reason::device_in_cluster,
         fmt::format("{0} still belongs to the cluster; to use it with its data: cairn device add {0}", path));
   }
   if (!device->is_member)
@@ -137,6 +138,7 @@ Task<void> DeviceSalvager::run(DeviceSetup setup, std::unique_ptr<Source> device
   co_await offload(helpers_, setup.reactor, [&device] { device.reset(); });
   status_.running = false;
   if (!done) status_.problem = done.error().to_string();
+  status_.reason = done.reason();
   LOG(info, "took {} fragments back from {}{}", status_.counts.restored, status_.path,
       done ? "" : "; " + status_.problem);
 }

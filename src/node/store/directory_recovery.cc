@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <nlohmann/json.hpp>
-#include <thread>
 #include <utility>
 
+#include "base/blocking_backoff.h"
 #include "base/log.h"
 #include "control/cluster_map.h"
 #include "engine/device_header.h"
@@ -19,6 +18,7 @@
 #include "node/rotation/rotation_file.h"
 #include "node/store/device_store.h"
 #include "node/store/directory_repair.h"
+#include "upgrade/migration.h"
 
 namespace cairn::node {
 namespace {
@@ -58,7 +58,7 @@ void wait_for_hung_disk(HungDisks& disks, const std::string& path) {
       "device {} hangs, and the node waits for it to recover its data directory. If that device is lost for good and "
       "the node runs nowhere else, start once with --allow-missing-devices",
       path);
-  while (!disks.check(path)) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  for (BlockingBackoff backoff({milliseconds(100)}, BlockingBackoff::kForever); !disks.check(path);) backoff.wait();
 }
 
 std::vector<Result<std::optional<RecordOnDevice>>> look_for_records(DiskMonitors monitors,
@@ -97,7 +97,8 @@ std::optional<std::vector<KnownDevice>> devices_in(std::string_view node_json) {
 
 // Of the node's devices in the newest map, with their last paths.
 Result<std::vector<KnownDevice>> not_found_yet(const FoundNode& found) {
-  TRY(const auto map, control::ClusterMap::decode(found.record.map));
+  TRY(const upgrade::RaisedMap recorded, upgrade::read_map(found.record.map));
+  const control::ClusterMap& map = recorded.map;
   if (map.find_node(found.record.node) == nullptr) {
     return Error(Errc::condition_failed,
                  fmt::format("device {} belongs to a node that was removed from its cluster, and its data is out of "

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/log.h"
+#include "base/reason.h"
 #include "base/units.h"
 #include "kv/rocks_store.h"
 #include "node/directory/files.h"
@@ -48,7 +49,7 @@ Result<void> verify_directory_store(const std::string& directory) {
 }  // namespace
 
 bool is_corrupt_file(std::string_view name, const Result<std::string>& content, std::string_view last_copy) {
-  if (!content) return content.error().message().ends_with(std::generic_category().message(EIO));
+  if (!content) return content.reason() == Reason::media_error;
   if (*content == last_copy) return false;
   const auto is_binary = [](unsigned char byte) { return byte < ' ' && byte != '\n' && byte != '\r' && byte != '\t'; };
   if (content->empty() || std::ranges::any_of(*content, is_binary)) return true;
@@ -88,9 +89,8 @@ Result<void> set_aside_corrupt_store(const std::string& directory) {
     remove_file(check_request_path(directory));
     return {};
   }
-  const std::string& why = verified.error().message();
-  if (verified.code() != Errc::corrupt && !why.contains(std::generic_category().message(EIO))) return {};
-  LOG(warn, "rebuilding {} from the devices, and keeping it as store.corrupt: {}", path, why);
+  if (verified.code() != Errc::corrupt && verified.reason() != Reason::media_error) return {};
+  LOG(warn, "rebuilding {} from the devices, and keeping it as store.corrupt: {}", path, verified.error().message());
   remove_file(path + "/RESERVE");
   std::error_code error;
   std::filesystem::remove_all(path + ".corrupt", error);

@@ -8,6 +8,7 @@
 #include "engine/recorded_extent.h"
 #include "kv/raw_device.h"
 #include "node/store/device_store.h"
+#include "upgrade/migration.h"
 
 namespace cairn::node {
 namespace {
@@ -36,8 +37,8 @@ std::optional<engine::DeviceInfo> identify_by_store(const engine::DiskFile& disk
   if (!first || first->length == 0) return std::nullopt;
   const auto record = DeviceStore::read_record(disk, first->device).value_or(std::nullopt);
   if (!record) return std::nullopt;
-  const auto map = control::ClusterMap::decode(record->map);
-  if (!map) return std::nullopt;
+  const auto recorded = upgrade::read_map(record->map);
+  if (!recorded) return std::nullopt;
   // The map of a removed device may no longer list it, so the superblocks give the number of shards.
   engine::DeviceGeometry geometry{
       .shard_count = 1, .shard_bytes = first->length, .journal_bytes = first->journal_bytes};
@@ -46,7 +47,8 @@ std::optional<engine::DeviceInfo> identify_by_store(const engine::DiskFile& disk
     const auto extent = read_shard_extent(disk, geometry.shard_offset(shard));
     if (extent && extent->device == first->device) geometry.shard_count = shard + 1;
   }
-  return engine::DeviceInfo{.device = first->device, .cluster = map->cluster, .geometry = geometry, .has_store = true};
+  return engine::DeviceInfo{
+      .device = first->device, .cluster = recorded->map.cluster, .geometry = geometry, .has_store = true};
 }
 
 std::optional<engine::DeviceInfo> identify_by_store(const engine::DiskFile& disk, Id128 cluster) {

@@ -20,10 +20,7 @@ Result<void> write_node_record(DeviceStore& store, NodeRecord record, const std:
   // First, so that the secrets are at least as new as its sequence number.
   copy_rotation_file(directory, record);
   TRY(record.read_files(directory));
-  if (!store.files().keeps_spare_root()) {
-    const auto map = control::ClusterMap::decode(record.map);
-    if (map && map->format >= control::kScaleFormat) store.files().keep_spare_root();
-  }
+  if (!store.files().keeps_spare_root()) store.files().keep_spare_root();
   return store.write_record(record.encode());
 }
 

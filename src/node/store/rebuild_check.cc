@@ -1,5 +1,7 @@
 #include "node/store/rebuild_check.h"
+#include "client/pagers.h"
 #include "control/sets.h"
+#include "reactor/backoff.h"
 
 #include <fmt/format.h>
 
@@ -68,8 +70,7 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
     // Corrupt chunk maps count as corrupt pages until their device is rebuilt, so two such devices would wait for each
     // other. The audit keeps this copy until another one has been read in full.
     const auto awaits_rebuild = [&](const cluster::ReplicaCondition& replica) {
-      return survey.map.format >= control::kScaleFormat && !is_here(replica) && replica.is_whole() && !replica.wiped &&
-             replica.lost_keys && !is_intact(replica);
+      return !is_here(replica) && replica.is_whole() && !replica.wiped && replica.lost_keys && !is_intact(replica);
     };
     if (std::ranges::count_if(group.replicas, is_intact) <
         (std::ranges::any_of(group.replicas, awaits_rebuild) && can_be_audited(survey, device) ? 1 : 2))
@@ -82,7 +83,7 @@ Result<void> check_other_replicas(const cluster::Survey& survey, Id128 device) {
 }
 
 Result<void> check_reformat(const cluster::Survey& survey, Id128 device) {
-  if (survey.map.format < control::kScaleFormat || can_be_audited(survey, device)) return {};
+  if (can_be_audited(survey, device)) return {};
   for (const cluster::GroupCondition& group : cluster::assess(survey)) {
     const auto is_damaged = [&](const cluster::ReplicaCondition& replica) {
       return replica.lost_keys && has_corrupt_pages(survey, replica);
@@ -147,19 +148,21 @@ RebuildNeed need_of_sets(const cluster::Survey& survey, Id128 device) {
 
 Task<Result<void>> read_keys_elsewhere(StorageNode* node, Loop* loop, engine::GroupId group,
                                        control::ReplicaEntry place) {
-  kv::ScanOptions range{.keys_only = true};
+  const auto follows = [&] {
+    if (term_as_follower(*node, group, place)) return true;
+    working_replica(*node, group, place)->pass_leadership_on();
+    return false;
+  };
+  kv::ScanOptions rest{.keys_only = true};
   for (Time until = loop->now() + kKeyPageTime; loop->now() < until;) {
+    if (!co_await poll_until(*loop, {kKeyPagePause}, until, node->stopping(), follows)) break;
     const std::optional<uint64_t> term = term_as_follower(*node, group, place);
-    if (!term) {
-      working_replica(*node, group, place)->pass_leadership_on();
-      CO_TRY(co_await loop->sleep(kKeyPagePause, node->stopping()));
-      continue;
-    }
-    const auto page = co_await node->client().kv_scan(group, range, {.deadline = until, .cancel = node->stopping()});
-    if (!page) break;
-    if (term_as_follower(*node, group, place) != term) continue;
-    if (!page->more) co_return Result<void>{};
-    range.begin = page->items.back().key + '\0';
+    client::KeyPager pages(node->client(), group, rest);
+    if (!co_await pages.next({.deadline = until, .cancel = node->stopping()})) break;
+    // This replica may have served the page itself.
+    if (!term || term_as_follower(*node, group, place) != term) continue;
+    if (!pages.more()) co_return Result<void>{};
+    rest = pages.rest();
     until = loop->now() + kKeyPageTime;
   }
   co_return Error(Errc::condition_failed,

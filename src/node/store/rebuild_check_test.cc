@@ -19,7 +19,6 @@ TEST(RebuildCheck, ADeviceWithADivergedReplicaIsNotRebuilt) {
 
 TEST(RebuildCheck, TwoDevicesWithCorruptMapsDoNotWaitForEachOther) {
   cluster::Survey survey = cluster::cluster_of(3, 1).survey();
-  survey.map.format = control::kScaleFormat;
   const auto replicas = cluster::assess(survey).front().replicas;
   for (const size_t other : {1U, 2U}) {
     cluster::NodeReport& report = survey.nodes.at(replicas[other].node).report.value();
@@ -34,7 +33,6 @@ TEST(RebuildCheck, TwoDevicesWithCorruptMapsDoNotWaitForEachOther) {
 
 TEST(RebuildCheck, OneIntactReplicaIsNotEnoughWithoutAnAudit) {
   cluster::Survey survey = cluster::cluster_of(3, 1).survey();
-  survey.map.format = control::kScaleFormat;
   const auto replicas = cluster::assess(survey).front().replicas;
   const Id128 device = replicas[2].place.device;
   cluster::NodeReport& other = survey.nodes.at(replicas[1].node).report.value();

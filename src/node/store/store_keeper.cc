@@ -24,20 +24,19 @@ constexpr Duration kStoreLongPause = seconds(5);
 
 Task<void> StoreKeeper::run(CancelToken cancel) {
   Time next_catch_up = reactor().now();
-  for (;;) {
-    bool busy = false;
+  bool busy = false;
+  do {
+    busy = false;
     // By number: devices come and go meanwhile.
-    for (size_t i = 0; i < context_.devices.size(); ++i) {
-      if (!co_await context_.changing.take(1, cancel)) co_return;
+    for (size_t i = 0; i < context_.devices.size() && co_await context_.changing.take(1, cancel); ++i) {
       const Turn turn(context_.changing);
       if (i < context_.devices.size()) busy |= co_await tend(context_.devices[i].get());
     }
-    if (reactor().now() >= next_catch_up) {
+    if (!cancel.cancelled() && reactor().now() >= next_catch_up) {
       co_await context_.records.catch_up();
       next_catch_up = reactor().now() + kStoreLongPause;
     }
-    if (!co_await reactor().sleep(busy ? kStoreBusyPause : kStoreIdlePause, cancel)) co_return;
-  }
+  } while (co_await reactor().sleep(busy ? kStoreBusyPause : kStoreIdlePause, cancel));
 }
 
 Task<Result<ShardStores::Progress>> StoreKeeper::on_parts(const OwnDevice* device, ShardStores::Step step) {
@@ -82,7 +81,7 @@ Task<Result<void>> StoreKeeper::step(OwnDevice* device, State* state) {
     done = co_await switch_to_device(device, state);
   } else if (state->stage == Stage::migrating) {
     done = co_await migrate_some(device, state);
-  } else if (context_.map.format >= control::kGrowthFormat) {
+  } else {
     done = co_await start_migration(device, state);
   }
   if (done) co_return done;
@@ -206,7 +205,7 @@ admin::DeviceStoreStatus StoreKeeper::status(const OwnDevice& device) const {
   const auto found = states_.find(device.info.device);
   const State state = found == states_.end() ? State{} : found->second;
   const bool on_device = found == states_.end() ? device.is_self_contained() : state.stage > Stage::switching;
-  status.location = on_device ? "device" : context_.map.format >= control::kGrowthFormat ? "moving" : "directory";
+  status.location = on_device ? "device" : "moving";
   status.problem = state.problem;
   status.has_key_copy = state.stage == Stage::keys_copied;
   if (!on_device) {

@@ -1,6 +1,6 @@
 // StoreKeeper: puts each device's metadata where it belongs, in the background on reactor 0.
 //
-//   in the data directory ──cluster format 2──► copying ──in sync──► record written ──► on the device
+//   in the data directory ──► copying ──in sync──► record written ──► on the device
 //
 // The data directory's part is then deleted, or becomes the key copy: a single node with several devices keeps the
 // groups' keys there too, so that they outlive a lost device (lost_groups.h). The copy is compared with the device at

@@ -37,7 +37,6 @@ Task<Result<void>> RemoteVolume::connect(std::vector<std::string> nodes, CancelT
       failures += fmt::format("the node at {}: {}; ", node, map.error().to_string());
       continue;
     }
-    CO_TRY(block::check_direct_admission(map->format, 0));
     cluster_.start_client(*std::move(map));
     co_return Result<void>{};
   }

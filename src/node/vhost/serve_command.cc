@@ -17,6 +17,7 @@
 #include "node/vhost/instructions.h"
 #include "node/vhost/remote_volume.h"
 #include "node/vhost/socket_file.h"
+#include "reactor/backoff.h"
 #include "reactor/signals.h"
 #include "srpc/key_file.h"
 #include "srpc/verbs/system_connection_manager.h"
@@ -110,8 +111,8 @@ class VolumeDaemon {
     // QEMU 7.2 gives up for good if it reconnects during the drain, and is then reset.
     socket_.withdraw();
     server.cancel();
-    const Time until = reactor_.now() + kServeDrainTime;
-    while (!server.is_idle() && reactor_.now() < until) (void)co_await reactor_.sleep(milliseconds(5));
+    (void)co_await poll_until(reactor_, {milliseconds(5)}, reactor_.now() + kServeDrainTime, {},
+                              [&] { return server.is_idle(); });
     co_await session.leave();
     co_await server.close();
     co_return Result<void>{};

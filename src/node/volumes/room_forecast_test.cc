@@ -72,7 +72,6 @@ TEST(RoomForecast, AReplicaWithoutADestinationWaitsIfANarrowVolumeCanLeaveItsSha
 
 TEST(RoomForecast, AFragmentWaitsOnlyIfANarrowVolumeCanLeaveItsShard) {
   cluster::ModelCluster model = cluster::cluster_of(3, 8);
-  control::upgrade_format(model.map);
   ASSERT_EQ(model.apply(cluster::create_pool(model.survey(), "ec", {.code = control::ErasureCode{2, 1}})), Errc::ok);
   model.settle();
   const engine::GroupId position = model.map.pools.back().groups.front();
@@ -91,9 +90,6 @@ TEST(RoomForecast, AFragmentWaitsOnlyIfANarrowVolumeCanLeaveItsShard) {
 TEST(RoomForecast, ObjectChunksWaitInAClusterThatCanHaveNarrowVolumes) {
   control::ClusterMap map = cluster::ModelCluster(4, 3).map;
   const engine::ChunkId object_chunk{{1, 2, 3}};
-  map.format = control::kRecoveryFormat;
-  EXPECT_FALSE(replica::may_wait_for_room(map, object_chunk));
-  map.format = control::kScaleFormat;
   EXPECT_TRUE(replica::may_wait_for_room(map, object_chunk));
 }
 

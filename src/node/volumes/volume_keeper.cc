@@ -9,6 +9,7 @@
 #include "client/outages.h"
 #include "node/faults/fault_detector.h"
 #include "node/network/listen_error.h"
+#include "reactor/backoff.h"
 
 namespace cairn::node {
 namespace {
@@ -139,9 +140,9 @@ Task<Result<void>> VolumeKeeper::start_alone() {
 }
 
 Task<void> VolumeKeeper::open_with_catalog() {
-  while (!running_ || !manager_.known()) {
-    if (!co_await storage_.loop().sleep(milliseconds(50), converting_.token())) co_return;
-  }
+  const auto has_catalog = [this] { return running_ && manager_.known(); };
+  if (!co_await poll_until(storage_.loop(), {milliseconds(50)}, Time::never(), converting_.token(), has_catalog))
+    co_return;
   co_await open_fronts(1);
   alone_health_ = {};
 }

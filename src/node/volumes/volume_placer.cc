@@ -89,11 +89,12 @@ Task<void> VolumePlacer::request_widths(const block::VolumeManager* manager) {
 
 Task<void> VolumePlacer::forecast_room() {
   Reactor& home = node_.home();
+  const auto room_for = [this](engine::GroupId group) { return outlook_->room_for(group); };
   while (co_await home.sleep(kForecastPause, scope_.token())) {
     write_refused_.reset();
     if (forecast_.has_questions(home.now())) {
       co_await refresh_outlook(Duration());
-      forecast_.update([this](engine::GroupId group) { return outlook_->room_for(group); }, home.now());
+      forecast_.update(room_for, home.now());
     }
     Deadline later(home, home.now() + kOutlookLifetime, scope_.token());
     (void)co_await write_refused_.wait(later.token());

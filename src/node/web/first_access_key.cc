@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "client/outages.h"
 #include "node/directory/files.h"
+#include "reactor/backoff.h"
 
 namespace cairn::node {
 namespace {
@@ -17,13 +18,12 @@ constexpr Duration kLocalElectionTime = seconds(5);
 
 // A slow device delays the start, and doesn't end it.
 Task<Result<void>> FirstAccessKey::start() {
-  Result<bool> valid = co_await ensure();
-  while (client::is_unreachable(valid.code())) {
-    LOG(warn, "the start is waiting for a device: {}", valid.error().to_string());
-    CO_TRY(co_await node_.home().sleep(seconds(1)));
-    valid = co_await ensure();
-  }
-  CO_TRY(valid_, std::move(valid));
+  const auto waits = [](const Error& error) {
+    if (!client::is_unreachable(error.code())) return false;
+    LOG(warn, "the start is waiting for a device: {}", error.to_string());
+    return true;
+  };
+  CO_TRY(valid_, co_await retry(node_.home(), {seconds(1)}, Time::never(), {}, [this] { return ensure(); }, waits));
   if (awaits_quorum_) scope_.spawn(&FirstAccessKey::ensure_later, this);
   co_return Result<void>();
 }

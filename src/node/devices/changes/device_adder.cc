@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "cluster/media_classes.h"
 #include "cluster/tolerance.h"
 #include "engine/device_header.h"
@@ -77,7 +78,8 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
   for (const auto& own : devices_.open()) {
     if (!is_path_of(own->disk, path)) continue;
     if (format)
-      co_return Error(Errc::already_exists, fmt::format("this node is using {}; to format it, remove it first", path));
+      co_return Error(Errc::already_exists, Reason::device_in_cluster,
+                      fmt::format("this node is using {}; to format it, remove it first", path));
     CO_TRY(auto restored, co_await wipes_.restore_header(own.get()));
     if (restored) co_return *std::move(restored);
     co_return co_await growth_.add_again(own.get(), path);
@@ -217,7 +219,7 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
   }
   if (found && !format) {
     co_return Error(
-        Errc::condition_failed,
+        Errc::condition_failed, Reason::former_device,
         fmt::format("{0} is the former device {1} of this cluster, and may still hold its data. To take back "
                     "what coded pools lack: cairn device salvage {0}. To erase it: cairn device add {0} --format",
                     path, found->device.to_string().substr(0, 8)));

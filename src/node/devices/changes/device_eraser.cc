@@ -14,6 +14,7 @@
 #include "base/units.h"
 #include "node/devices/concurrently.h"
 #include "node/directory/files.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 #include "reactor/offload_start.h"
 
@@ -101,17 +102,15 @@ void DeviceEraser::watch(Id128 device, std::string path) {
 }
 
 Task<void> DeviceEraser::report_once_removed(Id128 device, std::string path) {
-  while (watched_.contains(device)) {
+  const auto has_left = [&] {
     const control::DeviceEntry* entry = map_.current().find_device(device);
-    if (entry == nullptr) {
-      watched_.erase(device);
-      co_await report_unerased(path, marker_of(device));
-    } else if (entry->node != node_.id()) {
-      co_await forget(device);
-    } else if (!co_await node_.home().sleep(kEraseReportInterval, scope_.token())) {
-      break;
-    }
-  }
+    return !watched_.contains(device) || entry == nullptr || entry->node != node_.id();
+  };
+  if (!co_await poll_until(node_.home(), {kEraseReportInterval}, Time::never(), scope_.token(), has_left)) co_return;
+  if (!watched_.contains(device)) co_return;
+  if (map_.current().find_device(device) != nullptr) co_return co_await forget(device);
+  watched_.erase(device);
+  co_await report_unerased(path, marker_of(device));
 }
 
 Task<admin::DeviceErasure> DeviceEraser::erase(std::unique_ptr<OwnDevice> device) {

@@ -29,7 +29,7 @@ uint32_t shards_that_fit(const OwnDevice& device, uint64_t bytes) {
 // What the device's only shard can be extended to; 0: it can't.
 uint64_t extended_shard_bytes(const control::ClusterMap& map, const OwnDevice& device, uint64_t bytes) {
   const control::DeviceEntry* entry = map.find_device(device.info.device);
-  if (map.format < control::kRecoveryFormat || entry == nullptr || entry->shards != 1) return 0;
+  if (entry == nullptr || entry->shards != 1) return 0;
   const auto planned = engine::plan_device(bytes, 1);
   return planned && planned->shard_bytes > device.info.geometry.shard_bytes ? planned->shard_bytes : 0;
 }
@@ -144,7 +144,7 @@ Task<Result<admin::DeviceAdded>> DeviceGrowth::add_again(OwnDevice* device, std:
   const uint32_t shards = shards_that_fit(*device, size);
   const std::string limit = limit_of_growth(*device, size);
   const bool extends = extended_shard_bytes(map_.current(), *device, size) > 0;
-  const bool is_extensible = geometry.shard_count == 1 && map_.current().format >= control::kRecoveryFormat;
+  const bool is_extensible = geometry.shard_count == 1;
   if (geometry.shard_count >= kMostShardsAfterGrowth || (is_extensible && !extends && shards <= 1)) {
     co_return Error(Errc::already_exists, fmt::format("{} is already a device of this node{}", path, limit));
   }
@@ -155,7 +155,7 @@ Task<Result<admin::DeviceAdded>> DeviceGrowth::add_again(OwnDevice* device, std:
   }
   if (!device->is_self_contained()) {
     co_return Error(Errc::condition_failed,
-                    fmt::format("{} can grow once it holds its own metadata: run cairn cluster upgrade first", path));
+                    fmt::format("{} can grow once its metadata has moved to it; see cairn device list", path));
   }
   if (const auto trouble = (co_await devices_.condition_of(id)).trouble) {
     co_return Error(Errc::condition_failed, fmt::format("{} has failed, and can't grow: {}", path, *trouble));

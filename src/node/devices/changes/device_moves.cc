@@ -12,6 +12,7 @@
 #include "node/cluster/cluster_setup.h"
 #include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
+#include "reactor/backoff.h"
 #include "reactor/offload.h"
 
 namespace cairn::node {
@@ -51,38 +52,36 @@ Result<void> check_not_given_up(const control::ClusterMap& map, const control::D
 // Returns the map that has passed the check.
 Task<Result<control::ClusterMap>> wait_until_movable(const NodeContext* node, NodeMap* map, Id128 device,
                                                      std::string path) {
-  for (const Time until = node->home().now() + kDeviceMoveCheckTime;;) {
+  for (Backoff backoff(node->home(), {kDeviceMovePoll}, node->home().now() + kDeviceMoveCheckTime, map->stopping());;) {
     cluster::Survey survey = co_await map->survey();
     const control::DeviceEntry* entry = survey.map.find_device(device);
     if (entry == nullptr) co_return Error(Errc::not_found, "the device has just been removed from the cluster");
     CO_TRY(check_unused(survey, *entry, path));
     const Result<void> safe = cluster::check_device_move(survey, device, node->id());
     if (safe) co_return std::move(survey.map);
-    if (node->home().now() >= until) co_return safe.error();
-    CO_TRY(co_await node->home().sleep(kDeviceMovePoll, map->stopping()));
+    if (!co_await backoff.wait()) co_return safe.error();
   }
 }
 
 Task<Result<void>> reassign_device(const NodeContext* node, NodeMap* map, Id128 device, std::string path) {
   const Id128 self = node->id();
-  for (const Time until = node->home().now() + kDeviceMoveTime;;) {
+  for (Backoff backoff(node->home(), {kDeviceMovePoll}, node->home().now() + kDeviceMoveTime, map->stopping());;) {
     const control::DeviceEntry* entry = map->current().find_device(device);
     if (entry != nullptr && entry->node == self) co_return Result<void>();
     CO_TRY(const control::ClusterMap checked, co_await wait_until_movable(node, map, device, path));
     control::ClusterMap next = checked;
     const uint32_t conflicts = cluster::advance_device_move(next, device, self);
-    if (node->home().now() >= until) {
-      co_return Error(Errc::unavailable,
-                      fmt::format("{} groups have a replica both on {} and on this node, and have not given up the "
-                                  "former yet. See cairn health, and run this again",
-                                  conflicts, path));
-    }
     if (next != checked) {
       CO_TRY(co_await map->change([&](control::ClusterMap& shared) {
         if (shared.groups == checked.groups) cluster::advance_device_move(shared, device, self);
       }));
     }
-    CO_TRY(co_await node->home().sleep(kDeviceMovePoll, map->stopping()));
+    if (!co_await backoff.wait()) {
+      co_return Error(Errc::unavailable,
+                      fmt::format("{} groups have a replica both on {} and on this node, and have not given up the "
+                                  "former yet. See cairn health, and run this again",
+                                  conflicts, path));
+    }
   }
 }
 
@@ -107,7 +106,7 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
     co_return Error(
         Errc::condition_failed,
         fmt::format("{} belongs to node {}, whose data directory holds its metadata, so it can't move: return "
-                    "it to that node, and run cairn cluster upgrade first",
+                    "it to that node, until cairn device list shows that its metadata has moved to it",
                     path, entry.node.to_string().substr(0, 8)));
   }
   CO_TRY(check_not_given_up(map_.current(), entry, record->map_epoch, path));

@@ -14,6 +14,7 @@
 #include "node/groups/complete_keys.h"
 #include "node/groups/lost_groups.h"
 #include "node/store/directory_keys.h"
+#include "reactor/backoff.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
 
@@ -38,13 +39,6 @@ Task<Result<void>> DeviceRemover::drain(Id128 device, bool on) {
     const control::DeviceEntry* entry = map_.current().find_device(own->info.device);
     return entry != nullptr && entry->id != device && !entry->draining;
   });
-  // Before format 3, a replica that moves within its node is dropped first, and copied again from another node.
-  if (on && map_.current().is_cluster() && map_.current().nodes.size() == 1 &&
-      map_.current().format < control::kRecoveryFormat) {
-    co_return Error(
-        Errc::invalid_argument,
-        "in a cluster, a device is drained to other nodes: add a node first, or run: cairn cluster upgrade");
-  }
   const bool spare_node = map_.current().is_cluster() && map_.current().nodes.size() > map_.current().replicas;
   if (on && others == 0 && !spare_node) {
     co_return Error(Errc::invalid_argument, "there is no other device to move its data to: add one first");
@@ -116,16 +110,13 @@ Task<Result<void>> DeviceRemover::leave_map(Id128 device, bool discards_groups) 
 }
 
 Task<Result<void>> DeviceRemover::wait_until_erasable(Id128 device, std::string path) {
-  for (const Time until = node_.home().now() + kAuditWaitTime;;) {
-    const Result<void> erasable = co_await devices_.check_erasable(device);
-    if (erasable) co_return erasable;
-    if (node_.home().now() >= until) {
-      co_return Error(Errc::busy, fmt::format("device {} can't be erased yet: {}. Run this again after cairn device "
-                                              "drain has finished, or add --lost to remove it without erasing it",
-                                              path, erasable.error().message()));
-    }
-    CO_TRY(co_await node_.home().sleep(milliseconds(50), map_.stopping()));
-  }
+  const Result<void> erasable = co_await retry(
+      node_.home(), {milliseconds(50)}, node_.home().now() + kAuditWaitTime, map_.stopping(),
+      [&] { return devices_.check_erasable(device); }, [](Errc) { return true; });
+  if (erasable || map_.stopping().cancelled()) co_return erasable;
+  co_return Error(Errc::busy, fmt::format("device {} can't be erased yet: {}. Run this again after cairn device "
+                                          "drain has finished, or add --lost to remove it without erasing it",
+                                          path, erasable.error().message()));
 }
 
 Task<admin::DeviceRemoved> DeviceRemover::release(control::DeviceEntry entry, std::string path, bool erases) {
@@ -158,10 +149,9 @@ Task<admin::DeviceRemoved> DeviceRemover::release(control::DeviceEntry entry, st
 Task<Result<void>> DeviceRemover::check_loss(Id128 device, std::string path, bool lost) {
   DeviceSet::Condition condition = co_await devices_.condition_of(device);
   // When one shard has found the device failed, the others learn of it in a moment (StorageService::watch_health).
-  for (int look = 0; look < 20 && condition.fenced && condition.working_groups > 0; ++look) {
-    CO_TRY(co_await node_.home().sleep(milliseconds(100), map_.stopping()));
+  Backoff backoff(node_.home(), {milliseconds(100)}, node_.home().now() + seconds(2), map_.stopping());
+  while (condition.fenced && condition.working_groups > 0 && co_await backoff.wait())
     condition = co_await devices_.condition_of(device);
-  }
   const uint32_t groups = map_.groups_on(device);
   if (!condition.trouble) {
     co_return Error(Errc::condition_failed,
@@ -201,14 +191,14 @@ Task<Result<void>> DeviceRemover::give_up_replicas(Id128 device, std::string pat
   // Before the drain starts new copies, because a group drops no voter while it has a learner.
   CO_TRY(co_await map_.write_off(device, lost));
   CO_TRY(co_await map_.set_draining(device, true));
-  for (const Time until = node_.home().now() + kGiveUpReplicasTime; map_.replicas_on(device) > 0;) {
-    if (node_.home().now() >= until) {
+  Backoff backoff(node_.home(), {milliseconds(50)}, node_.home().now() + kGiveUpReplicasTime, map_.stopping());
+  while (map_.replicas_on(device) > 0) {
+    if (!co_await backoff.wait()) {
       co_return Error(Errc::unavailable,
                       fmt::format("{} groups still have a replica on {}; it is being drained. See cairn health, and "
                                   "run this again; if too few copies or fragments are left, --lost discards that data",
                                   map_.replicas_on(device), path));
     }
-    CO_TRY(co_await node_.home().sleep(milliseconds(50), map_.stopping()));
     CO_TRY(co_await map_.write_off(device, lost));
   }
   co_return Result<void>{};

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "node/store/store_keys.h"
+#include "reactor/backoff.h"
 
 namespace cairn::node {
 
@@ -34,10 +35,6 @@ Task<Result<void>> LossyDrain::accept_loss(const OwnDevice* device) {
   constexpr Duration kWait = seconds(40);
   const Id128 id = device->info.device;
   if (!device->is_self_contained() || !device->store->scrubber().status().has_loss()) co_return Result<void>{};
-  if (map_.current().format < control::kRecoveryFormat) {
-    if ((co_await devices_.condition_of(id)).working_groups == 0) co_return Result<void>{};
-    co_return Error(Errc::condition_failed, "giving up unreadable keys needs cluster format 3: cairn cluster upgrade");
-  }
   accepted_losses_.try_emplace(id, std::make_shared<SkippedKeys>());
   map_.mover().set_lost_keys_check([this, losses = accepted_losses_](engine::GroupId group) {
     const auto source = losses.find(map_.current().find_group(group)->replicas.front().device);
@@ -46,13 +43,13 @@ Task<Result<void>> LossyDrain::accept_loss(const OwnDevice* device) {
   map_.mover().set_accepted_loss_check([this](Id128 source) { return accepted_losses_.contains(source); });
   update_filters();
   map_.rebalancer().retry();
-  for (const Time until = node_.home().now() + kWait; (co_await devices_.condition_of(id)).working_groups > 0;) {
-    if (node_.home().now() >= until) {
+  Backoff backoff(node_.home(), {milliseconds(100)}, node_.home().now() + kWait, map_.stopping());
+  while ((co_await devices_.condition_of(id)).working_groups > 0) {
+    if (!co_await backoff.wait()) {
       co_return Error(Errc::unavailable, fmt::format("{} groups are still on {}; the drain now omits their unreadable "
                                                      "metadata. See cairn device list, and run this again",
                                                      map_.groups_on(id), device->disk.path()));
     }
-    CO_TRY(co_await node_.home().sleep(milliseconds(100), map_.stopping()));
   }
   // Until the last move has ended.
   co_await map_.rebalancer().rest();

@@ -17,6 +17,7 @@
 #include "node/devices/hardware/smart_report.h"
 #include "node/devices/hardware/smart_warning_file.h"
 #include "node/directory/files.h"
+#include "reactor/backoff.h"
 #include "reactor/offload_start.h"
 
 namespace cairn::node {
@@ -149,8 +150,8 @@ Task<Result<std::string>> HardwareMonitor::run_smartctl(SysfsDisk disk) {
   };
   CO_TRY(co_await offload(*thread_, reactor, start));
   // The thread does not wait for the process, because a stop of the node could not interrupt it.
-  for (const Time until = reactor.now() + kSmartctlTimeout; process.running();) {
-    if (reactor.now() < until && co_await reactor.sleep(kSmartctlPause, map_.stopping())) continue;
+  if (!co_await poll_until(reactor, {kSmartctlPause}, reactor.now() + kSmartctlTimeout, map_.stopping(),
+                           [&] { return !process.running(); })) {
     co_await offload(*thread_, reactor, [&] { process.stop(); });
     co_return Error(Errc::timed_out, "smartctl has timed out");
   }

@@ -10,6 +10,7 @@
 #include "node/groups/complete_keys.h"
 #include "node/machine/task_limit.h"
 #include "node/store/rebuild_check.h"
+#include "reactor/backoff.h"
 #include "reactor/offload.h"
 #include "reactor/turn.h"
 
@@ -31,7 +32,7 @@ class RebuildMarks : public CompleteKeys {
 
 Task<void> DeviceRebuilder::run() {
   while (co_await node_.home().sleep(kRebuildPoll, map_.stopping())) {
-    if (map_.current().format < control::kGrowthFormat || !map_.has_planner()) continue;
+    if (!map_.has_planner()) continue;
     for (const control::DeviceEntry& entry : devices_of(map_.current(), node_.id())) {
       Rebuild& rebuild = rebuilds_[entry.id];
       if (node_.home().now() < rebuild.next_try || !map_.is_protected(entry.id)) continue;
@@ -67,14 +68,13 @@ Task<bool> DeviceRebuilder::is_corrupt(Id128 device) {
 
 // The scrubber's finding may be a minute old, and from a moment in which the device failed all reads.
 Task<Result<void>> DeviceRebuilder::verify_store_again(Id128 device) {
-  for (bool first = true;; first = false) {
+  const auto scrubber = [&]() -> kv::StoreScrubber* {
     const OwnDevice* own = devices_.find(device).value_or(nullptr);
-    if (own == nullptr || !own->is_self_contained()) co_return Result<void>{};
-    kv::StoreScrubber& scrubber = own->store->scrubber();
-    if (first && scrubber.status().loss_confirmed) scrubber.start_pass();
-    if (!scrubber.status().asked) co_return Result<void>{};
-    CO_TRY(co_await node_.home().sleep(kRebuildPoll, map_.stopping()));
-  }
+    return own == nullptr || !own->is_self_contained() ? nullptr : &own->store->scrubber();
+  };
+  if (scrubber() != nullptr && scrubber()->status().loss_confirmed) scrubber()->start_pass();
+  co_return co_await poll_until(node_.home(), {kRebuildPoll}, Time::never(), map_.stopping(),
+                                [&] { return scrubber() == nullptr || !scrubber()->status().asked; });
 }
 
 Task<Result<void>> DeviceRebuilder::advance_rebuild(Id128 device, Rebuild* rebuild) {
@@ -88,8 +88,7 @@ Task<Result<void>> DeviceRebuilder::advance_rebuild(Id128 device, Rebuild* rebui
     rebuild->obstacle.clear();
     co_return marked ? co_await marks.withdraw({device}) : Result<void>{};
   }
-  if (std::exchange(rebuild->was_closed, false) && map_.current().format >= control::kScaleFormat)
-    co_return co_await reopen_for_audits(device);
+  if (std::exchange(rebuild->was_closed, false)) co_return co_await reopen_for_audits(device);
   CO_TRY(co_await devices_.check_erasable(device));
   rebuild->next_try = node_.home().now() + kRebuildRetry;
   CO_TRY(check_reformat(co_await map_.survey(), device));
@@ -139,11 +138,10 @@ Task<Result<void>> DeviceRebuilder::begin_rebuild(Id128 device, Rebuild* rebuild
   CO_TRY(co_await verify_store_again(device));
   *rebuild = {};
   // The reads have moved leaders, and the reports take a moment to show the new ones.
-  for (int looks = 0;; ++looks) {
+  for (Backoff backoff(node_.home(), {kRebuildPoll}, node_.home().now() + kRebuildPoll * 10, map_.stopping());;) {
     const Result<void> safe = check_other_replicas(co_await map_.survey(), device);
     if (safe) break;
-    if (looks == 10) co_return safe;
-    CO_TRY(co_await node_.home().sleep(kRebuildPoll, map_.stopping()));
+    if (!co_await backoff.wait()) co_return safe;
   }
   if (!co_await is_corrupt(device)) co_return Result<void>{};
   CO_TRY(co_await RebuildMarks(map_.control_store()).enter({device}));
