@@ -1,4 +1,5 @@
 #include "admin/message.h"
+#include "base/reason.h"
 
 #include <nlohmann/json.hpp>
 
@@ -45,7 +46,8 @@ int http_status(Errc code) {
 
 Response error_response(const Error& error) {
   const std::string message = error.message().empty() ? std::string(errc_name(error.code())) : error.message();
-  const nlohmann::json body = {{"error", {{"code", errc_name(error.code())}, {"message", message}}}};
+  nlohmann::json body = {{"error", {{"code", errc_name(error.code())}, {"message", message}}}};
+  if (const std::string_view reason = reason_name(error.reason()); !reason.empty()) body["error"]["reason"] = reason;
   return {.status = http_status(error.code()),
           .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }

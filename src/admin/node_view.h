@@ -55,7 +55,7 @@ struct DrainStatus {
 
 // A device's chunk maps, indexes and small objects.
 struct DeviceStoreStatus {
-  std::string location{};      // "device", "directory", "moving"; "" for a missing device
+  std::string location{};      // "device" or "moving"; "" for a missing device
   uint64_t used_bytes = 0;     // on the device
   uint64_t reserve_bytes = 0;  // kept there for flushes and compactions
   bool full = false;
@@ -97,6 +97,7 @@ struct SalvageStatus {
   uint32_t done_shards = 0;
   object::SalvageCounts counts{};
   std::string problem{};  // why it is incomplete, or ""
+  Reason reason{};        // of the problem
 };
 
 // Of a whole device. `failed` also if it was not attempted.

@@ -2,11 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <chrono>
-#include <thread>
-
+#include "base/blocking_backoff.h"
 #include "cli/certificate_pin.h"
 #include "cli/http_client.h"
+#include "upgrade/old_admin_texts.h"
 
 namespace cairn::cli {
 namespace {
@@ -27,19 +26,17 @@ Exit exit_of(long status) {
 
 // A node loads a renewed certificate within a second or two, and until then has another one than its file.
 std::expected<HttpResponse, Failure> send_pinned(HttpRequest request, const std::string& certificate) {
-  constexpr int kAttempts = 12;
-  for (int attempt = 1;; ++attempt) {
+  for (BlockingBackoff backoff({milliseconds(250)}, seconds(3));;) {
     const auto pin = pin_of_certificate(certificate);
     if (!pin) return std::unexpected(pin.error());
     request.pin = *pin;
     auto response = send(request);
     if (response || response.error().code != kUntrusted) return response;
-    if (attempt == kAttempts) {
+    if (!backoff.wait()) {
       response.error().message +=
           fmt::format(" {}; if that file is new, see cairnd's log for why it was not loaded", certificate);
       return response;
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
 }
 
@@ -111,6 +108,12 @@ AdminClient::Answer AdminClient::call(std::string_view method, std::string_view 
   return answer;
 }
 
+std::string reason_in(const nlohmann::json& object, std::string_view text) {
+  const auto named = object.find("reason");
+  if (named != object.end() && named->is_string()) return named->get<std::string>();
+  return std::string(reason_name(upgrade::reason_of_admin_text(text)));
+}
+
 AdminClient::Answer interpret(long status, const std::string& body) {
   auto document = nlohmann::json::parse(body, nullptr, false);
   if (status >= 200 && status < 300) {
@@ -129,6 +132,7 @@ AdminClient::Answer interpret(long status, const std::string& body) {
   }
   if (const auto code = error->find("code"); code != error->end() && code->is_string()) failure.code = *code;
   if (const auto text = error->find("message"); text != error->end() && text->is_string()) failure.message = *text;
+  failure.reason = reason_in(*error, failure.message);
   return std::unexpected(failure);
 }
 

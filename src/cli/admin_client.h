@@ -51,6 +51,8 @@ class AdminClient {
 
 // What an answer of the API means: its body, or the failure that it names.
 AdminClient::Answer interpret(long status, const std::string& body);
+// The reason of an error, or of a status with a problem. `text` is its message.
+std::string reason_in(const nlohmann::json& object, std::string_view text);
 // For a path's segment: everything but letters, digits, '-', '_', '.' and '~' as %XX.
 std::string percent_encode(std::string_view text);
 

@@ -63,6 +63,13 @@ TEST(Answers, StatusesBecomeExitCodes) {
   EXPECT_TRUE(interpret(201, R"({"a": 1})"));
 }
 
+TEST(Interpret, AReasonIsNamedOrFollowsFromThePreviousReleasesText) {
+  for (const char* body : {R"({"error": {"message": "reworded", "reason": "former_device"}})",
+                           R"({"error": {"message": "/dev/a is the former device 12 of this cluster"}})"})
+    EXPECT_TRUE(interpret(409, body).error().is_because(Reason::former_device)) << body;
+  EXPECT_FALSE(interpret(409, R"({"error": {"message": "reworded"}})").error().is_because(Reason::former_device));
+}
+
 TEST(Paths, AreEncoded) {
   EXPECT_EQ(percent_encode("a-b_c.d~E9"), "a-b_c.d~E9");
   EXPECT_EQ(percent_encode("a/b?c d%é"), "a%2Fb%3Fc%20d%25%C3%A9");

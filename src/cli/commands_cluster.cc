@@ -1,12 +1,11 @@
 // cluster init, token, restore, rebuild-rate, upgrade; health.
 #include <fmt/format.h>
 
-#include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 #include <vector>
 
+#include "base/blocking_backoff.h"
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/backup/commands.h"
@@ -22,7 +21,7 @@ namespace {
 using nlohmann::json;
 using Outcome = std::expected<std::string, Failure>;
 
-constexpr auto kHealthPause = std::chrono::milliseconds(250);
+constexpr Duration kHealthPause = milliseconds(250);
 
 std::string seconds_text(uint64_t count) { return format_duration(seconds(static_cast<int64_t>(count))); }
 
@@ -73,22 +72,19 @@ std::string waiting_text(const json& health) {
 Outcome check_health(Session& session, const std::string& wait_text) {
   const auto wait = option_value("--wait", parse_duration(wait_text));
   if (!wait) return std::unexpected(wait.error());
-  const SystemClock clock;
-  const Time until = clock.now() + *wait;
   const ProgressLine progress(!session.json);
-  for (;;) {
+  for (BlockingBackoff backoff({kHealthPause}, *wait);;) {
     const auto answer = session.client.get("/v1/health");
     // The node may be starting.
     const bool again = answer ? !is_set(*answer, "settled") : answer.error().exit == Exit::unreachable;
-    if (!again || clock.now() >= until) {
+    if (again && answer && *wait > Duration{}) progress.show(waiting_text(*answer));
+    if (!again || !backoff.wait()) {
       if (answer && !is_set(*answer, "healthy")) session.exit = Exit::error;
       // Scripts rely on exit code 0 for a healthy cluster, settled or not.
       if (answer && again && is_set(*answer, "healthy") && *wait > Duration{} && !session.json)
         fmt::print(stderr, "warning: --wait timed out: the cluster is healthy, but has not settled yet\n");
       return with_offsite_line(session, show(session, answer, &render_health));
     }
-    if (answer) progress.show(waiting_text(*answer));
-    std::this_thread::sleep_for(kHealthPause);
   }
 }
 
@@ -169,7 +165,7 @@ std::vector<std::string> system_group_warnings(const Session& session, uint64_t 
     if (replicas >= 3) {
       warnings.push_back(fmt::format(
           "Pool '{}' now stays available without any {} devices. It needs the system group, which keeps its {} "
-          "replicas, at most {} on a node, in cluster format 4 or later. If the nodes have too few devices for that, "
+          "replicas, at most {} on a node. If the nodes have too few devices for that, "
           "it gets fewer; check cairn health after they have joined.",
           text_of(pool, "name"), failures, 2 * failures + 1, failures / ((replicas - 1) / 2)));
       continue;
@@ -199,8 +195,7 @@ Outcome init_cluster(const Session& session, uint64_t replicas, bool trusted_net
   if (!session.json) {
     for (const std::string& warning : warnings) fmt::print(stderr, "{}\n", warning);
   }
-  json body = {{"replicas", replicas}};
-  if (trusted_network) body["trusted_network"] = true;  // Earlier releases refuse the member.
+  const json body = {{"replicas", replicas}, {"trusted_network", trusted_network}};
   auto answer = session.client.post("/v1/cluster/init", body);
   if (answer && answer->is_object() && !warnings.empty()) (*answer)["warnings"] = warnings;
   return show(session, answer, &render_token);

@@ -71,9 +71,6 @@ std::string store_note(const json& device, const Style& style) {
   const json& store = part_of(device, "store");
   const std::string location = text_of(store, "location");
   const std::string path = text_of(device, "path");
-  if (location == "directory") {
-    return fmt::format("{} has its metadata in the data directory, until cairn cluster upgrade\n", path);
-  }
   if (const std::string problem = text_of(store, "problem"); !problem.empty()) {
     return style(Tone::warning, fmt::format("{}: {}", path, problem)) + "\n";
   }
@@ -185,11 +182,10 @@ Outcome add_device(const Session& session, const DeviceName& name, bool format) 
   if (format) {
     if (const auto saved = salvage_before_format(session, name.node, path); !saved)
       return std::unexpected(saved.error());
-    body["format"] = true;  // an older release refuses the member
+    body["format"] = true;
   }
   const auto added = session.client.post(path_at(name.node, "/devices"), body);
-  if (added || format || !added.error().message.contains("cairn device salvage"))
-    return show(session, added, &render_added);
+  if (added || format || !added.error().is_because(Reason::former_device)) return show(session, added, &render_added);
   // Whoever adds a removed disk again expects its data back, and that destroys nothing.
   const auto salvaged = salvage_device(session, name.node, path);
   if (!salvaged) return std::unexpected(salvaged.error().code == "unavailable" ? salvaged.error() : added.error());

@@ -5,6 +5,7 @@
 #include <memory>
 #include <thread>
 
+#include "base/blocking_backoff.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/losses.h"
@@ -16,7 +17,7 @@ namespace {
 using nlohmann::json;
 using Outcome = std::expected<std::string, Failure>;
 
-constexpr auto kDeparturePause = std::chrono::milliseconds(250);
+constexpr Duration kDeparturePause = milliseconds(250);
 // An election, or a restart of the controller's node, takes less.
 constexpr Duration kBlockedTime = seconds(30);
 
@@ -60,7 +61,7 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
   const bool is_own = text_of(session.client.get("/v1/status").value_or(json::object()), "node_id") == id;
   Time blocked_since = Time::never();
   uint64_t first = 0;
-  for (;; std::this_thread::sleep_for(kDeparturePause)) {
+  for (;; std::this_thread::sleep_for(std::chrono::nanoseconds(kDeparturePause.ns))) {
     const auto health = session.client.get("/v1/health");
     // A node stops when it is removed.
     if (!health && removed && is_own && health.error().exit == Exit::unreachable) return {};
@@ -133,8 +134,7 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
 
 // Until the node leads no group and is not the controller.
 std::expected<void, Failure> follow_handover(const Session& session, const std::string& id) {
-  const SystemClock clock;
-  for (const Time until = clock.now() + kBlockedTime;; std::this_thread::sleep_for(kDeparturePause)) {
+  for (BlockingBackoff backoff({kDeparturePause}, kBlockedTime);;) {
     const auto answer = session.client.get("/v1/nodes");
     if (!answer) return std::unexpected(answer.error());
     const auto& nodes = list_of(*answer, "nodes");
@@ -142,7 +142,7 @@ std::expected<void, Failure> follow_handover(const Session& session, const std::
     if (node == nodes.end() || !is_set(*node, "maintenance"))
       return std::unexpected(Failure{Exit::error, "cancelled", "the maintenance has already ended"});
     if (number_of(*node, "leaders") == 0 && !is_set(*node, "controller")) return {};
-    if (clock.now() < until) continue;
+    if (backoff.wait()) continue;
     return std::unexpected(Failure{
         Exit::error, "unavailable",
         "the node is in maintenance, but has not handed over all leadership; see cairn health before you stop it"});

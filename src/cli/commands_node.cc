@@ -43,7 +43,7 @@ std::string render_gateways(const json& status, const Style& style) {
   return table.render(style);
 }
 
-// Missing devices, and nodes of an earlier release, don't say.
+// Missing devices don't say.
 std::string disk_encryption_line(const json& status) {
   const json& devices = list_of(status, "devices");
   const auto known = std::ranges::count_if(devices, [](const json& one) { return one.contains("encrypted"); });

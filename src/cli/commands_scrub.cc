@@ -3,16 +3,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/follow.h"
 #include "cli/input.h"
 #include "cli/other_nodes.h"
 
@@ -72,11 +71,11 @@ std::string state_of_scrub(const json& answer) {
 AdminClient::Answer follow(Session& session, const std::string& node, AdminClient::Answer answer) {
   const bool show = isatty(STDERR_FILENO) == 1;
   const uint64_t passes = answer ? number_of(*answer, "passes") : 0;
-  while (answer && is_under_way(*answer)) {
-    if (show) fmt::print(stderr, "\r\x1b[K{}", progress(*answer));
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    answer = session.client.get(path_at(node, "/check/scrub"));
-  }
+  answer = follow_status(session.client, path_at(node, "/check/scrub"), milliseconds(500), std::move(answer),
+                         [show](const nlohmann::json& status) {
+                           if (show && is_under_way(status)) fmt::print(stderr, "\r\x1b[K{}", progress(status));
+                           return is_under_way(status);
+                         });
   if (show) fmt::print(stderr, "\r\x1b[K");
   if (!answer) return answer;
   const auto status = session.client.get(path_at(node, "/status"));

@@ -3,12 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
-#include <thread>
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/follow.h"
 #include "cli/object_settings.h"
 #include "cli/progress_line.h"
 
@@ -17,7 +16,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr auto kConversionPause = std::chrono::milliseconds(500);
+constexpr Duration kConversionPause = milliseconds(500);
 
 struct ConvertOptions {
   std::string name;
@@ -52,16 +51,19 @@ std::string render_conversion(const json& bucket, const Style& style) {
 std::expected<std::string, Failure> convert_bucket(Session& session, const ConvertOptions& given) {
   const std::string path = "/v1/buckets/" + percent_encode(given.name);
   AdminClient::Answer answer = session.client.post(path + "/convert", given.body);
-  {
-    const ProgressLine progress(given.wait && !session.json);
-    while (answer && given.wait && !is_set(part_of(*answer, "conversion"), "finished")) {
-      std::this_thread::sleep_for(kConversionPause);
-      const AdminClient::Answer bucket = session.client.get(path);
-      if (!bucket) return std::unexpected(bucket.error());
-      (*answer)["pool"] = text_of(*bucket, "pool");
-      (*answer)["conversion"] = part_of(*bucket, "conversion");
-      progress.show(conversion_text(*bucket));
-    }
+  const auto is_converting = [](const nlohmann::json& bucket) {
+    return !is_set(part_of(bucket, "conversion"), "finished");
+  };
+  if (answer && given.wait && is_converting(*answer)) {
+    const ProgressLine progress(!session.json);
+    const auto bucket =
+        follow_status(session.client, path, kConversionPause, session.client.get(path), [&](const nlohmann::json& now) {
+          progress.show(conversion_text(now));
+          return is_converting(now);
+        });
+    if (!bucket) return std::unexpected(bucket.error());
+    (*answer)["pool"] = text_of(*bucket, "pool");
+    (*answer)["conversion"] = part_of(*bucket, "conversion");
   }
   if (answer && number_of(part_of(*answer, "conversion"), "unreadable_versions") > 0) session.exit = Exit::error;
   return show(session, answer, &render_conversion);

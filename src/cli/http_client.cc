@@ -55,12 +55,13 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
   const std::string why = detail[0] != '\0' ? detail : curl_easy_strerror(code);
   switch (code) {
     case CURLE_COULDNT_CONNECT:
-    case CURLE_COULDNT_RESOLVE_HOST:
-      return {
-          Exit::unreachable, "unavailable",
-          fmt::format(
-              "no node responds at {} ({}); is cairnd running? Select another node with --endpoint or CAIRN_ENDPOINT",
-              request.url, why)};
+    case CURLE_COULDNT_RESOLVE_HOST: {
+      const std::string cause = fmt::format("no node responds at {} ({})", request.url, why);
+      return {.exit = Exit::unreachable,
+              .code = "unavailable",
+              .message = cause + "; is cairnd running? Select another node with --endpoint or CAIRN_ENDPOINT",
+              .cause = cause};
+    }
     case CURLE_ABORTED_BY_CALLBACK:
       return {Exit::unreachable, "unavailable",
               fmt::format("this machine has no running node at {}: that port is another user's, so nothing was sent. "

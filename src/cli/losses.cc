@@ -57,10 +57,10 @@ std::string render_catalog_loss(const json& plan, const Style& style) {
       "new "
       "ones\n",
       style(Tone::warning,
-            "from cluster format 4 on, running vhost guests may lose their disks and unwritten data; restart them and "
+            "running vhost guests may lose their disks and unwritten data; restart them and "
             "their daemons"),
       style(Tone::warning,
-            "from cluster format 4 on, hosts with persistent reservations may have to register again and preempt the "
+            "hosts with persistent reservations may have to register again and preempt the "
             "key 0xffffffffffffffff; "
             "hosts that were recently preempted, expelled or detached can regain access that the kept replica still "
             "allows, so keep them off until you have checked the reservations and targets"));
@@ -77,7 +77,7 @@ std::string render_unverified(const json& plan, const Style& style) {
   }
   if (text.empty()) return text;
   return text +
-         "  a dropped device that rejoins erases its replicas; in cluster format 4 it first repairs such pages\n"
+         "  a dropped device that rejoins repairs such pages, and then erases its replicas\n"
          "  to verify first: cairn check scrub --all; this command then names the corruption that was found\n";
 }
 
@@ -119,21 +119,19 @@ std::expected<void, Failure> announce_last_copy(const Session& session, const st
 
 std::expected<bool, Failure> announce_losses(const Session& session, const std::string& path) {
   const auto plan = session.client.get(path + "/losses");
-  // An older release has no such route.
-  if (!plan && !plan.error().message.starts_with("no such path")) return std::unexpected(plan.error());
-  if (plan && list_of(*plan, "losses").empty()) {
+  if (!plan) return std::unexpected(plan.error());
+  if (list_of(*plan, "losses").empty()) {
     if (const auto agreed = warn_of_unverified(session, *plan); !agreed) return std::unexpected(agreed.error());
     return false;
   }
   if (session.json) {
     // Standard error has one JSON document on each line.
-    if (plan) fmt::print(stderr, "{}\n", plan->dump());
+    fmt::print(stderr, "{}\n", plan->dump());
     return false;
   }
-  fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}",
-             plan ? render_losses(*plan, session.style) : "  whatever has no other copy\n");
+  fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}", render_losses(*plan, session.style));
   if (const auto agreed = confirm_giving_up(session); !agreed) return std::unexpected(agreed.error());
-  return session.asks && plan.has_value();
+  return session.asks;
 }
 
 }  // namespace cairn::cli

@@ -67,10 +67,10 @@ AdminClient::Answer all_devices(const Session& session) {
 
 AdminClient::Answer device_by_id(const Session& session, const std::string& prefix) {
   const auto matches = [&](const json& id) { return id.is_string() && id.get<std::string>().starts_with(prefix); };
-  // The first release has no such route, and no other nodes.
-  const json nodes = session.client.get("/v1/nodes").value_or(json::object());
+  auto nodes = session.client.get("/v1/nodes");
+  if (!nodes) return nodes;
   const json* owner = nullptr;
-  for (const json& node : list_of(nodes, "nodes")) {
+  for (const json& node : list_of(*nodes, "nodes")) {
     for (const json& id : list_of(node, "devices")) {
       if (!matches(id)) continue;
       if (owner != nullptr) {

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/reason.h"
+
 namespace cairn::cli {
 
 // Part of the interface; documented in cairn(1).
@@ -23,6 +25,10 @@ struct Failure {
   std::string code;       // the API's error code, such as "not_found"
   std::string message;    // one sentence, with the cure where there is one
   bool rendered = false;  // the message is a command's whole output, already safe for a terminal
+  std::string reason{};   // the API's, if it names one
+  std::string cause{};    // of an unreachable node: the message without its advice on this program's options
+
+  bool is_because(Reason why) const { return reason == reason_name(why); }
 };
 
 }  // namespace cairn::cli

@@ -3,10 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
-#include <thread>
 
+#include "cli/follow.h"
 #include "cli/other_nodes.h"
 #include "cli/progress_line.h"
 
@@ -18,13 +17,9 @@ namespace {
 
 // The path holds no device of this cluster with fragments. After any other error it may.
 bool means_no_fragments(const Failure& failure) {
-  if (failure.message.contains("it was truncated")) return false;
+  if (failure.is_because(Reason::device_truncated)) return false;
   return failure.code == "invalid_argument" || failure.code == "already_exists" || failure.code == "condition_failed" ||
          failure.code == "not_found" || failure.code == "unsupported";
-}
-
-bool means_still_in_cluster(const Failure& failure) {
-  return failure.message.contains("still belongs to the cluster") || failure.message.contains("this node is using");
 }
 
 bool reports_parity_mismatch(const json& health) {
@@ -40,16 +35,16 @@ std::expected<json, Failure> salvage_device(const Session& session, const std::s
   auto status = session.client.post(route, {{"path", path}});
   // The node resolves the id of a device.
   const std::string resolved = status ? status->value("path", path) : path;
-  const auto is_own = [&] { return status->value("path", "") == resolved; };
-  for (; status && is_own() && is_set(*status, "running"); status = session.client.get(route)) {
+  const auto is_own = [&](const json& now) { return now.value("path", "") == resolved; };
+  status = follow_status(session.client, route, milliseconds(200), std::move(status), [&](const json& now) {
+    if (!is_own(now) || !is_set(now, "running")) return false;
     progress.show(fmt::format("{}  {} of {} fragments checked, {} taken back",
-                              bar(number_of(*status, "done_shards"), number_of(*status, "shards"), 30),
-                              number_of(*status, "checked"), number_of(*status, "fragments"),
-                              number_of(*status, "restored")));
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
-  }
+                              bar(number_of(now, "done_shards"), number_of(now, "shards"), 30),
+                              number_of(now, "checked"), number_of(now, "fragments"), number_of(now, "restored")));
+    return true;
+  });
   if (!status) return status;
-  const std::string problem = is_own() ? text_of(*status, "problem") : "the node has restarted";
+  const std::string problem = is_own(*status) ? text_of(*status, "problem") : "the node has restarted";
   if (problem.empty()) {
     if (number_of(*status, "restored") == number_of(*status, "fragments")) return status;
     // A salvage replaces no fragment that has a valid checksum.
@@ -57,7 +52,7 @@ std::expected<json, Failure> salvage_device(const Session& session, const std::s
     if (health && reports_parity_mismatch(*health)) (*status)["parity_mismatch"] = true;
     return status;
   }
-  if (problem.contains("unreadable metadata was skipped")) {
+  if (is_own(*status) && reason_in(*status, problem) == reason_name(Reason::metadata_skipped)) {
     return std::unexpected(Failure{
         Exit::error, "unavailable",
         fmt::format("took back {} of the {} fragments found on {}, which may have had more: {}. To see whether objects "
@@ -105,7 +100,7 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
   const auto salvaged = salvage_device(session, node, path);
   if (salvaged && !session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
   // It may leave before the next request, which would then erase it unread.
-  if (!salvaged && means_still_in_cluster(salvaged.error())) {
+  if (!salvaged && salvaged.error().is_because(Reason::device_in_cluster)) {
     return std::unexpected(
         Failure{Exit::conflict, "already_exists",
                 fmt::format("{} still belongs to the cluster; add it without --format, or remove it first", path)});

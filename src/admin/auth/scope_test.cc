@@ -13,7 +13,6 @@ using testing::HasSubstr;
 class ScopeTest : public ApiTest {
  protected:
   void SetUp() override {
-    upgrade_format();
     token_ = new_token({{"name", "csi"}, {"role", "provisioner"}, {"scope", "k8s-"}});
     for (const std::string name : {"k8s-own", "other"}) {
       const Response made = call("POST", "/v1/volumes", json{{"name", name}, {"bytes", 4096}, {"target", name}}.dump());

@@ -8,6 +8,7 @@
 #include "admin/secrets.h"
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
 #include "file/codec.h"
@@ -79,20 +80,15 @@ Task<Result<TokenRecord>> TokenStore::find(std::string name) {
 
 Task<Result<std::vector<TokenRecord>>> TokenStore::list() {
   std::vector<TokenRecord> all;
-  for (kv::ScanOptions next{.begin = token_key(""), .end = kv::prefix_end(kTokenKeyPrefix)};;) {
-    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context_));
-    for (const kv::KeyValue& item : page.items) {
-      CO_TRY(all.emplace_back(), TokenRecord::unseal(item.value));
-    }
-    if (!page.more) co_return all;
-    next.begin = page.items.back().key + '\0';
+  const kv::ScanOptions range{.begin = token_key(""), .end = kv::prefix_end(kTokenKeyPrefix)};
+  CO_TRY(const auto items, co_await client::scan_all(client_, client_.system_group(), range, context_));
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(all.emplace_back(), TokenRecord::unseal(item.value));
   }
+  co_return all;
 }
 
 Task<Result<void>> TokenStore::add(TokenRecord record) {
-  if (client_.map().format < control::kRecoveryFormat) {
-    co_return Error(Errc::condition_failed, "a named token needs cluster format 3; run 'cairn cluster upgrade'");
-  }
   CO_TRY(const std::vector<TokenRecord> all, co_await list());
   if (all.size() >= kMaxTokens) {
     co_return Error(Errc::condition_failed,

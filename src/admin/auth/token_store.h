@@ -55,7 +55,7 @@ class TokenStore {
   Task<Result<TokenRecord>> find(std::string name);
   // By name, with those that have expired.
   Task<Result<std::vector<TokenRecord>>> list();
-  // Errors: already_exists; condition_failed, before cluster format 3 and at the limit.
+  // Errors: already_exists; condition_failed, at the limit.
   Task<Result<void>> add(TokenRecord record);
   // Errors: not_found.
   Task<Result<void>> remove(std::string name);

@@ -17,19 +17,12 @@ class TokenTest : public ApiTest {
   static Task<Result<void>> wait(Loop* loop, Duration time) { co_return co_await loop->sleep(time, {}); }
 
  protected:
-  TokenTest() { upgrade_format(); }
   std::string ask(const std::string& path, const std::string& token) { return outcome(call("GET", path, "", token)); }
 };
 
 TEST_F(ApiTest, TheSchemeIgnoresCase) {
   for (const char* authorization : {"bearer token", "BEARER token", "Bearer   token"})
     EXPECT_EQ(call("GET", "/v1/status", "", authorization).status, 200) << authorization;
-}
-
-TEST_F(ApiTest, NamedTokensWaitForTheFormatStep) {
-  EXPECT_THAT(call("POST", "/v1/tokens", R"({"name": "a", "role": "viewer"})").body,
-              HasSubstr("cairn cluster upgrade"));
-  EXPECT_EQ(json::parse(call("GET", "/v1/tokens").body)["tokens"], json::array());
 }
 
 TEST_F(TokenTest, IsShownOnceAndStoredAsAHash) {

@@ -17,6 +17,7 @@
 #include "block/edit_steps.h"
 #include "client/losses.h"
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "client_keys/key_store.h"
 #include "file/catalog.h"
 #include "file/floating/address_store.h"
@@ -79,12 +80,12 @@ class Capture {
 
   Task<Result<Records>> scan(std::string_view prefix) {
     Records records;
-    for (kv::ScanOptions next{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};;) {
-      CO_TRY(auto page, co_await client_.kv_scan(client_.system_group(), next, services_.call()));
-      for (kv::KeyValue& item : page.items) records[item.key.substr(prefix.size())] = std::move(item.value);
-      if (!page.more) co_return records;
-      next.begin = page.items.back().key + '\0';
+    const kv::ScanOptions range{.begin = std::string(prefix), .end = kv::prefix_end(prefix)};
+    for (client::KeyPager pages(client_, client_.system_group(), range); pages.more();) {
+      CO_TRY(auto items, co_await pages.next(services_.call()));
+      for (kv::KeyValue& item : items) records[item.key.substr(prefix.size())] = std::move(item.value);
     }
+    co_return records;
   }
 
   void save_layout() {

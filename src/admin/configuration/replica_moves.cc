@@ -8,7 +8,6 @@
 #include "admin/configuration/replica_sample.h"
 #include "object/records.h"
 #include "object/replication.h"
-#include "object/replication_errors.h"
 
 namespace cairn::admin::configuration {
 
@@ -19,7 +18,7 @@ Task<void> read_replica_state(const Services& services, std::string name, SavedB
   if (!status || !status->configured) co_return;
   replica.scanning = status->scanning;
   replica.failed_key = status->failures.empty() ? "" : status->failures.front().key;
-  if (status->last_error == object::kRemoteLossError) replica.failed_key = SavedReplica::kLostAtRemote;
+  if (status->has_lost_replicas) replica.failed_key = SavedReplica::kLostAtRemote;
   const auto first = co_await services.objects.list_versions(name, {.max_keys = 100}, services.object_call(bucket.id));
   if (!first) co_return;
   replica.has_versions = std::ranges::any_of(first->objects, [](const object::ObjectInfo& info) {
@@ -33,7 +32,7 @@ Task<bool> is_replica_damaged(const Services& services, std::string name, SavedB
   if (replication == nullptr || bucket.freshness != Freshness::current) co_return false;
   const auto status = co_await replication->status(std::move(name), services.object_call(bucket.id));
   if (!status || !status->configured) co_return false;
-  co_return !status->failures.empty() || status->last_error == object::kRemoteLossError;
+  co_return !status->failures.empty() || status->has_lost_replicas;
 }
 
 Task<bool> is_move_complete(const Services& services, std::string name, SavedBucket bucket, SavedReplica& replica) {

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "admin/forwarding/envelope.h"
-#include "admin/requests/page.h"
 #include "base/assert.h"
 #include "cluster/operations.h"
 #include "gateway/s3/uri.h"
@@ -70,23 +69,17 @@ Task<std::optional<Response>> RequestForwarder::forward(const Route* route, cons
       co_return unpack_response(co_await nodes_->forward(**node, pack(*request), NodeForwarder::kMaxTimeout));
   }
   if (route->trait == Trait::volumes && volumes_ != nullptr && volumes_->forwards())
-    co_return co_await forward_to_volume_manager(route, request);
+    co_return co_await forward_to_volume_manager(request);
   co_return std::nullopt;
 }
 
-Task<Response> RequestForwarder::forward_to_volume_manager(const Route* route, const Request* request) {
+Task<Response> RequestForwarder::forward_to_volume_manager(const Request* request) {
   const bool read_only = request->method == "GET";
   const Result<std::string> reply = co_await volumes_->forward(pack(*request), read_only);
   Response response = unpack_response(reply);
   // The manager has stepped down during the request. The second attempt waits for its successor.
   if (read_only && reply && response.status == 503)
     response = unpack_response(co_await volumes_->forward(pack(*request), read_only));
-  if (route->input == Input::page && response.status == 200 && Page::is_requested(*request) &&
-      !response.body.contains("\"next_cursor\":")) {
-    co_return error_response(
-        Error(Errc::unsupported,
-              "the volume manager runs an older release, which has no pages or filters; upgrade all nodes"));
-  }
   co_return response;
 }
 

@@ -31,7 +31,7 @@ class RequestForwarder {
   Task<std::optional<Response>> forward(const Route* route, const Request* request, std::optional<std::string> named);
 
  private:
-  Task<Response> forward_to_volume_manager(const Route* route, const Request* request);
+  Task<Response> forward_to_volume_manager(const Request* request);
   std::string pack(const Request& request) const;
 
   const Authenticator& authenticator_;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
 #include "file/codec.h"
@@ -30,9 +31,7 @@ kv::ScanOptions audit_scan_from(int64_t unix_ns) {
 
 }  // namespace
 
-bool AuditCopies::is_enabled() const {
-  return client_.map().is_cluster() && client_.map().format >= control::kScaleFormat;
-}
+bool AuditCopies::is_enabled() const { return client_.map().is_cluster(); }
 
 Task<Result<void>> AuditCopies::store(std::vector<AuditCopy> copies, client::CallContext context) {
   ASSERT(!copies.empty() && copies.size() <= kMaxBatch);
@@ -50,26 +49,26 @@ Task<Result<void>> AuditCopies::store(std::vector<AuditCopy> copies, client::Cal
 }
 
 Task<Result<void>> AuditCopies::trim(client::CallContext context) {
-  kv::ScanOptions next = audit_scan_from(INT64_MAX);
-  next.keys_only = true;
-  for (size_t seen = 0;;) {
-    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context));
+  kv::ScanOptions range = audit_scan_from(INT64_MAX);
+  range.keys_only = true;
+  size_t seen = 0;
+  for (client::KeyPager pages(client_, client_.system_group(), range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
     kv::Batch batch;
-    for (const kv::KeyValue& item : page.items) {
+    for (const kv::KeyValue& item : items) {
       if (++seen > kept_) batch.mutations.push_back({item.key, std::nullopt});
     }
     if (!batch.mutations.empty())
       CO_TRY(co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context));
-    if (!page.more) co_return Result<void>();
-    next.end = page.items.back().key;
   }
+  co_return Result<void>();
 }
 
 Task<Result<std::vector<AuditCopy>>> AuditCopies::find(AuditSearch search, client::CallContext context) {
   std::vector<AuditCopy> found;
-  for (kv::ScanOptions next = audit_scan_from(search.until_unix_ns);;) {
-    CO_TRY(const kv::ScanResult page, co_await client_.kv_scan(client_.system_group(), next, context));
-    for (const kv::KeyValue& item : page.items) {
+  for (client::KeyPager pages(client_, client_.system_group(), audit_scan_from(search.until_unix_ns)); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next(context));
+    for (const kv::KeyValue& item : items) {
       if (found.size() >= search.limit) co_return found;
       CO_TRY(const std::string_view bytes,
              control::unseal(kAuditCopyType, kAuditCopyVersion, "audit entry", item.value));
@@ -77,9 +76,8 @@ Task<Result<std::vector<AuditCopy>>> AuditCopies::find(AuditSearch search, clien
       if (!file::decode(bytes, copy)) co_return Error(Errc::corrupt, "audit entry: can't be parsed");
       if (copy.entry.text.contains(search.contains)) found.push_back(std::move(copy));
     }
-    if (!page.more) co_return found;
-    next.end = page.items.back().key;
   }
+  co_return found;
 }
 
 }  // namespace cairn::admin

@@ -29,7 +29,7 @@ class AuditCopies {
 
   explicit AuditCopies(client::Client& client, size_t kept = kKept) : client_(client), kept_(kept) {}
 
-  // In a cluster of format 4. A single node's copies would be lost with it.
+  // In a cluster. A single node's copies would be lost with it.
   bool is_enabled() const;
   // At most kMaxBatch, and one call at a time. Can be repeated after an error.
   Task<Result<void>> store(std::vector<AuditCopy> copies, client::CallContext context);

@@ -93,7 +93,6 @@ TEST_F(DescriptionTest, GivesEachIntegerSixtyFourBits) {
 }
 
 TEST_F(DescriptionTest, NamesTheRolesThatEachRouteAllows) {
-  upgrade_format();
   for (const std::string role : {"viewer", "provisioner", "operator", "administrator"}) {
     const std::string token = new_token({{"name", role}, {"role", role}});
     for (const Route& route : api_.routes()) {

@@ -26,8 +26,6 @@ Task<void> FanOut::ask_node(control::NodeEntry node, const Request* request, Res
   }
   *response =
       unpack_response(co_await nodes_->forward(node, pack_request(*request, authenticator_), kNodeAnswerTimeout));
-  if (response->status == 404 && request->path.starts_with("/peer/"))
-    *response = error_response(Error(Errc::unsupported, "it runs an older release"));
 }
 
 Task<std::vector<NodeResponse>> FanOut::ask_each_node(const Request& origin, std::string_view path, std::string body) {

@@ -9,12 +9,10 @@ namespace cairn::admin {
 namespace {
 
 using nlohmann::json;
-using testing::HasSubstr;
 
 class AllNodesTest : public ApiTest, private NodeForwarder, private VolumeForwarder {
  protected:
   AllNodesTest() {
-    upgrade_format();
     map_.nodes = {{.id = Id128{{1}}, .name = "one", .address = "a:1"},
                   {.id = Id128{{2}}, .name = "two", .address = "a:2"},
                   {.id = Id128{{3}}, .name = "silent", .address = "a:3"}};
@@ -27,7 +25,6 @@ class AllNodesTest : public ApiTest, private NodeForwarder, private VolumeForwar
   }
 
   std::vector<std::string> sent_;
-  bool manager_has_pages_ = true;
   bool manager_steps_down_ = false;  // during the next request
 
  private:
@@ -41,7 +38,6 @@ class AllNodesTest : public ApiTest, private NodeForwarder, private VolumeForwar
   bool forwards() const override { return true; }
   Task<Result<std::string>> forward(std::string request, bool /*read_only*/) override {
     if (std::exchange(manager_steps_down_, false)) co_return pack_fields({"503", "application/json", "{}"});
-    if (!manager_has_pages_) co_return pack_fields({"200", "application/json", R"({"volumes": []})"});
     co_return co_await api_.answer_forwarded(std::move(request));
   }
   std::string node_name(Id128 /*gateway*/) const override { return {}; }
@@ -87,7 +83,7 @@ TEST_F(AllNodesTest, ForwardingRaisesNoRole) {
   EXPECT_EQ(status_of_forwarded("GET", "/v1/config", credential), 403);
   EXPECT_EQ(status_of_forwarded("GET", "/v1/status", "Bearer wrong"), 401);
   EXPECT_EQ(status_of_forwarded("GET", "/v1/status", credential + "x"), 400);
-  // An earlier release compares it with "Bearer " and the admin token, and so does HTTP.
+  // HTTP does not accept a delegated credential.
   EXPECT_EQ(outcome(call("GET", "/v1/status", "", credential)), "401 unauthenticated");
   ASSERT_EQ(outcome(call("GET", "/v1/nodes/two/config", "", "bearer  token")), "200 ");
   EXPECT_EQ(unpack_fields(sent_.back(), 5)->at(3), "Bearer token");
@@ -106,13 +102,6 @@ TEST_F(AllNodesTest, TheManagerAppliesTheScope) {
   const std::string token = new_token({{"name", "p"}, {"role", "provisioner"}, {"scope", "k8s-"}});
   EXPECT_EQ(outcome(call("DELETE", "/v1/volumes/other", "", token)), "403 permission_denied");
   EXPECT_EQ(json::parse(call("GET", "/v1/volumes", "", token).body)["volumes"], json::array());
-}
-
-TEST_F(AllNodesTest, AFilterThatTheManagerIgnoresIsAnError) {
-  EXPECT_EQ(outcome(call("GET", "/v1/volumes?prefix=a")), "200 ");
-  manager_has_pages_ = false;
-  EXPECT_THAT(call("GET", "/v1/volumes?prefix=a").body, HasSubstr("older release"));
-  EXPECT_EQ(outcome(call("GET", "/v1/volumes")), "200 ");
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "control/sealed.h"
 #include "file/codec.h"
@@ -58,9 +59,6 @@ Task<Result<void>> KeyedRequest::begin(int64_t now_unix_ns, Id128 new_seed) {
                     fmt::format("Idempotency-Key must have 1 to {} visible ASCII characters; a random UUID is best",
                                 kMaxRequestKeyBytes));
   }
-  if (client_.map().format < control::kRecoveryFormat) {
-    co_return Error(Errc::condition_failed, "Idempotency-Key needs cluster format 3; run 'cairn cluster upgrade'");
-  }
   const std::string digest =
       to_hex(hmac_sha256(std::as_bytes(std::span(key)), file::encode(request_.path, request_.body)));
   for (;;) {
@@ -108,8 +106,8 @@ Task<Result<void>> KeyedRequest::erase_expired_neighbours(int64_t now_unix_ns) {
   const kv::ScanOptions below{
       .begin = std::string(kRequestKeyPrefix), .end = key_, .max_items = kEachWay, .reverse = true};
   for (const kv::ScanOptions* range : {&above, &below}) {
-    CO_TRY(const kv::ScanResult found, co_await client_.kv_scan(client_.system_group(), *range, context_));
-    for (const kv::KeyValue& item : found.items) {
+    CO_TRY(const auto found, co_await client::scan_all(client_, client_.system_group(), *range, context_, kEachWay));
+    for (const kv::KeyValue& item : found) {
       CO_TRY(const Record record, Record::unseal(item.value));
       if (record.expires_unix_ns <= now_unix_ns) CO_TRY(co_await replace(item.key, item.value, std::nullopt));
     }

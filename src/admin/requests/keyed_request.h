@@ -37,8 +37,7 @@ class KeyedRequest {
   // `request` outlives this.
   KeyedRequest(const Request& request, client::Client& client, Time deadline);
 
-  // Finds or stores the record. Errors: invalid_argument; condition_failed, if the key was used for another request,
-  // and before cluster format 3.
+  // Finds or stores the record. Errors: invalid_argument; condition_failed, if the key was used for another request.
   Task<Result<void>> begin(int64_t now_unix_ns, Id128 new_seed);
   // An attempt has succeeded. No other may create anything: it would bring back a secret that has been revoked.
   bool is_complete() const { return record_.complete; }

@@ -16,7 +16,6 @@ class PageTest : public ApiTest {
   using Names = std::vector<std::string>;
 
   void SetUp() override {
-    upgrade_format();
     for (const std::string name : {"a", "a-b", "b", "c1", "c2"}) {
       const json body = {{"name", name},
                          {"bytes", 512},

@@ -17,10 +17,7 @@ class RepetitionTest : public ApiTest {
  protected:
   using Cluster = client::MemoryClient;
 
-  RepetitionTest() {
-    upgrade_format();
-    called_ = &real_api_;
-  }
+  RepetitionTest() { called_ = &real_api_; }
   ~RepetitionTest() override { world_.loop.run(&object::Store::close, &real_store_); }
 
   Response keyed(std::string path, const json& body, std::string key, std::string token = "Bearer token") {

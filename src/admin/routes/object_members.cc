@@ -56,8 +56,9 @@ Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind k
 }
 
 Error naming(std::string_view kind, std::string_view name, const Error& error) {
-  if (error.code() == Errc::not_found) return {error.code(), fmt::format("no {} '{}'", kind, name)};
-  if (error.code() == Errc::already_exists) return {error.code(), fmt::format("{} '{}' already exists", kind, name)};
+  if (error.code() == Errc::not_found) return {error.code(), error.reason(), fmt::format("no {} '{}'", kind, name)};
+  if (error.code() == Errc::already_exists)
+    return {error.code(), error.reason(), fmt::format("{} '{}' already exists", kind, name)};
   return error;
 }
 

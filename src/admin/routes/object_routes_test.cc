@@ -107,25 +107,14 @@ TEST_F(ObjectRoutesTest, AUserIsRemovedWithItsKeysOnceItOwnsNoBucket) {
   EXPECT_EQ(outcome(call("DELETE", "/v1/users/alice")), "404 not_found");
 }
 
-TEST_F(ObjectRoutesTest, WhatAnEarlierReleaseWouldIgnoreWaitsForTheFormatStep) {
+TEST_F(ObjectRoutesTest, UsersAndKeysCanBeLimited) {
   const std::pair<const char*, json> limits[] = {
       {"/v1/users", {{"name", "bob"}, {"limited", true}}},
       {"/v1/users/alice/update", {{"limited", true}}},
       {"/v1/users/alice/policy", {{"policy", kUserPolicy}, {"limited", true}}},
       {"/v1/keys", {{"user", "admin"}, {"policy", kUserPolicy}}},
       {"/v1/migrate/minio/user", {{"name", "carol"}, {"secret_key", "long enough"}, {"dry_run", true}}}};
-  for (const auto& [path, body] : limits)
-    EXPECT_THAT(post(path, body).body, HasSubstr("cairn cluster upgrade")) << path;
-  EXPECT_EQ(get("/v1/users/alice")["has_policy"], false);
-  EXPECT_EQ(post("/v1/users", {{"name", "dave"}}).status, 201);
-  EXPECT_THAT(call("DELETE", "/v1/users/dave").body, HasSubstr("inherits"));
-
-  control::ClusterMap map = world_.client.map();
-  control::upgrade_format(map);
-  ++map.epoch;
-  world_.client.set_map(std::move(map));
   for (const auto& [path, body] : limits) EXPECT_LT(post(path, body).status, 300) << path;
-  EXPECT_THAT(call("DELETE", "/v1/users/bob").body, Not(HasSubstr("inherits")));
 }
 
 TEST_F(ObjectRoutesTest, ANewUserDoesNotInheritTheBucketsOfItsName) {

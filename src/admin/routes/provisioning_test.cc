@@ -42,7 +42,7 @@ TEST_F(ProvisioningTest, NullKeepsAHostsSecrets) {
   EXPECT_EQ(get("/v1/targets/default")["hosts"][0]["has_target_secret"], true);
 }
 
-TEST_F(ProvisioningTest, WhatAnEarlierReleaseWouldMisreadWaitsForTheFormatStep) {
+TEST_F(ProvisioningTest, LabelsAndClosedTargetsSurviveARestart) {
   ASSERT_TRUE(world_.create("v", 4096));
   const json labels = {{"a", "b"}};
   const std::vector<std::pair<std::string, json>> cases = {
@@ -55,9 +55,6 @@ TEST_F(ProvisioningTest, WhatAnEarlierReleaseWouldMisreadWaitsForTheFormatStep) 
       {"/v1/targets/default/update", {{"labels", labels}}},
       {"/v1/targets/default/update", {{"closed", true}}},
       {"/v1/targets/t/attach", {{"volume", "w"}, {"exclusive", true}}}};
-  for (const auto& [path, body] : cases)
-    EXPECT_THAT(call("POST", path, body.dump()).body, HasSubstr("needs cluster format 3")) << path;
-  upgrade_format();
   for (const auto& [path, body] : cases) EXPECT_LT(call("POST", path, body.dump()).status, 300) << path;
   const block::Catalog before = world_.manager->catalog();
   restart();
@@ -67,7 +64,6 @@ TEST_F(ProvisioningTest, WhatAnEarlierReleaseWouldMisreadWaitsForTheFormatStep) 
 }
 
 TEST_F(ProvisioningTest, LabelsAreMergedAndLimited) {
-  upgrade_format();
   ASSERT_TRUE(world_.create("v", 4096));
   const auto update = [&](const json& labels) { return post("/v1/volumes/v/update", {{"labels", labels}}); };
   const std::string longest(256, 'x');
@@ -115,7 +111,6 @@ TEST_F(ProvisioningTest, ACloneOfAVolumeKeepsItsMomentAndOutlivesIt) {
 }
 
 TEST_F(ProvisioningTest, AnExclusiveAttachmentIsTheOnlyOne) {
-  upgrade_format();
   ASSERT_TRUE(world_.create("v", 4096));
   ASSERT_EQ(post("/v1/targets", {{"name", "t"}}), "201 ");
   EXPECT_EQ(post("/v1/targets/t/attach", {{"volume", "v"}, {"exclusive", true}}), "409 condition_failed");
@@ -131,7 +126,6 @@ TEST_F(ProvisioningTest, AnExclusiveAttachmentIsTheOnlyOne) {
 }
 
 TEST_F(ProvisioningTest, AClosedTargetStaysClosedWithoutHosts) {
-  upgrade_format();
   ASSERT_EQ(post("/v1/targets", {{"name", "t"}, {"closed", true}}), "201 ");
   EXPECT_FALSE(admits("t", "iqn.h"));
   ASSERT_EQ(post("/v1/targets/t/admit", {{"host", "iqn.h"}}), "200 ");
@@ -146,7 +140,6 @@ TEST_F(ProvisioningTest, AClosedTargetStaysClosedWithoutHosts) {
 
 TEST_F(ProvisioningTest, ClosingATargetWaitsForItsWrites) {
   using Cluster = client::MemoryClient;
-  upgrade_format();
   ASSERT_TRUE(world_.create("v", 4096));
   world_.client.set_fault_hook([](Cluster::Operation operation) {
     const bool is_data = operation == Cluster::Operation::chunk_write || operation == Cluster::Operation::chunk_clone;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "admin/api.h"
+#include "base/reason.h"
 #include "block/testing/block_world.h"
 #include "control/pools.h"
 #include "object/testing/partial_store.h"
@@ -33,7 +34,7 @@ class FakeObjects final : public object::PartialStore {
     co_return buckets[info.name] = info;
   }
   Task<Result<BucketInfo>> head_bucket(std::string name, CallContext) override {
-    if (!buckets.contains(name)) co_return Error(Errc::not_found, "bucket");
+    if (!buckets.contains(name)) co_return Error(Errc::not_found, Reason::no_bucket, "bucket");
     co_return buckets[name];
   }
   Task<Result<void>> remove_bucket(std::string name, CallContext) override {
@@ -232,12 +233,6 @@ class ApiTest : public testing::Test {
     return world_.loop.run(&Api::handle, called_,
                            Request{std::move(method), std::move(path), std::move(query), std::move(authorization),
                                    std::move(body), from_loopback});
-  }
-  void upgrade_format() {
-    control::ClusterMap map = world_.client.map();
-    control::upgrade_format(map);
-    ++map.epoch;
-    world_.client.set_map(std::move(map));
   }
   // The value of an Authorization header.
   std::string new_token(const nlohmann::json& body) {

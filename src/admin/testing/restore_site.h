@@ -33,7 +33,6 @@ struct TestSite {
   TestSite(uint8_t number, remote::FakeServer& server) : world(number), factory(server, world.loop) {
     node.available = kGiB;
     control::ClusterMap map = world.client.map();
-    control::upgrade_format(map);
     map.cluster = Id128{{number}};
     ++map.epoch;
     world.client.set_map(map);

@@ -28,9 +28,8 @@ Errc errc_of_failure(const cli::Failure& failure) {
 Result<nlohmann::json> send_to_node(const cli::HttpRequest& request) {
   const auto response = cli::send(request);
   if (!response) {
-    // The client's advice on an unreachable node names options of the `cairn` command.
-    const std::string& message = response.error().message;
-    return Error(Errc::unavailable, message.substr(0, message.find("; is cairnd running?")));
+    const cli::Failure& failure = response.error();
+    return Error(Errc::unavailable, failure.cause.empty() ? failure.message : failure.cause);
   }
   if (response->status == 400 && response->body.starts_with("this port requires TLS"))
     return Error(Errc::unavailable, fmt::format("{} requires TLS: use https:// in the endpoint", request.url));

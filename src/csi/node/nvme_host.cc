@@ -5,10 +5,9 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <chrono>
 #include <set>
-#include <thread>
 
+#include "base/blocking_backoff.h"
 #include "base/decimal.h"
 #include "base/log.h"
 #include "csi/common/text.h"
@@ -29,12 +28,11 @@ constexpr size_t kEnoughPaths = 16;
 
 // The gateway announces changes, so `rescan` is only for an event that was missed.
 template <typename Done, typename Rescan>
-void poll_kernel(const Clock& clock, Done done, Rescan rescan) {
+void poll_kernel(Done done, Rescan rescan) {
   constexpr int kPollsPerRescan = 20;
-  const Time deadline = clock.now() + kScanTime;
-  for (int polls = 1; !done() && clock.now() < deadline; ++polls) {
+  BlockingBackoff backoff({milliseconds(50)}, kScanTime);
+  for (int polls = 1; !done() && backoff.wait(); ++polls) {
     if (polls % kPollsPerRescan == 0) rescan();
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
 }
 
@@ -181,7 +179,7 @@ NvmeHost::Sighting NvmeHost::await_volume(const PublishContext& context, const I
     }
     return !seen.device.empty() && seen.lacking.empty();
   };
-  poll_kernel(clock_, is_complete, [&seen] { std::ranges::for_each(seen.lacking, rescan_path); });
+  poll_kernel(is_complete, [&seen] { std::ranges::for_each(seen.lacking, rescan_path); });
   return seen;
 }
 
@@ -208,7 +206,7 @@ Result<uint64_t> NvmeHost::await_size(const std::string& device, const Id128& vo
       if (path.namespace_of(volume)) rescan_path(path);
     }
   };
-  poll_kernel(clock_, [&] { return disk_bytes(device).value_or(bytes) >= bytes; }, rescan);
+  poll_kernel([&] { return disk_bytes(device).value_or(bytes) >= bytes; }, rescan);
   TRY(const uint64_t present, disk_bytes(device));
   if (present >= bytes) return present;
   return Error(Errc::unavailable,

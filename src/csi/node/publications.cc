@@ -48,8 +48,7 @@ Result<v1::Empty> NodeService::publish_volume(const v1::NodePublishVolumeRequest
 
   TRY(const MountTable table, MountTable::read());
   const VolumeMount staged = VolumeMount::at(table, capability.raw ? raw_staging_path(staging) : staging, volume);
-  // An earlier release may have staged it by the kubelet's access mode alone.
-  const bool read_only = request.readonly() || capability.read_only || (requested.read_only && staged.mount.read_only);
+  const bool read_only = request.readonly() || capability.read_only;
   const VolumeMount found = VolumeMount::at(table, target, volume);
   if (found.state == VolumeMount::State::foreign)
     return Error(Errc::already_exists, fmt::format("something else is mounted at {}", target));

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reason.h"
 #include "base/units.h"
 #include "reactor/stop_signals.h"
 #include "srpc/server_process.h"
@@ -26,7 +27,7 @@ constexpr Duration kGrace = seconds(2);
 Failure cannot_serve(const Error& error) {
   Failure failure = failure_of(error);
   const bool busy = error.code() == Errc::busy;
-  if (error.message().starts_with("can't listen")) {
+  if (error.reason() == Reason::listen_failed) {
     failure.message += busy ? ": stop that process, or choose another port with --listen HOST:PORT"
                             : ": choose an address of this machine with --listen HOST:PORT";
   } else if (busy) {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "base/reason.h"
 #include "base/units.h"
 #include "reactor/deadline.h"
 #include "srpc/verbs/system_connection_manager.h"
@@ -64,7 +65,7 @@ Failure explain(const Error& error, const Attempt& attempt) {
   if (error.code() == Errc::unauthenticated) {
     return {Exit::failed, code, fmt::format("{}: {}", what, attempt.with_key ? kWrongKeyAdvice : kNoKeyAdvice)};
   }
-  if (what.find(close_reason_name(CloseReason::tls_failed)) != std::string::npos) {
+  if (error.reason() == Reason::tls_failed) {
     return {Exit::failed, code, fmt::format("{}: {}", what, kTlsAdvice)};
   }
   if (!attempt.reached && attempt.way == Way::shm)

@@ -8,9 +8,11 @@
 #include <vector>
 
 #include "block/catalog.h"
+#include "client/pagers.h"
 #include "cluster/survey.h"
 #include "control/placement.h"
 #include "file/lost_files.h"
+#include "reactor/backoff.h"
 #include "replica/unconfirmed_repairs.h"
 
 namespace cairn::admin {
@@ -57,9 +59,9 @@ json files_with_repair(const file::LostFileReport& users, const replica::Unconfi
 }  // namespace
 
 Task<bool> await_pending_repairs(cluster::Operations* cluster, Loop* loop, CancelToken cancel) {
-  const Time deadline = loop->now() + kPendingRepairsTimeout;
+  Backoff backoff(*loop, {kPendingRepairsPoll}, loop->now() + kPendingRepairsTimeout, cancel);
   while (has_pending_repairs(co_await cluster->survey())) {
-    if (loop->now() >= deadline || !co_await loop->sleep(kPendingRepairsPoll, cancel)) co_return false;
+    if (!co_await backoff.wait()) co_return false;
   }
   co_return true;
 }
@@ -67,17 +69,17 @@ Task<bool> await_pending_repairs(cluster::Operations* cluster, Loop* loop, Cance
 JsonTask report_repairs(file::FileClient* files, bool accepts, CancelToken cancel) {
   client::Client& client = files->client();
   const client::CallContext context{.cancel = cancel};
-  CO_TRY(const kv::ScanResult page,
-         co_await client.kv_scan(control::kSystemGroup, replica::UnconfirmedRepair::all_keys(), context));
+  client::KeyPager pages(client, control::kSystemGroup, replica::UnconfirmedRepair::all_keys());
+  CO_TRY(const auto items, co_await pages.next(context));
   json report = {{"repairs", json::array()},
                  {"unchecked_file_systems", json::array()},
-                 {"more", page.more},
+                 {"more", pages.more()},
                  {"accepted", accepts}};
-  if (page.items.empty()) co_return report;
+  if (items.empty()) co_return report;
   std::vector<replica::UnconfirmedRepair> repairs;
   std::set<engine::ChunkId> chunks;
   kv::Batch deletes;
-  for (const kv::KeyValue& item : page.items) {
+  for (const kv::KeyValue& item : items) {
     deletes.mutations.push_back({.key = item.key, .value = std::nullopt});
     if (const auto repair = replica::UnconfirmedRepair::of_key(item.key))
       chunks.insert(repairs.emplace_back(*repair).chunk);

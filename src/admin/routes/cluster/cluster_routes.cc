@@ -7,6 +7,7 @@
 #include "admin/routes/pools/pool_routes.h"
 #include "base/units.h"
 #include "cluster/maintenance.h"
+#include "upgrade/formats.h"
 
 namespace cairn::admin {
 namespace {
@@ -57,7 +58,7 @@ json nodes_of(const cluster::Health& health) {
 json format_json(const cluster::Formats& formats) {
   const Result<void> checked = formats.is_latest() ? Result<void>() : cluster::check_format_step(formats, false);
   return {{"current", formats.current},
-          {"latest", control::kLatestFormat},
+          {"latest", upgrade::kLatestFormat},
           {"can_upgrade", !formats.is_latest() && checked.has_value()},
           {"obstacle", checked ? "" : checked.error().message()},
           {"old_clients", formats.old_clients}};
@@ -194,7 +195,7 @@ Task<Response> ClusterRoutes::upgrade_cluster(const Call& call) {
   if (!force) co_return error_response(force.error());
   const auto before = co_await node_.cluster().upgrade(*force);
   if (!before) co_return error_response(before.error());
-  co_return json_response({{"format", control::kLatestFormat}, {"previous_format", *before}});
+  co_return json_response({{"format", upgrade::kLatestFormat}, {"previous_format", *before}});
 }
 
 Task<Response> ClusterRoutes::limit_rebuild(const Call& call) {

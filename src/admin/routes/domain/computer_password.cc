@@ -24,7 +24,7 @@ smb::ShareCatalog ComputerPassword::catalog(CancelToken cancel) const {
 }
 
 Task<Result<std::optional<smb::Domain>>> ComputerPassword::read(CancelToken cancel) {
-  if (files_ == nullptr || service_ == nullptr || !files_->has_scale_format()) co_return std::optional<smb::Domain>();
+  if (files_ == nullptr || service_ == nullptr) co_return std::optional<smb::Domain>();
   CO_TRY(smb::Shares head, co_await catalog(cancel).read_head());
   co_return std::move(head.domain);
 }

@@ -104,7 +104,6 @@ JsonTask LdapRoutes::create_directory(const Call& call) {
   CO_TRY(check_ldap_name(provider.name));
   ldap::Settings settings;
   CO_TRY(settings.apply(body));
-  CO_TRY(objects_.directory().can_group("an LDAP directory"));
   CO_TRY(ldap_summary_json(co_await service_->test(settings, std::nullopt)));
   provider.settings = settings.to_json().dump();
   provider.reset_keys(call.secrets);

@@ -10,6 +10,7 @@
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/shares/share_store.h"
 #include "base/units.h"
+#include "upgrade/formats.h"
 #include "version/build_version.h"
 
 namespace cairn::admin {
@@ -179,7 +180,7 @@ json to_json(const NodeStatus& status) {
           {"node_id", status.node_id.to_string()},
           {"version", build_version()},
           {"format", status.cluster.formats.current},
-          {"latest_format", control::kLatestFormat},
+          {"latest_format", upgrade::kLatestFormat},
           {"uptime_seconds", status.uptime_seconds},
           {"health", problems.empty() ? "ok" : "degraded"},
           {"problems", std::move(problems)},

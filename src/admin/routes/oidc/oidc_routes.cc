@@ -128,7 +128,6 @@ JsonTask OidcRoutes::create_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "issuer", "client_id", "client_secret", "scopes",
                                                     "name_claim", "groups_claim", "allow_anyone", "keys_url", "keys",
                                                     "ca_pem", "proxy", "suspend_after_seconds"}));
-  CO_TRY(objects_.directory().can_group("an identity provider"));
   identity::CatalogStore& store = objects_.directory().catalog();
   identity::Provider provider{.id = store.new_id(),
                               .created_unix_ns = wall_clock_.unix_ns(),

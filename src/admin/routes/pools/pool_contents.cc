@@ -1,6 +1,7 @@
 #include "admin/routes/pools/pool_contents.h"
 
 #include "client/outages.h"
+#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "file/chunk_references.h"
 #include "kv/prefix_store.h"
@@ -17,8 +18,8 @@ Task<Result<bool>> has_stored_objects(client::Client& client, Id128 id, const st
     for (const std::string_view tag : {object::keys::kObjects, object::keys::kVersions}) {
       const std::string prefix = object::keys::space_prefix(tag, id);
       const kv::ScanOptions one{.begin = prefix, .end = kv::prefix_end(prefix), .max_items = 1, .keys_only = true};
-      CO_TRY(const auto page, co_await client.kv_scan(group, one, {}));
-      if (!page.items.empty()) co_return true;
+      CO_TRY(const auto first, co_await client::scan_all(client, group, one, {}, 1));
+      if (!first.empty()) co_return true;
     }
     CO_TRY(const auto bytes, co_await client.kv_get(group, object::keys::bucket_state(id), {}));
     if (!bytes) break;
@@ -31,17 +32,17 @@ Task<Result<bool>> has_stored_objects(client::Client& client, Id128 id, const st
 // A bucket returns only with its first range.
 Task<Result<void>> add_stored_buckets(client::Client& client, engine::GroupId group, PoolContents& contents) {
   namespace keys = object::keys;
-  for (kv::ScanOptions next{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};;) {
-    CO_TRY(const auto page, co_await client.kv_scan(group, next, {}));
-    for (const kv::KeyValue& item : page.items) {
+  const kv::ScanOptions range{.begin = std::string(keys::kBucketStates), .end = kv::prefix_end(keys::kBucketStates)};
+  for (client::KeyPager pages(client, group, range); pages.more();) {
+    CO_TRY(const auto items, co_await pages.next({}));
+    for (const kv::KeyValue& item : items) {
       CO_TRY(const auto first, object::BucketRecord::decode(item.value));
       if (!first.range.bucket.is_zero()) continue;
       CO_TRY(const bool used, co_await has_stored_objects(client, first.id, contents.unavailable));
       if (used) contents.users.push_back("bucket " + first.info.name);
     }
-    if (!page.more) co_return Result<void>{};
-    next.begin = page.items.back().key + '\0';
   }
+  co_return Result<void>{};
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 
 #include "admin/requests/input.h"
 #include "admin/routes/devices/device_routes.h"
+#include "base/reason.h"
 #include "cluster/operations.h"
 #include "control/pools.h"
 
@@ -96,6 +97,7 @@ JsonTask RecoveryRoutes::show_salvage(const Call& /*call*/) {
                  {"running", status.running},
                  {"shards", status.shards},
                  {"done_shards", status.done_shards},
+                 {"reason", reason_name(status.reason)},
                  {"fragments", status.counts.fragments},
                  {"checked", status.counts.checked},
                  {"restored", status.counts.restored},
@@ -130,7 +132,7 @@ JsonTask RecoveryRoutes::recover_cluster(const Call& call) {
                  {"may_fence_guests", may_fence_guests(recovery.losses)},
                  {"unverified_pools", pool_names_json(recovery.map, recovery.unverified)},
                  {"restarts_etcd", recovery.restarts_etcd},
-                 {"upgrades_format", recovery.upgrades_format()},
+                 {"upgrades_format", false},
                  {"electing_groups", recovery.plan.electing_groups},
                  {"diverged_groups", recovery.plan.undecided_groups}};
 }

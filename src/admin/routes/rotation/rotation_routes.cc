@@ -140,7 +140,7 @@ Task<Result<bool>> rotate_provider_keys(object::Directory& directory, const Call
     return changes;
   };
   const client::CallContext context{.deadline = call.clock.now() + seconds(10), .cancel = call.cancel};
-  if (directory.can_group("")) CO_TRY(co_await directory.catalog().change(edit, context));
+  CO_TRY(co_await directory.catalog().change(edit, context));
   co_return has_any;
 }
 

@@ -128,14 +128,11 @@ JsonTask store_password(object::ObjectStore& objects, ShareStore shares, Passwor
   const object::User& user = *change.user;
   CO_TRY(check_has_local_password(user));
   CO_TRY(const std::string nt_hash, smb::nt_hash_of(change.password));
-  const Result<void> has_format = objects.directory().can_group("a password that is only for logins");
-  const bool has_login =
-      has_format && hasher != nullptr && !user.service_account && user.name != access::kAdministrator;
+  const bool has_login = hasher != nullptr && !user.service_account && user.name != access::kAdministrator;
   std::string login_hash;
   if (has_login) {
     CO_TRY(login_hash, co_await hasher->hash(change.password));
   } else if (!change.for_smb.value_or(true)) {
-    if (!has_format) co_return has_format.error();
     co_return Error(Errc::invalid_argument, "this user can't log in, so its password is only for SMB");
   }
   const auto edit = [&](smb::Shares& all) -> Result<void> {

@@ -79,8 +79,6 @@ JsonTask GroupMigrationRoutes::migrate_minio_group(const Call& call) {
   CO_TRY(step.dry_run, flag_member(body, "dry_run"));
   CO_TRY(group.name, text_member(body, "name", kMaxBodyBytes));
   CO_TRY(group.documents, documents_member(body, "policies"));
-  if (const auto possible = objects_.directory().can_group("a group"); !possible)
-    co_return flattened_group(possible.error());
   CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(objects_, call));
   const auto edit = [&](const identity::Catalog& catalog) { return group.plan(catalog, step); };
   if (const auto planned = edit(*before); !planned) co_return flattened_group(planned.error());

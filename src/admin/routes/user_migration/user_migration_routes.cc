@@ -142,7 +142,6 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
   CO_TRY(wanted.disabled, flag_member(body, "disabled"));
   CO_TRY(const auto policies, documents_member(body, "policies"));
   CO_TRY(auto groups, name_list_member(body, "groups"));
-  CO_TRY(objects_.directory().can_limit("migrating MinIO's users"));
 
   key.user = wanted.name = name_of_minio_user(key.access_key);
   const std::string former_name = wanted.name == key.access_key ? "" : key.access_key;
@@ -192,7 +191,6 @@ JsonTask UserMigrationRoutes::migrate_minio_key(const Call& call) {
   if (!expires.empty() && !expires_unix_ns)
     co_return Error(Errc::invalid_argument, "'expires' must be a time in ISO 8601");
   if (parent.empty()) co_return Error(Errc::invalid_argument, "give the service account's user as 'parent'");
-  CO_TRY(objects_.directory().can_limit("migrating MinIO's service accounts"));
 
   if (const auto valid = check_minio_credentials(key); !valid) co_return step.skip(valid.error().message());
   if (!parent_is_root) key.user = name_of_minio_user(parent);

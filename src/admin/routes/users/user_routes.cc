@@ -334,11 +334,6 @@ JsonTask UserRoutes::delete_user(const Call& call) {
     warnings.push_back(
         fmt::format("the user is created again if provider '{}' admits the person", user->provider->name));
   }
-  if (!objects_.directory().can_limit("")) {
-    warnings.push_back(
-        "a user of this name that is created before 'cairn cluster upgrade' inherits the objects that this one "
-        "owned in the buckets of others, and its grants in the ACLs of objects");
-  }
   const auto removed = co_await objects_.directory().remove_user(call.name, call.within());
   if (!removed) co_return naming("user", call.name, removed.error());
   co_return json{{"deleted", call.name},

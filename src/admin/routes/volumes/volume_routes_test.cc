@@ -23,14 +23,10 @@ TEST_F(VolumeApiTest, AWidthIsANumberOfGroupsOrAll) {
   };
   for (const json& bad : json::parse(R"([0, -1, 1.5, 257, 4294967295, "", "wide", true, [1]])"))
     EXPECT_EQ(create(bad).status, 400) << bad;
-  EXPECT_TRUE(create("2").body.contains("cairn cluster upgrade"));
   EXPECT_EQ(create("all").status, 201);
 }
 
 TEST_F(VolumeApiTest, AStagedVolumeIsHiddenAndCanOnlyBeRemoved) {
-  control::ClusterMap map = world_.client.map();
-  map.format = control::kScaleFormat;
-  world_.client.set_map(map);
   block::StagedVolumes* staged = &world_.manager->staged();
   const block::StagedContent content{.job = Id128{{1}}, .backup = "b", .bytes = 4096};
   const client::CallContext context;
@@ -197,8 +193,6 @@ TEST_F(VolumeApiTest, TargetsNeverTellSecrets) {
       "hosts": [{"name": "iqn.host", "has_secret": true, "has_target_secret": false, "has_tls_key": false}]})"));
   EXPECT_EQ(world_.hosts[0]->targets().at("db")->find_host("iqn.host")->secret, "open sesame!");
 
-  // Before format 3, a target can't stay closed without a host.
-  EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "409 condition_failed");
   EXPECT_EQ(post("/v1/targets/db/admit", {{"host", "iqn.other"}}), "200 ");
   EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "200 ");
   EXPECT_EQ(post("/v1/targets/db/expel", {{"host", "iqn.host"}}), "404 not_found");
