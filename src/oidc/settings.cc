@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/decimal.h"
 #include "oidc/key_set.h"
+#include "system/url.h"
 
 namespace cairn::oidc {
 namespace {
@@ -38,15 +38,8 @@ bool is_visible_ascii(std::string_view text) {
 }
 
 bool is_protected_url(std::string_view url) {
-  const bool has_tls = url.starts_with("https://");
-  if ((!has_tls && !url.starts_with("http://")) || !is_visible_ascii(url) || url.contains('#')) return false;
-  url.remove_prefix(url.find(':') + 3);
-  std::string_view host = url.substr(0, url.find_first_of("/?"));
-  if (const size_t colon = host.rfind(':');
-      colon != std::string_view::npos && parse_decimal<uint16_t>(host.substr(colon + 1)))
-    host = host.substr(0, colon);
-  if (has_tls) return !host.empty() && !host.contains('@');
-  return host == "localhost" || host == "127.0.0.1" || host == "[::1]";
+  const Result<system::Url> parsed = system::Url::parse(url);
+  return parsed && (parsed->tls || parsed->is_loopback()) && is_visible_ascii(url) && !url.contains('#');
 }
 
 Result<void> Settings::assign(const nlohmann::json& given) {

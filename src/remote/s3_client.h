@@ -202,7 +202,7 @@ class S3Client {
 class ClientFactory {
  public:
   virtual ~ClientFactory() = default;
-  // Cheap, and without I/O. For another bucket of the endpoint, see with_bucket(). Errors: those of validate().
+  // Cheap, and without I/O. Errors: those of validate().
   virtual Result<std::unique_ptr<S3Client>> open(const Settings& settings) = 0;
 };
 

@@ -5,10 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/decimal.h"
-#include "base/printable.h"
 #include "base/units.h"
 #include "remote/http/text.h"
+#include "system/url.h"
 
 namespace cairn::remote {
 namespace {
@@ -33,20 +32,6 @@ bool is_one_word(std::string_view text) {
 Error bad_url(std::string_view problem) {
   return {Errc::invalid_argument,
           fmt::format("the remote's URL {}; write http[s]://HOST[:PORT]/BUCKET[/PREFIX]", problem)};
-}
-
-Result<std::string> parse_host(std::string_view host, bool tls) {
-  std::string port;
-  if (const size_t colon = host.rfind(':'); colon != std::string_view::npos && !host.ends_with(']')) {
-    const uint16_t number = parse_decimal<uint16_t>(host.substr(colon + 1)).value_or(0);
-    if (number == 0) return bad_url("has an invalid port");
-    if (number != (tls ? 443 : 80)) port = fmt::format(":{}", number);
-    host = host.substr(0, colon);
-  }
-  const bool is_ipv6 =
-      host.starts_with('[') && host.ends_with(']') && is_made_of(host.substr(1, host.size() - 2), ":.");
-  if (!is_ipv6 && !is_made_of(host, ".-_")) return bad_url("has an invalid host");
-  return lower_case(host) + port;
 }
 
 std::string_view take_segment(std::string_view& path) {
@@ -77,17 +62,19 @@ bool is_valid_name(std::string_view name) {
 }
 
 Result<Location> parse_url(std::string_view url) {
-  Location location{.tls = url.starts_with("https://")};
-  if (!location.tls && !url.starts_with("http://")) return bad_url("must start with http:// or https://");
   if (url.size() > kMaxSettingBytes) return bad_url("is longer than 512 bytes");
+  // Also behind a slash, which a secret key may have.
   if (url.contains('@')) return bad_url("must not contain credentials");
-  url.remove_prefix(url.find("//") + 2);
-  TRY(location.host, parse_host(take_segment(url), location.tls));
-  location.bucket = take_segment(url);
+  const Result<system::Url> parsed = system::Url::parse(url);
+  if (!parsed) return bad_url(parsed.error().message());
+  Location location{.tls = parsed->tls, .host = parsed->authority()};
+  std::string_view path = parsed->rest;
+  if (!take_segment(path).empty()) return bad_url("has an invalid host");
+  location.bucket = take_segment(path);
   if (location.bucket.empty()) return bad_url("names no bucket");
   if (!is_valid_name(location.bucket)) return bad_url("has an invalid bucket name");
-  while (!url.empty()) {
-    const std::string_view segment = take_segment(url);
+  while (!path.empty()) {
+    const std::string_view segment = take_segment(path);
     if (!is_made_of(segment, ".-_") || segment == "." || segment == "..") {
       return bad_url("needs a prefix whose folders are names of letters, digits, '.', '-' and '_'");
     }
@@ -120,17 +107,6 @@ Result<void> validate(const Settings& settings) {
     return invalid("the rate limit must be at least 1000 bytes per second, or 0 for none");
   }
   return {};
-}
-
-Result<Settings> with_bucket(Settings settings, std::string_view bucket) {
-  TRY(const Location location, parse_url(settings.url));
-  if (!is_valid_name(bucket)) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' is not a valid bucket name", printable(bucket)));
-  }
-  if (bucket != location.bucket) {
-    settings.url = fmt::format("{}://{}/{}", location.tls ? "https" : "http", location.host, bucket);
-  }
-  return settings;
 }
 
 }  // namespace cairn::remote

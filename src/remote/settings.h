@@ -38,7 +38,5 @@ bool is_valid_name(std::string_view name);
 Result<Location> parse_url(std::string_view url);
 // Checks everything except the name.
 Result<void> validate(const Settings& settings);
-// The same endpoint with another bucket and no prefix. The remote's own bucket keeps its prefix.
-Result<Settings> with_bucket(Settings settings, std::string_view bucket);
 
 }  // namespace cairn::remote

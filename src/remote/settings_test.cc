@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "remote/testing/fake_server.h"
-
 namespace cairn::remote {
 namespace {
 
@@ -30,13 +28,6 @@ TEST(RemoteSettings, EachTextIsChecked) {
     settings.*field += "x\n";
     EXPECT_EQ(validate(settings).code(), Errc::invalid_argument);
   }
-}
-
-TEST(RemoteSettings, OnlyTheOwnBucketHasThePrefix) {
-  const Settings settings = FakeServer::settings("own/site");
-  EXPECT_EQ(with_bucket(settings, "own").value(), settings);
-  EXPECT_EQ(with_bucket(settings, "other").value().url, "http://fake.invalid/other");
-  EXPECT_EQ(with_bucket(settings, "own/x").code(), Errc::invalid_argument);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "base/sha256.h"
 #include "object/cipher.h"
 #include "object/records/record_fields.h"
+#include "system/url.h"
 
 namespace cairn::object {
 namespace {
@@ -18,12 +19,10 @@ bool has_only_alphanumerics_and(std::string_view text, std::string_view others) 
 }
 
 Result<void> check_transit_url(std::string_view url) {
-  const bool is_plain = url.starts_with("http://");
-  const std::string_view authority = is_plain || url.starts_with("https://") ? url.substr(url.find("://") + 3) : "";
-  if (authority.empty() || !has_only_alphanumerics_and(authority, "-_.:[]"))
+  const Result<system::Url> parsed = system::Url::parse(url);
+  if (!parsed || !parsed->rest.empty())
     return Error(Errc::invalid_argument, "the key server's URL must read https://HOST[:PORT], without a path");
-  const std::string_view host = authority.ends_with(']') ? authority : authority.substr(0, authority.rfind(':'));
-  if (!is_plain || host == "127.0.0.1" || host == "[::1]" || host == "localhost") return {};
+  if (parsed->tls || parsed->is_loopback()) return {};
   return Error(Errc::invalid_argument, "master keys would cross the network unencrypted: use https://");
 }
 
