@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-#include "base/utf8_length.h"
+#include "base/utf8.h"
 
 namespace cairn {
 
@@ -13,7 +13,7 @@ std::string json_escape(std::string_view text) {
   out.reserve(text.size() + 8);
   while (!text.empty()) {
     const char c = text[0];
-    size_t length = utf8_length(text);
+    size_t length = utf8_front(text).size;
     if (c == '"' || c == '\\') {
       out.push_back('\\');
       out.push_back(c);

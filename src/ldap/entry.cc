@@ -12,7 +12,7 @@
 
 #include "base/decimal.h"
 #include "base/typed_text.h"
-#include "base/utf8_length.h"
+#include "base/utf8.h"
 
 namespace cairn::ldap {
 namespace {
@@ -53,7 +53,7 @@ wint_t lower_code_point(std::string_view character) {
 std::string folded_dn_value(std::string_view value) {
   std::string folded;
   while (!value.empty()) {
-    const size_t length = std::max<size_t>(utf8_length(value), 1);
+    const size_t length = std::max<size_t>(utf8_front(value).size, 1);
     if (length > 1) {
       folded += fmt::format("<{:x}>", lower_code_point(value.substr(0, length)));
     } else if (value.front() != ' ') {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <variant>
 
-#include "base/utf8_length.h"
+#include "base/utf8.h"
 
 namespace cairn::fuse {
 namespace {
@@ -14,7 +14,7 @@ constexpr size_t kEscapeBytes = 3;
 
 // U+EF80 to U+EFFF.
 bool begins_with_escape(std::string_view text) {
-  return (text.starts_with("\xee\xbe") || text.starts_with("\xee\xbf")) && utf8_length(text) == kEscapeBytes;
+  return (text.starts_with("\xee\xbe") || text.starts_with("\xee\xbf")) && utf8_front(text).size == kEscapeBytes;
 }
 
 void unescape(std::string& name) {
@@ -41,7 +41,7 @@ void unescape_in(Operation& operation) {
 std::string escape_name(std::string_view stored) {
   std::string name;
   while (!stored.empty()) {
-    const size_t length = begins_with_escape(stored) ? 0 : utf8_length(stored);
+    const size_t length = begins_with_escape(stored) ? 0 : utf8_front(stored).size;
     const auto byte = static_cast<unsigned char>(stored.front());
     name += stored.substr(0, length);
     if (length == 0) name += {'\xee', static_cast<char>(0xbc | byte >> 6), static_cast<char>(0x80 | (byte & 0x3f))};

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/utf8.h"
 #include "gateway/s3/uri.h"
-#include "gateway/s3/utf8.h"
 
 namespace cairn::s3 {
 namespace {

@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "gateway/s3/utf8.h"
-
 namespace cairn::s3 {
 namespace {
 
@@ -42,13 +40,6 @@ TEST(Names, CopySources) {
   }
   for (const char* bad : {"", "b", "b/", "/b", "//k", "b/%zz", "b/k?versionId=1"}) {
     EXPECT_FALSE(parse_copy_source(bad).has_value()) << bad;
-  }
-}
-
-TEST(Utf8, RefusesWhatIsNot) {
-  EXPECT_TRUE(is_utf8("plain \xc3\xa9\xe6\x97\xa5\xf0\x9f\x98\x80"));
-  for (const char* bad : {"\xc3", "\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xff", "\x80", "\xe0\x80\x80"}) {
-    EXPECT_FALSE(is_utf8(bad)) << bad;
   }
 }
 

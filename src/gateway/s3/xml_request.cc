@@ -4,8 +4,8 @@
 #include <charconv>
 #include <pugixml.hpp>
 
+#include "base/utf8.h"
 #include "gateway/s3/config/documents.h"
-#include "gateway/s3/utf8.h"
 
 namespace cairn::s3 {
 namespace {

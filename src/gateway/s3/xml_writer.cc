@@ -1,7 +1,7 @@
 #include "gateway/s3/xml_writer.h"
 
 #include "base/assert.h"
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 
 namespace cairn::s3 {
 namespace {

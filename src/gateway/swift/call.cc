@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "base/reason.h"
+#include "base/utf8.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/list_parameters.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/swift/limits.h"
 
 namespace cairn::swift {
@@ -82,7 +82,7 @@ Outcome<void> address_of(Call& call) {
     path += escaped ? escaped->front() : raw[at];
     if (escaped) at += 2;
   }
-  if (!s3::is_utf8(path) || path.contains('\0')) return Failure{412, "Invalid UTF8 or contains NULL"};
+  if (!is_utf8(path) || path.contains('\0')) return Failure{412, "Invalid UTF8 or contains NULL"};
   auto query = s3::parse_query(call.request.query());
   if (!query) return Failure{400, "The query has a malformed percent-encoding."};
   call.query = *std::move(query);

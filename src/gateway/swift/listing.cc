@@ -7,8 +7,8 @@
 
 #include "base/decimal.h"
 #include "base/json_text.h"
+#include "base/utf8.h"
 #include "gateway/http/form_data.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/s3/xml_response.h"
 #include "gateway/s3/xml_writer.h"
 #include "gateway/swift/limits.h"
@@ -98,7 +98,7 @@ Outcome<ListingRequest> parse_listing(const Call& call, bool only_json) {
   for (const char* const name : {"prefix", "delimiter", "marker", "end_marker", "path", "limit", "format"}) {
     const std::string_view value = call.parameter(name);
     // Clients append a zero byte to a name to make a marker that includes it.
-    if (!s3::is_utf8(value) || (value.contains('\0') && !std::string_view(name).ends_with("marker")))
+    if (!is_utf8(value) || (value.contains('\0') && !std::string_view(name).ends_with("marker")))
       return Failure{400, fmt::format("\"{}\" parameter not valid UTF-8", name)};
     if (value.size() > kMaxObjectName)
       return Failure{400, fmt::format("\"{}\" parameter longer than {} bytes", name, kMaxObjectName)};

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 #include "gateway/swift/limits.h"
 
 namespace cairn::swift {
@@ -38,7 +38,7 @@ Outcome<HeaderMap> metadata_changes(const http::Headers& headers, std::string_vi
       return Failure{400, fmt::format("Metadata name too long: {}; max {}", name, kMaxMetaName)};
     if (value.size() > kMaxMetaValue)
       return Failure{400, fmt::format("Metadata value longer than {}: {}", kMaxMetaValue, name)};
-    if (kind != "object" && !s3::is_utf8(value)) return Failure{400, "Metadata must be valid UTF-8"};
+    if (kind != "object" && !is_utf8(value)) return Failure{400, "Metadata must be valid UTF-8"};
     const auto [entry, is_first] = changes.emplace(name, value);
     if (!is_first && !entry->second.empty()) entry->second.append(",").append(value);
   }

@@ -11,7 +11,7 @@
 
 #include "base/printable.h"
 #include "base/usage_error.h"
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 #include "node/config/config_check.h"
 #include "node/config/config_file.h"
 #include "node/machine/resources.h"
@@ -62,7 +62,7 @@ Result<void> check_path_encoding(const CommandLine& line) {
   for (const std::string& path : paths) {
     std::error_code ignored;
     const std::string absolute = std::filesystem::absolute(path, ignored).string();
-    if (!s3::is_utf8(absolute))
+    if (!is_utf8(absolute))
       return Error(Errc::invalid_argument, fmt::format("the path {} is not valid UTF-8; rename it", absolute));
   }
   return {};

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/utf8.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/uri.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/s3/xml_request.h"
 #include "gateway/s3/xml_writer.h"
 

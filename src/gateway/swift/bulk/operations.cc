@@ -6,8 +6,8 @@
 #include <forward_list>
 #include <ranges>
 
+#include "base/utf8.h"
 #include "gateway/s3/query_headers.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/swift/bulk/gunzip.h"
 #include "gateway/swift/bulk/report.h"
 #include "gateway/swift/bulk/tar_reader.h"
@@ -70,8 +70,7 @@ class Extraction {
   Answer store(std::string path, const TarReader::Entry& entry) {
     auto [container, key] = split_container(path);
     // Links and devices, and files that belong in no container.
-    if (entry.type != TarReader::Entry::Type::file || key.empty() || !s3::is_utf8(container) ||
-        container.contains('\0'))
+    if (entry.type != TarReader::Entry::Type::file || key.empty() || !is_utf8(container) || container.contains('\0'))
       co_return Failure{400};
     CO_TRY(object::Attributes attributes, attributes_of_entry(call_, entry));
     auto bucket = co_await find_container(call_, call_.account, container, access::Action::put_object);

@@ -5,7 +5,7 @@
 
 #include "base/bounded_clock.h"
 #include "base/decimal.h"
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 #include "gateway/swift/limits.h"
 #include "gateway/swift/metadata.h"
 
@@ -59,7 +59,7 @@ Outcome<void> read_attributes(const Call& call, const http::Headers& headers, ob
   }
   if (const std::string_view type = headers.value("content-type");
       !type.empty() && !is_true(headers.value("x-detect-content-type"))) {
-    if (!s3::is_utf8(type)) return Failure{400, "Invalid Content-Type"};
+    if (!is_utf8(type)) return Failure{400, "Invalid Content-Type"};
     attributes.content_type = type;
   }
   if (const auto manifest = headers.get("x-object-manifest")) {

@@ -4,9 +4,9 @@
 
 #include <utility>
 
+#include "base/utf8.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/payload.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/s3/writer_pump.h"
 #include "gateway/swift/limits.h"
 #include "gateway/swift/objects/archive.h"
@@ -31,7 +31,7 @@ Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, std::o
   if (object.key.size() > kMaxObjectName && object.requester == nullptr) {
     co_return Failure{400, fmt::format("Object name length of {} longer than {}", object.key.size(), kMaxObjectName)};
   }
-  if (object.key.empty() || !s3::is_utf8(object.key) || object.key.contains('\0'))
+  if (object.key.empty() || !is_utf8(object.key) || object.key.contains('\0'))
     co_return Failure{412, "Invalid UTF8 or contains NULL"};
   if (size > kMaxFileBytes) co_return Failure{413, "Your request is too large: upload it in segments."};
   if (size > object::kSmallObjectBytes) {

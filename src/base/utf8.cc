@@ -1,19 +1,22 @@
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 
-namespace cairn::s3 {
+#include <array>
+#include <bit>
+
+namespace cairn {
 
 Utf8Character utf8_front(std::string_view text) {
   const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned char first = byte(0);
   if (first < 0x80) return {1, first};
-  const size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : first >= 0xc2 ? 2 : 0;
-  if (size == 0 || first > 0xf4 || text.size() < size) return {};
-  uint32_t code = first & (0x7fu >> size);
+  const auto size = static_cast<size_t>(std::countl_one(first));
+  if (first < 0xc2 || first > 0xf4 || text.size() < size) return {};
+  uint32_t code = first & (0x7fU >> size);
   for (size_t i = 1; i < size; ++i) {
     if ((byte(i) & 0xc0) != 0x80) return {};
     code = code << 6 | (byte(i) & 0x3f);
   }
-  static constexpr uint32_t kSmallest[] = {0, 0, 0x80, 0x800, 0x10000};
+  static constexpr std::array<uint32_t, 5> kSmallest = {0, 0, 0x80, 0x800, 0x10000};
   if (code < kSmallest[size] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return {};
   return {size, code};
 }
@@ -32,4 +35,4 @@ bool is_utf8(std::string_view text) {
   return true;
 }
 
-}  // namespace cairn::s3
+}  // namespace cairn

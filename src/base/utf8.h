@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace cairn::s3 {
+namespace cairn {
 
 struct Utf8Character {
   size_t size = 0;  // bytes; 0: not valid
@@ -17,4 +17,4 @@ Utf8Character utf8_front(std::string_view text);
 bool is_xml_character(uint32_t code);
 bool is_utf8(std::string_view text);
 
-}  // namespace cairn::s3
+}  // namespace cairn
