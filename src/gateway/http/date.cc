@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
+#include <chrono>
 
 #include "base/assert.h"
 
@@ -14,17 +14,10 @@ namespace {
 constexpr std::array<std::string_view, 7> kDays = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
 constexpr std::array<std::string_view, 12> kMonths = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                                       "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-constexpr int64_t kDaySeconds = 86400;
 
-// Days since 1970-01-01 of the proleptic Gregorian calendar and back, by counting 400-year eras that begin in March.
-constexpr int64_t days_from_civil(int64_t year, int month, int day) {
-  year -= month <= 2 ? 1 : 0;
-  const int64_t era = (year >= 0 ? year : year - 399) / 400;
-  const int64_t year_of_era = year - era * 400;
-  const int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-  const int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-  return era * 146097 + day_of_era - 719468;
-}
+namespace chrono = std::chrono;
+
+chrono::year_month_day date_of(int year, int month, int day) { return chrono::year(year) / month / day; }
 
 // Reads exactly `digits` digits at `at`.
 std::optional<int> number(std::string_view text, size_t at, size_t digits) {
@@ -47,12 +40,7 @@ std::optional<int> month_number(std::string_view text) {
 std::optional<int64_t> checked(std::optional<int> year, std::optional<int> month, std::optional<int> day,
                                std::optional<int> hour, std::optional<int> minute, std::optional<int> second) {
   if (!year || !month || !day || !hour || !minute || !second) return std::nullopt;
-  if (*month < 1 || *month > 12 || *day < 1 || *day > 31 || *hour > 23 || *minute > 59 || *second > 60) {
-    return std::nullopt;
-  }
-  // The 30th of February would come back as a day of March.
-  const int64_t midnight = from_civil(*year, *month, *day, 0, 0, 0);
-  if (to_civil(midnight).day != *day) return std::nullopt;
+  if (!date_of(*year, *month, *day).ok() || *hour > 23 || *minute > 59 || *second > 60) return std::nullopt;
   return from_civil(*year, *month, *day, *hour, *minute, *second);
 }
 
@@ -96,38 +84,20 @@ std::optional<int64_t> parse_asctime(std::string_view text) {
 
 }  // namespace
 
-CivilTime to_civil(int64_t unix_seconds) noexcept {
-  int64_t days = unix_seconds / kDaySeconds;
-  int64_t rest = unix_seconds % kDaySeconds;
-  if (rest < 0) {
-    rest += kDaySeconds;
-    --days;
-  }
-  const int64_t shifted = days + 719468;
-  const int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
-  const int64_t day_of_era = shifted - era * 146097;
-  const int64_t year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36524 - day_of_era / 146096) / 365;
-  const int64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-  const int64_t shifted_month = (5 * day_of_year + 2) / 153;
-  CivilTime civil{};
-  civil.day = static_cast<int>(day_of_year - (153 * shifted_month + 2) / 5 + 1);
-  civil.month = static_cast<int>(shifted_month < 10 ? shifted_month + 3 : shifted_month - 9);
-  civil.year = static_cast<int>(year_of_era + era * 400 + (civil.month <= 2 ? 1 : 0));
-  civil.hour = static_cast<int>(rest / 3600);
-  civil.minute = static_cast<int>(rest / 60 % 60);
-  civil.second = static_cast<int>(rest % 60);
-  civil.weekday = static_cast<int>(((days + 4) % 7 + 7) % 7);  // 1970-01-01 was a Thursday
-  return civil;
-}
-
 int64_t from_civil(int year, int month, int day, int hour, int minute, int second) noexcept {
-  return days_from_civil(year, month, day) * kDaySeconds + hour * 3600 + minute * 60 + second;
+  const chrono::sys_seconds midnight = chrono::sys_days(date_of(year, month, day));
+  return midnight.time_since_epoch().count() + hour * 3600 + minute * 60 + second;
 }
 
+// fmt's own formats for times would call gmtime_r(), which takes a lock that all threads share.
 std::string format_http_date(int64_t unix_seconds) {
-  const CivilTime t = to_civil(unix_seconds);
-  return fmt::format("{}, {:02} {} {:04} {:02}:{:02}:{:02} GMT", kDays[static_cast<size_t>(t.weekday)], t.day,
-                     kMonths[static_cast<size_t>(t.month - 1)], t.year, t.hour, t.minute, t.second);
+  const chrono::sys_seconds time{chrono::seconds(unix_seconds)};
+  const chrono::sys_days day = chrono::floor<chrono::days>(time);
+  const chrono::year_month_day date(day);
+  const chrono::hh_mm_ss clock(time - day);
+  return fmt::format("{}, {:02} {} {:04} {:02}:{:02}:{:02} GMT", kDays[chrono::weekday(day).c_encoding()],
+                     unsigned{date.day()}, kMonths[unsigned{date.month()} - 1], int{date.year()}, clock.hours().count(),
+                     clock.minutes().count(), clock.seconds().count());
 }
 
 std::optional<int64_t> parse_http_date(std::string_view text) {
@@ -137,10 +107,13 @@ std::optional<int64_t> parse_http_date(std::string_view text) {
 }
 
 std::string format_iso8601_ms(int64_t unix_ns) {
-  int64_t ms = unix_ns / 1'000'000;
-  const CivilTime t = to_civil(ms / 1000 - (ms % 1000 < 0 ? 1 : 0));
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", t.year, t.month, t.day, t.hour, t.minute, t.second,
-                     (ms % 1000 + 1000) % 1000);
+  const chrono::sys_time<chrono::milliseconds> time{chrono::milliseconds(unix_ns / 1'000'000)};
+  const chrono::sys_days day = chrono::floor<chrono::days>(time);
+  const chrono::year_month_day date(day);
+  const chrono::hh_mm_ss clock(time - day);
+  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", int{date.year()}, unsigned{date.month()},
+                     unsigned{date.day()}, clock.hours().count(), clock.minutes().count(), clock.seconds().count(),
+                     clock.subseconds().count());
 }
 
 std::optional<int64_t> parse_basic_iso8601(std::string_view text) {

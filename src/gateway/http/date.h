@@ -11,12 +11,7 @@
 
 namespace cairn::http {
 
-// Calendar fields of UTC; month and day count from 1, weekday from Sunday = 0.
-struct CivilTime {
-  int year, month, day, hour, minute, second, weekday;
-};
-CivilTime to_civil(int64_t unix_seconds) noexcept;
-// No check of ranges beyond what arithmetic needs; callers check what they parsed.
+// Unix seconds of a time in UTC; month and day count from 1. The caller checks the ranges.
 int64_t from_civil(int year, int month, int day, int hour, int minute, int second) noexcept;
 
 // "Sun, 06 Nov 1994 08:49:37 GMT"

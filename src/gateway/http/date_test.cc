@@ -26,7 +26,10 @@ TEST(HttpDate, GoesThereAndBack) {
   for (int64_t t = -4'000'000'000; t < 8'000'000'000; t += 86'399 * 977) {
     EXPECT_EQ(parse_http_date(format_http_date(t)), t);
   }
-  EXPECT_EQ(to_civil(951'782'400).day, 29);  // 2000-02-29
+  EXPECT_EQ(format_http_date(951'782'400), "Tue, 29 Feb 2000 00:00:00 GMT");
+  EXPECT_EQ(format_iso8601_ms(-1'000'000), "1969-12-31T23:59:59.999Z");
+  EXPECT_FALSE(parse_basic_iso8601("21000229T000000Z"));
+  EXPECT_FALSE(parse_basic_iso8601("20001301T000000Z"));
 }
 
 class StandingClock final : public WallClock {
