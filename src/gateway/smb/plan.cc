@@ -7,7 +7,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <filesystem>
 #include <fstream>
 #include <iterator>
 
@@ -49,13 +48,6 @@ Result<void> replace_file(const std::string& path, std::string_view content, mod
 std::string read_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(file), {}};
-}
-
-std::string own_program() {
-  std::error_code failed;
-  std::string path = std::filesystem::read_symlink("/proc/self/exe", failed);
-  if (!failed && std::filesystem::equivalent(path, "/proc/self/exe", failed)) return path;
-  return fmt::format("/proc/{}/exe", ::getpid());
 }
 
 }  // namespace cairn::smb

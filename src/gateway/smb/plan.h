@@ -69,7 +69,4 @@ Result<void> replace_file(const std::string& path, std::string_view content, mod
 // Empty if it can't be read.
 std::string read_file(const std::string& path);
 
-// This program, by a path that stays valid if a package upgrade has replaced it.
-std::string own_program();
-
 }  // namespace cairn::smb

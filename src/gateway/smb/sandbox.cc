@@ -139,6 +139,7 @@ Result<void> check_requirements(bool is_cluster) {
 }
 
 Result<int> run_in_pid_namespace(const std::function<int()>& first_process) {
+  ::prctl(PR_SET_NAME, "cairnd");  // It was started as /proc/PID/exe.
   sigset_t awaited;
   sigemptyset(&awaited);
   sigaddset(&awaited, SIGTERM);
@@ -168,7 +169,7 @@ Result<void> enter_mount_namespace(const std::string& data_directory) {
     return error_from_errno(errno, "creating a mount namespace for Samba");
   // First of all, so that nothing below reaches the machine's own mounts.
   TRY(mount_at("/", nullptr, nullptr, MS_REC | MS_PRIVATE));
-  drop_unneeded_mounts(data, own_program());
+  drop_unneeded_mounts(data, fs::read_symlink("/proc/self/exe", failed));
   TRY(mount_at("/proc", "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC));
   TRY(make_run(data));
   TRY(make_etc());
@@ -176,7 +177,8 @@ Result<void> enter_mount_namespace(const std::string& data_directory) {
   for (const char* path : {"/var/lib/samba", "/var/cache/samba", "/var/log/samba", "/var/lib/ctdb", "/var/log/ctdb"}) {
     if (fs::is_directory(path, failed)) TRY(cover_with_tmpfs(path));
   }
-  return make_link(kProgramLink, own_program());
+  // This process is the first of its namespace. The link outlasts a package upgrade.
+  return make_link(kProgramLink, "/proc/1/exe");
 }
 
 bool is_mount_point(const std::string& path) { return std::ranges::count(mount_points(), path) > 0; }

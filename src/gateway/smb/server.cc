@@ -265,7 +265,9 @@ Result<void> Server::start_sandbox(const Plan& plan, const std::string& encoded)
     return error_from_errno(errno, "creating " + directory_);
   ::unlink((directory_ + kReportFile).c_str());
   TRY(replace_file(directory_ + kPlanFile, encoded, 0600));
-  TRY(sandbox_.start({own_program(), "smb", options_.data_directory}, directory_ + "/supervisor.log"));
+  // Unlike the path of the file, this one stays valid if a package upgrade replaces the program.
+  const std::string program = fmt::format("/proc/{}/exe", ::getpid());
+  TRY(sandbox_.start({program, "smb", options_.data_directory}, directory_ + "/supervisor.log"));
   written_plan_ = encoded;
   running_site_ = plan.site;
   LOG(info, "smb: starting Samba at {}", plan.site.address);
