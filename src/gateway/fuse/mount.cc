@@ -85,9 +85,9 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   session_ = ::fuse_session_new(&arguments, &operations, sizeof operations, handlers_.get());
   ::fuse_opt_free_args(&arguments);
   if (session_ == nullptr) co_return Error(Errc::io_error, "libfuse refused the mount's options");
-  CO_TRY(co_await handlers_->begin());
+  CO_TRY(co_await handlers_->state().begin());
   if (::fuse_session_mount(session_, options.directory.c_str()) != 0) {
-    co_await handlers_->end();
+    co_await handlers_->state().end();
     co_return Error(Errc::permission_denied, fmt::format("can't mount on {}: run this as root, or install the package "
                                                          "fuse3 and choose a directory that you own",
                                                          options.directory));
@@ -96,13 +96,14 @@ Task<Result<void>> Mount::open(file::FileSystem file_system, Options options) {
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
   fuse_custom_io io{};
   io.read = [](int from, void* buffer, size_t room, void* handlers) {
-    const ssize_t bytes = static_cast<Handlers*>(handlers)->handshake().read(from, buffer, room);
-    if (bytes > 0) static_cast<Handlers*>(handlers)->background().note_request(buffer, static_cast<size_t>(bytes));
+    const ssize_t bytes = static_cast<Handlers*>(handlers)->state().handshake.read(from, buffer, room);
+    if (bytes > 0)
+      static_cast<Handlers*>(handlers)->state().cache.background().note_request(buffer, static_cast<size_t>(bytes));
     return bytes;
   };
   io.writev = [](int to, iovec* parts, int count, void* handlers) {
-    static_cast<Handlers*>(handlers)->background().note_reply(parts[0]);
-    return static_cast<Handlers*>(handlers)->handshake().writev(to, parts, count);
+    static_cast<Handlers*>(handlers)->state().cache.background().note_reply(parts[0]);
+    return static_cast<Handlers*>(handlers)->state().handshake.writev(to, parts, count);
   };
   const int refused = ::fuse_session_custom_io(session_, &io, device);
   ASSERT(refused == 0);
@@ -114,8 +115,8 @@ Task<void> Mount::serve_requests(fuse_buf& buffer, CancelToken cancel) {
   CancelSource stop;
   const auto end = [](void* source) { static_cast<CancelSource*>(source)->cancel(); };
   const CancelCallback when_asked(cancel, end, &stop);
-  const CancelCallback when_ended(handlers_->ended(), end, &stop);
-  if (cancel.cancelled() || handlers_->ended().cancelled()) stop.cancel();
+  const CancelCallback when_ended(handlers_->state().requests.token(), end, &stop);
+  if (cancel.cancelled() || handlers_->state().requests.token().cancelled()) stop.cancel();
   cancel = stop;
   FdWatch watch(reactor_, ::fuse_session_fd(session_));
   for (int served = 0; ::fuse_session_exited(session_) == 0 && !cancel.cancelled();) {
@@ -132,7 +133,7 @@ Task<void> Mount::serve_requests(fuse_buf& buffer, CancelToken cancel) {
 }
 
 Task<bool> Mount::serve_write_back(fuse_buf& buffer, CancelToken done) {
-  const LateWrites& writes = handlers_->late_writes();
+  const LateWrites& writes = handlers_->state().late_writes;
   const uint64_t failed = writes.failed_page_writes();
   for (bool progresses = true; progresses && !done.cancelled();) {
     const uint64_t stored = writes.stored_page_writes();
@@ -147,17 +148,17 @@ Task<bool> Mount::serve_write_back(fuse_buf& buffer, CancelToken done) {
 Task<Result<void>> Mount::serve(CancelToken cancel) {
   fuse_buf buffer{};
   co_await serve_requests(buffer, cancel);
-  file::CachingClient& client = handlers_->caching_client();
+  file::CachingClient& client = handlers_->state().client;
   const uint64_t lost_before = client.lost_changes();
   CancelSource written_back;
   Scope write_back(reactor_);
   bool is_stored = true;
   if (cancel.cancelled()) {
-    write_back.spawn(&LateWrites::store_all_pages, &handlers_->late_writes(), &written_back);
+    write_back.spawn(&LateWrites::store_all_pages, &handlers_->state().late_writes, &written_back);
     is_stored = co_await serve_write_back(buffer, written_back);
   }
   notifier_->stop();
-  handlers_->cancel();
+  handlers_->state().requests.cancel();
   (void)co_await poll_until(reactor_, {microseconds(100)}, Time::never(), {}, [&] {
     if (!notifier_->is_busy()) return true;
     if (::fuse_session_receive_buf(session_, &buffer) > 0) ::fuse_session_process_buf(session_, &buffer);
@@ -167,7 +168,7 @@ Task<Result<void>> Mount::serve(CancelToken cancel) {
   co_await write_back.join();
   // umount has succeeded and nobody would see an error, so the process outlasts an outage unless it gets a signal.
   if (::fuse_session_exited(session_) != 0) co_await client.flush_all(cancel);
-  co_await handlers_->end();
+  co_await handlers_->state().end();
   ::fuse_session_unmount(session_);
   if (client.lost_changes() != lost_before)
     co_return Error(Errc::io_error,
