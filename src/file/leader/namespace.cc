@@ -307,7 +307,7 @@ void Namespace::trim_if_idle() {
 }
 
 void Namespace::wake_workers() {
-  for (const Worker::Role role : {Worker::Role::urgent, Worker::Role::reclaim}) {
+  for (const WorkerRole role : {WorkerRole::urgent, WorkerRole::reclaim}) {
     WorkerState& worker = workers_[std::to_underlying(role)];
     worker.work.set();
     if (!std::exchange(worker.runs, true)) context_.background.spawn(&Worker::run, shared_from_this(), role);

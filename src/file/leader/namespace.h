@@ -24,6 +24,7 @@
 #include "file/leader/completion_log.h"
 #include "file/leader/keys.h"
 #include "file/leader/listing_cache.h"
+#include "file/leader/missing_chunks.h"
 #include "file/leader/record_store.h"
 #include "file/leader/transaction.h"
 #include "file/protocol.h"
@@ -82,6 +83,7 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
 
  private:
   friend class Worker;
+  friend struct WorkerContext;
 
   struct Batch {
     explicit Batch(Loop& loop) : done(loop) {}
@@ -147,21 +149,13 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   std::deque<std::shared_ptr<Batch>> batches_;  // not committed, in order
   bool committing_ = false;
   Time next_copy_wait_{};  // see Worker::await_copies
-
-  struct ChunkReference {
-    Id128 chunk{};
-    uint64_t inode = 0;  // 0: only snapshots have the chunk
-    uint64_t index = 0;
-  };
-  // The chunks that were missing or unavailable after that loss, by their ids without the version.
-  uint64_t checked_loss_ = 0;
-  std::multimap<Id128, ChunkReference> suspect_chunks_;
+  MissingChunks missing_chunks_;
 
   struct WorkerState {
     bool runs = false;
     Event work;
   };
-  std::array<WorkerState, 2> workers_;  // by Worker::Role
+  std::array<WorkerState, 2> workers_;  // by WorkerRole
 };
 
 }  // namespace cairn::file

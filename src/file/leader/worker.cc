@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "base/log_gate.h"
-#include "base/reason.h"
 #include "client/client.h"
 #include "file/leader/keys.h"
 #include "file/monitored/sessions.h"
@@ -20,7 +19,6 @@ constexpr Duration kWorkInterval = seconds(1);
 constexpr Duration kMinPause = milliseconds(5);
 // A pass makes ten scans, so it should find the chunks of many removed files.
 constexpr Duration kMinReclaimPause = milliseconds(100);
-constexpr Duration kTrimRetry = seconds(10);
 constexpr size_t kRecordsOfStep = 128;
 constexpr size_t kDeletesAtOnce = 16;
 constexpr size_t kDeletesOfStep = 512;
@@ -84,78 +82,64 @@ FsResult<void> purge_unless_header(Transaction& transaction, const kv::KeyValue&
 
 }  // namespace
 
-Task<void> Worker::run(std::shared_ptr<Namespace> space, Role role) {
+Task<void> Worker::run(std::shared_ptr<Namespace> space, WorkerRole role) {
   Worker worker(*space, role);
+  WorkerContext& context = worker.context_;
   Namespace::WorkerState& state = space->workers_[std::to_underlying(role)];
   Loop& loop = space->context_.loop;
   LogGate failures;
-  while (co_await loop.sleep(role == Role::urgent ? kMinPause : kMinReclaimPause, worker.cancel_) &&
+  while (co_await loop.sleep(role == WorkerRole::urgent ? kMinPause : kMinReclaimPause, context.cancel) &&
          !space->has_failed()) {
-    worker.has_jobs_ |= state.work.is_set();
+    context.has_jobs |= state.work.is_set();
     state.work.reset();
     const Result<void> done = co_await worker.pass();
-    const bool has_deferred = role == Role::urgent && !space->batches_.empty();
-    if (done && !worker.has_jobs_ && !worker.has_activity_ && !state.work.is_set() && !has_deferred) break;
+    const bool has_deferred = role == WorkerRole::urgent && !space->batches_.empty();
+    if (done && !context.has_jobs && !worker.has_activity_ && !state.work.is_set() && !has_deferred) break;
     if (!done && !space->has_failed() && done.code() != Errc::cancelled) {
-      worker.has_jobs_ = true;
+      context.has_jobs = true;
       if (const auto left_out = failures.open(loop.now())) {
         LOG(warn, "file system {}: can't free space yet: {}{}", space->state_.settings.config.name,
             done.error().to_string(), *left_out);
       }
     }
-    Deadline next(loop, loop.now() + kWorkInterval, worker.cancel_);
+    Deadline next(loop, loop.now() + kWorkInterval, context.cancel);
     (void)co_await state.work.wait(next.token());
   }
   state.runs = false;
 }
 
 Task<Result<void>> Worker::pass() {
-  // Scans see only what is committed. This also stores deferred changes.
-  CO_TRY(co_await space_.confirm(space_.state_.header.sequence, cancel_));
-  const bool has_jobs = std::exchange(has_jobs_, false);
+  // This also stores deferred changes.
+  CO_TRY(co_await context_.confirm());
+  const bool has_jobs = std::exchange(context_.has_jobs, false);
   has_activity_ = false;
-  if (space_.state_.header.destroyed) {
-    if (role_ == Role::reclaim) CO_TRY(co_await purge());
-  } else if (role_ == Role::urgent) {
+  if (context_.state.header.destroyed) {
+    if (context_.role == WorkerRole::reclaim) CO_TRY(co_await purge());
+  } else if (context_.role == WorkerRole::urgent) {
     CO_TRY(co_await expire_activity());
     if (has_jobs) CO_TRY(co_await finish_jobs());
-    CO_TRY(co_await expire_monitored_sessions());
-    has_activity_ = space_.state_.activity.expire(space_.state_.settings) || space_.state_.leases.needs_upkeep();
+    CO_TRY(co_await idle_sessions_.expire());
+    has_activity_ = context_.state.activity.expire(context_.state.settings) || context_.state.leases.needs_upkeep();
   } else if (has_jobs) {
     // Under a snapshot a job needs space, which the other two free.
     Result<void> finished = co_await finish_jobs();
     if (!finished && finished.code() != Errc::no_space) co_return finished;
     CO_TRY(co_await sweep_history());
     Result<void> deleted = co_await delete_chunks();
-    // Each try wakes the worker, so a failure must not be repeated at once.
-    if (finished && space_.context_.loop.now() >= next_trim_) {
-      finished = co_await trim_chunks();
-      if (!finished) next_trim_ = space_.context_.loop.now() + kTrimRetry;
+    if (finished) {
+      finished = co_await trimmer_.run();
     } else {
-      has_jobs_ = true;
+      context_.has_jobs = true;
     }
     co_return deleted ? finished : deleted;
   }
   co_return Result<void>{};
 }
 
-Task<Result<void>> Worker::transact(Namespace::Body body) {
-  // What it would write behind a purge's back would be left over.
-  const auto guarded = [this, &body](Transaction& transaction) -> FsResult<void> {
-    if (role_ == Role::urgent && transaction.header.destroyed) return Status::stale;
-    return body(transaction);
-  };
-  CO_TRY(const Status status, co_await space_.transact(guarded, cancel_));
-  if (status == Status::stale) co_return Error(Errc::cancelled, "the file system has been removed");
-  if (status == Status::no_space) co_return Error(Errc::no_space, Reason::metadata_full, "the metadata store is full");
-  if (status != Status::ok) co_return Error(Errc::corrupt, "a record is missing or unreadable");
-  co_return Result<void>{};
-}
-
 Task<Result<void>> Worker::expire_activity() {
-  if (space_.state_.leases.needs_upkeep()) CO_TRY(co_await space_.store_lease_holders(cancel_));
-  if (!space_.state_.settings.sessions.empty()) {
-    CO_TRY(co_await transact([](Transaction& transaction) {
+  if (context_.state.leases.needs_upkeep()) CO_TRY(co_await space_.store_lease_holders(context_.cancel));
+  if (!context_.state.settings.sessions.empty()) {
+    CO_TRY(co_await context_.transact([](Transaction& transaction) {
       const auto has_expired = [&](const SessionRecord& session) {
         return !is_monitored(session.claimant) && transaction.activity().has_expired(session);
       };
@@ -164,8 +148,8 @@ Task<Result<void>> Worker::expire_activity() {
       return FsResult<void>();
     }));
   }
-  for (const Activity::Write& write : space_.state_.activity.overdue_writes()) {
-    CO_TRY(co_await transact([&write](Transaction& transaction) -> FsResult<void> {
+  for (const Activity::Write& write : context_.state.activity.overdue_writes()) {
+    CO_TRY(co_await context_.transact([&write](Transaction& transaction) -> FsResult<void> {
       // The bytes may have landed, and clients keep their pages for as long as the ctime stays.
       TRY(auto inode, transaction.find<Inode>(keys::inode(write.inode)));
       if (inode && !inode->dead) {
@@ -175,10 +159,10 @@ Task<Result<void>> Worker::expire_activity() {
       }
       return freeze_chunk(transaction, write.inode, write.range.offset, write.chunk);
     }));
-    space_.state_.activity.end_write(write.inode, write.range);
+    context_.state.activity.end_write(write.inode, write.range);
   }
-  for (const uint64_t number : space_.state_.activity.take_idle_overwritten()) {
-    CO_TRY(co_await transact([number](Transaction& transaction) -> FsResult<void> {
+  for (const uint64_t number : context_.state.activity.take_idle_overwritten()) {
+    CO_TRY(co_await context_.transact([number](Transaction& transaction) -> FsResult<void> {
       TRY(auto inode, transaction.find<Inode>(keys::inode(number)));
       if (!inode || inode->writer != transaction.incarnation()) return {};
       inode->writer = 0;
@@ -192,12 +176,12 @@ Task<Result<void>> Worker::expire_activity() {
 
 Task<Result<void>> Worker::for_each(std::string begin, std::string end, Step step) {
   for (;;) {
-    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kRecordsOfStep, cancel_));
+    CO_TRY(const auto page, co_await context_.store.scan(begin, end, kRecordsOfStep, context_.cancel));
     // Each may put an inline mapping into the history, and a batch is limited.
     for (size_t next = 0, first = 0; first < page.items.size(); first = next) {
       for (size_t bytes = 0; next < page.items.size() && bytes < kMaxXattrBytesOfFile; ++next)
         bytes += page.items[next].value.size();
-      CO_TRY(co_await transact([&](Transaction& transaction) {
+      CO_TRY(co_await context_.transact([&](Transaction& transaction) {
         FsResult<void> all;
         // It goes on after a miss, so that all records are loaded at once.
         for (size_t i = first; i < next && (all || all.status() == Status::not_cached); ++i) {
@@ -208,7 +192,7 @@ Task<Result<void>> Worker::for_each(std::string begin, std::string end, Step ste
     }
     if (!page.more) co_return Result<void>{};
     begin = page.items.back().key + '\0';
-    co_await space_.context_.loop.yield();
+    co_await context_.loop.yield();
   }
 }
 
@@ -218,13 +202,14 @@ Task<Result<void>> Worker::for_each(char kind, Step step) {
 
 Task<Result<bool>> Worker::has_any(char kind) {
   const std::string begin(1, kind);
-  CO_TRY(const auto page, co_await space_.store_.scan(begin, kv::prefix_end(begin), 1, cancel_));
+  CO_TRY(const auto page, co_await context_.store.scan(begin, kv::prefix_end(begin), 1, context_.cancel));
   co_return !page.items.empty();
 }
 
 Task<Result<void>> Worker::finish_jobs() {
   for (std::string begin = keys::job(0);;) {
-    CO_TRY(const auto page, co_await space_.store_.scan(begin, keys::job(UINT64_MAX), kRecordsOfStep, cancel_));
+    CO_TRY(const auto page,
+           co_await context_.store.scan(begin, keys::job(UINT64_MAX), kRecordsOfStep, context_.cancel));
     for (const kv::KeyValue& item : page.items) CO_TRY(co_await finish_inode(keys::number_at<8>(item.key, 1)));
     if (!page.more) co_return Result<void>{};
     begin = page.items.back().key + '\0';
@@ -241,7 +226,7 @@ Task<Result<void>> Worker::finish_inode(uint64_t number) {
       transaction.erase(keys::job(number));
       return {};
     }
-    if (inode->dead != (role_ == Role::reclaim)) return {};
+    if (inode->dead != (context_.role == WorkerRole::reclaim)) return {};
     File file{{number}, *std::move(inode)};
     if (done != Inode::kNoCut && file.inode.cut == done) {
       file.inode.chunks = std::exchange(file.inode.cut, Inode::kNoCut);
@@ -252,28 +237,28 @@ Task<Result<void>> Worker::finish_inode(uint64_t number) {
       TRY(destroy(transaction, file));
       if (file.inode.cut == Inode::kNoCut) transaction.erase(keys::job(number));
     } else if (unlinked) {
-      has_jobs_ = true;
+      context_.has_jobs = true;
     } else if (file.inode.cut == Inode::kNoCut) {
       transaction.erase(keys::job(number));
     }
-    if (file.inode.dead == (role_ == Role::reclaim)) cut = file.inode.cut;
+    if (file.inode.dead == (context_.role == WorkerRole::reclaim)) cut = file.inode.cut;
     return {};
   };
   for (;;) {
     const uint64_t done = cut;
-    CO_TRY(co_await transact([&](Transaction& transaction) { return advance(done, transaction); }));
+    CO_TRY(co_await context_.transact([&](Transaction& transaction) { return advance(done, transaction); }));
     if (cut == Inode::kNoCut) co_return Result<void>{};
     CO_TRY(co_await for_each(keys::mapping(number, cut), keys::mapping(number, UINT64_MAX), &drop_cut_mapping));
   }
 }
 
 Task<Result<void>> Worker::sweep_history() {
-  const uint64_t wanted = space_.state_.header.sweeps_wanted;
-  if (wanted == space_.state_.header.sweeps_done) co_return Result<void>{};
-  CO_TRY(co_await space_.confirm(space_.state_.header.sequence, cancel_));
+  const uint64_t wanted = context_.state.header.sweeps_wanted;
+  if (wanted == context_.state.header.sweeps_done) co_return Result<void>{};
+  CO_TRY(co_await context_.confirm());
   CO_TRY(co_await for_each(keys::kRetained, &sweep_retained_chunk));
   CO_TRY(co_await for_each(keys::kHistory, &sweep_replaced_value));
-  co_return co_await transact([wanted](Transaction& transaction) {
+  co_return co_await context_.transact([wanted](Transaction& transaction) {
     transaction.header.sweeps_done = wanted;
     return FsResult<void>();
   });
@@ -281,11 +266,11 @@ Task<Result<void>> Worker::sweep_history() {
 
 // A survivor only leaves the queue. The check for orphans deletes it once no file needs it.
 Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
-  const Result<bool> survives = co_await is_survivor(chunk);
+  const Result<bool> survives = co_await survivors_.is_survivor(chunk);
   if (!survives) {
     *result = survives.error();
   } else if (!*survives) {
-    *result = co_await outages_.delete_chunk(chunk, cancel_);
+    *result = co_await context_.outages.delete_chunk(chunk, context_.cancel);
   }
 }
 
@@ -293,37 +278,37 @@ Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
 Task<void> Worker::probe_groups(const kv::ScanResult& queued) {
   std::vector<engine::GroupId> groups;
   for (const kv::KeyValue& item : queued.items) {
-    const engine::GroupId group = space_.context_.client.group_of_chunk(keys::trailing_id(item.key));
-    if (!outages_.has(group)) groups.push_back(group);
+    const engine::GroupId group = context_.client.group_of_chunk(keys::trailing_id(item.key));
+    if (!context_.outages.has(group)) groups.push_back(group);
   }
-  co_await outages_.probe(std::move(groups), cancel_);
+  co_await context_.outages.probe(std::move(groups), context_.cancel);
 }
 
 // A group that went back would map the chunks again. The wait may flush a store, so it takes a tenth of the time at
 // most.
 Task<void> Worker::await_copies() {
-  Loop& loop = space_.context_.loop;
-  (void)co_await loop.sleep_until(space_.next_copy_wait_, cancel_);
+  Loop& loop = context_.loop;
+  (void)co_await loop.sleep_until(space_.next_copy_wait_, context_.cancel);
   const Time began = loop.now();
-  co_await space_.context_.client.await_copies(space_.store_.group(), began, cancel_);
+  co_await context_.client.await_copies(context_.store.group(), began, context_.cancel);
   space_.next_copy_wait_ = loop.now() + std::min((loop.now() - began) * 10, kWorkInterval);
 }
 
 Task<Result<void>> Worker::delete_scheduled(std::string begin, std::string end) {
   for (Result<void> first_error;;) {
-    CO_TRY(const auto page, co_await space_.store_.scan(begin, end, kDeletesOfStep, cancel_));
+    CO_TRY(const auto page, co_await context_.store.scan(begin, end, kDeletesOfStep, context_.cancel));
     if (page.items.empty()) co_return first_error;
-    CO_TRY(co_await find_missing_chunks());
+    CO_TRY(co_await survivors_.find_missing_chunks());
     co_await await_copies();
     co_await probe_groups(page);
     std::vector<Result<void>> deleted(page.items.size());
-    Scope deletes(space_.context_.loop);
+    Scope deletes(context_.loop);
     for (size_t i = 0; i < deleted.size(); ++i) {
       deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), &deleted[i]);
       if (deletes.running() == kDeletesAtOnce) co_await deletes.join();
     }
     co_await deletes.join();
-    CO_TRY(co_await transact([&](Transaction& transaction) {
+    CO_TRY(co_await context_.transact([&](Transaction& transaction) {
       for (size_t i = 0; i < deleted.size(); ++i) {
         if (deleted[i]) transaction.erase(page.items[i].key);
         if (first_error) first_error = deleted[i];
@@ -337,10 +322,11 @@ Task<Result<void>> Worker::delete_scheduled(std::string begin, std::string end) 
 
 // After a rollback that nobody has noticed, an absent replica may have the writes that installed these copies.
 Task<Result<void>> Worker::abandon_copies(std::string begin, std::string end) {
-  client::Client& client = space_.context_.client;
+  client::Client& client = context_.client;
   if (client.map().is_cluster()) {
-    CO_TRY(const auto due, co_await space_.store_.scan(begin, end, 1, cancel_));
-    if (due.items.empty() || !co_await client.await_copies(space_.store_.group(), space_.context_.loop.now(), cancel_))
+    CO_TRY(const auto due, co_await context_.store.scan(begin, end, 1, context_.cancel));
+    if (due.items.empty() ||
+        !co_await client.await_copies(context_.store.group(), context_.loop.now(), context_.cancel))
       co_return Result<void>{};
   }
   co_return co_await for_each(std::move(begin), std::move(end), &abandon_copy);
@@ -348,9 +334,9 @@ Task<Result<void>> Worker::abandon_copies(std::string begin, std::string end) {
 
 Task<Result<void>> Worker::delete_chunks() {
   // A copy that looks abandoned may have been installed by the missing writes.
-  if (!space_.context_.host.map().find_group(space_.store_.group())->diverged.empty())
+  if (!space_.context_.host.map().find_group(context_.store.group())->diverged.empty())
     co_return Error(Errc::condition_failed, "its group may lack writes that can still return; see cairn health");
-  co_await outages_.probe_again(cancel_);
+  co_await context_.outages.probe_again(context_.cancel);
   const auto now = static_cast<uint64_t>(space_.context_.wall_clock.unix_ns());
   using Span = std::pair<uint64_t, uint64_t>;
   for (const auto& [from, until] : {Span(0, now + 1), Span(now + kLongestSchedule.ns, UINT64_MAX)}) {
@@ -359,7 +345,7 @@ Task<Result<void>> Worker::delete_chunks() {
   }
   for (const char kind : {keys::kCopy, keys::kGarbage}) {
     CO_TRY(const bool left, co_await has_any(kind));
-    has_jobs_ |= left;
+    context_.has_jobs |= left;
   }
   co_return Result<void>{};
 }
@@ -369,9 +355,9 @@ Task<Result<void>> Worker::purge() {
   CO_TRY(co_await for_each(keys::kRetained, &sweep_retained_chunk));
   CO_TRY(co_await for_each(keys::kCopy, &abandon_copy));
   CO_TRY(co_await delete_chunks());
-  if (has_jobs_) co_return Result<void>{};
+  if (context_.has_jobs) co_return Result<void>{};
   CO_TRY(co_await for_each("", "", &purge_unless_header));
-  CO_TRY(co_await transact([](Transaction& transaction) {
+  CO_TRY(co_await context_.transact([](Transaction& transaction) {
     transaction.erase(std::string(keys::kHeader));
     return FsResult<void>();
   }));

@@ -5,45 +5,28 @@
 #include <memory>
 #include <string>
 
-#include "client/outages.h"
+#include "file/leader/idle_sessions.h"
 #include "file/leader/namespace.h"
+#include "file/leader/survivor_search.h"
+#include "file/leader/trimmer.h"
+#include "file/leader/worker_context.h"
 
 namespace cairn::file {
 
 class Worker {
  public:
-  // One of each runs, so that what clients wait for never stands behind the freeing of space.
-  enum class Role : uint8_t {
-    urgent,   // deferred changes, leases, truncations
-    reclaim,  // removed files, snapshots and file systems
-  };
-
   // Until nothing is left to do, or the namespace has failed.
-  static Task<void> run(std::shared_ptr<Namespace> space, Role role);
+  static Task<void> run(std::shared_ptr<Namespace> space, WorkerRole role);
 
  private:
   using Step = FsResult<void> (*)(Transaction& transaction, const kv::KeyValue& item);
 
-  Worker(Namespace& space, Role role) : space_(space), role_(role), cancel_(space.context_.background.token()) {}
+  Worker(Namespace& space, WorkerRole role) : space_(space), context_(space, role) {}
 
   Task<Result<void>> pass();
   Task<Result<void>> expire_activity();
   Task<Result<void>> finish_jobs();
   Task<Result<void>> finish_inode(uint64_t inode);
-  // In worker_locks.cc.
-  Task<Result<void>> expire_monitored_sessions();
-  // In worker_trims.cc.
-  Task<Result<void>> trim_chunks();
-  Task<Result<void>> trim_chunk(std::string key);
-  // In worker_survivors.cc. The search runs once for each loss, and must precede is_survivor().
-  Task<Result<void>> find_missing_chunks();
-  Task<Result<void>> probe_references(char kind);
-  Task<void> note_if_missing(Namespace::ChunkReference reference);
-  // Whether a file or snapshot refers to a missing version of this chunk.
-  Task<Result<bool>> is_survivor(Id128 chunk);
-  Task<Result<bool>> is_missing(Id128 chunk);
-  Task<Result<bool>> is_referenced(Namespace::ChunkReference reference);
-  uint64_t last_loss_affecting(Id128 chunk) const;
 
   Task<Result<void>> sweep_history();
   Task<Result<void>> delete_chunks();
@@ -59,15 +42,13 @@ class Worker {
   Task<Result<void>> for_each(std::string begin, std::string end, Step step);
   Task<Result<void>> for_each(char kind, Step step);
   Task<Result<bool>> has_any(char kind);
-  Task<Result<void>> transact(Namespace::Body body);
 
   Namespace& space_;
-  const Role role_;
-  CancelToken cancel_;
-  client::Outages outages_{space_.context_.loop, space_.context_.client};
-  bool has_jobs_ = false;  // or chunks to delete
+  WorkerContext context_;
+  IdleSessions idle_sessions_{context_};
+  Trimmer trimmer_{context_};
+  SurvivorSearch survivors_{context_, space_.missing_chunks_};
   bool has_activity_ = false;
-  Time next_trim_{};
 };
 
 }  // namespace cairn::file
