@@ -363,8 +363,7 @@ class BackupJob {
         continue;
       }
       // Only a later term sees this record, because the verification's result replaces it.
-      CopyRecord interrupted = *copy;
-      interrupted.verification_error = "it was interrupted";
+      const CopyRecord interrupted = with_interrupted_verification(*copy);
       member.status = co_await state_.store.save(interrupted);
       if (!member.status) co_return false;
       member.status = co_await verify_for_job(run_, *repository_, copy->backup);

@@ -1,6 +1,7 @@
 #include "backup/jobs/damage.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
@@ -160,6 +161,11 @@ void record_unfinished_verification(ManagerState& state, const remote::Remote& r
   state.protection_changed = true;
 }
 
+void record_failed_pack_check(ManagerState& state, CopyRecord& copy, const Error& cause) {
+  record_hidden_backups(state, copy, cause);
+  if (!copy.damaged) copy.verification_error = job_error_text(cause);
+}
+
 Task<Result<void>> save_damage(ManagerState& state) {
   while (!state.unsaved_damage.empty()) {
     const auto found = state.copies.find(*state.unsaved_damage.begin());
@@ -191,6 +197,47 @@ BackupInfo newest_backup_on_record(const CopyRecord& copy) {
       .group_size = copy.group_size};
   info.id = copy.backup;
   return info;
+}
+
+void set_chain(CopyRecord& copy, const std::string& chain) {
+  if (copy.chain != chain) copy.suspect_sequence = 0;
+  copy.chain = chain;
+}
+
+void record_distrusted_chain(CopyRecord& copy, uint64_t last_sequence) {
+  copy.suspect_sequence = std::max(copy.suspect_sequence, last_sequence);
+  copy.distrust_pending = false;
+}
+
+void record_finished_upload(CopyRecord& copy) {
+  // Damage that was found during the upload may be shared.
+  if (copy.distrust_pending) copy.damaged = true;
+  if (!copy.damaged) copy.last_error.clear();
+}
+
+CopyRecord with_interrupted_verification(CopyRecord copy) {
+  copy.verification_error = "it was interrupted";
+  return copy;
+}
+
+void record_verified_backup(CopyRecord& copy, const std::string& url, int64_t now_unix_ns) {
+  // At a new URL, clear_damage() must first confirm that a restore would find and choose the backup.
+  if (!copy.has_backup_at(url)) copy.damaged = true;
+  set_newest_backup(copy, newest_backup_on_record(copy), url);
+  copy.verified_unix_ns = now_unix_ns;
+  copy.verification_error.clear();
+}
+
+bool replace_newest_backup(CopyRecord& copy, const BackupInfo& replacement, const std::string& url) {
+  const bool suspect = may_be_damaged(copy, replacement);
+  set_newest_backup(copy, replacement, suspect ? copy.url : url);
+  return suspect && !std::exchange(copy.damaged, true);
+}
+
+void undo_replacement(CopyRecord& copy, const CopyRecord& before, bool was_marked) {
+  set_newest_backup(copy, newest_backup_on_record(before), before.url);
+  if (was_marked && copy.distrust_pending == before.distrust_pending && copy.last_error == before.last_error)
+    copy.damaged = false;
 }
 
 Task<Result<void>> clear_damage(ManagerState& state, Repository& repository, remote::Remote remote,

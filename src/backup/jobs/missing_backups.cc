@@ -188,8 +188,7 @@ Task<Result<std::optional<BackupInfo>>> adopt_newer_backup(ManagerState& state, 
   CopyRecord& record = found->second;
   set_newest_backup(record, newest, url);
   // The next upload begins a new chain, so it reuses nothing.
-  if (!complete) record_hidden_backups(state, record, complete.error());
-  if (!complete && !record.damaged) record.verification_error = job_error_text(complete.error());
+  if (!complete) record_failed_pack_check(state, record, complete.error());
   if (!record.damaged) record.last_error = newer_backup_text(newest.id);
   state.newer_backups.insert(newest.id);
   state.protection_changed = true;

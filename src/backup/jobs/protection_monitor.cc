@@ -127,10 +127,12 @@ void add_remote_errors(const ManagerState& state, const std::vector<remote::Remo
     if (check == state.remote_checks.end()) continue;
     const std::string& error = check->second.error;
     if (error.empty()) continue;
-    const std::string key = CopyRecord{.remote_id = remote.id, .source = one.source}.key();
-    if (!one.backup.empty() && !state.copies.contains(key)) continue;
+    const auto copy = state.copies.find(CopyRecord{.remote_id = remote.id, .source = one.source}.key());
+    const bool has_copy = copy != state.copies.end();
+    if (!one.backup.empty() && !has_copy) continue;
     one.failing = true;
-    if (one.last_error.contains(error)) continue;
+    // A failed job gives its error both to the remote and to the copy, whose errors are shown already.
+    if (one.last_error == error || (has_copy && copy->second.verification_error == error)) continue;
     one.last_error += fmt::format("{}remote {}: {}", one.last_error.empty() ? "" : "; ", remote.settings.name, error);
   }
 }

@@ -185,13 +185,12 @@ class RestoreJob {
   }
 
   Task<Result<void>> record_applied() {
-    const bool lost = !job_.applied.empty() && job_.applied_instant.last_loss < job_.applying_instant.last_loss;
     job_.applied = std::exchange(job_.applying, "");
     job_.applied_instant = job_.applying_instant;
     job_.findings.chosen.clear();
     job_.findings.applied_is_gone = false;
     job_.findings.update_has_failed = false;
-    report_applied_backup(job_, lost);
+    report_applied_backup(job_);
     co_return co_await run_.save();
   }
 

@@ -113,8 +113,7 @@ Task<Result<void>> SourceChain::open_and_run(const std::function<Task<Result<voi
     request_remote_check(run_);
     copy_.chain_replaced_unix_ns = state_.now_unix_ns();
   }
-  if (copy_.chain != chain_->id()) copy_.suspect_sequence = 0;
-  copy_.chain = chain_->id();
+  set_chain(copy_, chain_->id());
   copy_.base_snapshot = chain_->head() ? chain_->head()->snapshot.name : "";
   // Opening the chain may have completed the backup of a job that was cancelled or has failed.
   if (chain_->head() && chain_->head()->snapshot.created_unix_ns > copy_.snapshot_unix_ns) request_remote_check(run_);
@@ -193,9 +192,7 @@ Task<Result<void>> SourceChain::upload_and_expire(BackupInfo& info, bool full) {
   if (!has_newer) set_newest_backup(copy_, info, run_.remote.settings.url);
   copy_.chain = info.chain;
   copy_.base_snapshot = info.snapshot.name;
-  // Damage that was found during the upload may be shared.
-  if (copy_.distrust_pending) copy_.damaged = true;
-  if (!copy_.damaged) copy_.last_error.clear();
+  record_finished_upload(copy_);
   CO_TRY(co_await state_.store.save(copy_));
 
   auto expired = co_await release_backup_snapshots(state_, copy_.source, run_.job.request.remote, copy_.base_snapshot,
@@ -215,8 +212,7 @@ Task<Result<Upload>> SourceChain::begin_upload(Snapshot snapshot, bool full) {
   CO_TRY(co_await chain_->distrust());
   CO_TRY(Upload fresh, co_await chain_->begin(std::move(snapshot), full));
   CO_TRY(const repo::ChainState known, co_await load_chain_state(state_, copy_));
-  copy_.suspect_sequence = std::max(copy_.suspect_sequence, known.sequence);
-  copy_.distrust_pending = false;
+  record_distrusted_chain(copy_, known.sequence);
   CO_TRY(co_await state_.store.save(copy_));
   co_return fresh;
 }
@@ -299,20 +295,12 @@ Task<Result<void>> SourceChain::remove_and_prune(std::string backup) {
   // The replacement is recorded first, so that no failure leaves a removed backup on record as the off-site copy.
   CO_TRY(const auto replacement, co_await find_replacement(backup));
   const CopyRecord before = copy_;
-  bool marked_damaged = false;
-  if (replacement) {
-    const bool suspect = may_be_damaged(copy_, *replacement);
-    set_newest_backup(copy_, *replacement, suspect ? before.url : run_.remote.settings.url);
-    marked_damaged = suspect && !copy_.damaged;
-    if (suspect) copy_.damaged = true;
-  }
+  const bool marked_damaged = replacement && replace_newest_backup(copy_, *replacement, run_.remote.settings.url);
   copy_.prune_pending = true;
   CO_TRY(co_await state_.store.save(copy_));
   auto removed = co_await chain_->remove({backup}, [&] { return !state_.backups_in_use().contains(backup); });
   if (removed.code() == Errc::condition_failed || removed.code() == Errc::invalid_argument) {
-    set_newest_backup(copy_, newest_backup_on_record(before), before.url);
-    if (marked_damaged && copy_.distrust_pending == before.distrust_pending && copy_.last_error == before.last_error)
-      copy_.damaged = false;
+    undo_replacement(copy_, before, marked_damaged);
     CO_TRY(co_await state_.store.save(copy_));
   }
   if (!removed) co_return removed;

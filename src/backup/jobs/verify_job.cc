@@ -120,11 +120,7 @@ Task<Result<void>> record_backup_check(JobRun& run, std::string backup, Result<v
   if (result.code() == Errc::corrupt || (is_newest && prevents_restore(result.code()))) {
     record_damage(run.state, run.remote, backup, result.error());
   } else if (result && is_newest) {
-    // At a new URL, clear_damage() must first confirm that a restore would find and choose the backup.
-    if (!copy->has_backup_at(run.remote.settings.url)) copy->damaged = true;
-    set_newest_backup(*copy, newest_backup_on_record(*copy), run.remote.settings.url);
-    copy->verified_unix_ns = run.state.now_unix_ns();
-    copy->verification_error.clear();
+    record_verified_backup(*copy, run.remote.settings.url, run.state.now_unix_ns());
   }
   run.state.protection_changed = true;
   CO_TRY(co_await run.state.store.save(*copy));

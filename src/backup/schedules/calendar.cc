@@ -1,5 +1,6 @@
 #include "backup/schedules/calendar.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -81,10 +82,8 @@ int64_t next_schedule_slot(const ScheduleRecord& record, int64_t now_unix_ns) {
 
 std::string scheduled_snapshot_name(const std::string& schedule, int64_t unix_ns, uint32_t tag) {
   const std::time_t unix_s = unix_ns / seconds(1).ns;
-  std::tm utc{};
-  gmtime_r(&unix_s, &utc);
-  return fmt::format("{}-{:04}{:02}{:02}t{:02}{:02}{:02}z{}", schedule, utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
-                     utc.tm_hour, utc.tm_min, utc.tm_sec, tag == 0 ? "" : fmt::format("-{:06x}", tag & 0xffffffU));
+  return fmt::format("{}-{:%Y%m%dt%H%M%Sz}{}", schedule, fmt::gmtime(unix_s),
+                     tag == 0 ? "" : fmt::format("-{:06x}", tag & 0xffffffU));
 }
 
 Duration overdue_age(Duration interval) { return std::max(interval * 2, kScheduleTolerance); }

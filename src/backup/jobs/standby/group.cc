@@ -1,9 +1,9 @@
 #include "backup/jobs/standby/group.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <ctime>
 #include <functional>
@@ -19,10 +19,7 @@ namespace {
 
 std::string applied_instant_text(const JobRecord& job) {
   const std::time_t unix_s = job.applied_instant.snapshot_unix_ns / seconds(1).ns;
-  std::tm date{};
-  ::gmtime_r(&unix_s, &date);
-  std::array<char, 32> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &date)};
+  return fmt::format("{:%FT%TZ}", fmt::gmtime(unix_s));
 }
 
 // Each manifest costs a request, so this reads back only to a backup that was completed before the instant.

@@ -19,11 +19,9 @@ constexpr const char* kLossSinceEarlierBackup =
 
 // These return an empty text if there is nothing to report.
 
-std::string reported_source_loss(const JobRecord& job) {
-  for (const char* note : {kUploadedAfterLossWarning, kLossSinceEarlierBackup}) {
-    if (!job.items.empty() && job.items.front().message.contains(note)) return note;
-  }
-  return "";
+std::string describe_source_loss(const JobRecord& job) {
+  if (job.applied_instant.uploaded_after_loss) return kUploadedAfterLossWarning;
+  return job.applied_instant.last_loss != 0 ? kLossSinceEarlierBackup : "";
 }
 
 std::string describe_incomplete_group(const JobRecord& job) {
@@ -61,13 +59,7 @@ void set_restore_item(JobRecord& job, std::string message) {
 
 }  // namespace
 
-void report_applied_backup(JobRecord& job, bool source_has_lost_data) {
-  if (job.applied_instant.uploaded_after_loss) {
-    set_restore_item(job, kUploadedAfterLossWarning);
-  } else {
-    set_restore_item(job, source_has_lost_data || !reported_source_loss(job).empty() ? kLossSinceEarlierBackup : "");
-  }
-}
+void report_applied_backup(JobRecord& job) { set_restore_item(job, describe_source_loss(job)); }
 
 Result<void> check_standby(const JobRun& run, const StandbySearch& search) {
   const JobRecord& job = run.job;
@@ -100,7 +92,7 @@ Result<void> check_promotion(JobRun& run, const StandbySearch& search, const Res
 
   add(job.findings.successor);
   add(search.watch().describe_overdue(now_unix_ns));
-  add(reported_source_loss(job));
+  add(describe_source_loss(job));
   if (!last_update) {
     add("the last update failed, so a newer backup may exist: " + job_error_text(last_update.error()));
   } else if (!search.skipped_manifest().empty()) {

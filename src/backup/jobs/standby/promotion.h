@@ -7,8 +7,8 @@
 
 namespace cairn::backup {
 
-// Sets the job's only item. `source_has_lost_data`: since the backup that the copy had before.
-void report_applied_backup(JobRecord& job, bool source_has_lost_data);
+// Sets the job's only item.
+void report_applied_backup(JobRecord& job);
 
 // After a successful update. Errors: condition_failed, if a promotion would give old or rejected data.
 Result<void> check_standby(const JobRun& run, const StandbySearch& search);
