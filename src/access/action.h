@@ -113,7 +113,4 @@ inline bool is_about_object(Action action) {
   return action >= Action::put_object && action <= Action::bypass_governance_retention;
 }
 
-// Whether the decision depends on the object's owner, ACL or tags.
-inline bool needs_object(Action action) { return action_info(action).rule >= Rule::object_read; }
-
 }  // namespace cairn::access

@@ -42,7 +42,7 @@ class Requester {
   // For a call about this bucket, and no later one of its name.
   object::CallContext context(const object::Bucket* bucket = nullptr) const;
 
-  // `object`: for an action that access::needs_object(); null if there is none.
+  // `object`: for an action that depends on an object's owner, ACL or tags; null if there is none.
   access::Decision decide(access::Action action, const object::Bucket& bucket, std::string_view key = {},
                           const object::ObjectInfo* object = nullptr) const;
   bool may(access::Action action, const object::Bucket& bucket, std::string_view key = {},

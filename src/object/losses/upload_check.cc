@@ -11,6 +11,7 @@
 #include "erasure/stripes.h"
 #include "object/losses/suspect_chunks.h"
 #include "object/placement/coded_data.h"
+#include "reactor/backoff.h"
 #include "replica/audit_service.h"
 
 namespace cairn::object {
@@ -86,7 +87,7 @@ class WipedHolderCheck {
 
  private:
   using Status = replica::methods::AuditReply;
-  static constexpr uint32_t kProbeAttempts = 5;
+  static constexpr Duration kProbeTime = milliseconds(250);
   static constexpr Duration kProbePause = milliseconds(50);
 
   static Error refusal() {
@@ -100,7 +101,8 @@ class WipedHolderCheck {
 
   // Waits briefly for the replica to have the same map, and to apply entry `applied`.
   Task<std::optional<Status>> probe(engine::GroupId group, control::ReplicaEntry place, uint64_t applied) {
-    for (uint32_t attempt = 0; attempt < kProbeAttempts; ++attempt) {
+    Backoff backoff(base_.loop, {kProbePause}, base_.loop.now() + kProbeTime, context_.cancel);
+    do {
       srpc::Message<replica::methods::AuditRequest> request;
       request.meta.group = group.value;
       request.meta.shard = place.shard;
@@ -112,8 +114,7 @@ class WipedHolderCheck {
           place, std::move(request), within(seconds(1)));
       if (reply && reply->meta.applied >= applied) co_return reply->meta;
       if (reply.code() == Errc::timed_out || reply.code() == Errc::closed) break;
-      if (!co_await base_.loop.sleep(kProbePause, context_.cancel)) break;
-    }
+    } while (co_await backoff.wait());
     co_return std::nullopt;
   }
 

@@ -37,11 +37,6 @@ struct DataId {
     for (size_t i = 0; i < id.bytes.size(); ++i) id.bytes[i] = chunk.bytes[i];
     return id;
   }
-  static uint32_t chunk_number(engine::ChunkId chunk) {
-    uint32_t number = 0;
-    for (size_t i = 12; i < 16; ++i) number = number << 8 | chunk.bytes[i];
-    return number;
-  }
   uint32_t session() const {
     return uint32_t{bytes[0]} << 24 | uint32_t{bytes[1]} << 16 | uint32_t{bytes[2]} << 8 | uint32_t{bytes[3]};
   }

@@ -22,6 +22,16 @@ constexpr int64_t kLongestMarkBackoff = 4;
 
 }  // namespace
 
+MarkQueue::MarkQueue(ReplicationContext& context, BusyKeys& busy, engine::GroupId group, std::string prefix,
+                     std::function<bool()> leads)
+    : context_(context),
+      busy_(busy),
+      group_(group),
+      prefix_(std::move(prefix)),
+      leads_(std::move(leads)),
+      backoff_(context.core.loop, {kBusyMarkPoll, context.options.poll * kLongestMarkBackoff}, Time::never(),
+               context.call().cancel) {}
+
 Task<Result<void>> MarkQueue::run() {
   Result<void> done = co_await run_passes();
   co_await senders_.join();
@@ -70,11 +80,8 @@ Task<Result<bool>> MarkQueue::pass() {
   const kv::ScanOptions range{.begin = prefix_, .end = kv::prefix_end(prefix_), .max_items = kMarksPerPage};
   for (client::KeyPager pages(core.client, group_, range); pages.more() && leads_();) {
     const bool is_stuck = std::exchange(has_failed_, false) && !has_progressed_;
-    if (std::exchange(has_progressed_, false)) backoff_ = {};
-    if (is_stuck) {
-      backoff_ = std::min(backoff_ * 2 + kBusyMarkPoll, context_.options.poll * kLongestMarkBackoff);
-      CO_TRY(co_await core.loop.sleep(backoff_, context_.call().cancel));
-    }
+    if (std::exchange(has_progressed_, false)) backoff_.reset();
+    if (is_stuck) CO_TRY(co_await backoff_.wait());
     CO_TRY(auto items, co_await pages.next(core.background_call()));
     if (items.empty()) break;
     std::string last = items.back().key;

@@ -11,6 +11,7 @@
 
 #include "object/index/ranges.h"
 #include "object/replication/key_sender.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 
@@ -20,8 +21,7 @@ class MarkQueue {
   using BusyKeys = std::set<std::pair<Id128, std::string>>;
   // `prefix`: the marks' tag and range.
   MarkQueue(ReplicationContext& context, BusyKeys& busy, engine::GroupId group, std::string prefix,
-            std::function<bool()> leads)
-      : context_(context), busy_(busy), group_(group), prefix_(std::move(prefix)), leads_(std::move(leads)) {}
+            std::function<bool()> leads);
 
   // Until nothing is due, or another reactor leads the group. Errors: those of reading the marks or the bucket.
   Task<Result<void>> run();
@@ -67,7 +67,7 @@ class MarkQueue {
   // Since the last page.
   bool has_progressed_ = false;
   bool has_failed_ = false;
-  Duration backoff_{};
+  Backoff backoff_;  // between pages that get nowhere
 };
 
 }  // namespace cairn::object
