@@ -24,9 +24,6 @@ inline constexpr const char* kCatalogRevisionKey = "D/revision/catalog";
 inline constexpr const char* kMembersRevisionKey = "D/revision/members";
 std::string new_revision(Rng& rng);
 
-// Errors: condition_failed, which names `what`.
-Result<void> check_format(client::Client& client, std::string_view what);
-
 // The records of the system group with this prefix, which their keys lose.
 Task<Result<std::vector<kv::KeyValue>>> scan_records(client::Client& client, std::string_view prefix,
                                                      client::CallContext context);

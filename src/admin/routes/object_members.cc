@@ -62,8 +62,9 @@ Result<void> check_replaced_policy(const nlohmann::json& body, std::string_view 
 }
 
 Error naming(std::string_view kind, std::string_view name, const Error& error) {
-  if (error.code() == Errc::not_found) return {error.code(), fmt::format("no {} '{}'", kind, name)};
-  if (error.code() == Errc::already_exists) return {error.code(), fmt::format("{} '{}' already exists", kind, name)};
+  if (error.code() == Errc::not_found) return {error.code(), error.reason(), fmt::format("no {} '{}'", kind, name)};
+  if (error.code() == Errc::already_exists)
+    return {error.code(), error.reason(), fmt::format("{} '{}' already exists", kind, name)};
   return error;
 }
 

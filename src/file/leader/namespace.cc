@@ -163,7 +163,6 @@ Task<Result<void>> Namespace::load(std::vector<Transaction::Miss> misses, Cancel
 
 Task<Result<Status>> Namespace::transact(Body body, CancelToken cancel, LeaseGrants* grants) {
   bool has_waited = false;
-  state_.has_scale_format = context_.host.map().format >= control::kScaleFormat;
   state_.cache.trim(committed_);
   for (uint32_t runs = 0; runs < kMaxRuns; ++runs) {
     while (batches_.size() > kMaxBatchesInMemory && !failure_) CO_TRY(co_await confirm(committed_ + 1, cancel));
@@ -308,7 +307,7 @@ void Namespace::trim_if_idle() {
 }
 
 void Namespace::wake_workers() {
-  for (const Worker::Role role : {Worker::Role::urgent, Worker::Role::reclaim}) {
+  for (const WorkerRole role : {WorkerRole::urgent, WorkerRole::reclaim}) {
     WorkerState& worker = workers_[std::to_underlying(role)];
     worker.work.set();
     if (!std::exchange(worker.runs, true)) context_.background.spawn(&Worker::run, shared_from_this(), role);

@@ -4,10 +4,11 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
+#include "base/utf8.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/list_parameters.h"
-#include "gateway/s3/utf8.h"
 #include "gateway/swift/limits.h"
 
 namespace cairn::swift {
@@ -33,8 +34,8 @@ bool Call::has_parameter(std::string_view name) const { return s3::has_parameter
 Failure Call::denied() const { return {requester.principal().is_anonymous() || link_expires_s ? 401 : 403}; }
 
 Failure Call::failure(const Error& error) const {
-  if (error.code() == Errc::not_found && error.message() != "encryption key") return {404};
-  if (error.code() == Errc::permission_denied && error.message() == "access") return denied();
+  if (error.code() == Errc::not_found && error.reason() != Reason::no_encryption_key) return {404};
+  if (error.reason() == Reason::access_denied) return denied();
   if (error.code() == Errc::unauthenticated) return {401};
   if (error.code() == Errc::already_exists) return {412};
   if (error.code() == Errc::condition_failed) return {409, error.message()};
@@ -81,7 +82,7 @@ Outcome<void> address_of(Call& call) {
     path += escaped ? escaped->front() : raw[at];
     if (escaped) at += 2;
   }
-  if (!s3::is_utf8(path) || path.contains('\0')) return Failure{412, "Invalid UTF8 or contains NULL"};
+  if (!is_utf8(path) || path.contains('\0')) return Failure{412, "Invalid UTF8 or contains NULL"};
   auto query = s3::parse_query(call.request.query());
   if (!query) return Failure{400, "The query has a malformed percent-encoding."};
   call.query = *std::move(query);

@@ -11,7 +11,7 @@
 
 #include "base/printable.h"
 #include "base/usage_error.h"
-#include "gateway/s3/utf8.h"
+#include "base/utf8.h"
 #include "node/config/config_check.h"
 #include "node/config/config_file.h"
 #include "node/machine/resources.h"
@@ -62,7 +62,7 @@ Result<void> check_path_encoding(const CommandLine& line) {
   for (const std::string& path : paths) {
     std::error_code ignored;
     const std::string absolute = std::filesystem::absolute(path, ignored).string();
-    if (!s3::is_utf8(absolute))
+    if (!is_utf8(absolute))
       return Error(Errc::invalid_argument, fmt::format("the path {} is not valid UTF-8; rename it", absolute));
   }
   return {};
@@ -114,6 +114,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
           ->type_name("TOKEN|@FILE");
   app.add_flag("--allow-missing-devices", line.allow_missing_devices,
                "recover a lost data directory although some of the node's devices are lost too");
+  app.add_flag("--migrate", line.migrate,
+               "upgrade this node's data from a cluster format below 4; stop all nodes of the cluster first");
   app.add_option("--set", assignments, "set a setting; overrides the config file; may be repeated")
       ->type_name("KEY=VALUE")
       ->expected(1)
