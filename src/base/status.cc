@@ -36,6 +36,14 @@ static_assert(kNames.size() == static_cast<size_t>(Errc::unknown) + 1);
 
 std::atomic<bool> scrambles_messages{false};
 
+void scramble(std::string& message) {
+  uint64_t state = std::hash<std::string>{}(message);
+  for (char& letter : message) {
+    state = state * 6364136223846793005U + 1442695040888963407U;  // Knuth's linear congruential generator
+    letter = static_cast<char>('A' + (state >> 33) % 26);
+  }
+}
+
 Errc errc_from_errno(int errno_value) {
   switch (errno_value) {
     case ENOENT:
@@ -116,8 +124,7 @@ Error::Error(Errc code, std::string message) noexcept : Error(code, Reason{}, st
 
 Error::Error(Errc code, Reason reason, std::string message, ErrorDetails details) noexcept
     : code_(code), reason_(reason) {
-  if (scrambles_messages.load(std::memory_order_relaxed) && !message.empty())
-    message = "scrambled-" + std::to_string(std::hash<std::string>{}(message));
+  if (scrambles_messages.load(std::memory_order_relaxed)) scramble(message);
   if (!message.empty() || details != ErrorDetails{})
     body_.reset(std::make_unique<Body>(std::move(message), details).release());
 }

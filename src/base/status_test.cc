@@ -47,6 +47,7 @@ TEST(Error, ScramblingChangesOnlyTheMessage) {
   const Error other(Errc::busy, "the disk is fast");
   scramble_error_messages(false);
   EXPECT_FALSE(error.message().contains("disk"));
+  EXPECT_EQ(error.message().size(), 16U);
   EXPECT_EQ(error.reason(), Reason{7});
   EXPECT_EQ(error.details(), (ErrorDetails{1, 2, 3}));
   EXPECT_EQ(of_copy, error.message());
