@@ -34,10 +34,12 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkI
   request.meta.offset = range.offset;
   request.meta.length = range.length;
   const Time began = context_.loop.now();
-  CO_TRY(auto reply, co_await ask<M>(std::move(request)));
+  auto reply = co_await ask<M>(std::move(request));
+  if (reply.code() == Errc::corrupt && corrupt_chunk_.is_zero()) corrupt_chunk_ = chunk;
+  if (!reply) co_return reply;
   rate.note_read(range.length, context_.loop.now() - began);
-  rate.note(static_cast<ClientState>(reply.meta.clients.get()));
-  note_seen(reply.meta.applied);
+  rate.note(static_cast<ClientState>(reply->meta.clients.get()));
+  note_seen(reply->meta.applied);
   co_return reply;
 }
 
@@ -63,6 +65,7 @@ uint32_t CatchUp::next_piece_bytes() {
 Task<Result<void>> CatchUp::save_progress() { return context_.log.installer().note_progress(progress_); }
 
 Task<Result<CopiedState>> CatchUp::run() {
+  corrupt_chunk_ = {};
   if (const auto& members = context_.log.installer().members_after_recovery())
     co_return co_await finish_alone(*members);
   auto copied = co_await copy();

@@ -54,6 +54,8 @@ class CatchUp final : private ChunkReader {
   Task<Result<void>> measure();
   // Until the state is whole. An error says why this attempt ended; another one goes on where it was.
   Task<Result<CopiedState>> run();
+  // The first chunk that the source could not read in the last run(), or zero.
+  engine::ChunkId corrupt_chunk() const { return corrupt_chunk_; }
   // Tells the leader that the replica takes entries again.
   Task<void> announce_end();
   struct Progress {
@@ -142,6 +144,7 @@ class CatchUp final : private ChunkReader {
   const engine::GroupId group_;
   uint64_t key_bytes_ = 0;  // done
   uint64_t total_bytes_ = 0;
+  engine::ChunkId corrupt_chunk_{};
   CopyProgress progress_;  // saved from time to time
   // The key scan continues here in the next attempt: no single leader may be able to read all keys.
   std::string next_key_;

@@ -208,7 +208,7 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
   // Before its turn, so that the end of all can be foretold.
   if (result && !group.raft()->installer().members_after_recovery()) (void)co_await catch_up.measure();
   Duration pause = kShortestPause;
-  std::string problem;  // of the attempt before
+  std::tuple<Errc, Reason, engine::ChunkId> last_problem{};  // of the attempt before
   while (result) {
     result = co_await wait_for_turn(attempt);
     if (!result) break;
@@ -221,8 +221,8 @@ Task<Result<void>> CatchUps::copy(Attempt* attempt) {
     }
     result = copy->status().health;
     if (!result) break;
-    // It names the chunk.
-    const bool stuck = std::exchange(problem, copied.error().message()) == copied.error().message();
+    const std::tuple problem{copied.code(), copied.reason(), catch_up.corrupt_chunk()};
+    const bool stuck = std::exchange(last_problem, problem) == problem;
     // What was lost on the leader's device may have come back from another replica by the next time.
     const bool lost = stuck && copied.code() == Errc::corrupt;
     if (lost) {

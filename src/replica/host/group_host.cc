@@ -208,8 +208,10 @@ Task<void> GroupHost::open(std::vector<ShardRef> shards) {
 }
 
 void GroupHost::follow_format(engine::Shard& shard) const {
-  shard.allow_map_deltas(peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots);
-  shard.start_conversions();
+  const bool has_planted_bug = peers_ != nullptr && peers_->bug() == raft::PlantedBug::delta_forgets_slots;
+  shard.allow_map_deltas(has_planted_bug);
+  // The chunk index would reject the bug's maps before a client can see their data.
+  if (!has_planted_bug) shard.start_conversions();
   if (upgrade::is_stepped(map_)) shard.allow_fingerprints();
 }
 
