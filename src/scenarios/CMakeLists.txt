@@ -1,4 +1,4 @@
-cairn_module(scenarios DEPS cairn_sim cairn_node cairn_object cairn_block cairn_client cairn_replica cairn_control cairn_srpc cairn_engine
+cairn_module(scenarios DEPS cairn_sim cairn_node cairn_object cairn_block cairn_client cairn_replica cairn_upgrade cairn_control cairn_srpc cairn_engine
   cairn_remote_fakes cairn_backup cairn_kv cairn_mem cairn_reactor cairn_base nlohmann_json::nlohmann_json)
 # As in cairnd. A simulation allocates much, and runs a sixth faster with it.
 if(NOT CAIRN_SANITIZE)

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/scrambled_errors.h"
 #include "base/time.h"
 #include "scenarios/runner/processes.h"
 #include "scenarios/runner/runner.h"
@@ -113,6 +114,7 @@ struct Arguments {
   bool json = false;
   bool quiet = false;
   bool require_coverage = false;
+  bool plain_errors = false;
 };
 
 // The program's exit code, or -1 to go on.
@@ -131,6 +133,7 @@ int parse(int argc, char** argv, Arguments& out) {
   app.add_option("--jobs", out.jobs, "How many processes; the result doesn't depend on it (default: one per CPU)");
   app.add_flag("--keep-going", out.runner.keep_going, "Run all seeds even if some fail");
   app.add_flag("--trace", out.trace, "Print every event");
+  app.add_flag("--plain-errors", out.plain_errors, "Do not scramble the messages of errors");
   app.add_flag("--json", out.json, "Print the summary as JSON: a list, one object per scenario");
   app.add_flag("--quiet", out.quiet, "No progress");
   app.add_flag("--require-coverage", out.require_coverage,
@@ -177,6 +180,7 @@ int main(int argc, char** argv) {
   ::mallopt(M_MMAP_THRESHOLD, 1 << 30);
   ::mallopt(M_TRIM_THRESHOLD, -1);
   log::setup(arguments.trace ? log::Level::debug : log::Level::off, log::Format::text);
+  scramble_error_messages(!arguments.plain_errors);
   for (const int number : {SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE}) ::signal(number, &on_fatal_signal);
 
   bool failed = false;

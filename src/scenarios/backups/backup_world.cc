@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/units.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -57,7 +58,7 @@ BackupWorld::BackupWorld(const RunInput& input)
       volumes(input, {.groups = plan.groups,
                       .data_bytes = 64 * kMiB,
                       .checkpoint_interval = seconds(10),
-                      .format = control::kLatestFormat}),
+                      .format = upgrade::kLatestFormat}),
       nodes_(volumes.size()) {
   server.create_bucket(kRemote);
   if (plan.versioning) bucket().versioning = remote::Versioning::enabled;

@@ -5,10 +5,10 @@
 #include <map>
 #include <optional>
 
-#include "control/pools.h"
 #include "scenarios/cluster/cluster_troubles.h"
 #include "scenarios/cluster/cluster_workload.h"
 #include "scenarios/runner/run_outcome.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -30,7 +30,7 @@ ClusterWorld::Shape draw_cluster_shape(const RunInput& input) {
   shape.checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30);
   // It takes two checkpoints of one chunk to show.
   if (input.bug == raft::PlantedBug::delta_forgets_slots) shape.checkpoint_interval = milliseconds(100);
-  shape.format = rng.chance(1, 8) ? control::kFirstFormat : draw_recent_format(input);
+  shape.format = draw_format(input);
   shape.machine = MachineShape::draw(input);
   shape.witnesses = true;
   return shape;
@@ -38,7 +38,7 @@ ClusterWorld::Shape draw_cluster_shape(const RunInput& input) {
 
 std::optional<engine::Window> draw_cluster_window(ClusterWorld& world) {
   SeededRng rng = world.sim.make_rng("window");
-  if (world.input.fixed_shape || world.shape.format < control::kScaleFormat || rng.chance(1, 2)) return std::nullopt;
+  if (world.input.fixed_shape || rng.chance(1, 2)) return std::nullopt;
   // In any of the first groups, and far from their ends.
   return static_cast<engine::Window>(0x1234 + 0x4000 * rng.below(4));
 }
@@ -55,7 +55,7 @@ class ClusterScenario {
  private:
   void work_for(Duration time);
   void let_time_pass(Duration time);
-  void upgrade();
+  void maybe_upgrade();
   void idle();
   void storm();
   void calm();
@@ -121,8 +121,9 @@ void ClusterScenario::check_leaders() {
   }
 }
 
-void ClusterScenario::upgrade() {
-  control::upgrade_format(world_.map);
+void ClusterScenario::maybe_upgrade() {
+  if (upgrade::is_stepped(world_.map) || world_.input.fixed_shape || !world_.rng.chance(1, 5)) return;
+  upgrade::take_step(world_.map);
   ++world_.map.epoch;
   troubles_.control(false);
   world_.coverage.hit("cluster.format_step");
@@ -130,7 +131,7 @@ void ClusterScenario::upgrade() {
 
 // Long enough for groups to go quiet, or to be on their way there.
 void ClusterScenario::idle() {
-  if (world_.map.format == control::kFirstFormat && world_.rng.chance(1, 3)) upgrade();
+  maybe_upgrade();
   world_.sim.run_for(milliseconds(static_cast<int64_t>(2000 + world_.rng.below(2000))));
   for (uint32_t group = 0; group < world_.map.group_count(); ++group) {
     const ClusterMachine* leader = world_.leader_of(engine::GroupId(group));
@@ -147,7 +148,7 @@ void ClusterScenario::storm() {
     const bool stays_idle = idles && rng.chance(2, 3);
     // Writes are at every stage of their way when it strikes.
     if (!stays_idle) workload_.fire(4 + rng.below(8));
-    if (world_.map.format == control::kRecoveryFormat && !world_.input.fixed_shape && rng.chance(1, 4)) upgrade();
+    maybe_upgrade();
     world_.sim.run_for(microseconds(static_cast<int64_t>(rng.below(600))));
     troubles_.strike();
     // A quiet group has to notice by itself.

@@ -54,7 +54,6 @@ ClusterTroubles::ClusterTroubles(ClusterWorld& world, ClusterWorkload* filler, b
   while (chosen_.empty()) {
     for (const Kind& kind : kinds()) {
       if (filler == nullptr && kind.strike == &ClusterTroubles::fill) continue;
-      if (world_.map.pools.empty() && kind.strike == &ClusterTroubles::split) continue;
       const bool needs_witnesses =
           kind.strike == &ClusterTroubles::roll_back || kind.strike == &ClusterTroubles::lose_quorum;
       if (needs_witnesses && !world_.shape.witnesses) continue;
@@ -262,7 +261,7 @@ bool ClusterTroubles::roll_back() {
 }
 
 bool ClusterTroubles::lose_quorum() {
-  if (world_.map.format < control::kRecoveryFormat || wanted_replicas_ < 2) return false;
+  if (wanted_replicas_ < 2) return false;
   repair();
   control(true);
   const engine::GroupId group = any_group();

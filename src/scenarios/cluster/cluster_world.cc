@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "control/pools.h"
 #include "control/splits.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -76,7 +77,7 @@ void ClusterWorld::make_first_map() {
     }
     map.groups.push_back(std::move(entry));
   }
-  if (shape.format >= control::kGrowthFormat) control::upgrade_format(map);
+  control::add_default_pool(map);
   map.format = shape.format;
 }
 
@@ -91,10 +92,9 @@ void ClusterWorld::count_formats() {
   const auto name = [](uint32_t first, uint32_t last) {
     return first == last ? fmt::format("format.{}", first) : fmt::format("format.{}_to_{}", first, last);
   };
-  constexpr uint32_t kLatest = control::kLatestFormat;
-  coverage.expect(name(control::kRecoveryFormat, control::kRecoveryFormat));
-  coverage.expect(name(control::kRecoveryFormat, kLatest));
-  coverage.expect(name(kLatest, kLatest));
+  coverage.expect(name(upgrade::kPreviousFormat, upgrade::kPreviousFormat));
+  coverage.expect(name(upgrade::kPreviousFormat, upgrade::kLatestFormat));
+  coverage.expect(name(upgrade::kLatestFormat, upgrade::kLatestFormat));
   coverage.hit(name(shape.format, map.format));
 }
 
@@ -197,7 +197,7 @@ bool ClusterWorld::is_in_split(engine::GroupId group) {
 // Unlike the planner it does not wait for replicas that are away: they may fail just after its look.
 bool ClusterWorld::split(engine::GroupId group, std::optional<uint32_t> cut) {
   const control::GroupEntry& entry = map.groups[group.value];
-  if (map.pools.empty() || is_in_split(group) || !entry.leaving.empty() || !has_members_of_map(group)) return false;
+  if (is_in_split(group) || !entry.leaving.empty() || !has_members_of_map(group)) return false;
   leaderless_children_.insert(cut ? control::split_group(map, group, *cut) : control::split_group(map, group));
   ++map.epoch;
   return true;

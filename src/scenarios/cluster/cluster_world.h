@@ -11,6 +11,7 @@
 
 #include "scenarios/cluster/cluster_machine.h"
 #include "scenarios/cluster/machine_shape.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -23,7 +24,7 @@ class ClusterWorld {
     uint32_t replicas = 3;
     uint64_t data_bytes = uint64_t{24} << 20;  // for which each shard has room
     Duration checkpoint_interval = milliseconds(500);
-    uint32_t format = control::kFirstFormat;
+    uint32_t format = upgrade::kPreviousFormat;
     bool witnesses = false;      // each machine runs a cluster::Witness, which rollbacks and recoveries need
     bool quorum_clocks = false;  // services go by ClusterMachine::calendar(), which the scenario must update
     uint32_t fragment_bytes = engine::kUnitBytes;

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "control/pools.h"
+
 namespace cairn::scenarios {
 namespace {
 
@@ -20,6 +22,7 @@ control::ClusterMap idle_map(uint8_t nodes, uint32_t groups) {
     entry.members.push_back(member);
   }
   map.groups.assign(groups, entry);
+  control::add_default_pool(map);
   return map;
 }
 

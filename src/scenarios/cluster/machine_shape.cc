@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "base/rng.h"
-#include "control/cluster_map.h"
 #include "sim/simulator.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -46,11 +46,11 @@ std::string MachineShape::to_string() const {
                      opens_slowly ? ", slow open" : "");
 }
 
-uint32_t draw_recent_format(const RunInput& input) {
-  // In later formats, the chunk index rejects such a map before a client can see its data.
-  if (input.bug == raft::PlantedBug::delta_forgets_slots) return control::kRecoveryFormat;
-  const bool is_older = !input.fixed_shape && Simulator(input.seed).make_rng("cluster format").chance(1, 4);
-  return is_older ? control::kRecoveryFormat : control::kLatestFormat;
+uint32_t draw_format(const RunInput& input) {
+  // No fingerprints may reject such a map before a client can see its data.
+  if (input.bug == raft::PlantedBug::delta_forgets_slots) return upgrade::kPreviousFormat;
+  const bool is_older = !input.fixed_shape && Simulator(input.seed).make_rng("cluster format").chance(1, 3);
+  return is_older ? upgrade::kPreviousFormat : upgrade::kLatestFormat;
 }
 
 }  // namespace cairn::scenarios

@@ -23,7 +23,7 @@ struct MachineShape {
   bool operator==(const MachineShape&) const = default;
 };
 
-// The latest cluster format, or for one seed in four the format before it.
-uint32_t draw_recent_format(const RunInput& input);
+// The latest cluster format, or for one seed in three the previous one.
+uint32_t draw_format(const RunInput& input);
 
 }  // namespace cairn::scenarios

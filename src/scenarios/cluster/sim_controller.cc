@@ -12,6 +12,7 @@
 #include "control/sets.h"
 #include "node/cluster/reactor_report.h"
 #include "node/faults/fault_detector.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -25,7 +26,7 @@ cluster::Survey SimController::survey() {
       continue;
     }
     reported_at = world_.sim.now();
-    cluster::NodeReport report{.epoch = one->map().epoch, .format = control::kLatestFormat};
+    cluster::NodeReport report{.epoch = one->map().epoch, .format = upgrade::kLatestFormat};
     (void)world_.sim.run(one->loop(), &node::add_to_report, &one->node(), &report);
     one->node().faults().add_to(report);
     survey.nodes[one->id()] = {.state = cluster::NodeState::up, .report = std::move(report)};

@@ -15,6 +15,7 @@
 #include "scenarios/cluster/sim_controller.h"
 #include "scenarios/coded/coded_workload.h"
 #include "scenarios/runner/run_outcome.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -30,7 +31,7 @@ ClusterWorld::Shape draw_coded_shape(uint64_t seed) {
           .replicas = 2 * kCodedParity + 1,
           .data_bytes = uint64_t{32} << 20,
           .checkpoint_interval = seconds(rng.chance(1, 3) ? 2 : 30),
-          .format = control::kLatestFormat,
+          .format = upgrade::kLatestFormat,
           .fragment_bytes = engine::kUnitBytes * (rng.chance(1, 3) ? 2 : 1)};
 }
 

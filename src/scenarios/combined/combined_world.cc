@@ -6,6 +6,7 @@
 #include "control/pools.h"
 #include "node/faults/fault_detector.h"
 #include "scenarios/coded/coded_workload.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -19,7 +20,7 @@ ClusterWorld::Shape draw_combined_shape(uint64_t seed) {
           .replicas = 3,
           .data_bytes = uint64_t{64} << 20,
           .checkpoint_interval = seconds(rng.chance(1, 3) ? 3 : 30),
-          .format = control::kLatestFormat,
+          .format = upgrade::kLatestFormat,
           .witnesses = true,
           .quorum_clocks = true};
 }

@@ -143,7 +143,7 @@ Result<void> EngineWorld::open() {
 Task<Result<void>> EngineWorld::open_task() {
   CO_TRY(shard, co_await engine::Shard::open(context(), extent(), sizes.options));
   if (input.seed % 4 != 0) shard->allow_map_deltas(/*has_planted_bug=*/false);
-  if (input.seed % 4 > 1 && life > input.seed % 3) shard->allow_scale_formats();
+  if (input.seed % 4 > 1 && life > input.seed % 3) shard->start_conversions();
   if (input.seed % 4 == 3 && life > input.seed % 3) shard->allow_fingerprints();
   count_replay_cases();
   CO_TRY(shard->health());

@@ -10,6 +10,7 @@
 #include "scenarios/files/caching_user.h"
 #include "scenarios/files/file_user.h"
 #include "scenarios/runner/run_outcome.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -23,7 +24,7 @@ ClusterWorld::Shape draw_file_shape(const RunInput& input) {
           .replicas = 3,
           .data_bytes = uint64_t{48} << 20,
           .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30),
-          .format = input.seed % 4 == 0 ? control::kFirstFormat : control::kLatestFormat,
+          .format = input.seed % 4 == 0 ? upgrade::kPreviousFormat : upgrade::kLatestFormat,
           .machine = MachineShape::draw(input)};
 }
 

@@ -132,7 +132,7 @@ FileModel::Fill FileUser::draw_range() {
 
 void FileUser::plan_something() {
   const uint64_t regular = draw_file(model_, false);
-  const uint64_t dice = rng_.below(regular != 0 && shared_.world.map.format >= control::kScaleFormat ? 75 : 67);
+  const uint64_t dice = rng_.below(regular != 0 ? 75 : 67);
   if (dice >= 67) return plan_unstable_writes(regular);
   if (dice >= 64) return plan_exchange();
   if (dice >= 63) return plan_acl(regular != 0 && rng_.chance(1, 2) ? regular : draw_file(model_, true));

@@ -6,6 +6,7 @@
 #include "scenarios/guests/single_volume_node.h"
 #include "scenarios/runner/run_outcome.h"
 #include "scenarios/volumes/volume_node.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -24,7 +25,7 @@ class WriterScenario {
       : plan_{.machines = SeededRng(input.seed).chance(1, 2) ? 1U : 3U},
         world_(
             input,
-            {.machines = plan_.machines, .replicas = plan_.machines == 1 ? 0U : 3U, .format = control::kLatestFormat}),
+            {.machines = plan_.machines, .replicas = plan_.machines == 1 ? 0U : 3U, .format = upgrade::kLatestFormat}),
         members_(plan_.machines) {}
   RunOutcome run();
 

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/mismatch.h"
 #include "kv/kv_machine.h"
 #include "kv/memory_store.h"
 #include "reactor/scope.h"
@@ -129,7 +130,9 @@ Task<void> KvWorld::do_batch(SeededRng& rng) {
   sim_.trace().event("kv.admit", static_cast<uint64_t>(admission.code()), before, machine_->applied());
   if (admission.code() == Errc::condition_failed) {
     coverage_.hit("kv.condition_failed");
-    const size_t which = std::stoul(admission.error().message());
+    const std::optional<size_t> failed = mismatch_at(admission);
+    if (!check_.that(failed.has_value(), "a refused batch doesn't name its false condition")) co_return;
+    const size_t which = *failed;
     check_.that(at_some_moment_since(before, [&](uint64_t at) { return model_.first_failed(conditions, at) == which; }),
                 "condition {} was said to be false, and it was true all the time", which);
     co_return;

@@ -3,6 +3,7 @@
 #include "control/pools.h"
 #include "control/splits.h"
 #include "node/groups/rebalancer.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -45,10 +46,10 @@ Task<void> GroupMoves::split_one() {
   const control::GroupEntry& entry = *map.find_group(parent);
   const replica::Group* origin = entry.split_epoch == 0 ? nullptr : host.own(entry.parent);
   if (origin != nullptr && origin->split_pending()) co_return;
-  if (map.group_count() >= map.first_groups + kMostNodeSplits && !map.pools.empty()) co_return;
+  if (map.group_count() >= map.first_groups + kMostNodeSplits) co_return;
   const auto split = [parent](control::ClusterMap& next) {
     --next.epoch;
-    control::upgrade_format(next);
+    upgrade::take_step(next);
     control::split_group(next, parent);
     ++next.epoch;
   };

@@ -10,6 +10,7 @@
 #include "control/pool_names.h"
 #include "control/pools.h"
 #include "node/faults/fault_detector.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -50,7 +51,7 @@ Site::Site(const RunInput& input)
                     .replicas = layout.machines > 1 ? 3U : 0U,
                     .data_bytes = uint64_t{64} << 20,
                     .checkpoint_interval = seconds(input.seed % 3 == 0 ? 2 : 30),
-                    .format = control::kLatestFormat,
+                    .format = upgrade::kLatestFormat,
                     .witnesses = layout.machines > 1}) {
   history_ =
       fmt::format("{}+{} by {} on {} machines in {} racks with {} drives each, rebuild after {} s:", layout.code.data,

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/units.h"
+#include "control/pools.h"
 #include "engine/geometry.h"
 
 namespace cairn::scenarios {
@@ -28,6 +29,7 @@ control::ClusterMap map_of(uint32_t machines, uint32_t groups) {
     }
     map.groups.push_back(std::move(entry));
   }
+  control::add_default_pool(map);
   return map;
 }
 

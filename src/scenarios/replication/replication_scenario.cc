@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "control/pools.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "object/replication.h"
@@ -64,7 +63,7 @@ class ReplicationScenario {
   }
   Task<Result<void>> loss_is_reported(ClusterMachine* machine) {
     CO_TRY(const auto status, co_await machine->node().objects().replication()->status(kSource, within()));
-    if (!status.last_error.contains("resync")) co_return Error(Errc::condition_failed, "status: " + status.last_error);
+    if (!status.has_lost_replicas) co_return Error(Errc::condition_failed, "status: " + status.last_error);
     co_return Result<void>();
   }
   Task<Result<void>> resync(ClusterMachine* machine) {
@@ -109,7 +108,8 @@ ClusterWorld::Shape ReplicationScenario::draw_shape(const RunInput& input) {
           .groups = static_cast<uint32_t>(1 + rng.below(2)),
           .replicas = 3,
           .data_bytes = uint64_t{8} << 20,
-          .checkpoint_interval = seconds(30)};
+          .checkpoint_interval = seconds(30),
+          .format = draw_format(input)};
 }
 
 void ReplicationScenario::prepare() {
@@ -117,9 +117,6 @@ void ReplicationScenario::prepare() {
        {"replication.existing", "replication.marker", "replication.duplicate", "replication.edited",
         "replication.parts", "replication.index_split", "replication.later_write"})
     world_.coverage.expect(name);
-  control::upgrade_format(world_.map);
-  ++world_.map.epoch;
-  world_.publish_map();
   const bool rechecks_early = world_.input.sabotage == Sabotage::recheck_at_once;
   world_.bucket_worker = {.lifecycle_interval = milliseconds(800),
                           .replication = {.poll = milliseconds(400),

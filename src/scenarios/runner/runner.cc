@@ -57,7 +57,7 @@ RunnerResult run_seeds(const Scenario& scenario, const RunnerOptions& options, m
 }
 
 std::string repeat_command(std::string_view scenario, uint64_t seed) {
-  return fmt::format("cairn-sim --scenario {} --from {} --seeds 1 --trace", scenario, seed);
+  return fmt::format("cairn-sim --scenario {} --from {} --seeds 1 --trace --plain-errors", scenario, seed);
 }
 
 std::string to_json(const RunnerResult& result, double seconds) {

@@ -33,7 +33,7 @@ TEST_F(RunnerTest, StopsAtTheFirstFailureAndSaysHowToRepeatIt) {
   EXPECT_EQ(seen, (std::vector<uint64_t>{5, 6, 7}));
   const auto json = nlohmann::json::parse(to_json(result, 1.5));
   EXPECT_EQ(json["failures"][0]["seed"], 7);
-  EXPECT_EQ(json["failures"][0]["repeat"], "cairn-sim --scenario fake --from 7 --seeds 1 --trace");
+  EXPECT_EQ(json["failures"][0]["repeat"], "cairn-sim --scenario fake --from 7 --seeds 1 --trace --plain-errors");
   EXPECT_EQ(json["coverage"]["ran"], 3);
 }
 

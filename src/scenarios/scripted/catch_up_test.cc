@@ -161,11 +161,7 @@ TEST_F(CatchUpTest, IgnoresTheRebuildRateOnceTheQuorumNeedsTheCopy) {
   EXPECT_TRUE(put("key", "1"));
 }
 
-struct LateSplitTest : CatchUpTest {
-  LateSplitTest() : CatchUpTest(control::kScaleFormat) {}
-};
-
-TEST_F(LateSplitTest, TheChildKeepsBorrowedEntriesForAWhile) {
+TEST_F(CatchUpTest, TheChildOfALateSplitKeepsBorrowedEntriesForAWhile) {
   machine(2).stop(End::kill);
   const engine::GroupId child(world.map.group_count());
   ASSERT_TRUE(world.split(kGroup));
@@ -218,12 +214,8 @@ TEST_F(CatchUpTest, ARepairWaitsForFollowersThatHaveNotAppliedAClone) {
   EXPECT_GT(machine(0).disk().stats().read_errors, 0U);
 }
 
-// From cluster format 3 on, a copy also records which chunks are half copied.
-struct TrackedCatchUpTest : CatchUpTest {
-  TrackedCatchUpTest() : CatchUpTest(control::kLatestFormat) {}
-};
-
-TEST_F(TrackedCatchUpTest, EndsOnASlowDiskWhileChunksAreCreatedAndUpdated) {
+// A copy also records which chunks are half copied.
+TEST_F(CatchUpTest, EndsOnASlowDiskWhileChunksAreCreatedAndUpdated) {
   fill_chunks(1);
   slow_down(machine(3), milliseconds(40));
   load_pause = milliseconds(25);

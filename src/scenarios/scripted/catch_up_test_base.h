@@ -16,10 +16,7 @@ namespace cairn::scenarios {
 struct CatchUpTest : ClusterTestBase {
   static constexpr uint32_t kChunkSize = 512 * kKiB;
 
-  explicit CatchUpTest(uint32_t format = control::kFirstFormat)
-      : ClusterTestBase({.machines = 4, .data_bytes = 40 * kMiB, .format = format}) {
-    make_leader(machine(0));
-  }
+  CatchUpTest() : ClusterTestBase({.machines = 4, .data_bytes = 40 * kMiB}) { make_leader(machine(0)); }
   ~CatchUpTest() override {
     stop_load = true;
     world.sim.run(world.gateway_loop(), &Scope::join, &background);

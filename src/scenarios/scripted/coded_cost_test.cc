@@ -545,17 +545,5 @@ TEST_F(CodedCostTest, AMoveDoesNotBlockTheRebuildOfHalfASet) {
   EXPECT_FALSE(is_decided());
 }
 
-class CodedCostBeforeUpgradeTest : public CodedCostTest {
- public:
-  CodedCostBeforeUpgradeTest() : CodedCostTest(control::kRecoveryFormat) {}
-};
-
-TEST_F(CodedCostBeforeUpgradeTest, ParityIsCheckedWithoutSignatures) {
-  write(kStripes, erasure::position_bit(5));
-  scrub();
-  EXPECT_EQ(mismatches(), 1U);
-  EXPECT_EQ(decoded_bytes(), uint64_t{kStripes + 1} * kCode.parity * kCode.data * kLength);
-}
-
 }  // namespace
 }  // namespace cairn::scenarios

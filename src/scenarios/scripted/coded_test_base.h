@@ -13,6 +13,7 @@
 #include "erasure/stripe_writer.h"
 #include "erasure/stripes.h"
 #include "scenarios/cluster/sim_controller.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -24,12 +25,12 @@ class CodedCostTest : public ::testing::Test {
   static constexpr uint32_t kLength = 2 * engine::kUnitBytes - 100;
   static constexpr uint64_t kStoredBytes = uint64_t{kStripes} * 7 * 2 * engine::kUnitBytes;
 
-  explicit CodedCostTest(uint32_t format = control::kLatestFormat)
+  CodedCostTest()
       : world(input, {.machines = kCode.width(),
                       .groups = 1,
                       .replicas = 3,
                       .data_bytes = 16 << 20,
-                      .format = format,
+                      .format = upgrade::kLatestFormat,
                       .fragment_bytes = 2 * engine::kUnitBytes}),
         pool(controller.add_coded_pool({.name = "coded", .code = kCode}, 0)) {
     ++world.map.epoch;

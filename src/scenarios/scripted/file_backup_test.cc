@@ -17,6 +17,7 @@
 #include "remote/testing/fake_server.h"
 #include "replica/small_or_data.h"
 #include "scenarios/cluster/cluster_test_base.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -37,7 +38,7 @@ struct FileBackupTest : ClusterTestBase {
     int stores_left = INT32_MAX;
   };
 
-  FileBackupTest() : ClusterTestBase({.data_bytes = 64 * kMiB, .format = control::kLatestFormat}) {
+  FileBackupTest() : ClusterTestBase({.data_bytes = 64 * kMiB, .format = upgrade::kLatestFormat}) {
     make_leader(machine(0));
     run(&FileBackupTest::set_up, this).value();
     directory = create({}, {"dir", Type::directory, {.mode = 02750, .gid = 5}});

@@ -10,6 +10,7 @@
 #include "replica/write_check.h"
 #include "scenarios/cluster/cluster_test_base.h"
 #include "srpc/leased_client.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -53,7 +54,7 @@ class LeasedCalls : public ClusterTestBase {
 
 class LeasedLists : public LeasedCalls {
  protected:
-  LeasedLists() : LeasedCalls({.format = control::kLatestFormat}) {}
+  LeasedLists() : LeasedCalls({.format = upgrade::kLatestFormat}) {}
 };
 
 TEST_F(LeasedLists, TheCallerLearnsOfTheSplitWhoseChunksAreOmitted) {
@@ -217,7 +218,7 @@ class OverloadedCalls : public LeasedCalls {
  protected:
   static constexpr engine::ChunkId kVolumeChunk{.bytes = {control::VersionedChunk::kTag, 1}};
 
-  explicit OverloadedCalls(uint32_t format = control::kFirstFormat) : LeasedCalls({.replicas = 0, .format = format}) {
+  OverloadedCalls() : LeasedCalls({.replicas = 0}) {
     open_on(machine(0));
     home->disk().faults().saturated = home->disk().faults().writes_hang = true;
     for (uint32_t i = 0; i < backlog.size(); ++i) {
@@ -299,7 +300,6 @@ class CheckedCalls : public OverloadedCalls {
  protected:
   static constexpr uint32_t kStepOffset = 1 << 20;
 
-  CheckedCalls() : OverloadedCalls(control::kScaleFormat) {}
   Errc run_overdue_step() {
     begin(&second, &client::Client::chunk_write, &*client, kVolumeChunk, kStepOffset, bytes(home->pool(), 4096, 'b'),
           client::CallContext{.retry_until = home->loop().now()});

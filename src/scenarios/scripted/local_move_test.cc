@@ -7,7 +7,7 @@ namespace cairn::scenarios {
 namespace {
 
 struct LocalMoveTest : ClusterTestBase {
-  LocalMoveTest() : ClusterTestBase({.format = control::kScaleFormat, .machine = {.shards = 2}}) {}
+  LocalMoveTest() : ClusterTestBase({.machine = {.shards = 2}}) {}
 
   // Copies the leader's replica, until the controller would tell that one to leave.
   void SetUp() override {

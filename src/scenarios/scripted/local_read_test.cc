@@ -1,5 +1,6 @@
 // Reads from the follower on the reader's node (replica/read_index.h).
 #include "scenarios/cluster/cluster_test_base.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -7,7 +8,7 @@ namespace {
 struct LocalRead : ClusterTestBase {
   static constexpr uint32_t kBytes = 64 << 10;
 
-  explicit LocalRead(uint32_t format = control::kLatestFormat) : ClusterTestBase({.groups = 1, .format = format}) {
+  LocalRead() : ClusterTestBase({.groups = 1, .format = upgrade::kLatestFormat}) {
     make_leader(machine(0));
     // The reader's node may have won the first election, and its client learns of the new leader from a call.
     EXPECT_EQ(read_at(machine(1)), '?');
@@ -62,15 +63,6 @@ TEST_F(LocalRead, AHungDiskDelaysOneRead) {
   for (int i = 0; i < 3; ++i) EXPECT_EQ(read_at(machine(1)), 'a');
   EXPECT_EQ(machine(1).registry().counter("client_follower_read_fallbacks_total", "").value(), 1U);
   machine(1).disk().faults() = {};
-}
-
-struct LocalReadBeforeTheFormatStep : LocalRead {
-  LocalReadBeforeTheFormatStep() : LocalRead(control::kFirstFormat) {}
-};
-
-TEST_F(LocalReadBeforeTheFormatStep, IsNotUsed) {
-  EXPECT_EQ(read_at(machine(1)), 'a');
-  EXPECT_EQ(served_by(machine(1)), 0U);
 }
 
 }  // namespace

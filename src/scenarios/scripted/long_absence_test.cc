@@ -11,8 +11,6 @@ namespace {
 
 // The third replica misses writes, and the others forget the entries.
 struct LongAbsenceTest : CatchUpTest {
-  LongAbsenceTest() : CatchUpTest(control::kScaleFormat) {}
-
   void stop_third() {
     world.sim.run_for(milliseconds(500));
     machine(2).stop(End::kill);

@@ -6,12 +6,6 @@ namespace cairn::scenarios {
 namespace {
 
 struct MapTransferTest : ClusterTestBase {
-  MapTransferTest() {
-    control::upgrade_format(world.map);
-    ++world.map.epoch;
-    world.publish_map();
-  }
-
   // On a node that doesn't run.
   void add_groups(size_t count) {
     const Id128 node{{8}};

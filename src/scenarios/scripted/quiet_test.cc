@@ -1,5 +1,4 @@
 // Quiet groups: what they cost while they are idle, and that they fail over as others do.
-#include "control/pools.h"
 #include "scenarios/cluster/cluster_test_base.h"
 
 namespace cairn::scenarios {
@@ -8,11 +7,6 @@ namespace {
 struct QuietTest : ClusterTestBase {
   explicit QuietTest(const ClusterWorld::Shape& shape = {}) : ClusterTestBase(shape) {}
 
-  void upgrade() {
-    control::upgrade_format(world.map);
-    ++world.map.epoch;
-    world.publish_map();
-  }
   bool all_are_quiet() const {
     for (uint32_t number = 0; number < world.shape.groups; ++number) {
       const engine::GroupId group(number);
@@ -62,22 +56,17 @@ struct IdleCostTest : QuietTest, ::testing::WithParamInterface<uint32_t> {
 };
 
 TEST_P(IdleCostTest, DoesNotDependOnTheNumberOfGroups) {
-  world.sim.run_for(seconds(10));
-  EXPECT_FALSE(all_are_quiet()) << "in format 1";
-  const double with_heartbeats = requests();
-  upgrade();
+  world.sim.run_for(seconds(30));
   ASSERT_TRUE(goes_quiet()) << world.describe();
   const uint64_t heartbeats = count("raft_heartbeats_total");
   const double quiet = requests();
-  std::printf("%u groups: %.1f requests a second for each node, %.1f in format 1\n", GetParam(), quiet,
-              with_heartbeats);
+  std::printf("%u groups: %.1f requests a second for each node\n", GetParam(), quiet);
   EXPECT_EQ(count("raft_heartbeats_total"), heartbeats);
   EXPECT_LE(quiet, 5.5);
 }
 INSTANTIATE_TEST_SUITE_P(Groups, IdleCostTest, ::testing::Values(3, 600));
 
 TEST_F(QuietTest, ServesReadsWithoutWakingUpAndWritesAfterItsChannelsWereClosed) {
-  upgrade();
   ASSERT_TRUE(write(1, 'a'));
   ASSERT_TRUE(goes_quiet());
   const uint64_t heartbeats = count("raft_heartbeats_total");
@@ -117,10 +106,13 @@ TEST_F(QuietTest, FailsOverAsFastAsWithHeartbeats) {
   constexpr int kRounds = 16;
   std::map<std::string, std::array<Duration, 2>> means;
   for (const bool quiet : {false, true}) {
-    if (quiet) upgrade();
     for (const auto& [name, fault] : faults) {
       for (int round = 0; round < kRounds; ++round) {
         world.sim.run_for(seconds(20) + milliseconds(static_cast<int64_t>(world.rng.below(400))));
+        if (!quiet) {
+          ASSERT_TRUE(write(1, 'a'));  // It brings the heartbeats back for two seconds.
+          world.sim.run_for(milliseconds(static_cast<int64_t>(400 + world.rng.below(400))));
+        }
         ASSERT_EQ(all_are_quiet(), quiet) << name << world.describe();
         ClusterMachine& victim = leader();
         Duration& mean = means[name].at(quiet ? 1 : 0);
@@ -138,7 +130,6 @@ TEST_F(QuietTest, FailsOverAsFastAsWithHeartbeats) {
 }
 
 TEST_F(QuietTest, NoticesAFollowerThatDiesAndGoesQuietAgainWhenItIsBack) {
-  upgrade();
   ASSERT_TRUE(goes_quiet());
   ClusterMachine& victim = follower();
   const raft::Raft& raft = leader().log(kGroup)->raft();
@@ -155,7 +146,6 @@ TEST_F(QuietTest, NoticesAFollowerThatDiesAndGoesQuietAgainWhenItIsBack) {
 }
 
 TEST_F(QuietTest, FollowsAChangeOfTheMap) {
-  upgrade();
   ASSERT_TRUE(goes_quiet());
   make_leader(follower());
   EXPECT_TRUE(goes_quiet());

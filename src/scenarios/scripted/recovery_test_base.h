@@ -5,6 +5,7 @@
 
 #include "scenarios/cluster/cluster_recovery.h"
 #include "scenarios/cluster/cluster_test_base.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 
@@ -15,7 +16,7 @@ struct RecoveryTest : ClusterTestBase {
       : ClusterTestBase({.machines = machines,
                          .groups = groups,
                          .replicas = replicas,
-                         .format = control::kLatestFormat,
+                         .format = upgrade::kLatestFormat,
                          .witnesses = true}) {}
 
   void wait(int count = 4) { world.sim.run_for(seconds(count)); }

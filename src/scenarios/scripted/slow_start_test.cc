@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "scenarios/cluster/cluster_test_base.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -11,7 +12,7 @@ namespace {
 struct SlowStartTest : ClusterTestBase {
   static constexpr uint32_t kGroups = 3;
 
-  SlowStartTest() : ClusterTestBase({.groups = kGroups, .format = control::kLatestFormat, .witnesses = true}) {}
+  SlowStartTest() : ClusterTestBase({.groups = kGroups, .format = upgrade::kLatestFormat, .witnesses = true}) {}
 
   Task<void> keep_busy() {
     for (uint32_t number = 0; co_await world.gateway_loop().sleep(milliseconds(400), background.token()); ++number) {

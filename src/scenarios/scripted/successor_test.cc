@@ -1,5 +1,4 @@
 // Failover by ranked successors. All times are simulated.
-#include "control/pools.h"
 #include "scenarios/cluster/cluster_test_base.h"
 
 namespace cairn::scenarios {
@@ -33,9 +32,6 @@ TEST_P(SuccessorTest, AWriteWaitsLittleLongerThanTheLease) {
 }
 
 TEST_P(SuccessorTest, AQuietGroupFollowsTheMap) {
-  control::upgrade_format(world.map);
-  ++world.map.epoch;
-  world.publish_map();
   ASSERT_TRUE(world.wait_until([this] { return leader().log(kGroup)->raft().is_quiet(); }, seconds(40)));
   world.sim.run_for(seconds(1));
   const Time began = world.sim.now();

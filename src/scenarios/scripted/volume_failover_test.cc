@@ -5,7 +5,6 @@
 
 #include "block/cluster/cluster_records.h"
 #include "block/gateways/gateway_numbers.h"
-#include "control/pools.h"
 #include "control/windows.h"
 #include "node/faults/fault_detector.h"
 #include "scenarios/volumes/volume_world.h"
@@ -241,12 +240,11 @@ TEST_F(VolumeFailover, NodeWithoutANumberSaysSoAndTakesARemovedNodes) {
   ASSERT_TRUE(world.cluster.sim.run(first.loop(), &block::forget_gateway, std::ref(first.node().client()), number,
                                     client::CallContext{}));
   ASSERT_EQ(*take_number(0), number);
-  for (uint8_t gateway = 1; gateway <= block::Paths::kMostGatewaysOfFormat2 - 3; ++gateway)
-    ASSERT_TRUE(take_number(gateway));
+  for (uint8_t gateway = 1; gateway <= block::Paths::kMostGateways - 3; ++gateway) ASSERT_TRUE(take_number(gateway));
   world.start(2);
   world.cluster.sim.run_for(seconds(10));
   ASSERT_EQ(world.node(2)->health().code(), Errc::no_space);
-  EXPECT_THAT(world.node(2)->health().error().message(), ::testing::HasSubstr("limit of 15"));
+  EXPECT_THAT(world.node(2)->health().error().message(), ::testing::HasSubstr("limit of 255"));
   EXPECT_TRUE(world.cluster.sim.run(world.cluster.machines[2]->loop(), &VolumeNode::admin, world.node(2),
                                     std::string("snapshot v s")));
 
@@ -366,16 +364,11 @@ TEST_F(SlowCommits, OneElectionReplacesADeadManagerWhileRequestsWait) {
   EXPECT_EQ(world.node(1)->drops() + world.node(2)->drops(), 0U);
 }
 
-TEST(ManyGateways, AllNodesServeAfterTheFormatStepAndSurviveTheManager) {
+TEST(ManyGateways, AllNodesServeAndSurviveTheManager) {
   const uint32_t nodes = 24;
   mem::Arena arena = *mem::Arena::create((size_t{8} << 20) * (nodes + 1));
   const RunInput input{.seed = 3, .arena = arena};
   VolumeWorld world{input, {.machines = nodes, .groups = 2, .data_bytes = uint64_t{8} << 20}};
-  EXPECT_FALSE(world.wait_until_served(seconds(5)));
-  for (uint32_t number = 0; number < nodes; ++number) EXPECT_LE(world.node(number)->number(), 15);
-  control::upgrade_format(world.cluster.map);
-  ++world.cluster.map.epoch;
-  world.cluster.publish_map();
   ASSERT_TRUE(world.wait_until_served(seconds(60)));
   ASSERT_TRUE(world.call(nodes - 1, VolumeWorld::admin("create v")));
 
@@ -393,7 +386,7 @@ TEST(ManyGateways, AllNodesServeAfterTheFormatStepAndSurviveTheManager) {
 TEST(VolumePaths, FollowTheLeaderThroughARebalanceAndAFailover) {
   mem::Arena arena = *mem::Arena::create(kArenaBytes);
   const RunInput input{.seed = 3, .arena = arena};
-  VolumeWorld world{input, {.machines = 3, .groups = 2, .format = control::kScaleFormat}};
+  VolumeWorld world{input, {.machines = 3, .groups = 2}};
   ASSERT_TRUE(world.wait_until_served(seconds(30)));
   ASSERT_TRUE(world.call(1, VolumeWorld::admin("create v 1")));
   const auto window = world.node(1)->volume("v")->window();

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/reason.h"
 #include "scenarios/runner/run_outcome.h"
 #include "scenarios/srpc/srpc_world.h"
 
@@ -139,7 +140,7 @@ void World::judge(uint64_t number, const Result<srpc::Message<WorkBody>>& reply,
 }
 
 void World::judge_lost(uint64_t number, const Error& error) {
-  const bool forgotten = error.message().find("has forgotten") != std::string::npos;
+  const bool forgotten = error.reason() == Reason::outcome_forgotten;
   coverage_.hit(forgotten ? "srpc.sequence_forgotten" : "srpc.sequence_lost");
   check_.that(forgotten || plan_.ends_servers(), "call {} was lost with its connection: {}", number, error.to_string());
 }

@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "control/pools.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
 #include "scenarios/cluster/cluster_troubles.h"
@@ -21,6 +20,7 @@ ClusterWorld::Shape draw_version_shape(const RunInput& input) {
           .replicas = 3,
           .data_bytes = uint64_t{8} << 20,
           .checkpoint_interval = rng.chance(1, 3) ? milliseconds(300) : seconds(30),
+          .format = draw_format(input),
           .machine = MachineShape::draw(input)};
 }
 
@@ -179,12 +179,7 @@ RunOutcome VersionScenario::run() {
   }
   if (world_.rng.chance(1, 3)) world_.net.set_faults({.delay_max = milliseconds(2)});
   world_.bucket_worker = {.lifecycle_interval = milliseconds(400), .caller = &workload_};
-  if (world_.input.seed % 8 < 4) {
-    control::upgrade_format(world_.map);
-    ++world_.map.epoch;
-    world_.publish_map();
-    world_.bucket_worker->index_limits.versions = 2 + world_.rng.below(12);
-  }
+  if (world_.input.seed % 8 < 4) world_.bucket_worker->index_limits.versions = 2 + world_.rng.below(12);
   world_.shape.machine.count_in(world_.coverage);
   troubles_.prepare();
   world_.start();

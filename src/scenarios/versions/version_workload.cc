@@ -294,10 +294,6 @@ Task<Result<void>> VersionWorkload::usage_matches(Access access) {
     for (const object::PartInfo& part : found.parts) listed.upload_bytes += static_cast<int64_t>(part.size);
   }
   CO_TRY(const object::Usage counted, co_await access.store().usage(kBucket, access.context));
-  if (!counts_all_uploads_) {
-    listed.uploads = std::min(listed.uploads, counted.uploads);
-    listed.upload_bytes = std::min(listed.upload_bytes, counted.upload_bytes);
-  }
   CO_TRY(const uint64_t ranges, co_await access.store().index_ranges(kBucket, access.context));
   if (ranges > 1) world_.coverage.hit("versions.index_split");
   CO_TRY(const auto current, co_await access.store().list(kBucket, {}, access.context));

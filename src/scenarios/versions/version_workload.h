@@ -59,8 +59,6 @@ class VersionWorkload final : public object::HttpCaller {
   object::Retention draw_retention();
 
   ClusterWorld& world_;
-  // Uploads from before the format step aren't in the bucket's usage.
-  const bool counts_all_uploads_ = world_.map.format >= control::kRecoveryFormat;
   VersionModel model_;
   const bool object_lock_;
   object::DefaultRetention default_retention_;

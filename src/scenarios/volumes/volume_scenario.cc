@@ -5,10 +5,10 @@
 #include <optional>
 #include <vector>
 
-#include "control/pools.h"
 #include "scenarios/guests/guest_workload.h"
 #include "scenarios/runner/run_outcome.h"
 #include "scenarios/volumes/volume_hosts.h"
+#include "upgrade/formats.h"
 
 namespace cairn::scenarios {
 namespace {
@@ -16,14 +16,14 @@ namespace {
 struct VolumePlan {
   uint32_t machines = 3;
   bool overlapping = false;  // faults don't wait until the cluster has recovered from the last one
-  bool guest = false;        // it needs cluster format 3
-  uint32_t format = control::kFirstFormat;
+  bool guest = false;
+  uint32_t format = upgrade::kLatestFormat;
   MachineShape machine{};
 
   static VolumePlan draw(const RunInput& input) {
     SeededRng rng(input.seed);
     VolumePlan plan{.machines = rng.chance(1, 4) ? 5U : 3U, .overlapping = rng.chance(1, 2), .guest = rng.chance(1, 2)};
-    if (plan.guest || rng.chance(1, 2)) plan.format = draw_recent_format(input);
+    plan.format = draw_format(input);
     plan.machine = MachineShape::draw(input);
     return plan;
   }
@@ -74,8 +74,8 @@ uint32_t VolumeScenario::pick_victim() {
 // The nodes learn of the new format one after another, while hosts write.
 void VolumeScenario::maybe_upgrade() {
   ClusterWorld& cluster = world_.cluster;
-  if (cluster.map.format != control::kRecoveryFormat || !rng_.chance(1, 3)) return;
-  control::upgrade_format(cluster.map);
+  if (upgrade::is_stepped(cluster.map) || !rng_.chance(1, 3)) return;
+  upgrade::take_step(cluster.map);
   ++cluster.map.epoch;
   for (const auto& machine : cluster.machines) {
     sim_.run_for(up_to(200));

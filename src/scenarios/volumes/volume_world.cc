@@ -95,7 +95,7 @@ VolumeWorld::Command VolumeWorld::admin(std::string command) {
 }
 
 VolumeWorld::Command VolumeWorld::create(const std::string& volume) {
-  if (cluster.map.format < control::kScaleFormat || cluster.rng.chance(1, 3)) return admin("create " + volume);
+  if (cluster.rng.chance(1, 3)) return admin("create " + volume);
   return admin("create " + volume + " " + std::to_string(1 + cluster.rng.below(3)));
 }
 

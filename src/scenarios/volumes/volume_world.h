@@ -47,7 +47,7 @@ class VolumeWorld {
   static Command compare_and_write(std::string volume, uint32_t slot, uint64_t expected, uint64_t value);
   static Command reserve(std::string volume, block::ReservationCommand command);
   static Command admin(std::string command);
-  // With a random width, if the format allows.
+  // Mostly with a random width.
   Command create(const std::string& volume);
   // A split that brings a volume nearer to its width. The scenario makes it, so that faults can meet it.
   struct Widening {
