@@ -1,7 +1,6 @@
 // cairn: the command line of a Cairn cluster.
 #include <curl/curl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -27,6 +26,7 @@
 #include "cli/stop_signals.h"
 #include "cli/tokens.h"
 #include "cli/users/commands.h"
+#include "system/terminal.h"
 #include "version/build_version.h"
 
 namespace cairn::cli {
@@ -185,7 +185,7 @@ int run(int argc, char** argv) {
   Session session{AdminClient(locate, *timeout), json, Style::for_standard_output()};
   session.client.add_to_requests(additions);
   session.agreed = yes;
-  session.asks = !yes && !json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
+  session.asks = !yes && !json && system::is_terminal(stdin) && system::is_terminal(stderr);
   const auto text = chosen(session);
   if (!text) {
     report(text.error(), json);

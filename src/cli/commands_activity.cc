@@ -1,6 +1,5 @@
 // volume stats, volume limit.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -11,6 +10,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -88,7 +88,7 @@ Outcome watch(const Session& session, const Watch& wanted) {
         session.json ? rates.dump(wanted.forever ? -1 : 2) + "\n" : render_rates(rates, session.style);
     if (!wanted.forever) return text;
     // A screen that stays where it is; a line after the other for whoever reads it from a pipe.
-    const bool screen = !session.json && ::isatty(STDOUT_FILENO) == 1;
+    const bool screen = !session.json && system::is_terminal(stdout);
     fmt::print("{}{}", screen ? "\x1b[H\x1b[J" : "", text);
     if (std::fflush(stdout) != 0) return "";  // nobody reads it any more
     before = std::move(after);

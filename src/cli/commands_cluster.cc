@@ -12,8 +12,8 @@
 #include "cli/commands.h"
 #include "cli/input.h"
 #include "cli/pools.h"
-#include "cli/progress_line.h"
 #include "cli/recovery.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -72,7 +72,7 @@ std::string waiting_text(const json& health) {
 Outcome check_health(Session& session, const std::string& wait_text) {
   const auto wait = option_value("--wait", parse_duration(wait_text));
   if (!wait) return std::unexpected(wait.error());
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   for (BlockingBackoff backoff({kHealthPause}, *wait);;) {
     const auto answer = session.client.get("/v1/health");
     // The node may be starting.

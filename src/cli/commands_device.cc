@@ -1,6 +1,5 @@
 // device list, add, drain, remove, check.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -19,6 +18,7 @@
 #include "cli/losses.h"
 #include "cli/other_nodes.h"
 #include "cli/salvage.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -87,7 +87,7 @@ Duration grace_for_drain_problem(const json& drain) { return is_set(drain, "awai
 // Until the device is empty. On a terminal with a bar, which goes to standard error, like everything that isn't the
 // answer.
 Outcome follow_drain(const Session& session, const std::string& id, const std::string& path, const std::string& node) {
-  const bool live = !session.json && ::isatty(STDERR_FILENO) == 1;
+  const system::ProgressLine progress(!session.json);
   const SystemClock clock;
   Time blocked_since = Time::never();
   uint64_t first_left = 0;
@@ -96,7 +96,7 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
     if (!device) return std::unexpected(device.error());
     const json drain = drain_of(*device);
     first_left = std::max(first_left, number_of(drain, "left_bytes"));
-    if (live) fmt::print(stderr, "\r\033[K{}", progress_line(*device, first_left));
+    progress.show(progress_line(*device, first_left));
     if (number_of(*device, "groups") == 0) break;
     if (text_of(*device, "state") == "active") {
       return std::unexpected(Failure{Exit::error, "cancelled", fmt::format("draining {} was stopped", path)});
@@ -104,13 +104,11 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
     const std::string problem = text_of(drain, "problem");
     blocked_since = problem.empty() ? Time::never() : std::min(blocked_since, clock.now());
     if (!problem.empty() && clock.now() >= blocked_since + grace_for_drain_problem(drain)) {
-      if (live) fmt::print(stderr, "\n");
       return std::unexpected(
           Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)});
     }
     std::this_thread::sleep_for(kLook);
   }
-  if (live) fmt::print(stderr, "\r\033[K");
   if (session.json) return json({{"id", id}, {"path", path}, {"drained", true}}).dump(2) + "\n";
   return fmt::format("{} is empty: cairn device remove {}\n", path, id.substr(0, 8));
 }

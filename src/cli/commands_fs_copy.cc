@@ -6,7 +6,7 @@
 #include "base/units.h"
 #include "cli/backup/options.h"
 #include "cli/file_systems.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -51,7 +51,7 @@ Printed copy_file_system(Session& session, json given) {
   if (const auto checked = check_copy_source(session, source); !checked) return std::unexpected(checked.error());
   const auto is_new = prepare_copy_destination(session, given);
   if (!is_new) return std::unexpected(is_new.error());
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   for (;;) {
     auto part = session.client.post(file_system_path(name) + "/copy", json{{"source", source}});
     if (!part) {

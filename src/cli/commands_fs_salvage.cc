@@ -10,7 +10,7 @@
 #include "base/units.h"
 #include "cli/confirm_plan.h"
 #include "cli/file_systems.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -64,7 +64,7 @@ std::string render_salvaged_files(const json& report, const Style& style) {
 AdminClient::Answer salvage_with_progress(const Session& session, const std::string& path, const json& body,
                                           uint64_t total_bytes) {
   if (session.json) return session.client.post(path, body);
-  const ProgressLine progress(true);
+  const system::ProgressLine progress(true);
   auto response = std::async(std::launch::async, [&] { return session.client.post(path, body); });
   while (response.wait_for(std::chrono::seconds(1)) != std::future_status::ready) {
     const auto destination = session.client.get(file_system_path(text_of(body, "destination")));

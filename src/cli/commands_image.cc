@@ -1,8 +1,6 @@
 // volume import, volume export.
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <cstdio>
 #include <filesystem>
 #include <memory>
 
@@ -17,6 +15,7 @@
 #include "cli/image_checks.h"
 #include "cli/initiators.h"
 #include "cli/stop_signals.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -36,21 +35,18 @@ struct ImageOptions {
 
 // On a terminal a bar, which goes to standard error, like everything that isn't the answer.
 std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& arguments, const IscsiDisk& volume) {
-  const bool live = ::isatty(STDERR_FILENO) == 1;
+  const system::ProgressLine progress(true);
   const Time began = SystemClock().now();
-  const auto show = [=](double percent) {
-    if (!live) return;
+  const auto show = [&](double percent) {
     std::string line = bar(static_cast<uint64_t>(percent * 100), 10'000, 30);
     const Duration passed = SystemClock().now() - began;
     if (percent >= 1 && passed > seconds(2)) {
       const double left = static_cast<double>(passed.ns) * (100 - percent) / percent;
       line += fmt::format("  {} to go", format_duration(Duration{static_cast<int64_t>(left)}));
     }
-    // fmt::print would throw once the terminal has hung up.
-    std::fputs(("\r\033[K" + line).c_str(), stderr);
+    progress.show(line);
   };
   auto done = copy_image(arguments, volume.secret, show);
-  if (live) std::fputs("\r\033[K", stderr);
   if (!done && has_stop_signal()) return std::unexpected(Failure{Exit::error, "cancelled", "the copy was interrupted"});
   return done;
 }

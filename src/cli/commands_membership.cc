@@ -9,7 +9,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/losses.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -55,7 +55,7 @@ std::string obstacle_of(const json& health, const json& node) {
 
 // Until the node has no replicas, or with `removed`, is out of the cluster.
 std::expected<void, Failure> follow_departure(const Session& session, const std::string& id, bool removed) {
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   const SystemClock clock;
   const Time began = clock.now();
   const bool is_own = text_of(session.client.get("/v1/status").value_or(json::object()), "node_id") == id;

@@ -11,7 +11,7 @@
 #include "cli/commands.h"
 #include "cli/input.h"
 #include "cli/object_settings.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -107,7 +107,7 @@ std::string render_replication_list(const json& answer, const Style& style) {
 }
 
 AdminClient::Answer follow_replication(Session& session, const std::string& path, bool pulls, json status) {
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   std::string last_obstacle;
   uint64_t most_pending = 1;
   for (int errors = 0;;) {

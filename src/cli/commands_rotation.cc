@@ -9,7 +9,7 @@
 #include "base/printable.h"
 #include "cli/commands.h"
 #include "cli/input.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -74,7 +74,7 @@ Outcome rotate_cluster_keys(Session& session, const RotationArguments& given) {
   }
   const json body = {
       {"without", given.without}, {"force", given.force}, {"revoke_s3", given.revoke_s3}, {"keep_s3", given.keep_s3}};
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   AdminClient client = session.client;
   bool has_begun_one = false;
   for (std::string phase;;) {

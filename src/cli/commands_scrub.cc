@@ -1,6 +1,5 @@
 // check scrub: everything on the devices against its checksum.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -14,6 +13,7 @@
 #include "cli/follow.h"
 #include "cli/input.h"
 #include "cli/other_nodes.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -69,14 +69,13 @@ std::string state_of_scrub(const json& answer) {
 
 // Until no pass that was asked for is under way. On a terminal the progress is shown meanwhile.
 AdminClient::Answer follow(Session& session, const std::string& node, AdminClient::Answer answer) {
-  const bool show = isatty(STDERR_FILENO) == 1;
+  const system::ProgressLine line(true);
   const uint64_t passes = answer ? number_of(*answer, "passes") : 0;
   answer = follow_status(session.client, path_at(node, "/check/scrub"), milliseconds(500), std::move(answer),
-                         [show](const nlohmann::json& status) {
-                           if (show && is_under_way(status)) fmt::print(stderr, "\r\x1b[K{}", progress(status));
+                         [&line](const nlohmann::json& status) {
+                           if (is_under_way(status)) line.show(progress(status));
                            return is_under_way(status);
                          });
-  if (show) fmt::print(stderr, "\r\x1b[K");
   if (!answer) return answer;
   const auto status = session.client.get(path_at(node, "/status"));
   if (!status) return status;

@@ -1,6 +1,5 @@
 // share list, create, show, remove, allow, revoke; user password.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <functional>
 #include <memory>
@@ -11,6 +10,7 @@
 #include "cli/object_settings.h"
 #include "cli/shares.h"
 #include "cli/users/options.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -111,7 +111,7 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
     });
   }
   // Nobody should type a password for a user that doesn't exist.
-  if (::isatty(STDIN_FILENO) == 1) {
+  if (system::is_terminal(stdin)) {
     if (const auto user = session.client.get(user_path); !user) return std::unexpected(user.error());
   }
   const auto password = read_password("Password: ", true);

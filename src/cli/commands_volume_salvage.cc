@@ -12,7 +12,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/confirm_plan.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -92,7 +92,7 @@ AdminClient::Answer run_salvage_steps(const Session& session, const std::string&
   auto step = session.client.post(path, body);
   if (!step && step.error().code == "already_exists") step.error().message += "; name a new one with --to";
   if (!step) return step;
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   report["destination"] = body["destination"];
   report["corrupt_offsets"] = json::array();
   while (step->contains("position")) {

@@ -9,7 +9,7 @@
 #include "base/units.h"
 #include "cli/follow.h"
 #include "cli/object_settings.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -55,7 +55,7 @@ std::expected<std::string, Failure> convert_bucket(Session& session, const Conve
     return !is_set(part_of(bucket, "conversion"), "finished");
   };
   if (answer && given.wait && is_converting(*answer)) {
-    const ProgressLine progress(!session.json);
+    const system::ProgressLine progress(!session.json);
     const auto bucket =
         follow_status(session.client, path, kConversionPause, session.client.get(path), [&](const nlohmann::json& now) {
           progress.show(conversion_text(now));

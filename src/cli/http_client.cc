@@ -3,10 +3,7 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <memory>
-
-#include "base/local_user.h"
+#include <utility>
 #include "base/printable.h"
 #include "base/typed_text.h"
 
@@ -14,46 +11,11 @@ namespace cairn::cli {
 namespace {
 
 constexpr size_t kMaxBodyBytes = size_t{64} << 20;
-constexpr long kConnectTimeoutMs = 5'000;
+constexpr Duration kConnectTimeout = seconds(5);
 
-size_t append_body(char* data, size_t size, size_t count, void* body) {
-  auto& text = *static_cast<std::string*>(body);
-  const size_t bytes = size * count;
-  if (text.size() + bytes > kMaxBodyBytes) return 0;  // curl takes this for an error and stops
-  text.append(data, bytes);
-  return bytes;
-}
-
-struct CurlCleanup {
-  void operator()(CURL* curl) const { curl_easy_cleanup(curl); }
-  void operator()(curl_slist* list) const { curl_slist_free_all(list); }
-};
-
-// When a node stops, any user of its machine can take its port. Without TLS, only the kernel can tell who has.
-struct ListenerCheck {
-  static int note_socket(void* check, curl_socket_t socket, curlsocktype /*purpose*/) {
-    static_cast<ListenerCheck*>(check)->sockets.push_back(socket);
-    return CURL_SOCKOPT_OK;
-  }
-
-  static int before_request(void* check, char* server, char* own, int /*server_port*/, int /*own_port*/) {
-    const bool is_local = std::string_view(server) == own || std::string_view(server).starts_with("127.");
-    const auto& self = *static_cast<const ListenerCheck*>(check);
-    const auto is_node = [&self](int socket) {
-      const std::optional<uid_t> user = listening_user(socket);
-      return user && (is_root_or_self(user) || std::ranges::count(self.node_users, *user) > 0);
-    };
-    // libcurl has closed the sockets of the addresses that it does not use.
-    return !is_local || std::ranges::any_of(self.sockets, is_node) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
-  }
-
-  std::vector<uid_t> node_users;
-  std::vector<int> sockets{};
-};
-
-Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail) {
-  const std::string why = detail[0] != '\0' ? detail : curl_easy_strerror(code);
-  switch (code) {
+Failure failure_of(const system::HttpFailure& failure, const HttpRequest& request) {
+  const std::string& why = failure.detail;
+  switch (failure.code) {
     case CURLE_COULDNT_CONNECT:
     case CURLE_COULDNT_RESOLVE_HOST: {
       const std::string cause = fmt::format("no node responds at {} ({})", request.url, why);
@@ -80,6 +42,8 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
                           request.url, why)};
     case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
       return {Exit::error, kUntrusted, fmt::format("{} has another certificate than the node's", request.url)};
+    case CURLE_NOT_BUILT_IN:
+      return {Exit::error, "unsupported", "this libcurl can't pin a certificate; use --ca-file"};
     case CURLE_SSL_CACERT_BADFILE:
       return {Exit::usage, "invalid_argument",
               fmt::format("can't read CA certificates ({}); --ca-file or CAIRN_CA_FILE must name a PEM file", why)};
@@ -99,65 +63,25 @@ Failure failure_of(CURLcode code, const HttpRequest& request, const char* detail
 }  // namespace
 
 std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
-  const std::unique_ptr<CURL, CurlCleanup> curl(curl_easy_init());
-  if (!curl) return std::unexpected(Failure{Exit::error, "unknown", "can't initialize libcurl"});
-  HttpResponse response;
-  char detail[CURL_ERROR_SIZE] = "";
-  const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl.get(), option, value); };
-  set(CURLOPT_URL, request.url.c_str());
-  set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  set(CURLOPT_PROTOCOLS_STR, "http,https");
-  // Otherwise the policy of a user named "." would be the user named "policy".
-  set(CURLOPT_PATH_AS_IS, 1L);
-  set(CURLOPT_NOSIGNAL, 1L);
-  // A proxy of the environment is for the world outside; a bearer token isn't.
-  set(CURLOPT_NOPROXY, "*");
-  if (!request.pin.empty()) {
-    // libcurl checks a pin also when it verifies nothing else.
-    if (curl_easy_setopt(curl.get(), CURLOPT_PINNEDPUBLICKEY, request.pin.c_str()) != CURLE_OK) {
-      return std::unexpected(
-          Failure{Exit::error, "unsupported", "this libcurl can't pin a certificate; use --ca-file"});
-    }
-    set(CURLOPT_SSL_VERIFYPEER, 0L);
-    set(CURLOPT_SSL_VERIFYHOST, 0L);
-  } else if (!request.ca_file.empty()) {
-    set(CURLOPT_CAINFO, request.ca_file.c_str());
-    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  }
-  ListenerCheck check{request.node_users.value_or(std::vector<uid_t>())};
-  if (request.node_users && !lower_case(request.url).starts_with("https://")) {
-    set(CURLOPT_SOCKOPTFUNCTION, &ListenerCheck::note_socket);
-    set(CURLOPT_SOCKOPTDATA, &check);
-    set(CURLOPT_PREREQFUNCTION, &ListenerCheck::before_request);
-    set(CURLOPT_PREREQDATA, &check);
-  }
-  set(CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
-  set(CURLOPT_TIMEOUT_MS, static_cast<long>(request.timeout.ms()));
-  set(CURLOPT_ERRORBUFFER, static_cast<char*>(detail));
-  set(CURLOPT_WRITEFUNCTION, &append_body);
-  set(CURLOPT_WRITEDATA, &response.body);
-
-  std::unique_ptr<curl_slist, CurlCleanup> headers;
-  const auto add_header = [&](const std::string& header) {
-    headers.reset(curl_slist_append(headers.release(), header.c_str()));
-  };
-  if (!request.bearer_token.empty()) add_header("Authorization: Bearer " + request.bearer_token);
-  if (!request.user.empty()) add_header("X-Cairn-User: " + printable(request.user));
-  if (!request.idempotency_key.empty()) add_header("Idempotency-Key: " + printable(request.idempotency_key));
-  if (!request.json_body.empty()) {
-    add_header("Content-Type: application/json");
-    set(CURLOPT_POSTFIELDS, request.json_body.c_str());
-    set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request.json_body.size()));
-  } else if (request.method == "POST") {
-    set(CURLOPT_POSTFIELDS, "");
-    set(CURLOPT_POSTFIELDSIZE, 0L);
-  }
-  set(CURLOPT_HTTPHEADER, headers.get());
-
-  const CURLcode code = curl_easy_perform(curl.get());
-  if (code != CURLE_OK) return std::unexpected(failure_of(code, request, detail));
-  curl_easy_getinfo(curl.get(), CURLINFO_RESPONSE_CODE, &response.status);
-  return response;
+  system::HttpRequest sent{.url = request.url,
+                           .method = request.method,
+                           .response_bytes_max = kMaxBodyBytes,
+                           .timeout = request.timeout,
+                           .connect_timeout = kConnectTimeout,
+                           // Otherwise the policy of a user named "." would be the user named "policy".
+                           .keeps_dot_segments = true,
+                           .pin = request.pin,
+                           .ca_file = request.ca_file};
+  if (!lower_case(request.url).starts_with("https://")) sent.local_listeners = request.node_users;
+  if (!request.bearer_token.empty()) sent.headers.push_back("Authorization: Bearer " + request.bearer_token);
+  if (!request.user.empty()) sent.headers.push_back("X-Cairn-User: " + printable(request.user));
+  if (!request.idempotency_key.empty())
+    sent.headers.push_back("Idempotency-Key: " + printable(request.idempotency_key));
+  if (!request.json_body.empty()) sent.headers.emplace_back("Content-Type: application/json");
+  if (!request.json_body.empty() || request.method == "POST") sent.body = request.json_body;
+  auto response = system::HttpClient().send(sent);
+  if (!response) return std::unexpected(failure_of(response.error(), request));
+  return *std::move(response);
 }
 
 }  // namespace cairn::cli

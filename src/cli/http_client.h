@@ -1,4 +1,4 @@
-// A blocking HTTP client for one request at a time (libcurl).
+// One request to the admin API, and what its failure means to the user.
 #pragma once
 
 #include <sys/types.h>
@@ -11,6 +11,7 @@
 
 #include "base/time.h"
 #include "cli/outcome.h"
+#include "system/http_client.h"
 
 namespace cairn::cli {
 
@@ -27,10 +28,7 @@ struct HttpRequest {
   std::optional<std::vector<uid_t>> node_users{};  // see Target
 };
 
-struct HttpResponse {
-  long status = 0;
-  std::string body;
-};
+using system::HttpResponse;
 
 // The code of a failure to verify the server, to which nothing has been sent then.
 inline constexpr const char* kUntrusted = "untrusted_certificate";

@@ -6,18 +6,12 @@
 #include <cstdio>
 #include <cstring>
 #include <iostream>
-#include <nlohmann/json.hpp>
 
 #include "base/printable.h"
 #include "base/typed_text.h"
+#include "base/utf8.h"
 
 namespace cairn::cli {
-
-bool is_utf8_text(const std::string& text) {
-  using Handler = nlohmann::json::error_handler_t;
-  const nlohmann::json value = text;
-  return value.dump(-1, ' ', false, Handler::ignore) == value.dump(-1, ' ', false, Handler::replace);
-}
 
 std::expected<std::string, Failure> read_text(const std::string& path, size_t max_bytes) {
   const bool is_stdin = path == "-";
@@ -35,7 +29,7 @@ std::expected<std::string, Failure> read_text(const std::string& path, size_t ma
   // Editors on Windows write a byte order mark.
   if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);
   if (trim_blanks(text).empty()) return failure("invalid_argument", "it is empty");
-  if (!is_utf8_text(text)) return failure("invalid_argument", "it is not text in UTF-8");
+  if (!is_utf8(text)) return failure("invalid_argument", "it is not text in UTF-8");
   return text;
 }
 

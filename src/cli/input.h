@@ -10,8 +10,6 @@
 
 namespace cairn::cli {
 
-bool is_utf8_text(const std::string& text);
-
 // The file's content; "-" is standard input. It must be UTF-8, and neither blank nor longer than `max_bytes`.
 std::expected<std::string, Failure> read_text(const std::string& path, size_t max_bytes);
 

@@ -1,13 +1,14 @@
 #include "cli/output.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
 
+#include <fmt/chrono.h>
 #include "base/assert.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -38,7 +39,7 @@ std::string environment(const char* name) {
 }  // namespace
 
 Style Style::for_standard_output() {
-  return Style(::isatty(STDOUT_FILENO) == 1 && environment("NO_COLOR").empty() && environment("TERM") != "dumb");
+  return Style(system::is_terminal(stdout) && environment("NO_COLOR").empty() && environment("TERM") != "dumb");
 }
 
 std::string Style::operator()(Tone tone, std::string_view text) const {
@@ -94,9 +95,7 @@ std::string local_time(int64_t unix_ns) {
   const auto when = static_cast<std::time_t>(unix_ns / 1'000'000'000);
   std::tm broken_down{};
   if (::localtime_r(&when, &broken_down) == nullptr) return "";
-  char text[32];
-  const size_t size = std::strftime(text, sizeof text, "%Y-%m-%d %H:%M", &broken_down);
-  return {text, size};
+  return fmt::format("{:%Y-%m-%d %H:%M}", broken_down);
 }
 
 }  // namespace cairn::cli

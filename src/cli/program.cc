@@ -3,39 +3,29 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <utility>
 
+#include "base/fd.h"
 #include "cli/stop_signals.h"
+#include "system/spawn.h"
 
 namespace cairn::cli {
 namespace {
 
-class Pipe {
- public:
+struct Pipe {
   Pipe() {
-    if (::pipe2(ends_.data(), O_CLOEXEC) != 0) ends_ = {-1, -1};
+    std::array<int, 2> ends{};
+    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return;
+    read_end = Fd(ends[0]);
+    write_end = Fd(ends[1]);
   }
-  ~Pipe() {
-    for (const int end : ends_) {
-      if (end >= 0) ::close(end);
-    }
-  }
-  Pipe(const Pipe&) = delete;
-  Pipe& operator=(const Pipe&) = delete;
 
-  int read_end() const { return ends_[0]; }
-  int write_end() const { return ends_[1]; }
-  void close_write_end() { ::close(std::exchange(ends_[1], -1)); }
-
- private:
-  std::array<int, 2> ends_{};
+  Fd read_end;
+  Fd write_end;
 };
 
 Failure failure_to_run(int error, const std::string& program) {
@@ -58,29 +48,18 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
                                                const std::function<void(std::string_view)>& output, int input) {
   Pipe out;
   Pipe err;
-  if (out.read_end() < 0 || err.read_end() < 0) return std::unexpected(failure_to_run(errno, arguments.front()));
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  if (input >= 0) ::posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-  ::posix_spawn_file_actions_adddup2(&actions, out.write_end(), STDOUT_FILENO);
-  ::posix_spawn_file_actions_adddup2(&actions, err.write_end(), STDERR_FILENO);
-  std::vector<char*> argv;
-  argv.reserve(arguments.size() + 1);
-  // posix_spawn() takes char* for historical reasons and writes nothing.
-  for (const std::string& argument : arguments) argv.push_back(const_cast<char*>(argument.c_str()));
-  argv.push_back(nullptr);
-  pid_t child = 0;
-  const int error = ::posix_spawnp(&child, argv.front(), &actions, nullptr, argv.data(), environ);
-  ::posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) return std::unexpected(failure_to_run(error, arguments.front()));
-  set_child_to_stop(child);
-  out.close_write_end();
-  err.close_write_end();
+  if (!out.read_end || !err.read_end) return std::unexpected(failure_to_run(errno, arguments.front()));
+  const auto child =
+      system::spawn(arguments, {.input = input, .output = out.write_end.get(), .errors = err.write_end.get()});
+  if (!child) return std::unexpected(failure_to_run(child.error(), arguments.front()));
+  set_child_to_stop(*child);
+  out.write_end.reset();
+  err.write_end.reset();
 
   ProgramEnd end;
   const auto note_error = [&end](std::string_view piece) { end.errors += piece; };
-  std::array<pollfd, 2> open{
-      {{.fd = out.read_end(), .events = POLLIN, .revents = 0}, {.fd = err.read_end(), .events = POLLIN, .revents = 0}}};
+  std::array<pollfd, 2> open{{{.fd = out.read_end.get(), .events = POLLIN, .revents = 0},
+                              {.fd = err.read_end.get(), .events = POLLIN, .revents = 0}}};
   while (open[0].fd >= 0 || open[1].fd >= 0) {
     if (::poll(open.data(), open.size(), -1) < 0) {
       if (errno == EINTR) continue;
@@ -90,10 +69,7 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
     if (open[1].revents != 0 && !read_piece(open[1].fd, note_error)) open[1].fd = -1;
   }
   set_child_to_stop(0);
-  int status = 0;
-  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  end.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  end.exit_code = system::wait_for_exit(*child);
   return end;
 }
 

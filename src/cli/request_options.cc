@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/input.h"
+#include "base/utf8.h"
 
 namespace cairn::cli {
 namespace {
@@ -60,7 +60,7 @@ void add_initial_labels(CLI::App& command, RequestAdditions& additions) {
       ->type_name("NAME=VALUE")
       ->take_all()
       ->check([](const std::string& pair) {
-        return std::string(pair.contains('=') && is_utf8_text(pair) ? "" : "write NAME=VALUE, in UTF-8");
+        return std::string(pair.contains('=') && is_utf8(pair) ? "" : "write NAME=VALUE, in UTF-8");
       });
 }
 

@@ -7,7 +7,7 @@
 
 #include "cli/follow.h"
 #include "cli/other_nodes.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 
@@ -30,7 +30,7 @@ bool reports_parity_mismatch(const json& health) {
 }  // namespace
 
 std::expected<json, Failure> salvage_device(const Session& session, const std::string& node, const std::string& path) {
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   const std::string route = path_at(node, "/salvage");
   auto status = session.client.post(route, {{"path", path}});
   // The node resolves the id of a device.

@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <ctime>
 #include <functional>
 #include <tuple>
 
+#include <fmt/chrono.h>
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
 
@@ -77,13 +76,7 @@ void add_warning(ChosenBackup& chosen, std::string_view text) {
 
 }  // namespace
 
-std::string date_text(int64_t unix_ns) {
-  const std::time_t unix_s = unix_ns / seconds(1).ns;
-  std::tm date{};
-  ::gmtime_r(&unix_s, &date);
-  std::array<char, 32> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &date)};
-}
+std::string date_text(int64_t unix_ns) { return fmt::format("{:%FT%TZ}", fmt::gmtime(unix_ns / seconds(1).ns)); }
 
 ChosenBackups choose_newest(std::vector<BackupInfo> backups) {
   std::ranges::sort(backups, std::greater(), &backup::restore_rank);

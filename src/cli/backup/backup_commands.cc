@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/utf8.h"
 #include "cli/backup/jobs.h"
 #include "cli/backup/options.h"
 #include "cli/input.h"
@@ -37,7 +38,7 @@ Printed restore_backup(Session& session, json body) {
     return wrong_usage("give --as NAME for a new volume or file system, or --into FS --directory DIR");
   if (body.value("directory", "/").empty()) return wrong_usage("--directory must name a new directory");
   for (const json& path : list_of(body, "paths")) {
-    if (!is_utf8_text(path.get<std::string>()))
+    if (!is_utf8(path.get<std::string>()))
       return wrong_usage("--path is not text in UTF-8; restore its directory, or use cairn backup extract");
   }
   return run_job_on(session, std::move(body), "backups", "id", "restore");

@@ -10,7 +10,7 @@
 #include "base/units.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/options.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -47,7 +47,7 @@ std::string job_progress_text(const json& job) {
 AdminClient::Answer wait_for_job(const Session& session, AdminClient::Answer job, bool beyond_standby) {
   if (!job) return job;
   const SystemClock clock;
-  const ProgressLine line(!session.json);
+  const system::ProgressLine line(!session.json);
   Time last_response = clock.now();
   auto pause = kFirstJobPause;
   while (is_job_active(*job) || (beyond_standby && text_of(*job, "state") == "standby")) {

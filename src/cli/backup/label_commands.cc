@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/utf8.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/options.h"
-#include "cli/input.h"
 
 namespace cairn::cli {
 namespace {
@@ -29,7 +29,7 @@ Printed label_resource(Session& session, const char* collection, json body) {
     if (!entry->is_null()) return wrong_usage("a label cannot be both set and removed");
   }
   for (const auto& [name, value] : labels.items()) {
-    if (!is_utf8_text(name) || (value.is_string() && !is_utf8_text(value.get<std::string>())))
+    if (!is_utf8(name) || (value.is_string() && !is_utf8(value.get<std::string>())))
       return wrong_usage("a label is not text in UTF-8");
   }
   if (labels.empty()) return show(session, session.client.get(path), &render_resource_labels);

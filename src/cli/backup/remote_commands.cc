@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "base/printable.h"
-#include "base/secret_input.h"
 #include "base/units.h"
+#include "base/utf8.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/key_file.h"
 #include "cli/backup/options.h"
 #include "cli/input.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -69,9 +70,9 @@ std::expected<void, Failure> read_remote_inputs(json& body) {
     body["ca_certificate"] = *certificates;
   }
   if (!body.contains("access_key")) return {};
-  const auto secret = read_secret_key();
+  const auto secret = system::read_secret_key();
   if (!secret) return wrong_usage(secret.error().message());
-  if (!is_utf8_text(*secret)) return wrong_usage("the secret key is not text in UTF-8");
+  if (!is_utf8(*secret)) return wrong_usage("the secret key is not text in UTF-8");
   body["secret_key"] = *secret;
   return {};
 }

@@ -3,9 +3,10 @@
 
 #include <memory>
 
-#include "base/secret_input.h"
+#include "base/utf8.h"
 #include "cli/encryption/commands.h"
 #include "cli/input.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -44,8 +45,8 @@ std::expected<std::string, Failure> set_key_server(const Session& session, json 
     if (!pem) return std::unexpected(pem.error());
     body["ca_pem"] = *pem;
   }
-  const Result<std::string> secret = read_secret_key();
-  if (!secret || !is_utf8_text(*secret)) {
+  const Result<std::string> secret = system::read_secret_key();
+  if (!secret || !is_utf8(*secret)) {
     return std::unexpected(
         Failure{Exit::usage, "invalid_argument", "give the AppRole's secret id, or a token, on standard input"});
   }

@@ -16,7 +16,7 @@
 #include "base/units.h"
 #include "cli/input.h"
 #include "cli/migration/minio_export.h"
-#include "cli/progress_line.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -112,7 +112,7 @@ AdminClient::Answer send_item(const Session& session, const ExportItem& item, bo
 
 // The step of each item.
 AdminClient::Answer send_items(const Session& session, const ExportItems& items, bool dry_run) {
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   json steps = json::array();
   std::set<std::string> skipped_users;
   std::map<std::string, json> flattened;

@@ -5,7 +5,7 @@
 #include <map>
 #include <utility>
 
-#include "cli/input.h"
+#include "base/utf8.h"
 #include "cli/migration/minio_export.h"
 
 namespace cairn::cli {
@@ -17,7 +17,7 @@ void add_bucket_file(ExportItem& bucket, const std::string& name, const std::str
     if (content.contains("<Targets>")) bucket.omissions.emplace_back("remote targets are not supported");
   } else if (name == "replication.xml") {
     bucket.omissions.emplace_back("its replication is not migrated; see 'cairn replication enable'");
-  } else if (!is_utf8_text(content)) {
+  } else if (!is_utf8(content)) {
     bucket.omissions.push_back(fmt::format("{}: it is not text in UTF-8", name));
   } else if (content.size() > kMaxMigrationRequestBytes) {
     bucket.omissions.push_back(fmt::format("{}: it is longer than {} bytes", name, kMaxMigrationRequestBytes));

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/units.h"
-#include "cli/input.h"
+#include "base/utf8.h"
 
 namespace cairn::cli {
 namespace {
@@ -63,7 +63,7 @@ Result<ZipFiles> read_zip(const std::string& path, const ZipLimits& limits) {
     const char* const stored_name = zip_get_name(archive.get(), index, ZIP_FL_ENC_GUESS);
     if (stored_name == nullptr) return Error(Errc::invalid_argument, zip_strerror(archive.get()));
     const std::string name = stored_name;
-    if (!is_utf8_text(name)) return Error(Errc::invalid_argument, "the name of a file is not in UTF-8");
+    if (!is_utf8(name)) return Error(Errc::invalid_argument, "the name of a file is not in UTF-8");
     if (name.ends_with('/')) continue;
     Result<std::string> content = unpack_file(archive.get(), index, std::min(room, limits.file_bytes));
     if (!content) return std::move(content).error().with_context(name);

@@ -7,9 +7,9 @@
 #include "base/units.h"
 #include "cli/input.h"
 #include "cli/object_settings.h"
-#include "cli/progress_line.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
@@ -90,7 +90,7 @@ AdminClient::Answer post_ldap(const Session& session, const std::string& path, L
     if (!password) return std::unexpected(password.error());
     given.body["password"] = *password;
   }
-  const ProgressLine progress(!session.json);
+  const system::ProgressLine progress(!session.json);
   progress.show("reading the directory...");
   return session.client.post(path, given.body);
 }

@@ -1,30 +1,18 @@
 #include "cli/users/options.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <iostream>
 #include <vector>
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "base/utf8.h"
 #include "cli/object_settings.h"
+#include "system/terminal.h"
 
 namespace cairn::cli {
-namespace {
 
 using nlohmann::json;
-
-// Up to the end of the line or of the input. Blanks count.
-std::string read_password_line() {
-  constexpr size_t kMoreThanAnyPassword = 1024;
-  std::string line;
-  for (char c = 0; line.size() < kMoreThanAnyPassword && std::cin.get(c) && c != '\n';) line += c;
-  if (line.ends_with('\r')) line.pop_back();
-  return line;
-}
-
-}  // namespace
 
 std::string joined_texts(const json& list) {
   std::string out;
@@ -52,20 +40,12 @@ CLI::Option* add_names_option(CLI::App& command, const char* option, json& body,
 }
 
 std::expected<std::string, Failure> read_password(const char* prompt, bool is_new) {
-  // getpass() turns the echo off.
-  const auto ask = [](const char* question) {
-    const char* typed = ::getpass(question);
-    return std::string(typed == nullptr ? "" : typed);
-  };
-  const bool is_terminal = ::isatty(STDIN_FILENO) == 1;
-  std::string password = is_terminal ? ask(prompt) : read_password_line();
+  std::string password = system::read_secret(prompt);
   const auto refuse = [](const char* why) { return std::unexpected(Failure{Exit::error, "invalid_argument", why}); };
   if (password.empty()) return refuse("the password is empty; it is read from the first line of standard input");
-  if (is_terminal && is_new && ask("The same again: ") != password) return refuse("the two passwords differ");
-  const json text = password;
-  if (text.dump(-1, ' ', false, json::error_handler_t::ignore) !=
-      text.dump(-1, ' ', false, json::error_handler_t::replace))
-    return refuse("the password is not text in UTF-8");
+  if (is_new && system::is_terminal(stdin) && system::read_secret("The same again: ") != password)
+    return refuse("the two passwords differ");
+  if (!is_utf8(password)) return refuse("the password is not text in UTF-8");
   return password;
 }
 

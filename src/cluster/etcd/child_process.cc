@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -10,12 +9,13 @@
 
 #include <cerrno>
 #include <csignal>
-#include <cstdlib>
 #include <fstream>
 #include <sstream>
 
+#include <utility>
 #include "base/assert.h"
 #include "base/fd.h"
+#include "system/spawn.h"
 
 namespace cairn::cluster {
 namespace {
@@ -27,20 +27,6 @@ bool ends_within(pid_t pid, Duration limit) {
 }
 
 }  // namespace
-
-std::optional<std::string> find_program(const std::string& name) {
-  if (name.find('/') != std::string::npos) {
-    return ::access(name.c_str(), X_OK) == 0 ? std::optional(name) : std::nullopt;
-  }
-  const char* path = std::getenv("PATH");
-  std::istringstream folders(std::string(path == nullptr ? "" : path) + ":/usr/bin:/usr/sbin:/bin:/sbin");
-  for (std::string folder; std::getline(folders, folder, ':');) {
-    if (!folder.starts_with('/')) continue;
-    folder.append("/").append(name);
-    if (::access(folder.c_str(), X_OK) == 0) return folder;
-  }
-  return std::nullopt;
-}
 
 Result<std::optional<std::string>> output_of(std::vector<std::string> command, Duration limit) {
   // Unlike a pipe, a file in memory never blocks the child, and it works while the disk is full.
@@ -57,41 +43,28 @@ Result<std::optional<std::string>> output_of(std::vector<std::string> command, D
 
 Result<void> ChildProcess::start(std::vector<std::string> command, const std::string& log_path) {
   ASSERT(pid_ == 0);
-  // posix_spawn can't set the parent-death signal, and fork would copy the page tables of the whole arena.
-  const auto setpriv = find_program("setpriv");
+  // posix_spawn can't set the parent-death signal.
+  const auto setpriv = system::find_program("setpriv");
   if (!setpriv) return Error(Errc::not_found, "setpriv is missing: install the package util-linux");
+  const std::string action = "start " + command.front();
   command.insert(command.begin(), {*setpriv, "--pdeathsig", "KILL", "--"});
-  std::vector<char*> arguments;
-  arguments.reserve(command.size() + 1);
-  for (std::string& argument : command) arguments.push_back(argument.data());
-  arguments.push_back(nullptr);
+  std::vector<std::string> environment;
 #if defined(__aarch64__)
   // etcd 3.4 asks for it on this architecture.
-  std::string architecture = "ETCD_UNSUPPORTED_ARCH=arm64";
-  char* environment[] = {architecture.data(), nullptr};
-#else
-  char* environment[] = {nullptr};
+  environment.emplace_back("ETCD_UNSUPPORTED_ARCH=arm64");
 #endif
-
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
-  posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t unblocked;
-  sigemptyset(&unblocked);
-  posix_spawnattr_setsigmask(&attributes, &unblocked);
+  const Fd input(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  if (!input) return error_from_errno(errno, action);
+  const Fd log(::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (!log) return error_from_errno(errno, action);
   // Ctrl-C is for the node, which stops its child when it no longer needs it.
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
-  pid_t pid = 0;
-  const int failed = ::posix_spawn(&pid, arguments.front(), &files, &attributes, arguments.data(), environment);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
-  if (failed != 0) return error_from_errno(failed, "start " + command[4]);
-  pid_ = pid;
+  const auto child = system::spawn(std::move(command), {.input = input.get(),
+                                                        .output = log.get(),
+                                                        .errors = log.get(),
+                                                        .environment = environment,
+                                                        .is_detached = true});
+  if (!child) return error_from_errno(child.error(), action);
+  pid_ = *child;
   return {};
 }
 
@@ -115,9 +88,7 @@ void ChildProcess::stop(Duration grace) {
   if (!running()) return;
   ::kill(pid_, SIGTERM);
   if (!ends_within(pid_, grace)) ::kill(pid_, SIGKILL);
-  while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-  }
-  pid_ = 0;
+  system::wait_for_exit(std::exchange(pid_, 0));
 }
 
 }  // namespace cairn::cluster

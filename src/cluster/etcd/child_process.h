@@ -14,9 +14,6 @@
 
 namespace cairn::cluster {
 
-// A path as it is, or a name looked up in PATH and in the system's folders. None: it is not there, or not executable.
-std::optional<std::string> find_program(const std::string& name);
-
 // What a program prints on standard output and error. None: it has failed, or has taken longer than `limit`.
 Result<std::optional<std::string>> output_of(std::vector<std::string> command, Duration limit);
 

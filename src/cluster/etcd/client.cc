@@ -1,6 +1,5 @@
 #include "cluster/etcd/client.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 
 #include <charconv>
@@ -15,9 +14,9 @@ namespace {
 
 using nlohmann::json;
 
-constexpr long kEtcdConnectMs = 1'000;
+constexpr Duration kEtcdConnectTimeout = seconds(1);
 // Longer than an election in etcd.
-constexpr long kEtcdCallMs = 3'000;
+constexpr Duration kEtcdCallTimeout = seconds(3);
 constexpr size_t kMaxEtcdReplyBytes = size_t{16} << 20;
 constexpr std::string_view kHttps = "https://";
 
@@ -71,49 +70,22 @@ bool is_refusal(const json& reply) {
   return !from_learner && (code == 3 || code == 5 || code == 6 || code == 9);
 }
 
-size_t collect_reply(char* data, size_t size, size_t count, void* reply) {
-  auto& text = *static_cast<std::string*>(reply);
-  if (text.size() + size * count > kMaxEtcdReplyBytes) return 0;
-  text.append(data, size * count);
-  return size * count;
-}
-
-curl_blob blob_of(std::string& pem) { return {.data = pem.data(), .len = pem.size(), .flags = CURL_BLOB_COPY}; }
-
 }  // namespace
-
-void EtcdClient::Cleanup::operator()(void* curl) const { curl_easy_cleanup(curl); }
 
 EtcdClient::EtcdClient(std::string authority_certificate, Certificate own) {
   set_credentials(std::move(authority_certificate), std::move(own));
 }
 
 void EtcdClient::set_credentials(std::string authority_certificate, Certificate own) {
-  curl_.reset(curl_easy_init());
-  if (!curl_) return;
-  const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl_.get(), option, value); };
-  curl_blob authority = blob_of(authority_certificate);
-  curl_blob certificate = blob_of(own.certificate);
-  curl_blob key = blob_of(own.key);
-  set(CURLOPT_CAINFO_BLOB, &authority);
-  // Or the system's authorities would be trusted, too.
-  set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
-  set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  set(CURLOPT_SSLCERT_BLOB, &certificate);
-  set(CURLOPT_SSLKEY_BLOB, &key);
-  set(CURLOPT_PROTOCOLS_STR, "https");
-  set(CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
-  set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_NOPROXY, "*");
-  set(CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
-  set(CURLOPT_TIMEOUT_MS, kEtcdCallMs);
-  set(CURLOPT_WRITEFUNCTION, &collect_reply);
-  set(CURLOPT_NOPROGRESS, 0L);
-  set(CURLOPT_XFERINFODATA, this);
-  set(
-      CURLOPT_XFERINFOFUNCTION, +[](void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-        return static_cast<EtcdClient*>(self)->interrupted_ ? 1 : 0;
-      });
+  http_ = system::HttpClient();
+  request_ = {.response_bytes_max = kMaxEtcdReplyBytes,
+              .timeout = kEtcdCallTimeout,
+              .connect_timeout = kEtcdConnectTimeout,
+              .needs_http_1 = true,
+              .is_cancelled = [this] { return interrupted_.load(); },
+              .ca_pem = std::move(authority_certificate),
+              .client_certificate_pem = std::move(own.certificate),
+              .client_key_pem = std::move(own.key)};
 }
 
 void EtcdClient::set_endpoints(std::vector<std::string> endpoints) {
@@ -123,17 +95,14 @@ void EtcdClient::set_endpoints(std::vector<std::string> endpoints) {
 }
 
 Result<json> EtcdClient::post(const std::string& url, const std::string& body) {
-  if (!curl_) return Error(Errc::unavailable, "can't initialize libcurl");
-  std::string text;
-  curl_easy_setopt(curl_.get(), CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.c_str());
-  curl_easy_setopt(curl_.get(), CURLOPT_WRITEDATA, &text);
-  if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK) {
-    return Error(Errc::unavailable, curl_easy_strerror(code));
-  }
-  long status = 0;
-  curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
-  json reply = json::parse(text, nullptr, false);
+  // Without it, the system's authorities would be trusted.
+  if (request_.ca_pem.empty()) return Error(Errc::unavailable, "the cluster's CA certificate is missing");
+  request_.url = url;
+  request_.body = body;
+  const auto response = http_.send(request_);
+  if (!response) return Error(Errc::unavailable, response.error().summary);
+  const int status = response->status;
+  json reply = json::parse(response->body, nullptr, false);
   if (!reply.is_object()) return Error(Errc::unavailable, fmt::format("HTTP status {} without JSON", status));
   if (status == 200 && !reply.contains("error")) return reply;
   // Streaming calls wrap their error.

@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
@@ -17,6 +16,7 @@
 #include "base/time.h"
 #include "cluster/etcd/certificates.h"
 #include "cluster/survey.h"
+#include "system/http_client.h"
 
 namespace cairn::cluster {
 
@@ -71,16 +71,13 @@ class EtcdClient {
   Result<void> remove(uint64_t member);
 
  private:
-  struct Cleanup {
-    void operator()(void* curl) const;
-  };
-
   Result<nlohmann::json> call(const char* path, const nlohmann::json& request);
   Result<nlohmann::json> post(const std::string& url, const std::string& body);
 
   std::vector<std::string> endpoints_;
   size_t current_ = 0;
-  std::unique_ptr<void, Cleanup> curl_;  // keeps the connections
+  system::HttpClient http_;
+  system::HttpRequest request_;  // only the URL and the body change
   // cairn-allow(lock): set by the thread that stops the node while the control thread blocks
   std::atomic<bool> interrupted_{false};
 };

@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "cluster/etcd/child_process.h"
+#include "system/spawn.h"
 
 namespace cairn::cluster {
 namespace {
@@ -33,7 +34,7 @@ std::optional<EtcdVersion> etcd_version_in(const std::string& output) {
 }  // namespace
 
 Result<EtcdProgram> find_etcd(const std::string& program) {
-  const std::optional<std::string> path = find_program(program);
+  const std::optional<std::string> path = system::find_program(program);
   if (!path) {
     return Error(Errc::not_found,
                  fmt::format("a cluster needs etcd, and '{}' is not installed: {}", program, kEtcdCure));

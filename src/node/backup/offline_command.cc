@@ -1,7 +1,6 @@
 #include "node/backup/offline_command.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <chrono>
@@ -9,13 +8,13 @@
 #include <future>
 
 #include "base/printable.h"
-#include "base/secret_input.h"
 #include "base/units.h"
 #include "node/backup/offline_reader.h"
 #include "node/config/command_line.h"
 #include "node/directory/files.h"
 #include "node/process/setup_reactor.h"
 #include "reactor/stop_signals.h"
+#include "system/terminal.h"
 
 namespace cairn::node {
 namespace {
@@ -29,11 +28,10 @@ struct OfflineOptions {
   bool prints_json = false;
 };
 
-Task<void> print_offline_progress(const backup::Progress* progress) {
+Task<void> print_offline_progress(const backup::Progress* progress, const system::ProgressLine* line) {
   const std::string total = progress->total_bytes == 0 ? "" : " of " + format_size(progress->total_bytes);
-  const std::string line = fmt::format("\r\033[K{}{}, {} downloaded", format_size(progress->done_bytes), total,
-                                       format_size(progress->transferred_bytes));
-  std::fputs(line.c_str(), stderr);
+  line->show(fmt::format("{}{}, {} downloaded", format_size(progress->done_bytes), total,
+                         format_size(progress->transferred_bytes)));
   co_return;
 }
 
@@ -54,15 +52,15 @@ Result<json> run_offline_request(OfflineRequest request, bool shows_progress) {
   request.repository.progress = &progress;
   TRY(const auto reactor, SetupReactor::create(rng));
   Worker& worker = reactor->worker();
+  const system::ProgressLine line(shows_progress);
   auto result = worker.call(&read_offline, &worker.reactor(), &request);
   while (result.wait_for(std::chrono::milliseconds(200)) != std::future_status::ready) {
-    if (shows_progress) worker.call(&print_offline_progress, &progress).get();
+    if (line.is_live()) worker.call(&print_offline_progress, &progress, &line).get();
     if (!cleans_up || !signals.wait(Duration())) continue;
     signals.let_the_next_one_kill();
     worker.call(&cancel_offline_request, &stop).get();
     break;
   }
-  if (shows_progress) std::fputs("\r\033[K", stderr);
   return result.get();
 }
 
@@ -74,8 +72,8 @@ Result<json> run_offline_options(OfflineOptions& options) {
   if (!options.ca_file.empty()) {
     TRY(settings.ca_certificate, read_small_file(options.ca_file));
   }
-  TRY(settings.secret_key, read_secret_key());
-  return run_offline_request(options.request, !options.prints_json && ::isatty(STDERR_FILENO) == 1);
+  TRY(settings.secret_key, system::read_secret_key());
+  return run_offline_request(options.request, !options.prints_json);
 }
 
 int report_offline_error(const Error& error, bool prints_json) {

@@ -13,6 +13,7 @@
 
 #include "base/units.h"
 #include "node/directory/files.h"
+#include "system/terminal.h"
 
 namespace cairn::node {
 
@@ -24,7 +25,7 @@ Result<void> OfflineOutput::open(const std::string& path) {
   if (path.empty()) return Error(Errc::invalid_argument, "--output must name a file, or - for the standard output");
   if (path == "-") {
     path_ = "the standard output";
-    if (::isatty(STDOUT_FILENO) != 1) return {};
+    if (!system::is_terminal(stdout)) return {};
     return Error(Errc::invalid_argument, "the standard output is a terminal; redirect it, or name a file");
   }
   path_ = path;

@@ -21,6 +21,7 @@
 #include "node/store/headerless_device.h"
 #include "reactor/offload.h"
 #include "reactor/offload_start.h"
+#include "system/spawn.h"
 
 namespace cairn::node {
 namespace {
@@ -34,7 +35,7 @@ bool is_one_hole(const engine::DiskFile& disk) {
 
 // Returns a line such as "0x438,ext4" for each.
 Result<std::string> list_signatures(const engine::DiskFile& disk) {
-  const std::optional<std::string> wipefs = cluster::find_program("wipefs");
+  const std::optional<std::string> wipefs = system::find_program("wipefs");
   if (!wipefs) return Error(Errc::not_found, "wipefs is missing: install the package util-linux");
   if (!is_path_of(disk, disk.path())) return Error(Errc::not_found, "its path no longer leads to it");
   // Unlike the node, wipefs reads through the page cache. It must neither find stale pages there nor leave any.

@@ -6,6 +6,7 @@
 
 #include "base/decimal.h"
 #include "cluster/etcd/child_process.h"
+#include "system/spawn.h"
 
 namespace cairn::node {
 
@@ -25,8 +26,8 @@ std::optional<QemuVersion> QemuVersion::installed() {
   constexpr std::string_view kLabel = "QEMU emulator version ";
   utsname system{};
   ::uname(&system);
-  auto path = cluster::find_program(std::string("qemu-system-") + system.machine);
-  if (!path) path = cluster::find_program("/usr/libexec/qemu-kvm");
+  auto path = system::find_program(std::string("qemu-system-") + system.machine);
+  if (!path) path = system::find_program("/usr/libexec/qemu-kvm");
   if (!path) return std::nullopt;
   const std::string output = cluster::output_of({*path, "--version"}, kTimeout).value_or(std::nullopt).value_or("");
   const size_t label = output.find(kLabel);

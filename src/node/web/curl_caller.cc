@@ -2,81 +2,40 @@
 
 #include <curl/curl.h>
 
-#include <array>
-#include <memory>
-
+#include <utility>
 #include "base/printable.h"
 #include "base/time.h"
 #include "base/units.h"
+#include "system/http_client.h"
 
 namespace cairn::node {
 namespace {
 
 constexpr size_t kMaxCallsInFlight = 256;
-constexpr long kMaxCallerConnectionSeconds = 25;
+// An old connection would hide an expired certificate or a changed address from a periodic probe.
+constexpr Duration kMaxCallerConnectionAge = seconds(25);
 constexpr size_t kMaxResponseBytes = kMiB;
 // Includes the wait for a thread, so that a server that hangs can't delay a stop for long.
 // It includes the name lookup too, in which glibc waits 5 s for a silent name server before it asks the next.
 constexpr Duration kHttpCallTime = seconds(15);
 
-size_t collect_response(char* data, size_t, size_t size, void* body) {
-  auto& text = *static_cast<std::string*>(body);
-  if (text.size() + size > kMaxResponseBytes) return 0;
-  text.append(data, size);
-  return size;
-}
-
-Result<object::HttpCaller::Response> perform_call(const object::HttpCaller::Request& request, Time deadline) {
-  const long left_ms = (deadline - SystemClock().now()).ns / 1'000'000;
-  if (left_ms <= 0) return Error(Errc::busy, "earlier calls have not been answered");
-  // A handle keeps its connections open for the thread's next call.
-  thread_local const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), &curl_easy_cleanup);
-  if (!curl) return Error(Errc::unavailable, "can't initialize libcurl");
-
-  std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(curl_slist_append(nullptr, "Expect:"),
-                                                                      &curl_slist_free_all);
-  for (const std::string& header : request.headers) {
-    if (!headers || curl_slist_append(headers.get(), header.c_str()) == nullptr)
-      return Error(Errc::unavailable, "no memory for the request's headers");
-  }
-  object::HttpCaller::Response response;
-  const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl.get(), option, value); };
-  set(CURLOPT_URL, request.url.c_str());
-  set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_NOSIGNAL, 1L);
-  // Otherwise a call that has timed out still waits for its name lookup.
-  set(CURLOPT_QUICK_EXIT, 1L);
-  std::array<char, CURL_ERROR_SIZE> cause{};
-  set(CURLOPT_ERRORBUFFER, cause.data());
-  set(CURLOPT_PROXY, request.proxy.c_str());
-  set(CURLOPT_NOPROXY, request.proxy.empty() ? "*" : "");
-  std::string authorities = request.ca_pem;
-  if (!authorities.empty()) {
-    curl_blob blob{authorities.data(), authorities.size(), CURL_BLOB_COPY};
-    set(CURLOPT_CAINFO_BLOB, &blob);
-    set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
-    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  }
-  set(CURLOPT_TIMEOUT_MS, left_ms);
-  // An old connection or TLS session would hide an expired certificate or a changed address from a periodic probe.
-  set(CURLOPT_MAXLIFETIME_CONN, kMaxCallerConnectionSeconds);
-  set(CURLOPT_SSL_SESSIONID_CACHE, 0L);
-  set(CURLOPT_HTTPHEADER, headers.get());
-  set(CURLOPT_WRITEFUNCTION, &collect_response);
-  set(CURLOPT_WRITEDATA, &response.body);
-  if (!request.body.empty()) {
-    set(CURLOPT_POSTFIELDS, request.body.data());
-    set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request.body.size()));
-  }
-  const CURLcode code = curl_easy_perform(curl.get());
-  long status = 0;
-  curl_easy_getinfo(curl.get(), CURLINFO_RESPONSE_CODE, &status);
-  curl_easy_reset(curl.get());
-  if (code == CURLE_WRITE_ERROR) return Error(Errc::unavailable, "the response is larger than 1 MiB");
-  if (code != CURLE_OK)
-    return Error(Errc::unavailable, printable(cause.front() != '\0' ? cause.data() : curl_easy_strerror(code)));
-  response.status = static_cast<int>(status);
-  return response;
+Result<CurlCaller::Response> perform_call(const CurlCaller::Request& request, Time deadline) {
+  const Duration left = deadline - SystemClock().now();
+  if (left.ms() <= 0) return Error(Errc::busy, "earlier calls have not been answered");
+  system::HttpRequest sent{.url = request.url,
+                           .headers = request.headers,
+                           .response_bytes_max = kMaxResponseBytes,
+                           .timeout = left,
+                           .proxy = request.proxy,
+                           .connection_age_max = kMaxCallerConnectionAge,
+                           .ca_pem = request.ca_pem};
+  sent.headers.emplace_back("Expect:");
+  if (!request.body.empty()) sent.body = request.body;
+  thread_local system::HttpClient client;
+  auto response = client.send(sent);
+  if (response) return CurlCaller::Response{.status = response->status, .body = std::move(response->body)};
+  if (response.error().code == CURLE_WRITE_ERROR) return Error(Errc::unavailable, "the response is larger than 1 MiB");
+  return Error(Errc::unavailable, printable(response.error().detail));
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "tools/bench/local_cluster.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <sched.h>
@@ -14,6 +13,7 @@
 
 #include "base/time.h"
 #include "base/units.h"
+#include "system/http_client.h"
 #include "tools/bench/scratch_devices.h"
 
 namespace cairn::bench {
@@ -24,7 +24,7 @@ using nlohmann::json;
 constexpr Duration kStartTimeout = seconds(300);
 constexpr Duration kSpreadTimeout = seconds(20);
 constexpr Duration kUpgradeTimeout = seconds(10);
-constexpr long kMetricsTimeoutSeconds = 60;
+constexpr Duration kMetricsTimeout = seconds(60);
 constexpr const char* kTokenFile = "join_token";
 
 void pause_briefly() {
@@ -59,25 +59,12 @@ bool leaders_are_spread(const json& nodes) {
   return std::ranges::max(leaders) - std::ranges::min(leaders) <= 1;
 }
 
-size_t append_body(char* data, size_t size, size_t count, void* body) {
-  static_cast<std::string*>(body)->append(data, size * count);
-  return size * count;
-}
-
 Result<std::string> fetch_metrics(const std::string& admin) {
-  const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), &curl_easy_cleanup);
-  if (!curl) return Error(Errc::io_error, "can't initialize libcurl");
   const std::string url = fmt::format("http://{}/metrics", admin);
-  std::string body;
-  curl_easy_setopt(curl.get(), CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl.get(), CURLOPT_NOPROXY, "*");
-  curl_easy_setopt(curl.get(), CURLOPT_FAILONERROR, 1L);
-  curl_easy_setopt(curl.get(), CURLOPT_TIMEOUT, kMetricsTimeoutSeconds);
-  curl_easy_setopt(curl.get(), CURLOPT_WRITEFUNCTION, &append_body);
-  curl_easy_setopt(curl.get(), CURLOPT_WRITEDATA, &body);
-  const CURLcode code = curl_easy_perform(curl.get());
-  if (code != CURLE_OK) return Error(Errc::unavailable, fmt::format("{}: {}", url, curl_easy_strerror(code)));
-  return body;
+  auto response = system::HttpClient().send({.url = url, .response_bytes_max = kGiB, .timeout = kMetricsTimeout});
+  if (!response) return Error(Errc::unavailable, fmt::format("{}: {}", url, response.error().summary));
+  if (response->status >= 400) return Error(Errc::unavailable, fmt::format("{}: status {}", url, response->status));
+  return std::move(response->body);
 }
 
 }  // namespace

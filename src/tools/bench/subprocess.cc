@@ -11,12 +11,10 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
-#include <filesystem>
-#include <sstream>
 #include <utility>
 
+#include "system/spawn.h"
 #include "tools/bench/command_support.h"
 
 namespace cairn::bench {
@@ -24,7 +22,8 @@ namespace {
 
 constexpr int kSignalExitBase = 128;  // as shells report the end by a signal
 
-// Like fork, but the child gets `signal` when its parent ends.
+// Like fork, but the child gets `signal` when its parent ends. With posix_spawn and setpriv, a child whose parent ends
+// during its start would live on, and the supervisor would wait for it forever.
 pid_t fork_tied(int signal) {
   std::fflush(nullptr);
   const pid_t parent = ::getpid();
@@ -43,16 +42,11 @@ pid_t fork_tied(int signal) {
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
   // Ctrl-C is for the supervisor: a node that stopped first would be reported as a failure.
   ::setsid();
-  std::vector<char*> arguments;
-  arguments.reserve(command.size() + 1);
-  for (std::string& word : command) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  std::vector<char*> environment;
+  std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) {
-    if (!std::string_view(*variable).starts_with("CAIRN_")) environment.push_back(*variable);
+    if (!std::string_view(*variable).starts_with("CAIRN_")) environment.emplace_back(*variable);
   }
-  environment.push_back(nullptr);
-  ::execve(arguments.front(), arguments.data(), environment.data());
+  ::execve(command.front().c_str(), system::c_strings(command).data(), system::c_strings(environment).data());
   fmt::print(stderr, "can't run {}: {}\n", command.front(), std::strerror(errno));
   ::_exit(static_cast<int>(Exit::failed));
 }
@@ -117,18 +111,11 @@ int await_child(pid_t child, const sigset_t& signals, int stop) {
 }  // namespace
 
 Result<std::string> find_program(const std::string& name) {
-  std::error_code ignored;
-  const std::filesystem::path own = std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path();
-  const char* path = std::getenv("PATH");
-  std::istringstream folders(path == nullptr ? "" : path);
-  std::string folder = own;
-  do {
-    const std::filesystem::path program = std::filesystem::path(folder) / name;
-    if (program.is_absolute() && ::access(program.c_str(), X_OK) == 0) return program.string();
-  } while (std::getline(folders, folder, ':'));
+  const std::string beside = system::program_beside(name);
+  if (auto found = system::find_program(beside).or_else([&] { return system::find_program(name); })) return *found;
   return Error(Errc::not_found,
-               fmt::format("{} is neither in {} nor in PATH: install it, or measure existing clusters with --target",
-                           name, own.string()));
+               fmt::format("{} is neither at {} nor in PATH: install it, or measure existing clusters with --target",
+                           name, beside));
 }
 
 Result<Subprocess> Subprocess::start(std::vector<std::string> command) {
@@ -158,9 +145,7 @@ bool Subprocess::running() {
 }
 
 void Subprocess::wait() {
-  while (pid_ != 0 && ::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-  }
-  pid_ = 0;
+  if (pid_ != 0) system::wait_for_exit(std::exchange(pid_, 0));
 }
 
 std::string Subprocess::output() const { return content_of(output_); }

@@ -1,6 +1,5 @@
 // cairn-inspect: what stands on a device, without changing it.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
@@ -12,6 +11,7 @@
 #include "base/time.h"
 #include "base/units.h"
 #include "base/usage_error.h"
+#include "system/terminal.h"
 #include "tools/inspect/show.h"
 #include "version/build_version.h"
 
@@ -46,25 +46,18 @@ struct Command {
   size_t limit = 1000;
 };
 
-// A line on a terminal that says how far it is.
-class ProgressLine {
+class CheckProgress {
  public:
-  explicit ProgressLine(uint32_t shards) : shards_(shards), began_(clock_.now()), on_(::isatty(STDERR_FILENO) != 0) {}
-  ~ProgressLine() {
-    if (on_ && shown_) fmt::print(stderr, "\r\033[K");
-  }
-  ProgressLine(const ProgressLine&) = delete;
-  ProgressLine& operator=(const ProgressLine&) = delete;
+  explicit CheckProgress(uint32_t shards) : shards_(shards), began_(clock_.now()) {}
 
   void show(uint32_t shard, uint64_t done, uint64_t all) {
     const Time now = clock_.now();
-    if (!on_ || now - last_ < milliseconds(200)) return;
+    if (now - last_ < milliseconds(200)) return;
     last_ = now;
-    shown_ = true;
     const double part = (shard + static_cast<double>(done) / static_cast<double>(all)) / shards_;
     const double left = (now - began_).seconds() * (1 - part) / std::max(part, 1e-9);
-    fmt::print(stderr, "\r\033[Kshard {} of {}: {:3.0f} %, {} of {}, {:.0f} s left", shard + 1, shards_, 100 * part,
-               format_size(done), format_size(all), left);
+    line_.show(fmt::format("shard {} of {}: {:3.0f} %, {} of {}, {:.0f} s left", shard + 1, shards_, 100 * part,
+                           format_size(done), format_size(all), left));
   }
 
  private:
@@ -72,8 +65,7 @@ class ProgressLine {
   uint32_t shards_;
   Time began_;
   Time last_;
-  bool on_;
-  bool shown_ = false;
+  system::ProgressLine line_{true};
 };
 
 int fail(const Error& error) {
@@ -163,7 +155,7 @@ int check(Inspection& inspection, const Command& command, const Result<void>& st
     text += fmt::format("metadata store: {}\n", problem);
   }
   if (store_opened) {
-    ProgressLine line(shards);
+    CheckProgress line(shards);
     for (uint32_t shard = 0; shard < shards; ++shard) {
       const auto report = inspection.check(shard, [&](uint64_t done, uint64_t all) { line.show(shard, done, all); });
       if (!report) return fail(report.error());

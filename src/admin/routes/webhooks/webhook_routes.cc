@@ -9,6 +9,7 @@
 #include "admin/requests/page.h"
 #include "admin/routes/object_members.h"
 #include "object/directory.h"
+#include "system/url.h"
 
 namespace cairn::admin {
 namespace {
@@ -31,18 +32,10 @@ bool is_visible_ascii(std::string_view text) {
 }
 
 Result<void> check_webhook_url(std::string_view url) {
-  const bool is_http = url.starts_with("http://") || url.starts_with("https://");
-  const std::string_view rest = is_http ? url.substr(url.find("://") + 3) : "";
-  const std::string_view authority = rest.substr(0, rest.find_first_of("/?#"));
-  if (authority.empty() || authority.starts_with(':') || !is_visible_ascii(url)) {
-    return Error(Errc::invalid_argument,
-                 "a webhook's URL must read http://HOST[:PORT]/PATH or https://HOST[:PORT]/PATH, with spaces and "
-                 "non-ASCII characters percent-encoded");
-  }
-  if (authority.contains('@')) {
-    return Error(Errc::invalid_argument, "a webhook's URL must not contain a user or a password; give a bearer token");
-  }
-  return {};
+  if (const auto parsed = system::Url::parse(url); !parsed)
+    return Error(Errc::invalid_argument, "a webhook's URL " + parsed.error().message());
+  if (is_visible_ascii(url)) return {};
+  return Error(Errc::invalid_argument, "a webhook's URL must have spaces and non-ASCII characters percent-encoded");
 }
 
 }  // namespace

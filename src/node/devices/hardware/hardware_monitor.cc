@@ -19,6 +19,7 @@
 #include "node/directory/files.h"
 #include "reactor/backoff.h"
 #include "reactor/offload_start.h"
+#include "system/spawn.h"
 
 namespace cairn::node {
 namespace {
@@ -142,7 +143,7 @@ Task<Result<std::string>> HardwareMonitor::run_smartctl(SysfsDisk disk) {
   const std::string output_path = fmt::format("/proc/self/fd/{}", output.get());
   cluster::ChildProcess process;
   const auto start = [&]() -> Result<void> {
-    const std::optional<std::string> program = cluster::find_program(name);
+    const std::optional<std::string> program = system::find_program(name);
     if (!program) return Error(Errc::not_found, fmt::format("{} is missing: install the package smartmontools", name));
     std::vector<std::string> command = smartctl_arguments(disk);
     command.insert(command.begin(), *program);
