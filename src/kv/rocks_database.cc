@@ -6,6 +6,9 @@
 #include <rocksdb/table.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <string>
+#include <system_error>
 
 #include "base/reason.h"
 #include "kv/rocks_log.h"
@@ -101,7 +104,10 @@ Error rocks_error(const rocksdb::Status& status, std::string_view what) {
   }();
   if (code == Errc::no_space)
     return {code, Reason::metadata_full, fmt::format("{}: the metadata store is full: {}", what, status.ToString())};
-  return {code, fmt::format("{}: {}", what, status.ToString())};
+  // RocksDB keeps only the text of errno.
+  const std::string text = status.ToString();
+  const bool is_eio = text.contains(std::generic_category().message(EIO));
+  return {code, is_eio ? Reason::media_error : Reason::none, fmt::format("{}: {}", what, text)};
 }
 
 }  // namespace cairn::kv

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "base/reason.h"
+
 namespace cairn::srpc {
 namespace {
 
@@ -48,6 +50,9 @@ std::string Close::to_string() const {
   return out;
 }
 
-Error Close::to_error() const { return Error(errc_of(reason), error_reason, "connection closed: " + to_string()); }
+Error Close::to_error() const {
+  const Reason why = reason == CloseReason::tls_failed ? Reason::tls_failed : error_reason;
+  return {errc_of(reason), why, "connection closed: " + to_string()};
+}
 
 }  // namespace cairn::srpc

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reason.h"
 #include "srpc/shm/shm_listener.h"
 #include "srpc/tcp/tcp_listener.h"
 
@@ -63,7 +64,10 @@ Result<std::unique_ptr<ServerProcess>> ServerProcess::start(const ServerProcessO
 
 Result<void> ServerProcess::open(const ServerProcessOptions& options, const MakeService& make_service) {
   auto port = HeldPort::take(options.at);
-  if (!port) return std::move(port).error().with_context(fmt::format("can't listen on {}", options.at.to_string()));
+  if (!port) {
+    return Error(port.code(), Reason::listen_failed, port.error().message())
+        .with_context(fmt::format("can't listen on {}", options.at.to_string()));
+  }
   port_ = *std::move(port);
   ServerOptions server_options = options.server;
   server_options.poll_groups = options.poll_groups;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
 #include "base/units.h"
 #include "engine/sealed_block.h"
 
@@ -34,9 +35,10 @@ Result<DeviceGeometry> geometry_of(const DeviceHeader& header, uint64_t device_b
     return Error(Errc::corrupt, "the device header describes a geometry that this build doesn't support");
   }
   if (device_bytes < geometry.end()) {
-    return Error(Errc::invalid_argument, fmt::format("the device has {} bytes but had {} when it was formatted: it was "
-                                                     "truncated; restore its size. Nothing was written",
-                                                     device_bytes, header.device_bytes.get()));
+    return Error(Errc::invalid_argument, Reason::device_truncated,
+                 fmt::format("the device has {} bytes but had {} when it was formatted: it was "
+                             "truncated; restore its size. Nothing was written",
+                             device_bytes, header.device_bytes.get()));
   }
   return geometry;
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
+#include "base/reason.h"
 #include "engine/journal/journal.h"
 #include "engine/recovery.h"
 #include "engine/salvage/salvaged_metadata.h"
@@ -48,7 +49,7 @@ class SalvagedShard final : public SalvageReader {
   Result<void> health() const override { return {}; }
   Result<void> check_complete() const override {
     if (!metadata_.gap()) return {};
-    return Error(Errc::corrupt, "unreadable metadata was skipped (" + *metadata_.gap() + ")");
+    return Error(Errc::corrupt, Reason::metadata_skipped, "unreadable metadata was skipped (" + *metadata_.gap() + ")");
   }
   const std::vector<Entry>& recovered() const override { return recovered_; }
   void forget_recovered() override { recovered_.clear(); }
