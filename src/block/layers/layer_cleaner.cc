@@ -102,29 +102,32 @@ std::vector<LayerId> LayerCleaner::pending_layers() const {
 Task<void> LayerCleaner::run(CancelToken token) {
   kept_.clear();
   retained_.clear();
+  do {
+    co_await clean_until_failure(token);
+  } while (co_await loop_.sleep(kPauseAfterFailedCleaning, token));
+}
+
+Task<void> LayerCleaner::clean_until_failure(CancelToken token) {
   while (co_await work_.wait(token)) {
     work_.reset();
     if (pending_layers().empty() && !backup_.any_exist()) continue;
     work_.set();  // until none is left
-    if (!changer_.settled()) {
-      if (!co_await loop_.sleep(kPauseAfterFailedCleaning, token)) co_return;
-      continue;
-    }
+    if (!changer_.settled()) co_return;
     if (auto cleaned = co_await clean_all(token); !cleaned) {
       if (token.cancelled()) co_return;
       LOG(warn, "can't free the space of a deleted volume or snapshot; retrying in 10 s: {}",
           cleaned.error().to_string());
-      (void)co_await loop_.sleep(kPauseAfterFailedCleaning, token);
-    } else if (const auto layers = pending_layers();
-               std::ranges::all_of(layers, [this](LayerId layer) { return kept_.contains(layer); }) &&
-               (!layers.empty() || backup_.any_exist())) {
-      // The rest waits for replicas, or for a loss to be accepted. New work does not.
-      work_.reset();
-      Deadline later(loop_, loop_.now() + kPauseAfterFailedCleaning, token);
-      (void)co_await work_.wait(later.token());
-      if (token.cancelled()) co_return;
-      work_.set();
+      co_return;
     }
+    const auto layers = pending_layers();
+    const bool are_kept = std::ranges::all_of(layers, [this](LayerId layer) { return kept_.contains(layer); });
+    if (!are_kept || (layers.empty() && !backup_.any_exist())) continue;
+    // The rest waits for replicas, or for a loss to be accepted. New work does not.
+    work_.reset();
+    Deadline later(loop_, loop_.now() + kPauseAfterFailedCleaning, token);
+    (void)co_await work_.wait(later.token());
+    if (token.cancelled()) co_return;
+    work_.set();
   }
 }
 

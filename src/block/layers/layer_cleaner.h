@@ -63,6 +63,7 @@ class LayerCleaner {
   // The unwanted layers, except for those that are retained and have nothing to give up.
   std::vector<LayerId> pending_layers() const;
   // Tries each layer once. Returns the first error.
+  Task<void> clean_until_failure(CancelToken token);
   Task<Result<void>> clean_all(CancelToken token);
   // Whether a volume or a snapshot sees its chunks.
   bool is_visible(LayerId layer) const;
