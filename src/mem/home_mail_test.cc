@@ -8,8 +8,7 @@
 
 #include "base/units.h"
 #include "mem/arena.h"
-#include "mem/chain_io.h"
-#include "reactor/listener.h"
+#include "reactor/reactor.h"
 
 namespace cairn::mem {
 namespace {
@@ -65,54 +64,6 @@ TEST_P(HomeMailTest, WhatIsUnderWayAtTheEndIsDelivered) {
   mail.reset();
   EXPECT_EQ(pool->free_bytes(), pool->total_bytes());
 }
-
-// --- chains over sockets ---
-
-Task<Result<void>> receive_all(Stream* stream, std::vector<std::byte>* into) {
-  co_return co_await stream->recv_all(*into, {});
-}
-Task<void> receive(Stream* stream, std::vector<std::byte>* into) { EXPECT_TRUE(co_await receive_all(stream, into)); }
-
-BufChain pattern(Pool& pool, size_t slices) {
-  BufChain chain;
-  for (size_t i = 0; i < slices; ++i) {
-    Buf buf = *pool.try_alloc(4096 * (1 + i % 3) - i);
-    for (size_t at = 0; at < buf.size(); ++at) buf.writable()[at] = static_cast<std::byte>(at * 13 + i);
-    chain.append(std::move(buf));
-  }
-  return chain;
-}
-
-Task<void> send_over_both(Reactor* reactor, Pool* pool) {
-  auto listener = *Listener::open(*reactor, Address::loopback(0), {});
-  Socket client = *co_await Socket::connect(*reactor, listener.local());
-  SocketStream server(*co_await listener.accept());
-  for (const size_t slices : {1u, 3u, 40u}) {
-    BufChain chain = pattern(*pool, slices);
-    std::vector<std::byte> expected(chain.size());
-    chain.copy_metadata_to(expected);
-    std::vector<std::byte> got(chain.size());
-    Scope scope(*reactor);
-    scope.spawn(&receive, &server, &got);
-    EXPECT_TRUE(co_await send_chain(client, std::move(chain)));
-    co_await scope.join();
-    EXPECT_TRUE(got == expected);
-    EXPECT_EQ(pool->free_bytes(), pool->total_bytes());  // nobody keeps it once it is sent
-  }
-  SocketStream stream(std::move(client));
-  BufChain chain = pattern(*pool, 7);
-  std::vector<std::byte> got(chain.size());
-  Scope scope(*reactor);
-  scope.spawn(&receive, &server, &got);
-  EXPECT_TRUE(co_await send_chain(stream, chain));
-  co_await scope.join();
-  std::vector<std::byte> expected(chain.size());
-  chain.copy_metadata_to(expected);
-  EXPECT_TRUE(got == expected);
-  EXPECT_EQ(pool->copied().value(), 0u);
-}
-
-TEST_P(HomeMailTest, ChainsAreSentWithoutACopy) { reactor->run_task(&send_over_both, reactor.get(), pool.get()); }
 
 }  // namespace
 }  // namespace cairn::mem

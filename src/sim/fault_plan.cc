@@ -56,13 +56,6 @@ FaultPlan FaultPlan::draw(Rng& rng) {
   return plan;
 }
 
-bool FaultPlan::only_crashes() const {
-  for (const Kind& kind : kKinds) {
-    if (this->*kind.field) return false;
-  }
-  return true;
-}
-
 std::string FaultPlan::to_string() const {
   std::string text;
   for (const Kind& kind : kKinds) {

@@ -31,8 +31,6 @@ struct FaultPlan {
   bool tear_to_garbage = false;
 
   static FaultPlan draw(Rng& rng);
-  // Nothing but crashes: acknowledged data must be there, all of it, right, always.
-  bool only_crashes() const;
   std::string to_string() const;
 };
 

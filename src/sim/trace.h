@@ -27,7 +27,6 @@ class Trace {
   uint64_t events() const { return events_; }
   // Prints every event as a line from now on; null: no more.
   void print_to(std::FILE* out) { out_ = out; }
-  bool printing() const { return out_ != nullptr; }
 
  private:
   void mix(uint64_t value);

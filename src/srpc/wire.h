@@ -159,7 +159,6 @@ Result<Header> decode_header(std::span<const std::byte, kHeaderBytes> in, uint8_
 
 // Features of a connection, agreed at connect: those that both sides name.
 enum Feature : uint64_t {
-  kFeatureNone = 0,
   kFeatureNotices = 1,
   kFeaturePush = 2,
   kFeatureRdma = 4,       // a transport's, which adds it by itself: Endpoint::features()

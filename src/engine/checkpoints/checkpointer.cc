@@ -110,7 +110,7 @@ Task<Result<void>> Checkpointer::run() {
         result.error().to_string());
   }
   running_ = false;
-  listener_.on_checkpoint(result.has_value());
+  listener_.on_checkpoint();
   co_return result;
 }
 
@@ -137,7 +137,7 @@ Task<Result<void>> Checkpointer::write_back() {
     LOG(warn, "shard {}: write-back failed; the data stays in the journal: {}", state_.extent.shard,
         result.error().to_string());
   }
-  listener_.on_checkpoint(result.has_value());
+  listener_.on_checkpoint();
   co_return result;
 }
 

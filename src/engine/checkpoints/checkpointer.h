@@ -48,7 +48,7 @@ class Checkpointer {
   // Told at the end of each checkpoint, and as it gets on.
   class Listener {
    public:
-    virtual void on_checkpoint(bool succeeded) = 0;
+    virtual void on_checkpoint() = 0;
     // state.pace holds less back.
     virtual void on_checkpoint_progress() = 0;
     // Somebody waits for the checkpoint, or soon will.

@@ -125,7 +125,7 @@ void Journal::fence(Error why) {
   write_limit_.stop();
   loop_.disarm(mark_timer_);
   end_failed();
-  listener_.on_fenced(*fenced_);
+  listener_.on_fenced();
 }
 
 Task<void> Journal::run() {

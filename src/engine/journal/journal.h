@@ -44,7 +44,7 @@ class Journal {
   class Listener {
    public:
     // At once, and only the first time.
-    virtual void on_fenced(const Error& why) = 0;
+    virtual void on_fenced() = 0;
     // The entry's batch has gone to the device.
     virtual void on_writing(const Record& record) = 0;
     // The journal needs a new superblock; see write_limit.h.

@@ -9,7 +9,7 @@ constexpr Duration kRetryAfter = milliseconds(500);
 
 }  // namespace
 
-void ShardImpl::on_fenced(const Error& /*why*/) {
+void ShardImpl::on_fenced() {
   state_.dirty.doubt_homes();
   admission_.changed();
   checkpoint_wanted_.set();
@@ -37,7 +37,7 @@ void ShardImpl::on_loan_changed(UnitRun repaid) {
   on_units_freed();
 }
 
-void ShardImpl::on_checkpoint(bool /*succeeded*/) {
+void ShardImpl::on_checkpoint() {
   state_.share_memory();
   recycler_.wake();
   state_.update_space_metrics();

@@ -114,7 +114,7 @@ class ShardImpl final : public Shard,
   class UnitWrites;
 
   // Journal, Reader, Admission, Checkpointer, Recycler, Scrubber, Pool:
-  void on_fenced(const Error& why) override;
+  void on_fenced() override;
   void on_writing(const Record& record) override {
     if (record.plan.head_pages > 0) applier_.prefetch_dirty(record.chunk, record.offset);
     checkpointer_.on_entry_written(record);
@@ -131,7 +131,7 @@ class ShardImpl final : public Shard,
   void want_checkpoint() override;
   void want_write_back() override;
   bool has_checkpoint_pending() const override { return is_write_back_due_ || checkpoints_wanted_ > checkpoints_done_; }
-  void on_checkpoint(bool succeeded) override;
+  void on_checkpoint() override;
   void on_checkpoint_progress() override { admission_.changed(); }
   bool is_checkpoint_urgent() const override;
   void on_units_freed() override;

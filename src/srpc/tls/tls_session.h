@@ -115,7 +115,6 @@ class TlsSession {
   void fail(stream::Moved::How how, CloseReason reason, std::string error);
   void fail_handshake(HandshakeFailure why, CloseReason reason, std::string error);
   void fail_by_openssl();
-  void fail_key_exchange(int openssl_reason, const std::string& text);
   void renew_key_if_due();
   // Neither direction is of use any more. (The other side's end is the end of one of them.)
   bool broken() const { return failure_ && failure_->how == stream::Moved::How::failed; }

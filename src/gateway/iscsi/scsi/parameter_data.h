@@ -16,7 +16,6 @@ class Parameters {
  public:
   Parameters& u8(unsigned value) { return put(value, 1); }
   Parameters& u16(unsigned value) { return put(value, 2); }
-  Parameters& u24(uint32_t value) { return put(value, 3); }
   Parameters& u32(uint32_t value) { return put(value, 4); }
   Parameters& u64(uint64_t value) { return put(value, 8); }
   Parameters& zeroes(size_t count) {
