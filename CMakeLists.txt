@@ -25,7 +25,7 @@ add_subdirectory(console)
 # scripts/check-layers checks the #includes.
 foreach(module base version reactor mem system kv raft engine srpc srpc/verbs tools/srpc tools/doctor tools/inspect control upgrade replica
         client remote erasure cluster access identity object oidc ldap block file client_keys backup gateway/http gateway/objects gateway/s3 gateway/swift gateway/nvmf gateway/iscsi
-        gateway/vhost gateway/nfs gateway/fuse gateway/smb tools/bench migration admin sim node cli csi scenarios)
+        gateway/vhost gateway/nfs gateway/fuse gateway/smb restore tools/bench migration admin sim node cli csi scenarios)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/src/${module}/CMakeLists.txt")
     add_subdirectory(src/${module})
   endif()

@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (const auto name = name_in_token(*token)) ASSERT(check_token_name(*name).has_value());
   }
   if (TokenRecord record; file::decode(text, record)) {
-    ASSERT(file::encode(*TokenRecord::unseal(record.seal())) == text);
+    ASSERT(file::encode(*unseal_token_record(seal_token_record(record))) == text);
     ASSERT(kAllRoles.has(record.principal.role));
   }
   const Request request{.method = "GET",

@@ -9,4 +9,4 @@ set_source_files_properties(${description} PROPERTIES COMPILE_OPTIONS -Wno-overl
 cairn_module(admin PROFILE control DEPS cairn_system cairn_base cairn_version cairn_reactor cairn_mem cairn_block cairn_cluster cairn_identity cairn_object cairn_oidc cairn_ldap cairn_file cairn_backup cairn_client_keys cairn_gateway_http cairn_gateway_s3 cairn_gateway_nvmf cairn_gateway_smb cairn_migration fmt::fmt nlohmann_json::nlohmann_json
   OpenSSL::Crypto
   EXTRA_SOURCES ${description}
-  TEST_DEPS cairn_replica)
+  TEST_DEPS cairn_replica cairn_restore)

@@ -6,11 +6,8 @@
 #include <utility>
 
 #include "admin/secrets.h"
-#include "base/hex.h"
-#include "base/sha256.h"
 #include "client/pagers.h"
 #include "control/cluster_map.h"
-#include "control/sealed.h"
 #include "file/codec.h"
 #include "kv/prefix_store.h"
 
@@ -18,11 +15,9 @@ namespace cairn::admin {
 namespace {
 
 constexpr std::string_view kTokenTextPrefix = "cairn_";
-constexpr uint8_t kTokenType = 97;
-constexpr uint8_t kTokenVersion = 1;
 constexpr size_t kMaxTokenNameBytes = 64;
 
-std::string token_key(std::string_view name) { return std::string(kTokenKeyPrefix).append(name); }
+std::string token_key(std::string_view name) { return std::string(identity::kTokenKeyPrefix).append(name); }
 
 Error no_token(std::string_view name) {
   return {Errc::not_found, fmt::format("there is no token '{}'; 'cairn token list' shows all", name)};
@@ -30,14 +25,12 @@ Error no_token(std::string_view name) {
 
 }  // namespace
 
-bool TokenRecord::matches(std::string_view text) const { return equal_secret(hash, hash_of_token(text)); }
+std::string seal_token_record(const TokenRecord& record) { return identity::seal_token(file::encode(record)); }
 
-std::string TokenRecord::seal() const { return control::seal(kTokenType, kTokenVersion, file::encode(*this)); }
-
-Result<TokenRecord> TokenRecord::unseal(std::string_view sealed) {
-  TRY(const std::string_view bytes, control::unseal(kTokenType, kTokenVersion, "a token's record", sealed));
+Result<TokenRecord> unseal_token_record(std::string_view sealed) {
+  TRY(const std::string_view bytes, identity::unseal_token(sealed));
   TokenRecord record;
-  if (!file::decode(bytes, record)) return Error(Errc::corrupt, "a token's record: can't be parsed");
+  if (!file::decode(bytes, record)) return identity::malformed_token();
   return record;
 }
 
@@ -69,21 +62,19 @@ std::optional<std::string_view> name_in_token(std::string_view text) {
   return text.substr(0, end);
 }
 
-std::string hash_of_token(std::string_view text) { return to_hex(sha256(text)); }
-
 Task<Result<TokenRecord>> TokenStore::find(std::string name) {
   if (!check_token_name(name)) co_return no_token(name);
   CO_TRY(const auto sealed, co_await client_.kv_get(client_.system_group(), token_key(name), context_));
   if (!sealed) co_return no_token(name);
-  co_return TokenRecord::unseal(*sealed);
+  co_return unseal_token_record(*sealed);
 }
 
 Task<Result<std::vector<TokenRecord>>> TokenStore::list() {
   std::vector<TokenRecord> all;
-  const kv::ScanOptions range{.begin = token_key(""), .end = kv::prefix_end(kTokenKeyPrefix)};
+  const kv::ScanOptions range{.begin = token_key(""), .end = kv::prefix_end(identity::kTokenKeyPrefix)};
   CO_TRY(const auto items, co_await client::scan_all(client_, client_.system_group(), range, context_));
   for (const kv::KeyValue& item : items) {
-    CO_TRY(all.emplace_back(), TokenRecord::unseal(item.value));
+    CO_TRY(all.emplace_back(), unseal_token_record(item.value));
   }
   co_return all;
 }
@@ -95,7 +86,7 @@ Task<Result<void>> TokenStore::add(TokenRecord record) {
                     fmt::format("there are {} tokens, which is the limit; remove those that have expired", all.size()));
   }
   const std::string key = token_key(record.principal.name);
-  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, record.seal()}}};
+  kv::Batch batch{.conditions = {{key, kv::Condition::Kind::absent}}, .mutations = {{key, seal_token_record(record)}}};
   // As internal, like a removal: a leaked token must be replaceable in a full pool.
   auto stored = co_await client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context_);
   if (stored.code() != Errc::condition_failed) co_return stored;

@@ -7,39 +7,26 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "admin/auth/principal.h"
 #include "base/rng.h"
 #include "client/client.h"
+#include "identity/token_record.h"
 
 namespace cairn::admin {
 
-inline constexpr std::string_view kTokenKeyPrefix = "T/token/";
+using identity::hash_of_token;
+using identity::TokenRecord;
 
-struct TokenRecord {
-  Principal principal{};
-  std::string hash{};
-  int64_t created_unix_ns = 0;
-  std::string created_by{};  // a principal's name; empty: the admin token
-
-  auto fields(this auto& self) { return std::tie(self.principal, self.hash, self.created_unix_ns, self.created_by); }
-  bool matches(std::string_view text) const;
-  // A later token may have the name of the creator.
-  bool has_created(const TokenRecord& other) const {
-    return other.created_by == principal.name && created_unix_ns < other.created_unix_ns;
-  }
-  std::string seal() const;
-  // Errors: corrupt, unsupported.
-  static Result<TokenRecord> unseal(std::string_view sealed);
-};
+std::string seal_token_record(const TokenRecord& record);
+// Errors: corrupt, unsupported.
+Result<TokenRecord> unseal_token_record(std::string_view sealed);
 
 Result<void> check_token_name(std::string_view name);
 std::string new_token_text(std::string_view name, Rng& secrets);
 // None: the text is not that of a named token.
 std::optional<std::string_view> name_in_token(std::string_view text);
-std::string hash_of_token(std::string_view text);
 
 // Appends to `tokens` those of `all` that they have created, directly or not. Each comes after its creator.
 void add_derived_tokens(std::vector<TokenRecord>& tokens, const std::vector<TokenRecord>& all);

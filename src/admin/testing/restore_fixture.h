@@ -7,7 +7,7 @@
 #include "object/store.h"
 #include "remote/testing/fake_server.h"
 
-namespace cairn::admin::configuration {
+namespace cairn::restore {
 
 class ClusterRestoreTest : public ::testing::Test {
  protected:
@@ -52,4 +52,4 @@ class ClusterRestoreTest : public ::testing::Test {
   TestSite new_{2, server_};
 };
 
-}  // namespace cairn::admin::configuration
+}  // namespace cairn::restore

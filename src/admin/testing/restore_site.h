@@ -5,15 +5,15 @@
 
 #include <functional>
 
-#include "admin/configuration/archive.h"
-#include "admin/configuration_backup.h"
 #include "admin/testing/api_test_base.h"
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_backup.h"
 #include "object/store.h"
 #include "remote/testing/fake_server.h"
+#include "restore/archive.h"
+#include "restore/configuration_backup.h"
 
-namespace cairn::admin::configuration {
+namespace cairn::restore {
 
 // Loses its leadership after some stores.
 struct ExpiringCell final : backup::StateCell {
@@ -43,19 +43,20 @@ struct TestSite {
   ~TestSite() { world.loop.run(&object::Store::close, &store); }
 
   void post(const std::string& path, const nlohmann::json& body) {
-    const Response response =
-        world.loop.run(&Api::handle, &api, Request{"POST", path, "", "Bearer token", body.dump(), false});
+    const admin::Response response =
+        world.loop.run(&admin::Api::handle, &api, admin::Request{"POST", path, "", "Bearer token", body.dump(), false});
     EXPECT_LT(response.status, 300) << path << ": " << response.body;
   }
   void remove(const std::string& path) {
-    const Response response =
-        world.loop.run(&Api::handle, &api, Request{"DELETE", path, "", "Bearer token", "", false});
+    const admin::Response response =
+        world.loop.run(&admin::Api::handle, &api, admin::Request{"DELETE", path, "", "Bearer token", "", false});
     EXPECT_LT(response.status, 300) << path << ": " << response.body;
   }
   template <typename Method, typename... Arguments>
   auto objects(Method method, Arguments... arguments) {
     return world.loop.run(method, &store, std::move(arguments)..., object::CallContext());
   }
+  Task<cluster::Health> health() { co_return (co_await node.status()).value().cluster; }
   const block::Catalog& catalog() const { return world.manager->catalog(); }
   const auto& records() const { return world.client.contents(world.client.system_group()); }
 
@@ -106,7 +107,7 @@ struct TestSite {
     const backup::ClusterRestorer::Run run{
         std::move(request), "offsite", repository.get(), {{backup::SourceKind::volume, volumes.get()}},
         &checkpoint,        &items,    {job, &progress}, as_of_unix_ns};
-    return world.loop.run(method, make_cluster_restorer(environment, context).get(), run);
+    return world.loop.run(method, make_cluster_restorer(environment, services).get(), run);
   }
   Result<void> restore(backup::ClusterRestoreRequest request = {}) {
     ++job.bytes[0];
@@ -136,14 +137,15 @@ struct TestSite {
   remote::FakeFactory factory;
   object::Store store{{world.loop, world.client, world.pool, world.registry, world.wall},
                       {.owner = Id128{{1}}, .life = Id128{{2}}}};
-  FakeNode node{world};
-  Api::Context context{node, store, world.loop, world.wall, world.loop.rng(), world.client};
-  Api api{context, "token"};
+  admin::FakeNode node{world};
+  admin::Api api{{node, store, world.loop, world.wall, world.loop.rng(), world.client}, "token"};
+  Services services{world.loop, world.wall,     world.loop.rng(),           world.client,
+                    store,      *world.manager, [this] { return health(); }};
   backup::InlineExecutor executor{world.loop};
   backup::Environment environment{world.loop, world.wall, world.loop.rng(), executor};
   std::unique_ptr<backup::Driver> volumes =
       backup::make_volume_driver(environment, {*world.manager, *world.hosts[0], world.client, world.pool});
-  std::unique_ptr<backup::Driver> settings = make_configuration_driver(environment, context);
+  std::unique_ptr<backup::Driver> settings = make_configuration_driver(environment, services);
   std::unique_ptr<backup::Repository> repository;
   std::map<Id128, backup::MemoryCell> chain_cells;
   std::map<std::string, std::string> chains;  // by the source's name
@@ -156,4 +158,4 @@ struct TestSite {
   std::vector<backup::JobItem> items;
 };
 
-}  // namespace cairn::admin::configuration
+}  // namespace cairn::restore

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "admin/configuration_backup.h"
 #include "node/network/listen_error.h"
+#include "restore/configuration_backup.h"
 
 namespace cairn::node {
 namespace {
@@ -14,6 +14,19 @@ http::Options admin_http_options() {
   options.metrics_label = "listener=\"admin\"";
   options.max_connections = 256;
   return options;
+}
+
+restore::Services restore_services(const admin::Api::Context& api) {
+  return {.clock = api.clock,
+          .wall_clock = api.wall_clock,
+          .rng = api.rng,
+          .client = api.client,
+          .objects = api.objects,
+          .volumes = api.node.volumes(),
+          .health = [&view = api.node] { return view.cluster().health(); },
+          .files = api.files,
+          .smb = api.node.smb(),
+          .backups = api.backups};
 }
 
 }  // namespace
@@ -58,8 +71,10 @@ AdminService::AdminService(const Context& context, const NodeContext& node, Part
       handler_(api_, console_),
       front_(part.reactor(), http::Server::Context{part.reactor(), part.pool(), part.registry(), node.wall_clock},
              admin_http_options(), handler_),
-      configuration_(admin::make_configuration_driver(context.backups.manager().environment(), api_context_)),
-      restorer_(admin::make_cluster_restorer(context.backups.manager().environment(), api_context_)) {
+      configuration_(
+          restore::make_configuration_driver(context.backups.manager().environment(), restore_services(api_context_))),
+      restorer_(
+          restore::make_cluster_restorer(context.backups.manager().environment(), restore_services(api_context_))) {
   context.backups.set_configuration(*configuration_, *restorer_);
   context.web.front_of(part).share_certificate_with(front_.server());
   context.secrets.send_admin_tokens_to(
