@@ -5,6 +5,7 @@
 
 #include "backup/jobs/damage.h"
 #include "backup/jobs/manager_term.h"
+#include "base/health_codes.h"
 #include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
@@ -87,7 +88,7 @@ class LeadingBackupManager final : public BackupManager {
     if (!context_.leads()) return {};
     if (is_open()) return term_->monitor.alarms();
     if (loaded_ || !has_records_) return {};
-    return {{.code = "backup_failed",
+    return {{.code = health_code::kBackupFailed,
              .what = "schedules and backup jobs cannot start: " + job_error_text(loaded_.error()),
              .danger = "no snapshots or backups are made",
              .cure = "solve the problems of group 0 that cairn health shows"}};

@@ -7,17 +7,19 @@
 #include <utility>
 #include <vector>
 
+#include "base/health_codes.h"
 #include "base/time.h"
 
 namespace cairn {
 
 struct Alarm {
-  std::string code{};  // for scripts
+  std::string code{};  // of base/health_codes.h, or of a later release
   std::string what{};  // health puts "node NAME: " before it
   std::string danger{};
-  std::string cure{};     // must work on any node
-  bool unhealthy = true;  // false: a warning, with which the cluster is still healthy
-  Duration since{};       // zero: unknown
+  std::string cure{};  // must work on any node
+  // False: a warning, with which the cluster is still healthy. Set it only where the code leaves it open.
+  bool unhealthy = health_code::meaning_of(code).unhealthy != health_code::Unhealthy::no;
+  Duration since{};  // zero: unknown
   // For the planner.
   std::string device{};  // the first eight digits of its id, if the alarm is about one
   enum class LostKeys : uint8_t { none, one_copy, only_copy };

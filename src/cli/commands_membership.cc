@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/blocking_backoff.h"
+#include "base/health_codes.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/losses.h"
@@ -42,11 +43,12 @@ std::string release_of(const json& node) {
 std::string obstacle_of(const json& health, const json& node) {
   for (const auto& problem : list_of(health, "problems")) {
     const std::string code = text_of(problem, "code");
-    const bool keeps_copies = (code == "copies_kept" || code == "replica_diverged") &&
+    const bool keeps_copies = (code == health_code::kCopiesKept || code == health_code::kReplicaDiverged) &&
                               number_of(node, "replica_bytes") == 0 && text_of(problem, "node") == text_of(node, "id");
-    const bool waits = code == "drain_waiting" && text_of(problem, "node") == text_of(node, "id");
-    if (keeps_copies || waits || code == "no_place" || code == "groups_unavailable" || code == "etcd_unavailable" ||
-        code == "sets_unavailable" || code == "sets_incomplete" || code == "unused_groups_down") {
+    const bool waits = code == health_code::kDrainWaiting && text_of(problem, "node") == text_of(node, "id");
+    if (keeps_copies || waits || code == health_code::kNoPlace || code == health_code::kGroupsUnavailable ||
+        code == health_code::kEtcdUnavailable || code == health_code::kSetsUnavailable ||
+        code == health_code::kSetsIncomplete || code == health_code::kUnusedGroupsDown) {
       return text_of(problem, "what") + "; " + text_of(problem, "cure");
     }
   }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/health_codes.h"
 #include "cli/follow.h"
 #include "cli/other_nodes.h"
 #include "system/terminal.h"
@@ -23,8 +24,9 @@ bool means_no_fragments(const Failure& failure) {
 }
 
 bool reports_parity_mismatch(const json& health) {
-  return std::ranges::any_of(list_of(health, "problems"),
-                             [](const json& problem) { return text_of(problem, "code") == "parity_mismatch"; });
+  return std::ranges::any_of(list_of(health, "problems"), [](const json& problem) {
+    return text_of(problem, "code") == health_code::kParityMismatch;
+  });
 }
 
 }  // namespace
@@ -88,13 +90,14 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
   if (!health) return std::unexpected(health.error());
   const auto is_loss = [](const json& problem) {
     const std::string code = text_of(problem, "code");
-    return code == "objects_lost" || code == "objects_unchecked" || code == "sets_incomplete" ||
-           code == "sets_unavailable" || code == "parity_mismatch";
+    return code == health_code::kObjectsLost || code == health_code::kObjectsUnchecked ||
+           code == health_code::kSetsIncomplete || code == health_code::kSetsUnavailable ||
+           code == health_code::kParityMismatch;
   };
   const auto is_coded = [](const json& pool) { return !part_of(pool, "erasure").empty(); };
   const bool has_coded_pool = std::ranges::any_of(list_of(*health, "pools"), is_coded);
   const auto may_need_it = [&](const json& problem) {
-    return text_of(problem, "code") == "corruption" || (has_coded_pool && is_loss(problem));
+    return text_of(problem, "code") == health_code::kCorruption || (has_coded_pool && is_loss(problem));
   };
   if (std::ranges::none_of(list_of(*health, "problems"), may_need_it)) return {};
   const auto salvaged = salvage_device(session, node, path);

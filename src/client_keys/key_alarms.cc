@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include "base/health_codes.h"
 
 namespace cairn::client_keys {
 namespace {
@@ -46,20 +47,22 @@ std::vector<Alarm> key_alarms(const std::vector<KeyRecord>& keys, int64_t unix_n
       "restart their clients with keys from cairn client-key create, then: cairn client-key remove NAME";
   std::vector<Alarm> alarms;
   add_key_warning(alarms, expiring,
-                  {.code = "client_key_expiring",
+                  {.code = health_code::kClientKeyExpiring,
                    .what = "these client keys expire soon",
                    .danger = "their mounts and guests will stall at the time that cairn client-key list shows",
                    .cure = kReplace});
-  add_key_warning(
-      alarms, expired,
-      {.code = "client_key_expired", .what = "these client keys have expired", .danger = kStalled, .cure = kReplace});
+  add_key_warning(alarms, expired,
+                  {.code = health_code::kClientKeyExpired,
+                   .what = "these client keys have expired",
+                   .danger = kStalled,
+                   .cure = kReplace});
   add_key_warning(alarms, suspended,
-                  {.code = "client_key_suspended",
+                  {.code = health_code::kClientKeySuspended,
                    .what = "a recovery has suspended these client keys",
                    .danger = kStalled,
                    .cure = "cairn client-key resume NAME for those that are still wanted; remove the others"});
   add_key_warning(alarms, unreadable,
-                  {.code = "client_key_unreadable",
+                  {.code = health_code::kClientKeyUnreadable,
                    .what = "the records of these client keys are unreadable",
                    .danger = kStalled,
                    .cure = kReplace});

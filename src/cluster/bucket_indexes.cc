@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include "base/health_codes.h"
 
 namespace cairn::cluster {
 
@@ -29,7 +30,7 @@ void explain_removed_pools(const control::ClusterMap& map, const BucketIndexes& 
   if (std::ranges::none_of(listed, is_affected)) return;
   health.healthy = false;
   health.settled = false;
-  health.problems.emplace_back("pool_removed", "a bucket is in a pool that has been removed", Duration{},
+  health.problems.emplace_back(health_code::kPoolRemoved, "a bucket is in a pool that has been removed", Duration{},
                                "uploads to it fail",
                                "copy its objects to a new bucket, and remove it; to find it: cairn bucket list");
 }

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "base/health_codes.h"
 #include "cluster/advice.h"
 #include "cluster/health/group_problems.h"
 #include "cluster/health/node_problems.h"
@@ -193,7 +194,8 @@ void qualify_cures_of_losses(const std::vector<GroupCondition>& groups, Health& 
   };
   if (std::ranges::none_of(groups, lacks_one)) return;
   for (Problem& problem : health.problems) {
-    if (problem.code == "objects_lost" || problem.code == "files_lost" || problem.code == "corruption")
+    if (problem.code == health_code::kObjectsLost || problem.code == health_code::kFilesLost ||
+        problem.code == health_code::kCorruption)
       problem.cure.insert(0, "first bring back the nodes and devices listed here, which may have intact copies, then ");
   }
 }
@@ -228,7 +230,7 @@ Health health_of(const Survey& survey) {
   explain_maintenance(survey, groups, health);
   const bool etcd_down = !survey.etcd.problem.empty();
   if (etcd_down) {
-    health.problems.emplace_back("etcd_unavailable", "etcd is unavailable: " + survey.etcd.problem,
+    health.problems.emplace_back(health_code::kEtcdUnavailable, "etcd is unavailable: " + survey.etcd.problem,
                                  survey.etcd.failed_for,
                                  "I/O does not need it, but no node can join or leave, and nothing is rebuilt",
                                  "start the nodes that run it (cairn node list); if its data is lost: cairn cluster "
@@ -240,8 +242,9 @@ Health health_of(const Survey& survey) {
   count_dropped_copies(survey, health);
   qualify_cures_of_losses(groups, health);
   // A slow node may stay demoted for good.
-  const bool has_slow =
-      std::ranges::any_of(health.problems, [](const Problem& one) { return one.code.ends_with("_slow"); });
+  const bool has_slow = std::ranges::any_of(health.problems, [](const Problem& one) {
+    return one.code == health_code::kNodeSlow || one.code == health_code::kDeviceSlow;
+  });
   const auto is_stable = [&](const GroupCondition& group) {
     const ReplicaCondition& preferred = group.replicas.front();
     return group.stable && (has_slow || preferred.in_maintenance || group.leader == preferred.node) &&

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/health_codes.h"
 #include "base/units.h"
 #include "cluster/links/link_problems.h"
 #include "cluster/sets/set_conditions.h"
@@ -157,7 +158,7 @@ void explain_waiting_drains(const Survey& survey, const std::vector<GroupConditi
     const std::string& name = map.find_node(awaited)->name;
     // Without maintenance a rebuild ends the wait, so the commands that follow the drain must not give up.
     const bool is_planned = map.find_node(awaited)->in_maintenance();
-    health.problems.emplace_back(is_planned ? "drain_waiting" : "drain_delayed",
+    health.problems.emplace_back(is_planned ? health_code::kDrainWaiting : health_code::kDrainDelayed,
                                  fmt::format("the drain on node {} waits for node {}, which is down{}",
                                              map.find_node(node)->name, name, is_planned ? " for maintenance" : ""),
                                  Duration{}, "the old replicas stay until all others are in sync",
@@ -224,7 +225,7 @@ void explain_maintenance(const Survey& survey, const std::vector<GroupCondition>
     if (!node.in_maintenance()) continue;
     const std::string harm = survey.is_up(node.id) ? harm_of_stopping(survey, groups, node.id) : "";
     health.problems.emplace_back(
-        "node_maintenance",
+        health_code::kNodeMaintenance,
         fmt::format("node {} is in maintenance for another {}", node.name,
                     format_duration(maintenance_left(survey, node))),
         Duration{}, harm.empty() ? "its replicas are not rebuilt while it is down" : "do not stop it now: " + harm,

@@ -25,11 +25,11 @@ struct KeptCopy;
 namespace cairn::cluster {
 
 // The codes of the alarms that name a device.
-inline constexpr const char* kWipeAlarm = "device_wiped";
-inline constexpr const char* kRollbackAlarm = "rolled_back";
-inline constexpr const char* kMetadataAlarm = "metadata_corrupt";
+inline constexpr const char* kWipeAlarm = health_code::kDeviceWiped;
+inline constexpr const char* kRollbackAlarm = health_code::kRolledBack;
+inline constexpr const char* kMetadataAlarm = health_code::kMetadataCorrupt;
 // This one names all devices of one disk, separated by commas.
-inline constexpr const char* kSharedDiskAlarm = "disk_shared";
+inline constexpr const char* kSharedDiskAlarm = health_code::kDiskShared;
 
 struct ShardReport {
   control::ReplicaEntry place{};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/audit_log.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "ldap/queries.h"
 #include "ldap/survey.h"
@@ -108,14 +109,14 @@ void Service::report(const std::string& directory, const Result<Summary>& outcom
   Alarm alarm{.danger = "users keep the rights that they had, also those who have lost them in the directory",
               .unhealthy = false};
   if (holds_removals) {
-    alarm.code = "ldap_removals_held";
+    alarm.code = health_code::kLdapRemovalsHeld;
     alarm.what = fmt::format("{} users and {} memberships have vanished from directory {}", outcome->held_users,
                              outcome->held_memberships, directory);
     alarm.cure = fmt::format(
         "restore the rights of the bind account, or if they are really gone: cairn ldap sync {} --accept-removals",
         directory);
   } else if (outcome) {
-    alarm.code = "ldap_grants_held";
+    alarm.code = health_code::kLdapGrantsHeld;
     alarm.what = fmt::format("directory {}: {}", directory, fmt::join(outcome->warnings, "; "));
     alarm.danger = "new rights wait; so may the deletion of a user, and changes of a group that both grants and denies";
     alarm.cure = fmt::format(
@@ -123,7 +124,7 @@ void Service::report(const std::string& directory, const Result<Summary>& outcom
         "{}",
         directory);
   } else {
-    alarm.code = "ldap_sync_failed";
+    alarm.code = health_code::kLdapSyncFailed;
     alarm.unhealthy = true;
     alarm.what = fmt::format("directory {} can't be synced: {}", directory, outcome.error().message());
     alarm.cure = fmt::format("remove the cause, and check with: cairn ldap test {}", directory);

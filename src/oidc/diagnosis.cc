@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/printable.h"
 #include "oidc/code_flow.h"
 
@@ -35,7 +36,7 @@ Task<Result<std::string>> describe_token(Issuer& issuer, const Probe& probe) {
 }
 
 Alarm provider_alarm(const std::string& name, const Issuer::Fault& fault, bool fails_logins) {
-  return {.code = "oidc_unavailable",
+  return {.code = health_code::kOidcUnavailable,
           .what = fmt::format("identity provider '{}' fails at the step '{}': {}", name, fault.step, fault.cause),
           .danger = "new logins through it may fail; sessions, access keys and local logins still work",
           .cure = "cairn oidc test " + name,

@@ -5,6 +5,7 @@
 
 #include <ranges>
 #include <string>
+#include "base/health_codes.h"
 
 namespace cairn::admin {
 
@@ -18,12 +19,11 @@ std::optional<Alarm> token_alarm(const std::vector<TokenRecord>& tokens, int64_t
   }
   if (names.empty()) return std::nullopt;
   return Alarm{
-      .code = "token_expiring",
+      .code = health_code::kTokenExpiring,
       .what = fmt::format("{} tokens expire within 14 days or have expired: {}", names.size(),
                           fmt::join(names | std::views::take(10), ", ")),
       .danger = "the admin API refuses the programs that use them",
-      .cure = "create their successors with the admin token, switch the programs over, then: cairn token remove NAME",
-      .unhealthy = false};
+      .cure = "create their successors with the admin token, switch the programs over, then: cairn token remove NAME"};
 }
 
 }  // namespace cairn::admin

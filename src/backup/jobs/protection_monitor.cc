@@ -9,6 +9,7 @@
 #include "backup/jobs/damage.h"
 #include "backup/jobs/group_census.h"
 #include "backup/schedules/calendar.h"
+#include "base/health_codes.h"
 
 namespace cairn::backup {
 namespace {
@@ -62,15 +63,15 @@ void add_schedule_alarms(const ManagerState& state, const std::vector<Protection
     if (!has_late_schedule && one.overdue && one.source.kind != SourceKind::configuration)
       overdue.add(source_title(one.source) + " has no recent backup");
   }
-  snapshots.raise(alarms, {.code = "snapshot_failed",
+  snapshots.raise(alarms, {.code = health_code::kSnapshotFailed,
                            .what = "scheduled snapshots failed",
                            .danger = "recent changes are in no snapshot or backup",
                            .cure = "remove the cause, then run: cairn schedule run NAME"});
-  backups.raise(alarms, {.code = "backup_failed",
+  backups.raise(alarms, {.code = health_code::kBackupFailed,
                          .what = "scheduled backups failed",
                          .danger = "recent changes may have no off-site copy",
                          .cure = "remove the cause, then run: cairn schedule run NAME"});
-  overdue.raise(alarms, {.code = "backup_overdue",
+  overdue.raise(alarms, {.code = health_code::kBackupOverdue,
                          .what = "schedules are overdue",
                          .danger = "a restore would lose more changes than planned",
                          .cure = "look for failed or slow jobs: cairn backup jobs"});
@@ -101,7 +102,7 @@ void describe_copy_warnings(const ManagerState& state, const remote::Remote& rem
 void add_verification_alarm(const std::vector<std::string>& unverified, std::vector<Alarm>& alarms) {
   BackupAlarmCases copies;
   for (const std::string& text : unverified) copies.add(text);
-  copies.raise(alarms, {.code = "backup_unverified",
+  copies.raise(alarms, {.code = health_code::kBackupUnverified,
                         .what = "backups could not be verified",
                         .danger = "they may be unreadable, and none of them expires",
                         .cure = "remove the cause, then verify each source's newest backup, or run its schedule"});
@@ -114,7 +115,7 @@ void add_remote_alarm(const ManagerState& state, const std::vector<std::string>&
     if (!check.error.empty()) remotes.add(fmt::format("remote {} ({})", name, check.error));
   }
   for (const std::string& text : damaged_deleted) remotes.add(text);
-  remotes.raise(alarms, {.code = "backup_remote_failed",
+  remotes.raise(alarms, {.code = health_code::kBackupRemoteFailed,
                          .what = "the last check or job failed",
                          .danger = "a restore from there may fail, or give older data",
                          .cure = "remove the cause, or start over: cairn remote set NAME --url NEW_URL --init; then "
@@ -319,7 +320,7 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
     if (request == nullptr || !request->standby || !job.staged || job.cancelling || job.error == Errc::ok) continue;
     standbys.add(fmt::format("{} ({})", request->target.name, job.error_message));
   }
-  newer.raise(alarms, {.code = "backup_newer",
+  newer.raise(alarms, {.code = health_code::kBackupNewer,
                        .what = "backups are newer than the recovered cluster",
                        .danger = "their backups have stopped, because restores would prefer rolled-back data",
                        .cure = "first restore what you need: cairn backup restore; then accept the cluster's state: "
@@ -329,31 +330,30 @@ std::vector<Alarm> ProtectionMonitor::alarms() const {
         return state_.outdated_configurations.contains(entry.second.backup);
       });
   if (outdated) {
-    alarms.push_back({.code = "configuration_outdated",
+    alarms.push_back({.code = health_code::kConfigurationOutdated,
                       .what = "the backup of the configuration may lack replication settings",
                       .danger = "a restore would pull old objects, or none",
-                      .cure = "see cairn backup status, then run: cairn backup create --configuration --remote NAME",
-                      .unhealthy = false});
+                      .cure = "see cairn backup status, then run: cairn backup create --configuration --remote NAME"});
   }
-  damaged.raise(alarms, {.code = "backup_damaged",
+  damaged.raise(alarms, {.code = health_code::kBackupDamaged,
                          .what = "backups are damaged or missing",
                          .danger = "they cannot be restored completely",
                          .cure = "check the remote's storage, then back up again, each volume with its whole group: "
                                  "cairn backup create"});
-  groups.raise(alarms, {.code = "backup_group_incomplete",
+  groups.raise(alarms, {.code = health_code::kBackupGroupIncomplete,
                         .what = "the newest backups of a group are not of one instant",
                         .danger = "a restore would give older data, or mix instants",
                         .cure = "see cairn backup status; back up all volumes of the group in one job, and separately "
                                 "any that has left it"});
-  standbys.raise(alarms, {.code = "standby_failed",
+  standbys.raise(alarms, {.code = health_code::kStandbyFailed,
                           .what = "standbys cannot apply new backups",
                           .danger = "a promotion would give old data, or fail",
                           .cure = "remove the cause, or cancel the standby; see cairn backup jobs"});
-  unprotected.raise(alarms, {.code = "no_offsite_copy",
-                             .what = "some data has no off-site copy",
-                             .danger = "it would be lost with the cluster",
-                             .cure = "see cairn backup status, and run or add a schedule for it: cairn schedule --help",
-                             .unhealthy = false});  // what a schedule has promised fails or is overdue, too
+  unprotected.raise(alarms,
+                    {.code = health_code::kNoOffsiteCopy,
+                     .what = "some data has no off-site copy",
+                     .danger = "it would be lost with the cluster",
+                     .cure = "see cairn backup status, and run or add a schedule for it: cairn schedule --help"});
   add_verification_alarm(unverified_, alarms);
   add_remote_alarm(state_, damaged_deleted_, alarms);
   return alarms;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "cluster/map_changes.h"
 #include "reactor/backoff.h"
@@ -17,7 +18,7 @@ constexpr Duration kAddressRound = seconds(1);
 constexpr Duration kIdentifyTimeout = seconds(3);
 constexpr Duration kReclaimInterval = seconds(600);
 constexpr Duration kNodeStartTime = seconds(15);
-constexpr const char* kAddressAlarm = "address_changed";
+constexpr const char* kAddressAlarm = health_code::kAddressChanged;
 
 uint16_t srpc_port_of(const control::NodeEntry& node) {
   return Address::parse(node.address).value_or(Address()).port();

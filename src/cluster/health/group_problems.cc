@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "cluster/health/count_of.h"
 #include "cluster/planner/feasibility.h"
 #include "cluster/planner/places.h"
@@ -40,7 +41,7 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
       }
     }
     if (!unlabelled.empty()) {
-      health.problems.emplace_back("node_unlabelled",
+      health.problems.emplace_back(health_code::kNodeUnlabelled,
                                    fmt::format("pool '{}' can't use nodes that have no {}: {}", rule.name,
                                                name_of(rule.domain), fmt::join(unlabelled, ", ")),
                                    Duration{}, "their space is unused",
@@ -54,7 +55,7 @@ bool explain_pools(const Survey& survey, const control::Topology& topology, Heal
     if (places >= wanted || (needs_nodes && staying < wanted)) continue;
     unmet = true;
     Shortage shortage = shortage_of(topology, pool, places);
-    health.problems.emplace_back("no_place", std::move(shortage.what), Duration{},
+    health.problems.emplace_back(health_code::kNoPlace, std::move(shortage.what), Duration{},
                                  "its groups have too few replicas, or have them in the wrong places",
                                  std::move(shortage.cure));
   }
@@ -87,7 +88,7 @@ void explain_lack_of_places(const control::ClusterMap& map, const std::vector<Gr
     wanted = std::max(wanted, group.wanted);
   }
   if (lacking_nodes > 0) {
-    health.problems.emplace_back("no_place",
+    health.problems.emplace_back(health_code::kNoPlace,
                                  fmt::format("the replicas of {} need {} nodes, and have only {}",
                                              count_of(lacking_nodes, "group"), wanted, staying_nodes),
                                  Duration{}, "they stay on the nodes where they are, and missing ones are not rebuilt",
@@ -95,13 +96,13 @@ void explain_lack_of_places(const control::ClusterMap& map, const std::vector<Gr
   }
   if (health.groups_without_place <= lacking_nodes) return;
   if (lacks_devices) {
-    health.problems.emplace_back("no_place",
+    health.problems.emplace_back(health_code::kNoPlace,
                                  fmt::format("too few devices work for the replicas of {}",
                                              count_of(health.groups_without_place - lacking_nodes, "group")),
                                  Duration{}, "rebuilding and draining are blocked", kProvideDevices);
     return;
   }
-  health.problems.emplace_back("no_place",
+  health.problems.emplace_back(health_code::kNoPlace,
                                fmt::format("no {} has room for a replica of {}", health.is_cluster ? "node" : "device",
                                            count_of(health.groups_without_place - lacking_nodes, "group")),
                                Duration{}, "rebuilding and draining are blocked",
@@ -172,12 +173,12 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
     }
   }
   if (unavailable > 0 && !health.is_cluster && !lacks_quorum) {
-    health.problems.emplace_back("groups_unavailable",
+    health.problems.emplace_back(health_code::kGroupsUnavailable,
                                  fmt::format("{} of {} groups are unavailable", unavailable, health.groups),
                                  unavailable_for, "reads and writes of their data fail", "see cairn status");
   } else if (unavailable > 0) {
     health.problems.emplace_back(
-        "groups_unavailable", fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
+        health_code::kGroupsUnavailable, fmt::format("{} of {} groups have no quorum", unavailable, health.groups),
         unavailable_for, "reads and writes of their data fail",
         needed.empty() && unavailable_diverged ? kChooseHistory
         : needed.empty() && rolled_back        ? kUndoRollback
@@ -191,13 +192,14 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
   }
   if (unused > 0) {
     health.problems.emplace_back(
-        "unused_groups_down", fmt::format("removed pools have {} without a leader", count_of(unused, "group")),
-        Duration{}, "drains, the search for lost data and a new pool that reuses them must wait",
+        health_code::kUnusedGroupsDown,
+        fmt::format("removed pools have {} without a leader", count_of(unused, "group")), Duration{},
+        "drains, the search for lost data and a new pool that reuses them must wait",
         "bring back the nodes and devices listed here; if they are lost: cairn cluster recover, then remove them");
   }
   if (outlook.outage) {
     health.problems.emplace_back(
-        "rebuild_paused", "rebuilding is paused because too many nodes are down", Duration{},
+        health_code::kRebuildPaused, "rebuilding is paused because too many nodes are down", Duration{},
         "missing replicas are not replaced",
         fmt::format("bring the nodes back; if they are lost: {}",
                     outlook.needs_recovery ? "cairn cluster recover" : "cairn node remove NODE --dead"));
@@ -212,7 +214,7 @@ void explain_groups(const Survey& survey, const std::vector<GroupCondition>& gro
         : lacks_devices        ? kProvideDevices
         : health.groups_without_place > 0 ? "make room for the missing replicas"
                                           : "wait while the replicas catch up: cairn health --wait 1h";
-    health.problems.emplace_back("groups_degraded",
+    health.problems.emplace_back(health_code::kGroupsDegraded,
                                  fmt::format("{} of {} groups have {} replicas in sync", degraded, health.groups,
                                              least_wanted == wanted ? fmt::format("fewer than {}", wanted) : "too few"),
                                  degraded_for,

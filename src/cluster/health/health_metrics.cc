@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/health_codes.h"
 #include "cluster/health.h"
 
 namespace cairn::cluster {
@@ -17,11 +18,6 @@ constexpr Duration kBucketListingInterval = seconds(600);
 constexpr size_t kHealthReporters = 3;
 // The evaluation of a larger map would delay the reactor's requests.
 constexpr size_t kMaxGroupsOnReactor = 64;
-
-bool reports_lost_data(const Problem& problem) {
-  return problem.code == "data_lost" || problem.code == "objects_lost" || problem.code == "volume_data_lost" ||
-         problem.code == "files_lost" || problem.code == "file_systems_lost" || problem.code == "bucket_index_lost";
-}
 
 }  // namespace
 
@@ -72,7 +68,7 @@ Task<void> HealthMetrics::evaluate() {
     health.healthy = !uses_removed_pool_;
   }
   unhealthy_.set(health.healthy ? 0 : 1);
-  data_lost_.set(std::ranges::any_of(health.problems, reports_lost_data) ? 1 : 0);
+  data_lost_.set(std::ranges::any_of(health.problems, health_code::means_lost_data, &Problem::code) ? 1 : 0);
   evaluating_ = false;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/health_codes.h"
 #include "base/units.h"
 #include "cluster/health/count_of.h"
 #include "cluster/links/link_problems.h"
@@ -95,7 +96,7 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     if (shard.problem.empty() && shard.slow_latency > Duration{} && !is_found_slow(survey, node.id) &&
         slow.insert(shard.place.device).second) {
       health.problems.emplace_back(
-          "device_slow",
+          health_code::kDeviceSlow,
           fmt::format("device {} of node {} is slow: a request takes {} ms", device, node.name,
                       shard.slow_latency.ms()),
           Duration{}, "it may be failing; its node leads no group that another node can lead",
@@ -105,14 +106,16 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     }
     if (shard.problem.empty() || !failed.insert(shard.place.device).second) continue;
     health.problems.emplace_back(
-        "device_failed", fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem),
-        shard.failed_for, "its replicas are offline",
+        health_code::kDeviceFailed,
+        fmt::format("device {} of node {} has failed: {}", device, node.name, shard.problem), shard.failed_for,
+        "its replicas are offline",
         with_salvage(cure_of_failed(shard, node, health.is_redundant), survey.map, shard, node));
   }
   for (const ReplicaReport& replica : survey.nodes.at(node.id).report->replicas) {
     if (replica.problem.empty() || !failed.empty()) continue;
     health.problems.emplace_back(
-        "replica_failed", fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
+        health_code::kReplicaFailed,
+        fmt::format("group {} has failed on node {}: {}", replica.group, node.name, replica.problem),
         replica.failed_for, "that replica is offline",
         fmt::format("restart that node; if its device is full: cairn device add PATH --node {}", node.name));
     break;
@@ -120,7 +123,8 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
   if (damaged > 0) {
     health.healthy = false;
     health.problems.emplace_back(
-        "corruption", fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")), Duration{},
+        health_code::kCorruption, fmt::format("node {} has {}", node.name, count_of(damaged, "corrupt page")),
+        Duration{},
         health.is_redundant ? "that data has one copy fewer until it is repaired" : "reads of that data fail",
         fmt::format("cairn check scrub --node {}; if pages stay corrupt, salvage any disk that was removed; overwrite "
                     "or delete what has no intact copy: cairn check lost",
@@ -130,7 +134,7 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
     const bool refuses = fullest->free_bytes() < engine::kChunkBytes;
     health.healthy = health.healthy && !refuses;
     health.problems.emplace_back(
-        "nearly_full",
+        health_code::kNearlyFull,
         fmt::format("device {} of node {} is {}", fullest->place.device.to_string().substr(0, 8), node.name,
                     refuses ? "full" : "nearly full"),
         Duration{}, refuses ? "writes are refused" : "writes will be refused",
@@ -139,7 +143,7 @@ void explain_devices(const Survey& survey, const control::NodeEntry& node, Healt
   }
   if (const std::string& directory = survey.nodes.at(node.id).report->full_directory; !directory.empty()) {
     health.problems.emplace_back(
-        "data_directory_full",
+        health_code::kDataDirectoryFull,
         fmt::format("the file system of the data directory {} on node {} is nearly full", directory, node.name),
         Duration{}, "when it is full, that node's replicas and its etcd member stop", "free space on that file system");
   }
@@ -223,28 +227,31 @@ bool has_wiped_replica(const Survey& survey, uint32_t group) {
          });
 }
 
-std::string cure_of_kept(const Survey& survey, const std::vector<const DroppedReport*>& copies) {
-  for (const DroppedReport* copy : copies) {
-    if (!has_wiped_replica(survey, copy->group)) continue;
-    return fmt::format(
-        "keep the node of the wiped device running, and give it another device: cairn device add PATH --node NODE; if "
-        "the pool has a class: cairn device set DEVICE --class CLASS; if no data moves there: cairn device drain {}",
-        copy->place.device.to_string().substr(0, 8));
+// `behind_wipe` is a kept copy of a group that has a replica on a wiped device, if there is one.
+std::string cure_of_kept(const DroppedReport* behind_wipe) {
+  if (behind_wipe == nullptr) {
+    return "keep that node and its devices, and resolve the other problems; then replace or delete what this lists: "
+           "cairn check lost";
   }
-  return "keep that node and its devices, and resolve the other problems; then replace or delete what this lists: "
-         "cairn check lost";
+  return fmt::format(
+      "keep the node of the wiped device running, and give it another device: cairn device add PATH --node NODE; if "
+      "the pool has a class: cairn device set DEVICE --class CLASS; if no data moves there: cairn device drain {}",
+      behind_wipe->place.device.to_string().substr(0, 8));
 }
 
 // Nobody may be told to give up data that a kept copy could bring back.
-void put_kept_copies_first(bool can_recover, Health& health) {
-  if (std::ranges::count(health.problems, "copies_kept", &Problem::code) == 0) return;
+// The cure of the copies on the nodes `behind_wipes` gives up none.
+void put_kept_copies_first(bool can_recover, const std::set<Id128>& behind_wipes, Health& health) {
+  if (std::ranges::count(health.problems, health_code::kCopiesKept, &Problem::code) == 0) return;
   const std::string first = fmt::format(
       "delete no unreadable data yet, because the old copies that are kept may have it. {}",
       can_recover ? "If it stays unreadable, detach the corrupt device and continue from those copies, which gives up "
                     "the writes since they were dropped: cairn cluster recover. Otherwise: "
                   : "If their verification can't finish: ");
   for (Problem& problem : health.problems) {
-    const bool gives_up_data = problem.cure.contains("cairn check lost") || problem.code == "volume_data_lost";
+    const bool gives_up_data = problem.code == health_code::kCopiesKept
+                                   ? !behind_wipes.contains(problem.node)
+                                   : health_code::meaning_of(problem.code).loss != health_code::DataLoss::none;
     if (gives_up_data) problem.cure.insert(0, first);
   }
 }
@@ -255,37 +262,37 @@ void explain_nodes(const Survey& survey, const Outlook& outlook, Health& health)
   for (const NodeSummary& node : health.nodes) {
     const std::string& name = node.entry.name;
     if (node.state != NodeState::up) {
-      health.problems.emplace_back("node_down", fmt::format("node {} at {} does not respond", name, node.entry.address),
-                                   node.silent_for, danger_of_silent(survey, node, outlook),
-                                   cure_of_silent(survey, node, outlook));
+      health.problems.emplace_back(
+          health_code::kNodeDown, fmt::format("node {} at {} does not respond", name, node.entry.address),
+          node.silent_for, danger_of_silent(survey, node, outlook), cure_of_silent(survey, node, outlook));
       continue;
     }
     if (const std::string& why = survey.nodes.at(node.entry.id).report->not_serving; !why.empty()) {
       health.healthy = false;
-      health.problems.emplace_back("node_not_serving", fmt::format("node {} serves no requests: {}", name, why),
-                                   Duration{}, "its clients fail, and its /readyz responds with 503",
-                                   "repair the nodes, devices and links listed here");
+      health.problems.emplace_back(
+          health_code::kNodeNotServing, fmt::format("node {} serves no requests: {}", name, why), Duration{},
+          "its clients fail, and its /readyz responds with 503", "repair the nodes, devices and links listed here");
     }
     explain_devices(survey, node.entry, health);
     if (survey.nodes.at(node.entry.id).report->etcd_failing) {
       health.problems.emplace_back(
-          "etcd_member_failing", fmt::format("the etcd member of node {} has exited or hangs", name), Duration{},
-          "etcd tolerates one failure fewer",
+          health_code::kEtcdMemberFailing, fmt::format("the etcd member of node {} has exited or hangs", name),
+          Duration{}, "etcd tolerates one failure fewer",
           "if this persists, see etcd/etcd.log in its data directory, and check that the nodes reach each other's etcd "
           "ports; if its data is corrupt, stop the node, delete that etcd directory, and start the node");
     }
     if (const NodeReport& report = *survey.nodes.at(node.entry.id).report; !report.volume_problem.empty()) {
       health.healthy = health.healthy && !report.volumes_pending;
       health.problems.emplace_back(
-          "volumes_not_served", fmt::format("node {} serves no volumes: {}", name, report.volume_problem), Duration{},
-          "NVMe and iSCSI hosts must use other nodes",
+          health_code::kVolumesNotServed, fmt::format("node {} serves no volumes: {}", name, report.volume_problem),
+          Duration{}, "NVMe and iSCSI hosts must use other nodes",
           report.volumes_pending ? "wait; if this persists, see the node's log" : "see cairn gateway list");
     }
     const Duration offset = survey.nodes.at(node.entry.id).clock_offset;
     if (std::abs(offset.ns) <= kClockTolerance.ns) continue;
     health.healthy = health.healthy && std::abs(offset.ns) < kSignatureTolerance.ns;
     health.problems.emplace_back(
-        "clock_skew",
+        health_code::kClockSkew,
         fmt::format("the clock of node {} is {} {} this node's", name,
                     format_duration(nanoseconds(std::abs(offset.ns))), offset.ns > 0 ? "ahead of" : "behind"),
         Duration{},
@@ -312,16 +319,19 @@ void explain_alarms(const Survey& survey, Health& health) {
 bool explain_dropped_copies(const Survey& survey, Health& health) {
   bool in_progress = false;
   bool can_recover = false;
+  std::set<Id128> behind_wipes;
   for (const control::NodeEntry& node : survey.map.nodes) {
     if (!survey.is_up(node.id)) continue;
     size_t diverged = 0;
     std::vector<const DroppedReport*> blocked;
+    const DroppedReport* behind_wipe = nullptr;
     for (const DroppedReport& copy : survey.nodes.at(node.id).report->dropped) {
       in_progress |= copy.obstacle.empty();
       if (copy.log && copy.log->diverged) {
         ++diverged;
       } else if (!copy.obstacle.empty()) {
         blocked.push_back(&copy);
+        if (behind_wipe == nullptr && has_wiped_replica(survey, copy.group)) behind_wipe = &copy;
         can_recover |= copy.log && !copy.log->copying;
       }
     }
@@ -334,14 +344,15 @@ bool explain_dropped_copies(const Survey& survey, Health& health) {
           Duration(), "clients do not see those writes", divergence_cure(survey, node.id), node.id);
     }
     if (blocked.empty()) continue;
+    if (behind_wipe != nullptr) behind_wipes.insert(node.id);
     health.problems.emplace_back(
-        "copies_kept",
+        health_code::kCopiesKept,
         fmt::format("node {} keeps old copies of {}, because the remaining copies are not verified (group {}: {})",
                     node.name, count_of(blocked.size(), "group"), blocked.front()->group, blocked.front()->obstacle),
         Duration(), "they may hold the only intact copy of some data, and their space is not freed",
-        cure_of_kept(survey, blocked), node.id);
+        cure_of_kept(behind_wipe), node.id);
   }
-  put_kept_copies_first(can_recover, health);
+  put_kept_copies_first(can_recover, behind_wipes, health);
   return in_progress;
 }
 

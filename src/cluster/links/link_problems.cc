@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include "base/health_codes.h"
 
 namespace cairn::cluster {
 namespace {
@@ -26,8 +27,9 @@ struct Complaints {
 };
 
 Problem link_down(const std::string& callers, const control::NodeEntry& node, Duration since, std::string danger) {
-  return {"link_down", fmt::format("{} can't call node {} at {}, although it runs", callers, node.name, node.address),
-          since, std::move(danger),
+  return {health_code::kLinkDown,
+          fmt::format("{} can't call node {} at {}, although it runs", callers, node.name, node.address), since,
+          std::move(danger),
           fmt::format("check the firewalls, routes and MTU on the way from {} to {}", callers, node.address)};
 }
 
@@ -78,7 +80,7 @@ void explain_links(const Survey& survey, Health& health) {
   }
   for (const auto& [id, complaints] : slow) {
     const control::NodeEntry& node = *survey.map.find_node(id);
-    health.problems.emplace_back("node_slow",
+    health.problems.emplace_back(health_code::kNodeSlow,
                                  fmt::format("node {} at {} is slow: it takes {} ms to respond to {}", node.name,
                                              node.address, complaints.latency.ms(), complaints.names()),
                                  complaints.since,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "cluster/methods.h"
 #include "cluster/peer_watch.h"
@@ -62,7 +63,7 @@ void report_divergence(Alarms& alarms, const Id128& node, ptrdiff_t groups) {
 }
 
 void report_blocked_copies(Alarms& alarms, ptrdiff_t groups) {
-  constexpr const char* kCode = "catch_up_blocked";
+  constexpr const char* kCode = health_code::kCatchUpBlocked;
   if (groups == 0) return alarms.clear(kCode);
   alarms.raise(kCode, {.code = kCode,
                        .what = fmt::format(

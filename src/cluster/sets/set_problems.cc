@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "base/health_codes.h"
 #include "cluster/sets/set_conditions.h"
 
 namespace cairn::cluster {
@@ -82,12 +83,12 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
                                                 "node remove NODE --lost, or cairn device remove DEVICE --lost";
   if (counts.unavailable > 0) {
     health.problems.emplace_back(
-        "sets_unavailable",
+        health_code::kSetsUnavailable,
         fmt::format("{} have fewer than {} readable positions", sets(counts.unavailable), pool.code.data),
         counts.absent_for, effect("reads of their objects fail"), counts.absences ? bring_back : wait);
   }
   if (counts.incomplete > 0) {
-    health.problems.emplace_back("sets_incomplete",
+    health.problems.emplace_back(health_code::kSetsIncomplete,
                                  fmt::format("{} have fewer than {} positions with all their fragments",
                                              sets(counts.incomplete), pool.code.data),
                                  counts.absent_for,
@@ -95,21 +96,21 @@ void explain_pool(const control::PoolEntry& pool, const SetCounts& counts, Healt
   }
   if (counts.degraded > 0) {
     health.problems.emplace_back(
-        "sets_degraded", fmt::format("{} lack fragments", sets(counts.degraded)), counts.absent_for,
+        health_code::kSetsDegraded, fmt::format("{} lack fragments", sets(counts.degraded)), counts.absent_for,
         effect(counts.fewest_intact <= pool.code.data
                    ? "some objects have no parity left: one more failure loses them"
                    : "their objects survive fewer failures, and are read more slowly"),
         counts.absences && counts.obstacle.empty() ? "repair the nodes and devices listed here" : wait);
   }
   if (counts.checking > 0) {
-    health.problems.emplace_back("sets_unchecked",
+    health.problems.emplace_back(health_code::kSetsUnchecked,
                                  fmt::format("{} are comparing their fragments", sets(counts.checking)), Duration{},
                                  "a position may have missed writes", wait);
   }
   if (counts.crowded > 0) {
     health.healthy = false;
     health.problems.emplace_back(
-        "sets_crowded",
+        health_code::kSetsCrowded,
         fmt::format("{} have too many fragments on one device or in one failure domain", sets(counts.crowded)),
         Duration{}, effect("their objects survive fewer failures"),
         fmt::format("add a device{} if the pool has too few; the fragments then move by themselves",

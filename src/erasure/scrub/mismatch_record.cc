@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "client/pagers.h"
 #include "client/srpc_client.h"
 #include "control/sets.h"
@@ -66,7 +67,7 @@ void MismatchRecord::reload_if_changed(const std::set<engine::ChunkId>& recorded
 
 void MismatchRecord::poll() {
   if (needs_load_) {
-    alarms_.raise(kUnreadMismatchesKey, {.code = "sets_unchecked",
+    alarms_.raise(kUnreadMismatchesKey, {.code = health_code::kSetsUnchecked,
                                          .what = "it has not read the results of earlier parity checks yet",
                                          .danger = "a known parity mismatch may be missing here",
                                          .cure = "resolve any other problems, then: cairn health --wait 1m"});
@@ -154,7 +155,7 @@ void MismatchRecord::update_alarm() {
     return;
   }
   alarms_.raise("parity",
-                {.code = "parity_mismatch",
+                {.code = health_code::kParityMismatch,
                  .what = fmt::format("the parity of stripe {} does not match its data",
                                      control::fragment_of(*fragments_.begin(), 0).to_string()),
                  .danger = "one of its fragments is wrong, so its object survives fewer failures, or is unreadable",

@@ -70,7 +70,7 @@ void apply_drain_remainder(const DrainRemainder& remainder, admin::DeviceStatus&
 // Why replicas can't leave the draining devices of this node, or "".
 std::string obstacle_to_moves(const cluster::Health& health, Id128 node) {
   for (const cluster::Problem& problem : health.problems) {
-    if (problem.code == "drain_waiting" && problem.node == node) return problem.what + "; " + problem.cure;
+    if (problem.code == health_code::kDrainWaiting && problem.node == node) return problem.what + "; " + problem.cure;
   }
   if (health.stalled_moves == 0) return "";
   return health.is_cluster ? "no node has room for its replicas" : "no device has room for its replicas";
@@ -145,8 +145,9 @@ void add_scrub_status(StorageNode& storage, admin::ScrubReport& report, std::vec
   report.parity_groups_left += storage.parity_scrub().requested_positions();
   report.asked |= storage.parity_scrub().is_requested();
   // A pass does not find a recorded mismatch again if the stripe lacks a fragment, or a rebuild has made them agree.
-  const bool has_recorded = std::ranges::count(storage.alarms().list(), "parity_mismatch", &Alarm::code) > 0 ||
-                            holds_suspect_fragment(storage);
+  const bool has_recorded =
+      std::ranges::count(storage.alarms().list(), health_code::kParityMismatch, &Alarm::code) > 0 ||
+      holds_suspect_fragment(storage);
   report.parity_mismatches += std::max<uint64_t>(storage.parity_scrub().mismatches(), has_recorded ? 1 : 0);
   if (report.parity_incomplete.empty()) report.parity_incomplete = storage.parity_scrub().incomplete_reason();
 }

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/units.h"
 #include "node/clock/clock_file.h"
@@ -18,7 +19,7 @@ namespace {
 // Aligned with the object layer's periodic work, so that an idle reactor wakes once for both.
 constexpr Duration kClockUpdateInterval = seconds(2);
 constexpr Duration kClockSaveInterval = seconds(600);
-constexpr const char* kClockJumped = "clock_jumped";
+constexpr const char* kClockJumped = health_code::kClockJumped;
 
 Alarm alarm_of_jump(Duration jump) {
   return {.code = kClockJumped,

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/reason.h"
 #include "node/faults/lost_data.h"
 #include "node/machine/buffer_alarm.h"
@@ -47,7 +48,7 @@ std::optional<Alarm> loss_alarm_of(StorageNode& node, bool leads_system_group) {
   if (!leads_system_group || node.client().is_near(node.client().system_group())) return std::nullopt;
   const auto had_loss = [](const control::GroupEntry& entry) { return entry.lost_chunks != 0 || entry.recovered != 0; };
   if (std::ranges::none_of(node.groups().map().groups, had_loss)) return std::nullopt;
-  return Alarm{.code = "objects_unchecked",
+  return Alarm{.code = health_code::kObjectsUnchecked,
                .what = "the result of the search for lost objects and files is unknown during a leadership transfer",
                .danger = "lost data would not be reported",
                .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
@@ -93,7 +94,8 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
     report->dropped.push_back(cluster::report_of(copy));
   for (Alarm& alarm : node->alarms().list()) {
     // Every reactor with a parity position raises this one.
-    if (alarm.code == "sets_unchecked" && std::ranges::count(report->alarms, alarm.code, &Alarm::code) > 0) continue;
+    if (alarm.code == health_code::kSetsUnchecked && std::ranges::count(report->alarms, alarm.code, &Alarm::code) > 0)
+      continue;
     report->alarms.push_back(std::move(alarm));
   }
   if (std::optional<Alarm> lost = loss_alarm_of(*node, leads_system_group)) report->alarms.push_back(*std::move(lost));
@@ -107,8 +109,8 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
     report->alarms.push_back(*std::move(alarm));
   }
   if (has_met_lost_data(node->client(), node->groups()) &&
-      std::ranges::count(report->alarms, "data_lost", &Alarm::code) == 0) {
-    report->alarms.push_back({.code = "data_lost",
+      std::ranges::count(report->alarms, health_code::kDataLost, &Alarm::code) == 0) {
+    report->alarms.push_back({.code = health_code::kDataLost,
                               .what = "requests fail because their data was lost",
                               .danger = "they fail until that data is replaced or deleted",
                               .cure = "replace or delete what this lists: cairn check lost"});

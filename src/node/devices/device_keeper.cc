@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/reason.h"
 #include "cluster/advice.h"
@@ -121,11 +122,10 @@ Task<void> DeviceKeeper::update_encryption() {
     alarms.clear("encryption");
     co_return;
   }
-  alarms.raise("encryption", {.code = "encryption_incomplete",
+  alarms.raise("encryption", {.code = health_code::kEncryptionIncomplete,
                               .what = fmt::format("it has encrypted devices, but {} is not on dm-crypt", plain),
                               .danger = "that disk may expose the cluster's secrets",
-                              .cure = "move it to an encrypted device, then run cairn cluster rotate-keys",
-                              .unhealthy = false});
+                              .cure = "move it to an encrypted device, then run cairn cluster rotate-keys"});
 }
 
 Task<void> DeviceKeeper::watch_missing() {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
+#include "base/health_codes.h"
 #include "base/printable.h"
 #include "control/placement.h"
 #include "file/lost_files.h"
@@ -31,7 +32,7 @@ std::vector<Alarm> alarms_of_files(const file::LostFileReport& report) {
     paths.reserve(report.names.size());
     for (const auto& name : report.names) paths.push_back(name.file_system + ":" + printable(name.path));
     alarms.push_back(
-        {.code = "files_lost",
+        {.code = health_code::kFilesLost,
          .what = describe_lost("file", report.lost, paths),
          .danger = "reads and writes of the lost ranges fail",
          .cure = fmt::format("look for surviving data: cairn fs salvage {}; then replace or delete the files, and "
@@ -39,7 +40,7 @@ std::vector<Alarm> alarms_of_files(const file::LostFileReport& report) {
                              report.names.front().file_system)});
   }
   if (!report.unchecked.empty()) {
-    alarms.push_back({.code = "file_systems_lost",
+    alarms.push_back({.code = health_code::kFileSystemsLost,
                       .what = describe_lost("file system", report.unchecked.size(), report.unchecked),
                       .danger = "all their files and snapshots are gone",
                       .cure = "remove each one (see cairn check lost), and restore its backup: cairn fs remove NAME"});
@@ -48,7 +49,7 @@ std::vector<Alarm> alarms_of_files(const file::LostFileReport& report) {
     std::vector<std::string> names = report.unreadable;
     names.resize(std::min(names.size(), kFilesInHealth));
     alarms.push_back(
-        {.code = "file_systems_unreadable",
+        {.code = health_code::kFileSystemsUnreadable,
          .what = fmt::format("some metadata of these file systems can't be read: {}{}", fmt::join(names, ", "),
                              report.unreadable.size() > names.size() ? " and more" : ""),
          .danger = "some of their files may be lost, and can't be named",

@@ -1,6 +1,7 @@
 #include "node/file/smb_service.h"
 
 #include <string>
+#include "base/health_codes.h"
 
 namespace cairn::node {
 namespace {
@@ -41,15 +42,14 @@ Task<void> SmbService::drain() {
 
 void SmbService::add_health(cluster::NodeReport& report) const {
   if (server_.status().controller == smb::ControllerState::failed) {
-    report.alarms.push_back({.code = "smb_domain_failed",
+    report.alarms.push_back({.code = health_code::kSmbDomainFailed,
                              .what = smb::kControllerAdvice,
                              .danger = "users of the domain may be unable to log in to SMB through that node",
-                             .cure = "remove the cause; winbind keeps trying",
-                             .unhealthy = true});
+                             .cure = "remove the cause; winbind keeps trying"});
   }
   const std::string& problem = server_.status().problem;
   if (!node_.serving.load() || problem.empty()) return;
-  report.alarms.push_back({.code = "smb_failed",
+  report.alarms.push_back({.code = health_code::kSmbFailed,
                            .what = "SMB has failed: " + problem,
                            .danger = "SMB clients can't use shares through that node; no data is at risk",
                            .cure = "remove the cause; the node keeps trying to start Samba"});

@@ -19,10 +19,10 @@ namespace {
 constexpr Duration kKeyServerInterval = seconds(30);
 constexpr Duration kKeyServerStartInterval = milliseconds(250);
 constexpr Duration kKeyServerRepairPoll = milliseconds(500);
-constexpr const char* kKeyServerTokenExpiring = "key_server_token_expiring";
-constexpr const char* kMasterKeysUnreadable = "master_keys_unreadable";
-constexpr const char* kKeyServerFailing = "key_server_failing";
-constexpr const char* kKeyServerUnfinished = "key_server_unfinished";
+constexpr const char* kKeyServerTokenExpiring = health_code::kKeyServerTokenExpiring;
+constexpr const char* kMasterKeysUnreadable = health_code::kMasterKeysUnreadable;
+constexpr const char* kKeyServerFailing = health_code::kKeyServerFailing;
+constexpr const char* kKeyServerUnfinished = health_code::kKeyServerUnfinished;
 
 Alarm failing_key_server_alarm(const Error& error) {
   return {.code = kKeyServerFailing,
@@ -37,8 +37,7 @@ Alarm expiring_transit_token_alarm(const std::string& why) {
   return {.code = kKeyServerTokenExpiring,
           .what = why,
           .danger = "once it has ended, objects with SSE-S3 or SSE-KMS can't be read or written",
-          .cure = "give an AppRole or a periodic orphan token with cairn kms server set",
-          .unhealthy = false};
+          .cure = "give an AppRole or a periodic orphan token with cairn kms server set"};
 }
 
 Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
@@ -47,8 +46,7 @@ Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
                               status.plain_keys(), status.keys.size()),
           .danger = "a stolen disk may expose those keys, and the others may still need the old key server",
           .cure = status.server->removing ? "run cairn kms server remove again, or undo it: cairn kms server rewrap"
-                                          : "cairn kms server rewrap",
-          .unhealthy = false};
+                                          : "cairn kms server rewrap"};
 }
 
 Alarm unreadable_master_keys_alarm(size_t count) {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "reactor/deadline.h"
 #include "reactor/turn.h"
@@ -53,11 +54,10 @@ Task<void> LdapService::maintain_password() {
       alarms_.clear("password");
       continue;
     }
-    alarms_.raise("password", {.code = "smb_password_unchanged",
+    alarms_.raise("password", {.code = health_code::kSmbPasswordUnchanged,
                                .what = "the computer account's password can't be changed: " + done.error().message(),
                                .danger = "the old password stays valid",
-                               .cure = "remove the cause; the change is tried again each minute",
-                               .unhealthy = false});
+                               .cure = "remove the cause; the change is tried again each minute"});
   }
 }
 

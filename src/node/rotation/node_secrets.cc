@@ -3,6 +3,7 @@
 #include <set>
 
 #include "admin/secrets.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "node/directory/files.h"
 #include "node/directory/ready_file.h"
@@ -13,7 +14,7 @@
 namespace cairn::node {
 namespace {
 
-constexpr const char* kRotationAlarm = "rotation_unfinished";
+constexpr const char* kRotationAlarm = health_code::kRotationUnfinished;
 constexpr Duration kEtcdReturnTime = seconds(20);
 // A client sends nothing new until its calls in flight have ended, and some of those wait for events.
 constexpr Duration kOldConnectionGrace = milliseconds(500);
@@ -63,8 +64,7 @@ void NodeSecrets::publish() {
                                                      : "some old secrets may still work",
                                 .cure = pending_.after_leak  ? "cairn cluster rotate-keys --revoke-s3"
                                         : pending_.revoke_s3 ? "cairn cluster rotate-keys"
-                                                             : "cairn cluster rotate-keys --keep-s3",
-                                .unhealthy = false});
+                                                             : "cairn cluster rotate-keys --keep-s3"});
 }
 
 Task<Result<cluster::Rotation>> NodeSecrets::generate() {

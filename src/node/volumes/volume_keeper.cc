@@ -3,6 +3,7 @@
 #include <ranges>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "block/edit_steps.h"
 #include "block/pool_losses.h"
@@ -165,7 +166,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
   for (const auto& [name, volume] : catalog.volumes) {
     if (!losses.affect(catalog.chain(volume.layer))) continue;
     if (block::is_staged(volume)) {
-      of_staged = Alarm{.code = "volume_data_lost",
+      of_staged = Alarm{.code = health_code::kVolumeDataLost,
                         .what = fmt::format("the temporary volume {} of a backup job may have lost data", name),
                         .danger = "the job fails; a standby can't be promoted until it has applied another backup",
                         .cure = "find the job with cairn backup jobs, cancel it, and start it again",
@@ -173,7 +174,7 @@ std::optional<Alarm> VolumeKeeper::loss_alarm() const {
       continue;
     }
     return Alarm{
-        .code = "volume_data_lost",
+        .code = health_code::kVolumeDataLost,
         .what = fmt::format("volume {} may have lost data; cairn check lost lists all such volumes", name),
         .danger = "I/O to the lost ranges fails; after a recovery they may instead hold older data or zeroes",
         .cure = fmt::format("save what is readable (see cairn volume salvage --help); then let the rest read as "

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "node/directory/files.h"
 
@@ -61,7 +62,7 @@ void TlsFiles::reload() {
 std::optional<Alarm> TlsFiles::expiry_alarm(const WallClock& wall_clock) const {
   const int64_t left = current()->expires_unix_s() - wall_clock.unix_ns() / 1'000'000'000;
   if (left > kExpiryWarningDays * kSecondsPerDay) return std::nullopt;
-  return Alarm{.code = left < 0 ? "certificate_expired" : "certificate_expiring",
+  return Alarm{.code = left < 0 ? health_code::kCertificateExpired : health_code::kCertificateExpiring,
                .what = fmt::format("its TLS certificate {} {}", certificate_path_,
                                    left < 0 ? "has expired" : fmt::format("expires in {} hours", left / 3600)),
                .danger = "clients of S3, Swift and the admin API refuse an expired certificate",

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/health_codes.h"
 #include "oidc/diagnosis.h"
 
 namespace cairn::node {
@@ -146,7 +147,7 @@ Task<void> WebFront::watch_keystone() {
       context_.alarms.clear("keystone");
       continue;
     }
-    context_.alarms.raise("keystone", {.code = "keystone_unavailable",
+    context_.alarms.raise("keystone", {.code = health_code::kKeystoneUnavailable,
                                        .what = "Keystone does not validate tokens",
                                        .danger = "Swift requests with its tokens fail",
                                        .cure = "repair Keystone or swift.keystone_url; the node's log has the cause"});

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/bounded_clock.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/printable.h"
 #include "client/pagers.h"
@@ -39,7 +40,7 @@ Task<Result<bool>> EventSender::send(engine::GroupId group, CallContext context)
 }
 
 void EventSender::report(Alarms& alarms) const {
-  const std::string code = "webhook_failing";
+  const std::string code = health_code::kWebhookFailing;
   std::string what;
   for (const auto& [webhook, backoff] : failing_) {
     // Without a recent attempt, its events are gone, or another reactor sends them.

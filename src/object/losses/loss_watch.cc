@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/printable.h"
 #include "client/losses.h"
@@ -111,28 +112,26 @@ std::optional<Alarm> LossWatch::alarm() const {
     // The search does not compare ETags, as a download does.
     if (found.has_coded && base_.stripes != nullptr && !base_.stripes->suspects().fragments().empty()) {
       return Alarm{
-          .code = "objects_lost",
+          .code = health_code::kObjectsLost,
           .what =
               fmt::format("{} object{} may be lost: {}", found.lost, found.lost == 1 ? "" : "s", names_of_lost(found)),
           .danger = "they can hold up a rebuild; those with a parity mismatch may still be readable",
           .cure =
               "if a removed disk is still readable: cairn device salvage PATH. Download each object and "
-              "upload it again; delete only those whose download fails as corrupt. To list them: cairn check lost",
-          .unhealthy = true};
+              "upload it again; delete only those whose download fails as corrupt. To list them: cairn check lost"};
     }
     return Alarm{
-        .code = "objects_lost",
+        .code = health_code::kObjectsLost,
         .what = fmt::format("{} lost: {}", found.lost == 1 ? "1 object is" : fmt::format("{} objects are", found.lost),
                             names_of_lost(found)),
         .danger = found.has_coded ? "reading them fails, and they can hold up a rebuild" : "reading them fails",
         .cure = fmt::format(
             "{}restore (cairn replication pull), replace or delete what this lists: cairn check lost",
-            found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : ""),
-        .unhealthy = true};
+            found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : "")};
   }
   if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
   if (!state_.marks && health_needs_marks(base_.client)) {
-    return Alarm{.code = "objects_unchecked",
+    return Alarm{.code = health_code::kObjectsUnchecked,
                  .what = "it has not read the result of the last search for lost objects and files yet",
                  .danger = "lost data would not be reported",
                  .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
@@ -141,7 +140,7 @@ std::optional<Alarm> LossWatch::alarm() const {
   const bool has_new_loss = latest_loss(base_.client) > client::loss_in_mark(searched);
   const bool lacks_names = searched.contains(kFoundCoded) || (searched.contains(kFoundLost) && other_alarms().empty());
   if (!has_new_loss && !lacks_names) return std::nullopt;
-  return Alarm{.code = "objects_unchecked",
+  return Alarm{.code = health_code::kObjectsUnchecked,
                .what = has_new_loss
                            ? "a pool may have lost data, and the search for lost objects and files has not ended"
                            : "the last search found lost objects or files, and the next one has not ended",
@@ -272,7 +271,7 @@ Task<Result<LossWatch::Findings>> LossWatch::search_others() {
     if (entry) findings.records.push_back({system, key, crc32c(entry->data(), entry->size())});
   }
   findings.alarms.push_back(
-      {.code = "bucket_index_lost",
+      {.code = health_code::kBucketIndexLost,
        .what = fmt::format("buckets have lost all or part of their index: {}{}", fmt::join(names, ", "),
                            buckets.size() > names.size() ? " and more" : ""),
        .danger = "their objects may be missing",

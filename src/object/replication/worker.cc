@@ -26,7 +26,7 @@ constexpr Duration kWorryingLag = seconds(900);
 
 void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses, Alarms& alarms) {
   constexpr size_t kNamed = 3;
-  const std::string code = "unreplicated_buckets";
+  const std::string code = health_code::kUnreplicatedBuckets;
   size_t count = 0;
   std::string names;
   for (const ReplicationStatus& status : statuses) {
@@ -42,8 +42,7 @@ void report_unreplicated_buckets(const std::vector<ReplicationStatus>& statuses,
   alarms.raise(code, {.code = code,
                       .what = "some buckets have no complete off-site copy: " + printable(names),
                       .danger = "their objects would be lost with the cluster",
-                      .cure = "see cairn backup status, and replicate them: cairn replication enable",
-                      .unhealthy = false});
+                      .cure = "see cairn backup status, and replicate them: cairn replication enable"});
 }
 
 }  // namespace
@@ -197,9 +196,10 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   };
   const auto lost = std::ranges::find_if(statuses, &ReplicationStatus::has_lost_replicas);
   if (lost == statuses.end()) {
-    alarms->clear("replication_missing");
+    alarms->clear(health_code::kReplicationMissing);
   } else {
-    warn("replication_missing", fmt::format("remote {} has lost versions of bucket {}", lost->remote, lost->bucket),
+    warn(health_code::kReplicationMissing,
+         fmt::format("remote {} has lost versions of bucket {}", lost->remote, lost->bucket),
          "check the remote's lifecycle rules, then: cairn replication resync " + lost->bucket);
   }
   // With nothing pending, failed or lost, an error is that of the audit.
@@ -208,15 +208,15 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
            !one.has_lost_replicas;
   });
   if (unchecked == statuses.end()) {
-    alarms->clear("replication_unchecked");
+    alarms->clear(health_code::kReplicationUnchecked);
   } else {
-    warn("replication_unchecked", fmt::format("bucket {}: {}", unchecked->bucket, unchecked->last_error),
+    warn(health_code::kReplicationUnchecked, fmt::format("bucket {}: {}", unchecked->bucket, unchecked->last_error),
          "repair the remote, then: cairn replication resync " + unchecked->bucket);
   }
   if (failing == nullptr) {
-    alarms->clear("replication_failed");
+    alarms->clear(health_code::kReplicationFailed);
   } else {
-    warn("replication_failed",
+    warn(health_code::kReplicationFailed,
          fmt::format("{} versions can't be replicated; in bucket {}: {}", failed, failing->bucket,
                      failing->failures.front().error),
          "remove the cause, then: cairn replication retry " + failing->bucket);
@@ -224,14 +224,14 @@ void ReplicationWorker::report(const std::vector<ReplicationStatus>& statuses) {
   // Its oldest version may be among those that were not read.
   const auto backlog = std::ranges::find_if(statuses, [](const auto& one) { return one.truncated && one.pending > 0; });
   if (lag_ns < kWorryingLag.ns && backlog != statuses.end()) {
-    warn("replication_delayed",
+    warn(health_code::kReplicationDelayed,
          fmt::format("at least {} versions of bucket {} wait for remote {}", backlog->pending, backlog->bucket,
                      backlog->remote),
          "check the remote and its rate limit; see: cairn replication status " + backlog->bucket);
   } else if (lag_ns < kWorryingLag.ns) {
-    alarms->clear("replication_delayed");
+    alarms->clear(health_code::kReplicationDelayed);
   } else {
-    warn("replication_delayed",
+    warn(health_code::kReplicationDelayed,
          fmt::format("versions of bucket {} have waited {} minutes for remote {}{}{}", slowest->bucket,
                      lag_ns / seconds(60).ns, slowest->remote, slowest->last_error.empty() ? "" : ": ",
                      slowest->last_error),

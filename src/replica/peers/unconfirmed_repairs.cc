@@ -5,6 +5,7 @@
 #include <span>
 
 #include "base/decimal.h"
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "control/placement.h"
 #include "kv/prefix_store.h"
@@ -34,13 +35,12 @@ kv::ScanOptions UnconfirmedRepair::all_keys() {
 }
 
 Alarm UnconfirmedRepair::alarm() {
-  return {.code = "repair_unconfirmed",
+  return {.code = health_code::kRepairUnconfirmed,
           .what = "corrupt data of volumes or files was repaired from a copy that may be outdated",
           .danger = "a block that contains its own CRC32C, such as file system metadata, may have older content",
           .cure =
               "list the volumes, files and ranges: cairn check repairs; check the file systems and databases in "
-              "them, then: cairn check repairs --accept",
-          .unhealthy = false};
+              "them, then: cairn check repairs --accept"};
 }
 
 Alarm UnconfirmedRepair::pending_alarm() {

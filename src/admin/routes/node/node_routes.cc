@@ -9,6 +9,7 @@
 #include "admin/routes/devices/device_routes.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/shares/share_store.h"
+#include "base/health_codes.h"
 #include "base/units.h"
 #include "upgrade/formats.h"
 #include "version/build_version.h"
@@ -38,10 +39,12 @@ bool directory_has_metadata(const NodeStatus& status) {
 // The status has no text of its own for these problems.
 bool is_known_only_to_health(const std::string& code, const cluster::Health& health) {
   // A device that still takes writes is only a warning.
-  if (code == "nearly_full") return !health.healthy;
-  if (code.ends_with("_lost") || code == "file_systems_unreadable" || code == "objects_unchecked") return true;
-  return code == "clock_jumped" || code == "device_wiped" || code == "index_memory" || code == "memory_stalled" ||
-         code == "pool_removed";
+  if (code == health_code::kNearlyFull) return !health.healthy;
+  if (health_code::means_lost_data(code) || code == health_code::kFileSystemsUnreadable ||
+      code == health_code::kObjectsUnchecked)
+    return true;
+  return code == health_code::kClockJumped || code == health_code::kDeviceWiped || code == health_code::kIndexMemory ||
+         code == health_code::kMemoryStalled || code == health_code::kPoolRemoved;
 }
 
 json problems_of(const NodeStatus& status) {

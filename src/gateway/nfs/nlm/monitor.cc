@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/printable.h"
 #include "file/floating/address_store.h"
@@ -27,7 +28,7 @@ constexpr uint64_t kPollsAtOnce = 32;
 constexpr int64_t kPollsPerIdleTime = 6;
 constexpr Duration kPollTime = seconds(10);
 constexpr Duration kShortestReboot = seconds(1);
-constexpr const char* kUnconfirmedRestart = "nlm_unconfirmed_restart";
+constexpr const char* kUnconfirmedRestart = health_code::kNlmUnconfirmedRestart;
 constexpr uint32_t kStateStep = 2;  // of a boot: odd numbers mean that the host is up
 
 // A client's statd and its lock manager may differ in whether they append the domain.
@@ -257,8 +258,7 @@ void Monitor::warn_of_unconfirmed_restart(const MonitoredHost& host) {
        .danger = "if the client has rebooted, other clients wait for locks that nobody uses",
        .cure = fmt::format("unless the client still runs, behind NAT or at another address: cairn fs nlm release "
                            "FILE_SYSTEM {}",
-                           host.address),
-       .unhealthy = false});
+                           host.address)});
 }
 
 // What fails is tried again in the next round.

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/health_codes.h"
 #include "base/log.h"
 #include "base/units.h"
 #include "node/devices/concurrently.h"
@@ -175,11 +176,10 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
   while (!job->has_ended) {
     const uint64_t left = job->progress.left_bytes.load();
     alarms().raise(
-        marker, {.code = "device_erasing",
+        marker, {.code = health_code::kDeviceErasing,
                  .what = fmt::format("the removed device {} is being zeroed, {} to go", job->path, format_size(left)),
                  .danger = kUnerasedDanger,
-                 .cure = "leave it attached, and the node running, until this report is gone",
-                 .unhealthy = false});
+                 .cure = "leave it attached, and the node running, until this report is gone"});
     Deadline next(node_.home(), node_.home().now() + kEraseReportInterval);
     (void)co_await job->ended.wait(next.token());
   }
@@ -192,13 +192,12 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
 }
 
 Task<void> DeviceEraser::report_unerased(std::string path, std::string marker) {
-  alarms().raise(marker, {.code = "device_not_erased",
+  alarms().raise(marker, {.code = health_code::kDeviceNotErased,
                           .what = fmt::format("the removed device that was at {} is not completely zeroed", path),
                           .danger = kUnerasedDanger,
                           .cure = fmt::format(
                               "delete {} on that node to end this report. First, unless the disk is in use again, {}",
-                              marker, kUnerasedDeviceCure),
-                          .unhealthy = false});
+                              marker, kUnerasedDeviceCure)});
   while (co_await node_.home().sleep(kEraseReportInterval, scope_.token())) {
     if (!co_await offload(node_.helpers, node_.home(), [&marker] { return exists(marker); })) break;
   }

@@ -165,14 +165,13 @@ void HardwareMonitor::update_alarm(Id128 device, const std::string& path, const 
   const State state = hardware.smart.state;
   if (state <= State::ok) return alarms.clear(smart_alarm_key(device));
   const std::string id = device.to_string().substr(0, 8);
-  Alarm alarm{.code = "device_hot",
+  Alarm alarm{.code = health_code::kDeviceHot,
               .what = fmt::format("device {} ({}, {}, serial number {}): {}", id, path, hardware.model, hardware.serial,
                                   fmt::join(hardware.smart.findings, "; ")),
               .danger = "it may slow down, and ages faster",
-              .cure = "check the fans and the airflow of that machine",
-              .unhealthy = false};
+              .cure = "check the fans and the airflow of that machine"};
   if (state != State::hot) {
-    alarm.code = state == State::failing ? "device_failing" : "device_wearing";
+    alarm.code = state == State::failing ? health_code::kDeviceFailing : health_code::kDeviceWearing;
     alarm.danger =
         state == State::failing ? "it may fail at any moment" : "it is more likely to fail than a sound disk";
     alarm.cure = fmt::format(

@@ -44,7 +44,6 @@ Alarm shared_disk_alarm(Id128 node, const DriveDomain& domain) {
           .cure = fmt::format("replace all but one with separate disks: cairn device add PATH --node {0}, then cairn "
                               "device drain {1}, then cairn device remove {1}",
                               node.to_string().substr(0, 8), *devices.rbegin()),
-          .unhealthy = false,
           .device = fmt::format("{}", fmt::join(devices, ","))};
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/health_codes.h"
 #include "cluster/survey.h"
 #include "node/directory/files.h"
 #include "node/store/directory_repair.h"
@@ -93,11 +94,10 @@ std::optional<Alarm> CorruptionWatch::alarm_of(const OwnDevice& device) const {
     // Without replicas, the next bad pages may be a loss, so the operator must hear of the first ones.
     const uint64_t repaired = device.store->files().repaired_pages() - device.store->repairs_seen.acknowledged;
     if (repaired == 0 || map_.is_protected(device.info.device)) return std::nullopt;
-    return Alarm{.code = "metadata_repaired",
+    return Alarm{.code = health_code::kMetadataRepaired,
                  .what = fmt::format("device {} had {} corrupt pages of metadata, which are repaired", id, repaired),
                  .danger = "nothing is lost, but the device may be failing",
-                 .cure = fmt::format("replace it if this recurs; to clear this message: cairn device check {}", id),
-                 .unhealthy = false};
+                 .cure = fmt::format("replace it if this recurs; to clear this message: cairn device check {}", id)};
   }
   Alarm alarm{.code = cluster::kMetadataAlarm,
               .what = fmt::format("device {} has corrupt metadata in {}", id, damaged_names(status.damage)),
@@ -134,7 +134,7 @@ void CorruptionWatch::raise_alarms() {
     const bool has_copy =
         std::ranges::all_of(devices_.open(), [](const auto& own) { return own->is_self_contained(); });
     found["metadata/directory"] = {
-        .code = "data_directory_corrupt",
+        .code = health_code::kDataDirectoryCorrupt,
         .what = fmt::format("the data directory has corrupt files: {}", damaged_names(damage)),
         .danger = has_copy ? "none yet: its devices have a copy" : "reads of the affected keys fail on that node",
         .cure = has_copy ? "restart that node with all its devices, which restores the files"
