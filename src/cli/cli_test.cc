@@ -6,8 +6,8 @@
 #include <fstream>
 
 #include "cli/admin_client.h"
+#include "cli/cluster/losses.h"
 #include "cli/commands.h"
-#include "cli/losses.h"
 #include "cli/output.h"
 
 namespace cairn::cli {

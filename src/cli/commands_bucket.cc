@@ -5,9 +5,9 @@
 
 #include "base/printable.h"
 #include "cli/commands.h"
-#include "cli/conversion.h"
 #include "cli/input.h"
-#include "cli/object_settings.h"
+#include "cli/objects/conversion.h"
+#include "cli/objects/object_settings.h"
 
 namespace cairn::cli {
 namespace {

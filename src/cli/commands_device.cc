@@ -10,14 +10,14 @@
 
 #include "base/time.h"
 #include "base/units.h"
+#include "cli/cluster/device_hardware.h"
+#include "cli/cluster/losses.h"
+#include "cli/cluster/other_nodes.h"
+#include "cli/cluster/salvage.h"
 #include "cli/commands.h"
-#include "cli/device_hardware.h"
 #include "cli/encryption/commands.h"
 #include "cli/initiators.h"
 #include "cli/input.h"
-#include "cli/losses.h"
-#include "cli/other_nodes.h"
-#include "cli/salvage.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {

@@ -8,13 +8,13 @@
 #include "base/time.h"
 #include "base/units.h"
 #include "cli/commands.h"
-#include "cli/connected_hosts.h"
 #include "cli/disk_image.h"
-#include "cli/export_file.h"
-#include "cli/image_access.h"
-#include "cli/image_checks.h"
 #include "cli/initiators.h"
 #include "cli/stop_signals.h"
+#include "cli/volumes/connected_hosts.h"
+#include "cli/volumes/export_file.h"
+#include "cli/volumes/image_access.h"
+#include "cli/volumes/image_checks.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "cli/commands.h"
-#include "cli/object_settings.h"
+#include "cli/objects/object_settings.h"
 #include "cli/users/options.h"
 
 namespace cairn::cli {

@@ -7,10 +7,10 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/backup/commands.h"
+#include "cli/cluster/other_nodes.h"
+#include "cli/cluster/pools.h"
 #include "cli/commands.h"
-#include "cli/corrupt_ranges.h"
-#include "cli/other_nodes.h"
-#include "cli/pools.h"
+#include "cli/volumes/corrupt_ranges.h"
 
 namespace cairn::cli {
 namespace {

@@ -9,10 +9,10 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/cluster/other_nodes.h"
 #include "cli/commands.h"
 #include "cli/follow.h"
 #include "cli/input.h"
-#include "cli/other_nodes.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {

@@ -9,7 +9,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
-#include "cli/connected_hosts.h"
+#include "cli/volumes/connected_hosts.h"
 
 namespace cairn::cli {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "base/typed_text.h"
 #include "cli/commands.h"
-#include "cli/connected_hosts.h"
 #include "cli/host_secret.h"
 #include "cli/initiators.h"
+#include "cli/volumes/connected_hosts.h"
 
 namespace cairn::cli {
 namespace {

@@ -8,10 +8,10 @@
 #include "base/typed_text.h"
 #include "base/units.h"
 #include "cli/commands.h"
-#include "cli/connected_hosts.h"
-#include "cli/corrupt_ranges.h"
 #include "cli/initiators.h"
 #include "cli/input.h"
+#include "cli/volumes/connected_hosts.h"
+#include "cli/volumes/corrupt_ranges.h"
 
 namespace cairn::cli {
 namespace {

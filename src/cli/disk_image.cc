@@ -12,8 +12,8 @@
 #include "base/fd.h"
 #include "base/typed_text.h"
 #include "cli/commands.h"
-#include "cli/image_checks.h"
 #include "cli/program.h"
+#include "cli/volumes/image_checks.h"
 
 namespace cairn::cli {
 namespace {

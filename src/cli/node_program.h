@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/file_systems.h"
+#include "cli/files/file_systems.h"
 #include "system/spawn.h"
 
 namespace cairn::cli {

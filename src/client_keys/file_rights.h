@@ -6,7 +6,7 @@
 
 #include "client_keys/chunk_access.h"
 #include "client_keys/key_store.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::client_keys {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/resource_labels.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::file {
 

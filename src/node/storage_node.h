@@ -28,7 +28,7 @@
 #include "engine/shard.h"
 #include "engine/unit_loan.h"
 #include "erasure/service.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "file/leader/service.h"
 #include "kv/ordered_store.h"
 #include "mem/pool.h"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "backup/tree/tree.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::backup::files {
 

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "cli/object_settings.h"
+#include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
 

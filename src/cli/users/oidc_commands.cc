@@ -6,7 +6,7 @@
 
 #include "base/units.h"
 #include "cli/input.h"
-#include "cli/object_settings.h"
+#include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
 

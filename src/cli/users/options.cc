@@ -7,7 +7,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "base/utf8.h"
-#include "cli/object_settings.h"
+#include "cli/objects/object_settings.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {

@@ -8,8 +8,8 @@
 
 #include "file/cache/metadata_cache.h"
 #include "file/cache/write_buffer.h"
+#include "file/client/session.h"
 #include "file/leases/lease_holder.h"
-#include "file/session.h"
 
 namespace cairn::file {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::file {
 

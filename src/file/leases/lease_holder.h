@@ -10,7 +10,7 @@
 #include <map>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "reactor/scope.h"
 
 namespace cairn::file {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "file/types.h"
 
 namespace cairn::file {

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "base/log_gate.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/nfs/group_cache.h"
 #include "gateway/nfs/handle.h"
 #include "gateway/nfs/rpc.h"

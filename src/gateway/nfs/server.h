@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "base/metrics.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/nfs/export_table.h"
 #include "gateway/nfs/fence.h"
 #include "gateway/nfs/nlm/service.h"

@@ -4,7 +4,7 @@
 // SMB clients wait while a dead node holds it, and its holder learns when it is lost, which one of fcntl would not.
 #pragma once
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::smb {
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "cluster/etcd/child_process.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/smb/plan.h"
 #include "object/directory.h"
 #include "reactor/address.h"

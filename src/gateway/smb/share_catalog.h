@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/smb/records.h"
 
 namespace cairn::smb {

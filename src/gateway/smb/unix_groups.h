@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/smb/records.h"
 #include "identity/catalog.h"
 #include "object/directory.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "erasure/stripes.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "object/janitor.h"
 
 namespace cairn::node {

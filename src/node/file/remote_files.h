@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "node/remote/remote_cluster.h"
 #include "reactor/scope.h"
 

@@ -4,7 +4,7 @@
 
 #include "object/keys.h"
 #include "object/records/record_fields.h"
-#include "object/replication/edit_history.h"
+#include "object/replication/checks/edit_history.h"
 
 namespace cairn::object {
 

@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "object/replication/remote_versions.h"
-#include "object/replication/replica_upload.h"
+#include "object/replication/send/replica_upload.h"
 
 namespace cairn::object {
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "object/keys.h"
-#include "object/replication/nested_keys.h"
 #include "object/replication/prefix_owner.h"
 #include "object/replication/remote_versions.h"
+#include "object/replication/send/nested_keys.h"
 #include "remote/overlap.h"
 #include "remote/registry.h"
 

@@ -12,9 +12,9 @@
 #include "client/pagers.h"
 #include "kv/prefix_store.h"
 #include "object/keys.h"
-#include "object/replication/audit.h"
+#include "object/replication/checks/audit.h"
 #include "object/replication/job_steps.h"
-#include "object/replication/pull_watch.h"
+#include "object/replication/pull/pull_watch.h"
 #include "remote/registry.h"
 
 namespace cairn::object {

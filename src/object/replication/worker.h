@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "object/placement/groups.h"
-#include "object/replication/mark_queue.h"
+#include "object/replication/send/mark_queue.h"
 
 namespace cairn::object {
 

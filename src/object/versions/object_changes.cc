@@ -6,7 +6,7 @@
 #include "object/events.h"
 #include "object/index/objects.h"
 #include "object/keys.h"
-#include "object/replication/edit_history.h"
+#include "object/replication/checks/edit_history.h"
 #include "object/replication/marks.h"
 #include "object/replication/version_origin.h"
 #include "object/versions/object_lock.h"

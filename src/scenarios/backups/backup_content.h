@@ -6,7 +6,7 @@
 
 #include "backup/repository/repository.h"
 #include "block/volume.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::scenarios {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "admin/requests/input.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "file/floating/address_store.h"
 
 namespace cairn::admin {

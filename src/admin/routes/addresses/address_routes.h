@@ -8,7 +8,7 @@
 #include "admin/requests/json_response.h"
 #include "admin/routing/route.h"
 #include "base/time.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "file/floating/address_store.h"
 #include "reactor/task.h"
 

@@ -8,7 +8,7 @@
 #include "admin/routes/checks/versioned_orphans.h"
 #include "admin/routing/route.h"
 #include "base/time.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "object/core.h"
 #include "object/object_store.h"
 #include "reactor/scope.h"

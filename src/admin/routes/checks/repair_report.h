@@ -3,7 +3,7 @@
 
 #include "admin/requests/json_response.h"
 #include "cluster/operations.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 

@@ -8,7 +8,7 @@
 #include "admin/requests/json_response.h"
 #include "admin/routing/route.h"
 #include "client_keys/key_store.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 

@@ -6,7 +6,7 @@
 #include "admin/requests/json_response.h"
 #include "admin/routing/route.h"
 #include "base/rng.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 

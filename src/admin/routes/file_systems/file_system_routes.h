@@ -11,7 +11,7 @@
 #include "admin/routing/route.h"
 #include "base/rng.h"
 #include "file/catalog.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 

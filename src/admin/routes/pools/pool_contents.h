@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "control/placement.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 

@@ -9,7 +9,7 @@
 #include "admin/requests/json_response.h"
 #include "admin/routing/route.h"
 #include "base/time.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "object/object_store.h"
 #include "reactor/task.h"
 

@@ -12,7 +12,7 @@
 #include "admin/routes/shares/share_store.h"
 #include "admin/routing/route.h"
 #include "base/time.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/smb/share_catalog.h"
 #include "object/directory.h"
 #include "object/object_store.h"

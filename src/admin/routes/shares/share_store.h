@@ -9,7 +9,7 @@
 
 #include "admin/node_view.h"
 #include "admin/requests/json_response.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/smb/share_catalog.h"
 #include "identity/records.h"
 #include "reactor/task.h"

@@ -17,7 +17,7 @@
 #include <tuple>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 
 namespace cairn::nfs::nlm {
 

@@ -13,7 +13,7 @@
 #include <optional>
 
 #include "base/metrics.h"
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "gateway/nfs/nlm/callbacks.h"
 #include "gateway/nfs/nlm/shared_entries.h"
 #include "gateway/nfs/nlm/wire.h"

@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "file/file_client.h"
+#include "file/client/file_client.h"
 #include "reactor/address.h"
 
 namespace cairn::nfs::v4 {

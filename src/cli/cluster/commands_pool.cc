@@ -1,0 +1,284 @@
+// pool list, create, set, show, remove; node set; device set.
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "base/printable.h"
+#include "base/units.h"
+#include "cli/cluster/pools.h"
+#include "cli/objects/object_settings.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+// What the parser writes after the commands have been added.
+struct PoolOptions {
+  std::string name;
+  json body = json::object();
+};
+using PoolOptionsPtr = std::shared_ptr<PoolOptions>;
+
+// What is unavailable although the pool's own groups serve, or "".
+std::string blocker_of(const json& pool) {
+  if (number_of(part_of(pool, "groups"), "unavailable") > 0) return "";
+  const std::string blocker = text_of(pool, "blocked_by");
+  return blocker == "system_group" ? "system group" : blocker;
+}
+
+Table::Cell pool_state(const json& pool) {
+  const json& groups = part_of(pool, "groups");
+  std::string text;
+  for (const char* state : {"unavailable", "degraded", "misplaced"}) {
+    const uint64_t count = number_of(groups, state);
+    if (count > 0) text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, state);
+  }
+  if (const std::string blocker = blocker_of(pool); !blocker.empty())
+    return {blocker + " unavailable" + (text.empty() ? "" : ", " + text), Tone::bad};
+  if (text.empty()) return {"ok", Tone::good};
+  return {text, number_of(groups, "unavailable") > 0 ? Tone::bad : Tone::warning};
+}
+
+// Empty for a replicated pool.
+std::string code_text(const json& pool) {
+  const json& erasure = part_of(pool, "erasure");
+  return erasure.empty() ? "" : fmt::format("{}+{}", number_of(erasure, "data"), number_of(erasure, "parity"));
+}
+
+std::string failures_text(const json& pool) {
+  const json& tolerance = part_of(pool, "tolerance");
+  const uint64_t failures = number_of(tolerance, "failures");
+  return fmt::format("{} {}{}", failures, text_of(tolerance, "domain"), failures == 1 ? "" : "s");
+}
+
+std::string pool_details(const json& pool) {
+  std::string text;
+  if (const json& erasure = part_of(pool, "erasure"); !erasure.empty()) {
+    text += fmt::format("Indexes and small objects are in pool {}.\n", text_of(erasure, "index_pool"));
+    if (const uint64_t most = number_of(erasure, "fragments_per_domain"); most > 1)
+      text += fmt::format("A {} holds up to {} fragments of a stripe.\n", text_of(pool, "failure_domain"), most);
+  }
+  for (const json& name : list_of(pool, "storage_classes")) {
+    if (name.is_string())
+      text += fmt::format("It holds the objects of storage class {}.\n", printable(name.get<std::string>()));
+  }
+  if (is_set(pool, "default_for_buckets") && text_of(pool, "name") != "default")
+    text += "New buckets use it unless they name another pool.\n";
+  return text;
+}
+
+std::string render_pools(const json& answer, const Style& style) {
+  constexpr auto kRight = Table::Align::right;
+  Table table({{"POOL"},
+               {"REPLICAS", kRight},
+               {"DOMAIN"},
+               {"CLASS"},
+               {"STORED", kRight},
+               {"AVAILABLE", kRight},
+               {"GROUPS", kRight},
+               {"SURVIVES"},
+               {"STATE"}});
+  for (const json& pool : list_of(answer, "pools")) {
+    table.add({{text_of(pool, "name"), Tone::strong},
+               code_text(pool).empty() ? std::to_string(number_of(pool, "replicas")) : code_text(pool),
+               text_of(pool, "failure_domain"),
+               text_or(pool, "class", "any"),
+               format_size(number_of(pool, "stored_bytes")),
+               format_size(number_of(pool, "available_bytes")),
+               std::to_string(number_of(part_of(pool, "groups"), "total")),
+               pool.contains("tolerance") ? failures_text(pool) : "-",
+               pool_state(pool)});
+  }
+  return table.render(style);
+}
+
+std::string render_pool_row(const json& pool, const Style& style) {
+  return render_pools({{"pools", json::array({pool})}}, style) + pool_details(pool) + warning_lines(pool, style);
+}
+
+std::string render_pool(const json& pool, const Style& style) {
+  constexpr auto kRight = Table::Align::right;
+  Table table({{"DEVICE"}, {"NODE"}, {"CLASS"}, {"REPLICAS", kRight}, {"STORED", kRight}});
+  for (const json& device : list_of(pool, "devices")) {
+    table.add({text_of(device, "id").substr(0, 8), text_of(device, "node"), text_or(device, "class", "-"),
+               std::to_string(number_of(device, "replicas")), format_size(number_of(device, "stored_bytes"))});
+  }
+  return render_pool_row(pool, style) + "\n" + table.render(style);
+}
+
+std::string render_changed_pool(const json& pool, const Style& style) {
+  return render_pool_row(pool, style) + "\nReplicas move in the background. To wait for them: cairn health --wait 1h\n";
+}
+
+std::string render_removed_pool(const json& answer, const Style&) {
+  return fmt::format("removed pool {}\n", text_of(answer, "deleted"));
+}
+
+std::string render_node_labels(const json& node, const Style&) {
+  return fmt::format("node {}: rack {}, zone {}\n", text_of(node, "name"), text_or(node, "rack", "not set"),
+                     text_or(node, "zone", "not set"));
+}
+
+std::string render_device_class(const json& device, const Style&) {
+  return fmt::format("device {}: class {}\n", text_of(device, "id").substr(0, 8), text_or(device, "class", "not set"));
+}
+
+// Posts the options to COLLECTION/NAME/update. `wanted` names them, for the case that none is given.
+AdminClient::Answer post_update(const Session& session, const std::string& collection, const PoolOptions& given,
+                                const char* wanted) {
+  if (given.name.empty()) return std::unexpected(Failure{Exit::usage, "invalid_argument", "the name is empty"});
+  if (given.body.empty())
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", fmt::format("give {}", wanted)});
+  return session.client.post(fmt::format("/v1/{}/{}/update", collection, percent_encode(given.name)), given.body);
+}
+
+void add_rule_options(CLI::App& command, PoolOptions& given) {
+  command.add_option("name", given.name, "the pool's name")->required()->type_name("NAME");
+  command
+      .add_option_function<uint64_t>(
+          "--replicas", [&given](const uint64_t& count) { given.body["replicas"] = count; },
+          "number of copies of the pool's data, 1 to 7")
+      ->type_name("N");
+  add_member_option(command, "--failure-domain", given.body, "failure_domain",
+                    "device, node, rack or zone: each copy or fragment is in a different one")
+      ->type_name("DOMAIN");
+  add_member_option(command, "--class", given.body, "class", "use only devices of this class; any: all devices")
+      ->type_name("CLASS");
+  add_member_option(command, "--erasure", given.body, "erasure",
+                    "for a new pool of objects: K data and M parity fragments in place of copies, such as 4+2")
+      ->type_name("K+M");
+  command
+      .add_option_function<uint64_t>(
+          "--fragments-per-domain", [&given](const uint64_t& count) { given.body["fragments_per_domain"] = count; },
+          "how many fragments of a stripe may share a failure domain; at first the fewest that fit")
+      ->type_name("N");
+  const auto set_classes = [&given](std::vector<std::string> names) {
+    std::erase(names, "");
+    given.body["storage_classes"] = names;
+  };
+  command
+      .add_option_function<std::vector<std::string>>(
+          "--storage-class", set_classes,
+          "all S3 storage classes whose objects it holds, such as STANDARD_IA,GLACIER; '': none")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->type_name("NAMES");
+  command.add_flag_callback(
+      "--default-for-buckets", [&given] { given.body["default_for_buckets"] = true; },
+      "use it for new buckets that name no pool, as those made over S3");
+}
+
+void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& given) {
+  auto* node = app.get_subcommand("node")->add_subcommand("set", "set a node's rack and zone");
+  node->add_option("node", given->name, "the node's name, id or address")->required();
+  add_member_option(*node, "--rack", given->body, "rack", "its rack; '' removes it")->type_name("NAME");
+  add_member_option(*node, "--zone", given->body, "zone", "its zone; '' removes it")->type_name("NAME");
+  node->callback([&chosen, given] {
+    chosen = [given](Session& s) {
+      return show(s, post_update(s, "nodes", *given, "--rack, --zone or both"), &render_node_labels);
+    };
+  });
+
+  auto* device = app.get_subcommand("device")->add_subcommand("set", "set a device's class");
+  device->add_option("device", given->name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
+  add_member_option(*device, "--class", given->body, "class", "a name for pools to select it by; '' removes it")
+      ->type_name("CLASS");
+  device->callback([&chosen, given] {
+    chosen = [given](Session& s) -> std::expected<std::string, Failure> {
+      const auto found = find_device(s, given->name);
+      if (!found) return std::unexpected(found.error());
+      return show(s, post_update(s, "devices", {text_of(*found, "id"), given->body}, "--class"), &render_device_class);
+    };
+  });
+}
+
+}  // namespace
+
+std::string protection_text(const json& pool) {
+  const uint64_t replicas = number_of(pool, "replicas");
+  if (const std::string code = code_text(pool); !code.empty()) return "erasure code " + code;
+  return fmt::format("{} {}", replicas, replicas == 1 ? "replica" : "replicas");
+}
+
+std::string tolerance_lines(const json& answer, const Style& style) {
+  std::string out;
+  for (const json& pool : list_of(answer, "pools")) {
+    const json& tolerance = part_of(pool, "tolerance");
+    if (tolerance.empty()) continue;
+    const std::string blocker = blocker_of(pool);
+    const std::string limit = blocker.empty() ? text_of(tolerance, "limited_by") : "";
+    const std::string verdict =
+        number_of(part_of(pool, "groups"), "unavailable") > 0 ? style(Tone::bad, "is partly unavailable")
+        : !blocker.empty() ? style(Tone::bad, "is partly unavailable, because the " + blocker + " is")
+        : number_of(tolerance, "failures") == 0 ? "survives no further failure"
+                                                : "survives the failure of any " + failures_text(pool);
+    out += fmt::format("pool {} ({}) {}{}\n", text_of(pool, "name"), protection_text(pool), verdict,
+                       limit == "index"          ? ", limited by its index"
+                       : limit == "system_group" ? ", limited by the names in pool default"
+                                                 : "");
+  }
+  for (const json& advice : list_of(answer, "advice")) {
+    if (advice.is_string()) out += style(Tone::warning, "advice   " + printable(advice.get<std::string>())) + "\n";
+  }
+  return out;
+}
+
+void add_pool_commands(CLI::App& app, Action& chosen) {
+  const auto given = std::make_shared<PoolOptions>();
+  auto* pool = app.add_subcommand("pool", "manage pools: how many copies data has, and on which devices");
+  pool->require_subcommand(1);
+  pool->footer(
+      "Examples:\n"
+      "  cairn device set /dev/nvme1n1 --class nvme\n"
+      "  cairn pool create fast --class nvme\n"
+      "  cairn volume create db 100GiB --pool fast\n"
+      "  cairn pool set default --replicas 3 --failure-domain rack\n"
+      "  cairn pool create archive --erasure 4+2 --default-for-buckets");
+  pool->add_subcommand("list", "list the pools with their rules and space")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/pools"), &render_pools); };
+  });
+
+  auto* create = pool->add_subcommand("create", "create a pool");
+  add_rule_options(*create, *given);
+  create->footer("Without options it has the default pool's replica count, on different nodes and any device.");
+  create->callback([&chosen, given] {
+    given->body["name"] = given->name;
+    chosen = [given](Session& s) { return show(s, s.client.post("/v1/pools", given->body), &render_pool_row); };
+  });
+
+  auto* set = pool->add_subcommand("set", "change a pool's rule while it is in use");
+  add_rule_options(*set, *given);
+  set->footer("A rule that can't be met is refused before anything moves.");
+  set->callback([&chosen, given] {
+    chosen = [given](Session& s) -> std::expected<std::string, Failure> {
+      if (number_of(given->body, "replicas") == 1) {
+        if (const auto verified = scrub_before_last_copy(s, given->name); !verified)
+          return std::unexpected(verified.error());
+      }
+      return show(s,
+                  post_update(s, "pools", *given,
+                              "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or "
+                              "--default-for-buckets"),
+                  &render_changed_pool);
+    };
+  });
+
+  auto* shown = pool->add_subcommand("show", "show a pool, and the devices that hold its data");
+  shown->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
+  shown->callback([&chosen, given] {
+    chosen = [given](Session& s) {
+      return show(s, s.client.get("/v1/pools/" + percent_encode(given->name)), &render_pool);
+    };
+  });
+  auto* remove = pool->add_subcommand("remove", "remove a pool that no bucket, volume or file system uses");
+  remove->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
+  remove->callback([&chosen, given] {
+    chosen = [given](Session& s) {
+      return show(s, s.client.remove("/v1/pools/" + percent_encode(given->name)), &render_removed_pool);
+    };
+  });
+  add_label_commands(app, chosen, given);
+}
+
+}  // namespace cairn::cli

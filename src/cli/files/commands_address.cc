@@ -1,0 +1,67 @@
+// address list, add, remove.
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "base/typed_text.h"
+#include "cli/files/file_systems.h"
+#include "cli/input.h"
+#include "cli/objects/object_settings.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+std::string render_addresses(const json& answer, const Style& style) {
+  if (list_of(answer, "addresses").empty()) return "no floating addresses; add one with: cairn address add ADDRESS\n";
+  Table table({{"ADDRESS"}, {"NODE"}, {"CONNECTIONS", Table::Align::right}});
+  bool all_held = true;
+  for (const json& one : list_of(answer, "addresses")) {
+    const std::string node = text_of(one, "node").substr(0, 8);
+    const std::string name = text_of(one, "node_name");
+    all_held &= !node.empty();
+    table.add({{text_of(one, "address"), Tone::strong},
+               node.empty()   ? "none"
+               : name == node ? name
+                              : fmt::format("{} ({})", name, node),
+               std::to_string(number_of(one, "connections"))});
+  }
+  return table.render(style) + (all_held ? "" : "If no node takes an address within seconds, their logs say why.\n");
+}
+
+}  // namespace
+
+void add_address_commands(CLI::App& app, Action& chosen) {
+  auto* address = app.add_subcommand("address", "manage floating addresses, which move when their node fails");
+  address->require_subcommand(1);
+  address->footer(
+      "When a node dies, NFS clients of a floating address go on, and SMB clients reconnect. Add one for each node to\n"
+      "spread the load. The nodes need listen.nfs=0.0.0.0, for SMB also listen.smb=0.0.0.0, CAP_NET_ADMIN and\n"
+      "CAP_NET_RAW.\n\n"
+      "Examples:\n  cairn address add 192.0.2.100\n  mount -t nfs 192.0.2.100:/projects /mnt/projects");
+  const auto typed = std::make_shared<std::string>();
+  const auto add = [&](const char* verb, const char* help, auto action) {
+    auto* command = address->add_subcommand(verb, help);
+    command->add_option("address", *typed, "an IPv4 or IPv6 address")->required()->type_name("ADDRESS");
+    command->callback([&chosen, typed, action] {
+      chosen = [typed, action](Session& s) { return action(s, std::string(trim_blanks(*typed))); };
+    });
+  };
+  address->add_subcommand("list", "list the floating addresses and their nodes")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/addresses"), &render_addresses); };
+  });
+  add("add", "add an unused address of the nodes' network", [](const Session& s, const std::string& text) {
+    return show(s, s.client.post("/v1/addresses", {{"address", text}}), [](const json& answer, const Style&) {
+      return fmt::format("added {}; a node takes it within seconds, see 'cairn address list'\n",
+                         text_of(answer, "address"));
+    });
+  });
+  add("remove", "remove one; clients that have mounted it hang", [](const Session& s, const std::string& text) {
+    return show(s, s.client.remove("/v1/addresses/" + percent_encode(text)), [](const json& answer, const Style&) {
+      return fmt::format("removed floating address {}\n", text_of(answer, "deleted"));
+    });
+  });
+}
+
+}  // namespace cairn::cli

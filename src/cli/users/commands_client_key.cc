@@ -1,0 +1,164 @@
+// client-key create, list, resume, remove.
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/fd.h"
+#include "base/printable.h"
+#include "base/units.h"
+#include "cli/users/client_keys.h"
+
+namespace cairn::cli {
+namespace {
+
+using nlohmann::json;
+
+struct ClientKeyOptions {
+  std::string name;
+  std::vector<std::string> file_systems;
+  std::vector<std::string> volumes;
+  bool read_only = false;
+  std::optional<std::string> valid;
+  std::optional<std::string> output;
+};
+
+std::string render_client_keys(const json& answer, const Style& style) {
+  if (list_of(answer, "client_keys").empty())
+    return "no client keys; create one with: cairn client-key create NAME --fs FS\n";
+  Table table({{"KEY"}, {"FOR"}, {"ACCESS"}, {"CREATED"}, {"EXPIRES"}, {"STATE"}});
+  for (const json& key : list_of(answer, "client_keys")) {
+    const bool has_volumes = !list_of(key, "volumes").empty();
+    std::string resources = has_volumes ? "volume" : "fs";
+    for (const json& name : list_of(key, has_volumes ? "volumes" : "file_systems")) {
+      if (name.is_string()) resources.append(" ").append(printable(name.get<std::string>()));
+    }
+    const auto expires = static_cast<int64_t>(number_of(key, "expires_unix_ns"));
+    const std::string state = text_of(key, "state");
+    table.add({{text_of(key, "name"), Tone::strong},
+               resources,
+               std::string(is_set(key, "read_only") ? "read-only" : "read-write"),
+               created_of(key),
+               expires == 0 ? std::string("never") : local_time(expires),
+               {state, state == "active" ? Tone::plain : Tone::warning}});
+  }
+  return table.render(style);
+}
+
+std::string render_new_client_key(const json& key, const ClientKeyOptions& options, const Style& style) {
+  const std::string path = printable(options.output.value_or("FILE"));
+  const std::string saved = options.output ? fmt::format("The key is in {}.", path)
+                                           : "Key (shown only once). Save this line as FILE:\n" + text_of(key, "key");
+  const std::string command = options.volumes.empty()
+                                  ? fmt::format("cairn fs mount {} DIR", options.file_systems.front())
+                                  : fmt::format("cairn volume serve {} --socket PATH", options.volumes.front());
+  return fmt::format("created client key {}\n{}\n\nUse it with any node's SRPC address:\n  {}\n", text_of(key, "name"),
+                     saved, style(Tone::strong, fmt::format("{} --node HOST[:PORT] --key-file {}", command, path)));
+}
+
+std::expected<std::string, Failure> create_client_key(const Session& session, const ClientKeyOptions& options) {
+  if (options.file_systems.empty() && options.volumes.empty())
+    return std::unexpected(Failure{Exit::usage, "invalid_argument", "name what the key is for with --fs or --volume"});
+  json body = {{"name", options.name},
+               {"file_systems", options.file_systems},
+               {"volumes", options.volumes},
+               {"read_only", options.read_only}};
+  if (options.valid) {
+    if (options.valid->find_first_not_of("0123456789. ") == std::string::npos)
+      return std::unexpected(Failure{Exit::usage, "invalid_argument", "--valid: add a unit, as in 12h or 90d"});
+    const auto valid = option_value("--valid", parse_duration(*options.valid));
+    if (!valid) return std::unexpected(valid.error());
+    body["valid_seconds"] = valid->ms() / 1000;
+  }
+  const auto file_failure = [&](std::string_view cure) {
+    return std::unexpected(
+        Failure{Exit::error, "io_error",
+                fmt::format("can't write {}: {}; {}", printable(*options.output), std::strerror(errno), cure)});
+  };
+  // Before the request, since the key can't be shown again.
+  const Fd file(options.output ? ::open(options.output->c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1);
+  if (options.output && !file) return file_failure("choose another --output");
+  auto key = session.client.post("/v1/client-keys", body);
+  if (!key) {
+    if (file) ::unlink(options.output->c_str());
+    return std::unexpected(key.error());
+  }
+  if (file) {
+    const std::string line = text_of(*key, "key") + "\n";
+    if (::write(file.get(), line.data(), line.size()) != std::ssize(line) || ::fsync(file.get()) != 0)
+      return file_failure("remove the client key, and create it again");
+    key->erase("key");
+  }
+  return session.json ? key->dump(2) + "\n" : render_new_client_key(*key, options, session.style);
+}
+
+std::string render_resumed_client_key(const json& key, const Style& /*style*/) {
+  return fmt::format("client key {} is {}\n", text_of(key, "name"), text_of(key, "state"));
+}
+
+std::string render_removed_client_key(const json& answer, const Style& /*style*/) {
+  return fmt::format("removed client key {}; all nodes refuse it\n{}", text_of(answer, "deleted"),
+                     is_set(answer, "drained")
+                         ? ""
+                         : "A group did not respond, and may still apply writes from before; see 'cairn health'.\n");
+}
+
+}  // namespace
+
+void add_client_key_commands(CLI::App& app, Action& chosen) {
+  auto* keys = app.add_subcommand("client-key", "create, list and remove keys for FUSE mounts and hypervisors");
+  keys->require_subcommand(1);
+  keys->footer(
+      "Examples:\n"
+      "  cairn client-key create laptop --fs projects --valid 90d --output laptop.key\n"
+      "  cairn client-key create vm1 --volume vm1 --output vm1.key\n"
+      "  cairn client-key remove laptop");
+
+  const auto options = std::make_shared<ClientKeyOptions>();
+  const auto add_named = [&](const char* command, const char* help) {
+    auto* sub = keys->add_subcommand(command, help);
+    sub->add_option("name", options->name, "the key's name")->required()->type_name("NAME");
+    return sub;
+  };
+  const auto path = [options] { return "/v1/client-keys/" + percent_encode(options->name); };
+
+  auto* create = add_named("create", "create a key for some file systems or volumes, and print it once");
+  create->add_option("--fs", options->file_systems, "a file system that it may mount; can be repeated")
+      ->allow_extra_args(false)
+      ->type_name("FS");
+  create->add_option("--volume", options->volumes, "a volume that it may serve; can be repeated")
+      ->allow_extra_args(false)
+      ->type_name("VOLUME")
+      ->excludes("--fs");
+  create->add_flag("--read-only", options->read_only, "allow no changes");
+  create
+      ->add_option_function<std::string>(
+          "--valid", [options](const std::string& text) { options->valid = text; },
+          "how long it is valid; default: until it is removed")
+      ->type_name("TIME");
+  create
+      ->add_option_function<std::string>(
+          "--output", [options](const std::string& text) { options->output = text; },
+          "write the key to this new file instead of printing it")
+      ->type_name("FILE");
+  create->callback([&chosen, options] { chosen = [options](Session& s) { return create_client_key(s, *options); }; });
+
+  keys->add_subcommand("list", "list all client keys")->callback([&chosen] {
+    chosen = [](Session& s) { return show(s, s.client.get("/v1/client-keys"), &render_client_keys); };
+  });
+  add_named("resume", "accept a key again that a recovery has suspended")->callback([&chosen, path] {
+    chosen = [path](Session& s) {
+      return show(s, s.client.post(path() + "/resume", json::object()), &render_resumed_client_key);
+    };
+  });
+  add_named("remove", "revoke a key, and wait until no node serves it")->alias("revoke")->callback([&chosen, path] {
+    chosen = [path](Session& s) { return show(s, s.client.remove(path()), &render_removed_client_key); };
+  });
+}
+
+}  // namespace cairn::cli
