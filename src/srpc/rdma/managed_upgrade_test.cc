@@ -14,24 +14,24 @@ namespace {
 using namespace testing;
 using namespace srpc::testing;
 
-enum class Reason { client_wish, server_wish, iwarp };
-std::string name_of_reason(const ::testing::TestParamInfo<Reason>& info) {
-  return info.param == Reason::iwarp ? "iwarp" : info.param == Reason::client_wish ? "client_wish" : "server_wish";
+enum class Cause { client_wish, server_wish, iwarp };
+std::string name_of_cause(const ::testing::TestParamInfo<Cause>& info) {
+  return info.param == Cause::iwarp ? "iwarp" : info.param == Cause::client_wish ? "client_wish" : "server_wish";
 }
 
-class ManagedUpgrade : public UpgradeTest, public ::testing::WithParamInterface<Reason> {
+class ManagedUpgrade : public UpgradeTest, public ::testing::WithParamInterface<Cause> {
  protected:
-  static bool over_iwarp() { return GetParam() == Reason::iwarp; }
+  static bool over_iwarp() { return GetParam() == Cause::iwarp; }
   void begin(bool client_has = true, bool server_has = true, UpgradeOptions upgrades = kSoon) {
-    client_queues.managed = GetParam() == Reason::client_wish;
+    client_queues.managed = GetParam() == Cause::client_wish;
     client_network = {.iwarp = over_iwarp(), .has_manager = client_has};
     server_network = {.iwarp = over_iwarp(), .has_manager = server_has};
-    start(upgrades, 1, true, true, {.managed = GetParam() == Reason::server_wish});
+    start(upgrades, 1, true, true, {.managed = GetParam() == Cause::server_wish});
   }
   int ids(Process& process) { return process.verbs.objects().connection_ids; }
 };
 INSTANTIATE_TEST_SUITE_P(ConnectionManager, ManagedUpgrade,
-                         ::testing::Values(Reason::client_wish, Reason::server_wish, Reason::iwarp), &name_of_reason);
+                         ::testing::Values(Cause::client_wish, Cause::server_wish, Cause::iwarp), &name_of_cause);
 
 TEST_P(ManagedUpgrade, CallsGoOnAndNothingIsLeft) {
   begin();
