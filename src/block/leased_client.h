@@ -109,6 +109,10 @@ class LeasedClient final : public client::Client {
   class WindowShare;
   enum class Repeat : bool { no, yes };
 
+  // Makes the change `kCall(args..., context)`: directly on a single node, and otherwise through change().
+  template <auto kCall, typename... Args>
+  Task<Result<void>> submit(engine::ChunkId chunk, engine::Extent range, Repeat repeat, CallContext context,
+                            Args&&... args);
   // `attempt` takes a CallContext and calls leased_.
   template <typename Attempt>
   Task<Result<void>> change(engine::ChunkId chunk, engine::Extent range, Attempt attempt, Repeat repeat,

@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "cluster/addresses/own_address.h"
-#include "cluster/health/group_gauges.h"
 #include "cluster/map_changes.h"
 #include "cluster/planner/planner.h"
 #include "cluster/recovery/divergence.h"
@@ -18,6 +17,9 @@ namespace {
 
 constexpr Duration kIdleRound = seconds(1);
 constexpr Duration kBusyRound = milliseconds(200);
+// On a single node most steps of a plan take a few journal writes, so the rounds after a change of the map are shorter.
+constexpr Duration kFirstRoundAlone = milliseconds(5);
+constexpr Duration kBusyRoundAlone = milliseconds(100);
 
 void log_plan(const control::ClusterMap& before, const control::ClusterMap& after) {
   size_t added = 0;
@@ -49,17 +51,18 @@ Controller::Controller(const Context& context)
       unreachable_gauge_(context.registry.gauge("cluster_nodes_unreachable", "Nodes that do not respond to this node")),
       etcd_gauge_(context.registry.gauge("cluster_etcd_up", "1 while this node reaches an etcd with a quorum")),
       controller_gauge_(context.registry.gauge("cluster_controller", "1 on the node that is the controller")),
-      degraded_gauge_(GroupGauges(context.registry).degraded),
-      unavailable_gauge_(GroupGauges(context.registry).unavailable),
+      group_gauges_(context.registry),
+      planning_alone_(context.reactor, 1),
       founding_(context.reactor, 1),
       wanted_(context.reactor),
       scope_(context.reactor) {}
 
-void Controller::start(ControlPlane& plane, control::NodeEntry self) {
+void Controller::start(ControlPlane* plane, control::NodeEntry self) {
   ASSERT(plane_ == nullptr);
-  plane_ = &plane;
+  plane_ = plane;
   self_ = std::move(self);
-  scope_.spawn(&Controller::run, this);
+  wanted_.set();
+  if (scope_.running() == 0) scope_.spawn(&Controller::run, this);
 }
 
 Task<void> Controller::close() {
@@ -69,37 +72,51 @@ Task<void> Controller::close() {
 }
 
 Task<void> Controller::run() {
-  Reactor& reactor = context_.reactor;
   while (!scope_.token().cancelled()) {
     wanted_.reset();
-    context_.peers.follow_map();
-    const Result<void> polled = co_await poll();
-    if (scope_.token().cancelled()) break;
-    if (polled.has_value() != etcd_.problem.empty()) {
-      if (polled) LOG(info, "etcd is available again");
-      if (!polled) LOG(warn, "etcd is unavailable, so the cluster map can't change: {}", polled.error().message());
-    }
-    etcd_.problem = polled ? "" : polled.error().message();
-    etcd_failing_since_ = polled ? Time::never() : std::min(etcd_failing_since_, reactor.now());
-    if (!polled) live_nodes_.clear();
-    etcd_.controller = live_nodes_.empty() ? Id128{} : live_nodes_.front();
-
-    const bool controls = etcd_.controller == context_.node;
-    const control::ClusterMap& map = context_.local.map();
-    epoch_gauge_.set(static_cast<int64_t>(map.epoch));
-    unreachable_gauge_.set(std::ranges::count_if(map.nodes, [&](auto& n) { return !context_.peers.answers(n.id); }));
-    etcd_gauge_.set(polled ? 1 : 0);
-    controller_gauge_.set(controls ? 1 : 0);
-    // Without etcd, HealthMetrics sets these gauges.
-    if (polled && !controls) {
-      degraded_gauge_.set(0);
-      unavailable_gauge_.set(0);
-    }
-    bool busy = polled && !etcd_matches(map, etcd_.members);
-    if (controls) busy = co_await steer() || busy;
-    Deadline next(reactor, reactor.now() + (busy ? kBusyRound : kIdleRound), scope_.token());
+    const Time due = co_await (plane_ == nullptr ? round_alone() : round_with_etcd());
+    Deadline next(context_.reactor, due, scope_.token());
     (void)co_await wanted_.wait(next.token());
   }
+}
+
+Task<Time> Controller::round_alone() {
+  if (context_.local.map().redundant_groups() == 0) co_return Time::never();
+  if (!co_await planning_alone_.take(1, scope_.token())) co_return Time::never();
+  const Turn turn(planning_alone_);
+  // The node may have formed a cluster while this waited for its turn.
+  if (context_.local.map().is_cluster()) co_return Time::never();
+  const Survey seen = co_await survey();
+  const bool busy = co_await steer(&seen);
+  const bool changed = std::exchange(epoch_alone_, context_.local.map().epoch) != context_.local.map().epoch;
+  pause_alone_ = changed ? kFirstRoundAlone : std::min(pause_alone_ + kFirstRoundAlone, kBusyRoundAlone);
+  co_return context_.reactor.now() + (busy ? pause_alone_ : kIdleRound);
+}
+
+Task<Time> Controller::round_with_etcd() {
+  context_.peers.follow_map();
+  const Result<void> polled = co_await poll();
+  if (scope_.token().cancelled()) co_return Time::never();
+  if (polled.has_value() != etcd_.problem.empty()) {
+    if (polled) LOG(info, "etcd is available again");
+    if (!polled) LOG(warn, "etcd is unavailable, so the cluster map can't change: {}", polled.error().message());
+  }
+  etcd_.problem = polled ? "" : polled.error().message();
+  etcd_failing_since_ = polled ? Time::never() : std::min(etcd_failing_since_, context_.reactor.now());
+  if (!polled) live_nodes_.clear();
+  etcd_.controller = live_nodes_.empty() ? Id128{} : live_nodes_.front();
+
+  const bool controls = etcd_.controller == context_.node;
+  const control::ClusterMap& map = context_.local.map();
+  epoch_gauge_.set(static_cast<int64_t>(map.epoch));
+  unreachable_gauge_.set(std::ranges::count_if(map.nodes, [&](auto& n) { return !context_.peers.answers(n.id); }));
+  etcd_gauge_.set(polled ? 1 : 0);
+  controller_gauge_.set(controls ? 1 : 0);
+  // Without etcd, HealthMetrics sets these gauges.
+  if (polled && !controls) group_gauges_.set({});
+  bool busy = polled && !etcd_matches(map, etcd_.members);
+  if (controls) busy = co_await steer_or_resign() || busy;
+  co_return context_.reactor.now() + (busy ? kBusyRound : kIdleRound);
 }
 
 Task<Result<void>> Controller::poll() {
@@ -143,7 +160,7 @@ Task<Survey> Controller::survey() {
   co_return survey;
 }
 
-Task<bool> Controller::steer() {
+Task<bool> Controller::steer_or_resign() {
   const Survey seen = co_await survey();
   // Others that etcd hears from may see the cluster better.
   const auto reached = std::ranges::count_if(live_nodes_, [&](const Id128& id) { return context_.peers.answers(id); });
@@ -159,22 +176,26 @@ Task<bool> Controller::steer() {
     co_await offload(context_.control_thread, context_.reactor, [&] { plane_->resign(); });
     co_return false;
   }
+  co_return co_await steer(&seen);
+}
+
+Task<bool> Controller::steer(const Survey* seen) {
   std::vector<GroupCondition> groups;
   const Plan next = co_await offload(context_.control_thread, context_.reactor, [&] {
-    groups = assess(seen);
-    if (auto finished = finish_recoveries(seen, groups)) return Plan{.map = std::move(finished)};
-    Plan planned = plan(seen, groups);
+    groups = assess(*seen);
+    if (auto finished = finish_recoveries(*seen, groups)) return Plan{.map = std::move(finished)};
+    Plan planned = plan(*seen, groups);
     if (planned.stray_etcd_member) (void)plane_->client().remove(*planned.stray_etcd_member);
     return planned;
   });
-  unavailable_gauge_.set(std::ranges::count_if(groups, [](const GroupCondition& group) { return !group.leader; }));
-  degraded_gauge_.set(std::ranges::count_if(groups, &GroupCondition::is_degraded));
-  if (next.map) {
-    const Result<void> changed = co_await change(replace_map_by(*next.map));
-    if (changed) log_plan(seen.map, *next.map);
-    co_return true;
-  }
-  co_return has_work_in_flight(groups);
+  group_gauges_.set(groups);
+  if (!next.map) co_return has_work_in_flight(groups);
+  const Result<void> changed = co_await change(replace_map_by(*next.map));
+  if (changed) log_plan(seen->map, *next.map);
+  // The next round reports a failure of etcd.
+  if (changed || changed.code() == Errc::condition_failed || plane_ != nullptr) co_return true;
+  if (!scope_.token().cancelled()) LOG(warn, "can't change the cluster map: {}", changed.error().to_string());
+  co_return false;
 }
 
 Task<Result<void>> Controller::publish(control::ClusterMap map) {
@@ -184,6 +205,12 @@ Task<Result<void>> Controller::publish(control::ClusterMap map) {
 }
 
 Task<Result<void>> Controller::change(MapChange change) {
+  if (!context_.local.map().is_cluster()) {
+    Result<void> applied;
+    CO_TRY(co_await context_.change_alone([&](control::ClusterMap& map) { applied = change(map); }));
+    wanted_.set();
+    co_return applied;
+  }
   ASSERT(plane_ != nullptr);
   auto map = co_await offload(context_.control_thread, context_.reactor, [&] { return plane_->change(change); });
   if (map.code() == Errc::unavailable) {

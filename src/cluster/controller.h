@@ -1,5 +1,8 @@
-// Controller: a node's control loop. Each round it supervises the node's etcd member, renews its lease and takes the
-// newest map. On the one node that etcd elects, it then surveys the cluster and carries out the planner's next step.
+// Controller: a node's control loop, which surveys the cluster and carries out the planner's next step.
+//
+// The map has two stores. A single node changes its own, and plans only while it has redundant groups. In a cluster
+// the map is in etcd: each round supervises the node's etcd member, renews its lease and takes the newest map, and only
+// the node that etcd elects plans.
 //
 // Lives on the node's first reactor; everything that blocks goes to the control thread.
 #pragma once
@@ -7,8 +10,10 @@
 #include <optional>
 #include <vector>
 
+#include <functional>
 #include "base/metrics.h"
 #include "cluster/etcd/control_plane.h"
+#include "cluster/health/group_gauges.h"
 #include "cluster/local_node.h"
 #include "cluster/peer_watch.h"
 #include "cluster/recovery/diverged_replicas.h"
@@ -27,11 +32,15 @@ class Controller {
     LocalNode& local;
     PeerWatch& peers;
     Id128 node;
+    // Edits a single node's map.
+    std::function<Task<Result<void>>(std::function<void(control::ClusterMap&)>)> change_alone;
   };
   explicit Controller(const Context& context);
 
-  // Once, when the node is part of a cluster. `plane` outlives the controller.
-  void start(ControlPlane& plane, control::NodeEntry self);
+  // `plane` outlives the controller. A single node has none, and calls this again when it has formed a cluster.
+  void start(ControlPlane* plane, control::NodeEntry self);
+  // Whoever holds it keeps a single node from planning.
+  Semaphore& planning_alone() { return planning_alone_; }
   // This node's etcd member has gone back to an earlier state, and must not vote with it.
   void distrust_etcd_member() { distrusts_member_ = true; }
   Task<void> close();
@@ -40,16 +49,20 @@ class Controller {
   // Why etcd could not be used in the last round, or "".
   const std::string& etcd_problem() const { return etcd_.problem; }
   bool etcd_member_failing() const { return member_failing_; }
-  // Changes the map in etcd, and hands it to this node and the others. Errors: as ControlPlane::change.
+  // Changes the map in its store, and hands it to this node and the others. Errors: as ControlPlane::change.
   Task<Result<void>> change(MapChange change);
   // Starts a new etcd on this node with `map`, which names it as the only member.
   Task<Result<void>> found(ControlPlane& plane, control::ClusterMap map);
 
  private:
   Task<void> run();
+  // These two return when the next round is due.
+  Task<Time> round_alone();
+  Task<Time> round_with_etcd();
   Task<Result<void>> poll();
-  // Whether something is in flight that is worth looking at again soon.
-  Task<bool> steer();
+  // These two return whether something is in flight that is worth looking at again soon.
+  Task<bool> steer_or_resign();
+  Task<bool> steer(const Survey* seen);
   Task<Result<void>> publish(control::ClusterMap map);
 
   const Context context_;
@@ -67,8 +80,10 @@ class Controller {
   Gauge& unreachable_gauge_;
   Gauge& etcd_gauge_;
   Gauge& controller_gauge_;
-  Gauge& degraded_gauge_;
-  Gauge& unavailable_gauge_;
+  const GroupGauges group_gauges_;
+  uint64_t epoch_alone_ = 0;  // after the last round without etcd
+  Duration pause_alone_{};
+  Semaphore planning_alone_;
   Semaphore founding_;  // a round with the old map would stop the new etcd
   Event wanted_;
   Scope scope_;

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include <functional>
 #include "base/log.h"
 #include "cluster/bucket_indexes.h"
 #include "cluster/health/election_watch.h"
-#include "cluster/health/group_gauges.h"
 #include "cluster/join/token.h"
 #include "reactor/address.h"
 #include "reactor/backoff.h"
@@ -54,18 +54,6 @@ bool has_weaker_replicated_pool(const Health& health) {
   });
 }
 
-// A single node runs no Controller, so the surveys of its LocalController update the gauges.
-Task<Survey> survey_and_set_gauges(Member* member, const Member::Context* context, GroupGauges gauges) {
-  Survey seen = co_await member->survey();
-  if (seen.map.is_cluster()) co_return seen;
-  std::vector<GroupCondition> groups;
-  if (seen.map.redundant_groups() > 0) {
-    co_await offload(context->control_thread, context->reactor, [&] { groups = assess(seen); });
-  }
-  gauges.set(groups);
-  co_return seen;
-}
-
 }  // namespace
 
 Member::Member(const Context& context)
@@ -77,15 +65,8 @@ Member::Member(const Context& context)
                    .control_thread = context.control_thread,
                    .local = local_,
                    .peers = peers_,
-                   .node = context.watch.node}),
-      local_controller_({.reactor = context.reactor,
-                         .control_thread = context.control_thread,
-                         .local = local_,
-                         .survey =
-                             [this, gauges = GroupGauges(context.watch.registry)] {
-                               return survey_and_set_gauges(this, &context_, gauges);
-                             },
-                         .change = [this](MapChange planned) { return change(std::move(planned)); }}),
+                   .node = context.watch.node,
+                   .change_alone = std::bind_front(&Founder::change_alone, &context.founder)}),
       health_metrics_({.reactor = context.reactor,
                        .registry = context.watch.registry,
                        .control_thread = context.control_thread,
@@ -125,17 +106,17 @@ void Member::start(ControlPlane* plane, const OwnAddress& own, std::string_view 
   peers_.open();
   health_metrics_.start();
   plane_ = plane;
-  if (plane == nullptr) return local_controller_.start();
-  addresses_.start(*plane, own);
-  witness_.start(marks);
-  controller_.start(*plane, own.node);
+  if (plane != nullptr) {
+    addresses_.start(*plane, own);
+    witness_.start(marks);
+  }
+  controller_.start(plane, own.node);
 }
 
 Task<void> Member::close() {
   plane_ = nullptr;
   closed_ = true;
   addresses_.cancel();
-  co_await local_controller_.close();
   co_await controller_.close();
   co_await health_metrics_.close();
   co_await addresses_.close();
@@ -159,12 +140,6 @@ Result<void> Member::require_planner() const {
 uint64_t Member::now_unix_s() const { return static_cast<uint64_t>(context_.watch.wall.unix_ns() / seconds(1).ns); }
 
 Task<Result<void>> Member::change(MapChange change) {
-  if (!local_.map().is_cluster()) {
-    Result<void> applied;
-    CO_TRY(co_await context_.founder.change_alone([&](control::ClusterMap& map) { applied = change(map); }));
-    local_controller_.wake();
-    co_return applied;
-  }
   co_return co_await retry(
       context_.reactor, {kEtcdRetryPause}, context_.reactor.now() + kEtcdGraceTime, {},
       [&] { return controller_.change(change); },
@@ -230,8 +205,8 @@ Task<Result<void>> Member::init(uint32_t replicas, bool trusted_network) {
     co_return Error(Errc::condition_failed,
                     fmt::format("a device has failed ({}); repair or remove it first: cairn status", shard.problem));
   }
-  CO_TRY(co_await local_controller_.turn().take());
-  const Turn without_plans(local_controller_.turn());
+  CO_TRY(co_await controller_.planning_alone().take());
+  const Turn without_plans(controller_.planning_alone());
   CO_TRY(const Founder::Prepared prepared, co_await context_.founder.prepare());
   control::ClusterMap map = with_new_etcd(local_.map(), prepared.own.node);
   set_cluster_replicas(map, replicas);

@@ -13,7 +13,6 @@
 #include "cluster/addresses/address_manager.h"
 #include "cluster/controller.h"
 #include "cluster/health/health_metrics.h"
-#include "cluster/local_controller.h"
 #include "cluster/operations.h"
 #include "cluster/peer_watch.h"
 
@@ -60,7 +59,7 @@ class Member final : public Operations {
   void start(ControlPlane* plane, const OwnAddress& own, std::string_view marks);
   Task<void> close();
 
-  // In a cluster Controller::change, which waits out an election in etcd.
+  // Controller::change, but it waits out an election in etcd.
   Task<Result<void>> change(MapChange change);
 
   bool etcd_member_failing() const { return controller_.etcd_member_failing(); }
@@ -107,7 +106,6 @@ class Member final : public Operations {
   LocalNode& local_;
   PeerWatch peers_;
   Controller controller_;
-  LocalController local_controller_;
   HealthMetrics health_metrics_;
   bool closed_ = false;
   ControlPlane* plane_ = nullptr;  // null: a single node, or closed

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include <type_traits>
 #include "base/reason.h"
 #include "block/cluster/cluster_records.h"
 #include "client/backlogs.h"
@@ -317,6 +318,17 @@ Task<Result<void>> LeasedClient::change(engine::ChunkId chunk, engine::Extent ra
   }
 }
 
+template <auto kCall, typename... Args>
+Task<Result<void>> LeasedClient::submit(engine::ChunkId chunk, engine::Extent range, Repeat repeat, CallContext context,
+                                        Args&&... args) {
+  if (!clustered_) return (direct_.*kCall)(std::forward<Args>(args)..., context);
+  // Each attempt gets its own copy of the data's references.
+  auto attempt = [this, ... kept = std::forward<Args>(args)](CallContext call) {
+    return (leased_.*kCall)(std::remove_cvref_t<Args>(kept)..., call);
+  };
+  return change(chunk, range, std::move(attempt), repeat, context);
+}
+
 template <typename T, typename Attempt>
 Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
   const InFlight in_flight(*this);
@@ -341,14 +353,8 @@ Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
 
 Task<Result<void>> LeasedClient::chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                              CallContext context) {
-  if (!clustered_) return direct_.chunk_write(chunk, offset, std::move(data), context);
   const engine::Extent range{offset, static_cast<uint32_t>(data.size())};
-  return change(
-      chunk, range,
-      [this, chunk, offset, data = std::move(data)](CallContext call) {
-        return leased_.chunk_write(chunk, offset, mem::BufChain(data), call);
-      },
-      Repeat::yes, context);
+  return submit<&Client::chunk_write>(chunk, range, Repeat::yes, context, chunk, offset, std::move(data));
 }
 
 Task<Result<mem::BufChain>> LeasedClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
@@ -360,41 +366,24 @@ Task<Result<mem::BufChain>> LeasedClient::chunk_read(engine::ChunkId chunk, uint
 
 Task<Result<void>> LeasedClient::chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                               CallContext context) {
-  if (!clustered_) return direct_.chunk_update(chunk, offset, std::move(data), context);
   const engine::Extent range{offset, static_cast<uint32_t>(data.size())};
-  return change(
-      chunk, range,
-      [this, chunk, offset, data = std::move(data)](CallContext call) {
-        return leased_.chunk_update(chunk, offset, mem::BufChain(data), call);
-      },
-      Repeat::yes, context);
+  return submit<&Client::chunk_update>(chunk, range, Repeat::yes, context, chunk, offset, std::move(data));
 }
 
 // A second attempt would report the first one's write as a mismatch.
 Task<Result<void>> LeasedClient::chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,
                                                          mem::BufChain data, CallContext context) {
-  if (!clustered_) return direct_.chunk_compare_and_write(chunk, offset, std::move(expected), std::move(data), context);
   const engine::Extent range{offset, static_cast<uint32_t>(data.size())};
-  return change(
-      chunk, range,
-      [this, chunk, offset, expected = std::move(expected), data = std::move(data)](CallContext call) {
-        return leased_.chunk_compare_and_write(chunk, offset, mem::BufChain(expected), mem::BufChain(data), call);
-      },
-      Repeat::no, context);
+  return submit<&Client::chunk_compare_and_write>(chunk, range, Repeat::no, context, chunk, offset, std::move(expected),
+                                                  std::move(data));
 }
 
 Task<Result<void>> LeasedClient::chunk_zero(engine::ChunkId chunk, engine::Extent range, CallContext context) {
-  if (!clustered_) return direct_.chunk_zero(chunk, range, context);
-  return change(
-      chunk, range, [=, this](CallContext call) { return leased_.chunk_zero(chunk, range, call); }, Repeat::yes,
-      context);
+  return submit<&Client::chunk_zero>(chunk, range, Repeat::yes, context, chunk, range);
 }
 
 Task<Result<void>> LeasedClient::chunk_discard(engine::ChunkId chunk, engine::Extent range, CallContext context) {
-  if (!clustered_) return direct_.chunk_discard(chunk, range, context);
-  return change(
-      chunk, range, [=, this](CallContext call) { return leased_.chunk_discard(chunk, range, call); }, Repeat::yes,
-      context);
+  return submit<&Client::chunk_discard>(chunk, range, Repeat::yes, context, chunk, range);
 }
 
 Task<Result<void>> LeasedClient::chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) {
@@ -408,17 +397,11 @@ Task<Result<void>> LeasedClient::chunk_clone(engine::ChunkId source, engine::Chu
 
 Task<Result<void>> LeasedClient::chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
                                                    CallContext context) {
-  if (!clustered_) return direct_.chunk_clone_range(source, chunk, range, context);
-  return change(
-      chunk, range, [=, this](CallContext call) { return leased_.chunk_clone_range(source, chunk, range, call); },
-      Repeat::yes, context);
+  return submit<&Client::chunk_clone_range>(chunk, range, Repeat::yes, context, source, chunk, range);
 }
 
 Task<Result<void>> LeasedClient::chunk_delete(engine::ChunkId chunk, CallContext context) {
-  if (!clustered_) return direct_.chunk_delete(chunk, context);
-  return change(
-      chunk, {0, engine::kChunkBytes}, [=, this](CallContext call) { return leased_.chunk_delete(chunk, call); },
-      Repeat::yes, context);
+  return submit<&Client::chunk_delete>(chunk, {0, engine::kChunkBytes}, Repeat::yes, context, chunk);
 }
 
 Task<Result<std::vector<engine::ChunkId>>> LeasedClient::chunk_list(engine::GroupId group, engine::ChunkId after,

@@ -273,6 +273,7 @@ Task<void> ClusterAgent::conclude() {
     map_.rebalancer().go_on();
     co_return;
   }
+  map_.rebalancer().retire();
   co_await node_.parts.visit(&Part::require_keys);
   // The next start makes up for it.
   const Result<void> saved = co_await offload(enrolment_.thread(), reactor(), [&] { return enrolment_.confirm(); });

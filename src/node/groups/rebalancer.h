@@ -38,6 +38,11 @@ class Rebalancer {
   // Gives up the move under way, and begins none until go_on().
   Task<void> rest();
   void go_on() { turn_.give(); }
+  // Instead of go_on(), when a cluster's planner has taken over: it moves no more groups, and rest() does not wait.
+  void retire() {
+    scope_.cancel();
+    go_on();
+  }
   Task<void> close();
 
   struct Current {

@@ -123,11 +123,10 @@ Task<Result<void>> DeviceAdder::close_if_replugged(std::string path) {
   });
   // A copy must not displace a device that still works.
   if (is_readable) co_return Result<void>{};
-  const bool moves_groups = !map_.current().is_cluster();
-  if (moves_groups) co_await map_.rebalancer().rest();
+  co_await map_.rebalancer().rest();
   co_await store_journal_positions(node_, map_.current());  // by which an outdated copy is refused
   co_await devices_.take_offline(own, Error(Errc::io_error, "it can't be read"), DeviceSet::Requests::fail);
-  if (moves_groups) map_.rebalancer().go_on();
+  map_.rebalancer().go_on();
   map_.rebalancer().wake();
   co_return Result<void>{};
 }

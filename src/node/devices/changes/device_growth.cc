@@ -55,12 +55,11 @@ uint32_t first_shard_after_growth(const control::ClusterMap& map, const control:
 
 Task<Result<void>> DeviceGrowth::reopen(OwnDevice* device) {
   const Id128 id = device->info.device;
-  const bool moves_groups = !map_.current().is_cluster();
-  if (moves_groups) co_await map_.rebalancer().rest();
+  co_await map_.rebalancer().rest();
   co_await devices_.take_offline(device, Error(Errc::unavailable, "it is being opened again"),
                                  DeviceSet::Requests::retry);
   Result<void> opened = co_await devices_.bring_online(id);
-  if (moves_groups) map_.rebalancer().go_on();
+  map_.rebalancer().go_on();
   co_return opened;
 }
 

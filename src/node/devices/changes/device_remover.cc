@@ -68,13 +68,15 @@ Task<Result<admin::DeviceRemoved>> DeviceRemover::remove(Id128 device, bool lost
   const bool may_have_fragments =
       std::ranges::any_of(map_.current().pools, [](const auto& pool) { return pool.code && !pool.removed; });
   bool erases = own != nullptr && !(may_have_fragments && (co_await devices_.condition_of(device)).trouble);
-  if (map_.current().is_cluster()) CO_TRY(co_await give_up_replicas(device, path, lost));
-  if (!map_.current().is_cluster() && lost && own != nullptr && entry.draining)
-    CO_TRY(co_await lossy_drain_.accept_loss(own));
-  if (!map_.current().is_cluster() && map_.replicas_on(device) > 0) {
-    if (map_.groups_on(device) > map_.replicas_on(device)) CO_TRY(co_await check_loss(device, path, lost));
+  if (map_.current().is_cluster()) {
     CO_TRY(co_await give_up_replicas(device, path, lost));
-    entry.draining = true;
+  } else {
+    if (lost && own != nullptr && entry.draining) CO_TRY(co_await lossy_drain_.accept_loss(own));
+    if (map_.replicas_on(device) > 0) {
+      if (map_.groups_on(device) > map_.replicas_on(device)) CO_TRY(co_await check_loss(device, path, lost));
+      CO_TRY(co_await give_up_replicas(device, path, lost));
+      entry.draining = true;
+    }
   }
   const uint32_t groups = map_.groups_on(device);
   const bool discards = !map_.current().is_cluster() && (groups > 0 || (own != nullptr && !entry.draining));
