@@ -1,7 +1,10 @@
 #include "cli/admin_client.h"
 
+#include <curl/curl.h>
 #include <fmt/format.h>
 
+#include <memory>
+#include "base/assert.h"
 #include "base/blocking_backoff.h"
 #include "cli/certificate_pin.h"
 #include "cli/http_client.h"
@@ -137,17 +140,12 @@ AdminClient::Answer interpret(long status, const std::string& body) {
 }
 
 std::string percent_encode(std::string_view text) {
-  std::string encoded;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       std::string_view("-_.~").find(c) != std::string_view::npos;
-    if (plain) {
-      encoded += c;
-    } else {
-      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-  }
-  return encoded;
+  // With a length of 0, libcurl would look for a terminating zero.
+  if (text.empty()) return "";
+  const std::unique_ptr<char, decltype(&::curl_free)> encoded(
+      ::curl_easy_escape(nullptr, text.data(), static_cast<int>(text.size())), &::curl_free);
+  ASSERT(encoded != nullptr);
+  return encoded.get();
 }
 
 }  // namespace cairn::cli
