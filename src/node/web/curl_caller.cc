@@ -31,6 +31,7 @@ Result<CurlCaller::Response> perform_call(const CurlCaller::Request& request, Ti
                            .ca_pem = request.ca_pem};
   sent.headers.emplace_back("Expect:");
   if (!request.body.empty()) sent.body = request.body;
+  // cairn-allow(global): each helper thread keeps its connections for its next call
   thread_local system::HttpClient client;
   auto response = client.send(sent);
   if (response) return CurlCaller::Response{.status = response->status, .body = std::move(response->body)};

@@ -34,7 +34,6 @@ class DeviceLatency {
   void sample(Totals totals);
 
   double recent_us() const { return recent_; }
-  double usual_us() const { return usual_; }
 
   // Why the device is slow now. `peers`: the recent means of the others of this node. If it `may_rotate`, the
   // time of a seek is never slow.
