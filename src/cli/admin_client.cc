@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <memory>
+
 #include "base/assert.h"
 #include "base/blocking_backoff.h"
 #include "cli/certificate_pin.h"

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <utility>
+
 #include "base/printable.h"
 #include "base/typed_text.h"
 

@@ -1,12 +1,12 @@
 #include "cli/output.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
 
-#include <fmt/chrono.h>
 #include "base/assert.h"
 #include "system/terminal.h"
 

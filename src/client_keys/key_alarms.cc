@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+
 #include "base/health_codes.h"
 
 namespace cairn::client_keys {

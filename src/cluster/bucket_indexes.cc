@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+
 #include "base/health_codes.h"
 
 namespace cairn::cluster {

@@ -7,10 +7,10 @@
 // Lives on the node's first reactor; everything that blocks goes to the control thread.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <vector>
 
-#include <functional>
 #include "base/metrics.h"
 #include "cluster/etcd/control_plane.h"
 #include "cluster/health/group_gauges.h"

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
-#include <functional>
 #include "base/log.h"
 #include "cluster/bucket_indexes.h"
 #include "cluster/health/election_watch.h"

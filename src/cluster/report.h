@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include <optional>
-#include <utility>
 #include "base/alarms.h"
 #include "base/status.h"
 #include "base/time.h"

@@ -5,6 +5,7 @@
 
 #include <ranges>
 #include <string>
+
 #include "base/health_codes.h"
 
 namespace cairn::admin {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <type_traits>
 #include <utility>
 
-#include <type_traits>
 #include "base/reason.h"
 #include "block/cluster/cluster_records.h"
 #include "client/backlogs.h"

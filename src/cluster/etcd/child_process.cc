@@ -11,8 +11,8 @@
 #include <csignal>
 #include <fstream>
 #include <sstream>
-
 #include <utility>
+
 #include "base/assert.h"
 #include "base/fd.h"
 #include "system/spawn.h"

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+
 #include "base/health_codes.h"
 
 namespace cairn::cluster {

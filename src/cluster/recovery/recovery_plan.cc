@@ -3,11 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
+#include <tuple>
 #include <utility>
 
-#include <iterator>
-#include <tuple>
 #include "cluster/planner/places.h"
 #include "cluster/recovery/divergence.h"
 

@@ -1,6 +1,7 @@
 #include "node/file/smb_service.h"
 
 #include <string>
+
 #include "base/health_codes.h"
 
 namespace cairn::node {

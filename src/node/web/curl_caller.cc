@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 
 #include <utility>
+
 #include "base/printable.h"
 #include "base/time.h"
 #include "base/units.h"
