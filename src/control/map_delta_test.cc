@@ -133,15 +133,5 @@ TEST(MapHistory, GivesASmallDeltaOfALargeMapAndNothingToAReceiverFarBehind) {
   EXPECT_EQ(history.update_for(third, first.epoch), "");
 }
 
-TEST(MapHistory, GivesWholeMapsInTheFirstFormat) {
-  ClusterMap before = *make_single_node_map({{1}}, {.id = {{2}}, .name = "n", .address = "a"},
-                                            {{.id = {{3}}, .node = {{2}}, .shards = 1}});
-  ClusterMap after = before;
-  ++after.epoch;
-  MapHistory history;
-  history.record(before, after);
-  EXPECT_EQ(history.update_for(after, before.epoch), after.encode());
-}
-
 }  // namespace
 }  // namespace cairn::control

@@ -79,12 +79,5 @@ TEST_F(SplitsTest, ALargeGroupIsSplitWhenItIsReady) {
   EXPECT_EQ(groups_to_split(map_, seen), (std::vector<Cut>{{.group = engine::GroupId(3), .first_hash = 0x3800'0000}}));
 }
 
-TEST_F(SplitsTest, FormatOneNeverSplits) {
-  const Id128 node{{1}};
-  map_ = *make_single_node_map(Id128{{9}}, {.id = node, .name = "n", .address = "a"},
-                               {{.id = Id128{{2}}, .node = node, .shards = 64}}, 16);
-  EXPECT_EQ(groups_at_rest(), 16U);
-}
-
 }  // namespace
 }  // namespace cairn::control

@@ -217,8 +217,9 @@ TEST_F(ObjectRoutesTest, EncryptionKeysShowOnlyTheirNames) {
     config.encryption = {.mode = object::EncryptionMode::named_key, .key = "payroll"};
   });
   EXPECT_TRUE(put("photos", "with the key"));
+  EXPECT_EQ(call("DELETE", "/v1/kms/keys/payroll").status, 409) << "it is the bucket's default key";
+  edit_photos([](object::BucketInfo&, object::BucketConfig& config) { config.encryption = {}; });
   EXPECT_EQ(call("DELETE", "/v1/kms/keys/payroll").status, 200);
-  EXPECT_EQ(put("photos", "without it").code(), Errc::not_found);
 }
 
 TEST_F(ObjectRoutesTest, WebhooksAreChecked) {

@@ -10,6 +10,7 @@
 #include "backup/jobs/backup_loss.h"
 #include "backup/testing/memory_cell.h"
 #include "backup/volumes/volume_format.h"
+#include "base/internal_labels.h"
 #include "block/edit_steps.h"
 #include "block/testing/block_world.h"
 #include "remote/testing/fake_server.h"
@@ -115,6 +116,7 @@ class VolumeBackupTest : public ::testing::Test {
     CO_TRY(Upload begun, co_await chain->begin(taken, false));
     if (checkpointer_.hook) checkpointer_.tree = std::exchange(begun.tree, &checkpointer_);
     CO_TRY(const Captured captured, co_await driver_->capture(source_, taken, begun, {Id128{{9}}, &progress_}));
+    if (captured.has_default_access) source_.labels[kDefaultAccessLabel] = "true";
     co_return co_await chain->commit(
         {.source = source_, .snapshot = taken, .attributes = captured.attributes, .size_bytes = captured.size_bytes});
   }

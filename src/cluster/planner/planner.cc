@@ -156,6 +156,10 @@ Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (auto recorded = record_divergence(survey, groups)) return {.map = std::move(recorded)};
   const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
   if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
+  return plan_placement(survey, groups);
+}
+
+Plan plan_placement(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (auto changed = plan_window_modes(survey, groups)) return {.map = std::move(changed)};
   ReplicaPlan replicas = plan_replicas(survey, groups);
   ClusterMap map = survey.map;

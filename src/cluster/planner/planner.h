@@ -18,6 +18,8 @@ struct Plan {
 };
 
 Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups);
+// The last part of plan(): where replicas, leaders and etcd members go.
+Plan plan_placement(const Survey& survey, const std::vector<GroupCondition>& groups);
 
 // Whether a move or a change of members is in flight, so that the next plan may soon be another.
 bool has_work_in_flight(const std::vector<GroupCondition>& groups);

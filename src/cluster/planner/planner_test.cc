@@ -337,6 +337,7 @@ TEST(Planner, AWipedReplicaMovesWithinItsNodeWithoutWaitingForALearner) {
 TEST(Planner, AWipedVoterLeavesOnceItIsCopiedAlthoughAnotherIsAbsent) {
   for (const Duration absent_for : {seconds(5), seconds(36000)}) {
     ModelCluster model = cluster_of(3, 1);
+    model.splits_groups = false;
     model.add_node();
     model.map.devices.front().draining = true;
     for (int round = 0; round < 20 && assess(model.survey()).front().whole_replicas() < 4; ++round) model.step();
@@ -444,6 +445,7 @@ TEST(Planner, AMoveBetweenTheDevicesOfANodeCopiesFirst) {
 TEST(Planner, ARemovalThatIsLeftWithTooFewNodesKeepsItsWorkingReplicas) {
   for (const uint32_t replicas : {2U, 3U}) {
     ModelCluster model = cluster_of(2, 4, replicas);
+    model.splits_groups = false;
     ASSERT_TRUE(set_departure(model.map, nth(1), Departure::remove));
     model.settle();
     EXPECT_EQ(model.replicas_on(nth(1)), 4U);

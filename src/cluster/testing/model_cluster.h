@@ -88,7 +88,7 @@ class ModelCluster {
   // One round of the controller, and then of the groups. False: nothing changed.
   bool step() {
     const Survey seen = survey();
-    const Plan next = plan(seen, assess(seen));
+    const Plan next = (splits_groups ? plan : plan_placement)(seen, assess(seen));
     if (next.map) take(*next.map);
     const size_t removed = std::erase_if(etcd_, [&](auto& member) { return next.stray_etcd_member == member.id; });
     if (removed > 0) EXPECT_TRUE(etcd_has_quorum());
@@ -130,6 +130,7 @@ class ModelCluster {
   std::vector<Content> contents;  // by group; if set, instead of both
   uint64_t copied_bytes = 0;
   bool copies_finish = true;
+  bool splits_groups = true;
   bool copies_locally = false;  // the test expects a node to have two replicas of a group, even outside a move
   uint32_t copies = 0;          // replicas that were added
   size_t fewest_working = 100;  // voters of any group, after a change of membership
@@ -299,7 +300,9 @@ class ModelCluster {
 inline ModelCluster cluster_of(uint32_t nodes, uint32_t groups = 32, uint32_t replicas = 3) {
   ModelCluster model(groups, replicas);
   for (uint32_t node = 1; node < nodes; ++node) model.add_node();
+  model.splits_groups = false;
   model.settle();
+  model.splits_groups = true;
   model.copies = 0;
   model.copied_bytes = 0;
   model.fewest_working = 100;

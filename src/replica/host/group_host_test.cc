@@ -19,7 +19,15 @@ constexpr Id128 kNode{{1}};
 constexpr Id128 kOld{{2}};
 constexpr Id128 kNew{{3}};
 constexpr GroupId kGroup{0};
-constexpr ChunkId kChunk{{7, 7}};
+
+// A version of a chunk in the lower half of the hashes, which kGroup holds.
+ChunkId version(uint32_t number) {
+  for (uint32_t chunk = 0;; ++chunk) {
+    const ChunkId id = control::VersionedChunk{.family = 1, .version = number, .number = chunk}.id();
+    if (engine::chunk_hash(id) <= UINT32_MAX / 2) return id;
+  }
+}
+const ChunkId kChunk = version(1);
 
 struct GroupHostTest : ::testing::Test {
   GroupHostTest()
@@ -204,9 +212,6 @@ struct GroupCopyTest : GroupHostTest, ChunkReader {
     copy = *receive();
   }
 
-  static ChunkId version(uint32_t number) {
-    return control::VersionedChunk{.family = 1, .version = number, .number = 7}.id();
-  }
   void fill(uint32_t number, uint32_t offset, size_t size, char with) {
     mem::Buf data = *pool->try_alloc(size, mem::Purpose::internal);
     std::memset(data.writable(), with, size);

@@ -109,6 +109,8 @@ Task<Result<void>> SimMachine::open() {
   raft_service_ = std::make_unique<replica::RaftService>(*host_);
   raft_service_->register_with(*server_);
   repair_->register_with(*server_);
+  audits_ = std::make_unique<replica::AuditService>(*host_, *unconfirmed_);
+  audits_->register_with(*server_);
   world_.net.listen(node_, server_.get());
   co_return Result<void>{};
 }
@@ -132,6 +134,7 @@ void SimMachine::stop(End how) {
   }
   world_.sim.run(loop_, &SimMachine::close, this, loop_.now() + (how == End::stop ? milliseconds(100) : Duration{}));
   server_.reset();
+  audits_.reset();
   raft_service_.reset();
   service_.reset();
   host_.reset();

@@ -12,6 +12,7 @@
 #include "kv/memory_store.h"
 #include "mem/pool.h"
 #include "reactor/scope.h"
+#include "replica/audit_service.h"
 #include "replica/catch_ups.h"
 #include "replica/group_host.h"
 #include "replica/peer_repair.h"
@@ -102,6 +103,7 @@ class SimMachine {
   Alarms alarms_{loop_};
   std::unique_ptr<replica::UnconfirmedRepairs> unconfirmed_;
   std::unique_ptr<replica::PeerRepair> repair_;
+  std::unique_ptr<replica::AuditService> audits_;
   std::unique_ptr<replica::Service> service_;
   std::unique_ptr<replica::RaftService> raft_service_;
   std::unique_ptr<srpc::Server> server_;

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "base/internal_labels.h"
 #include "base/units.h"
 #include "file/acl.h"
 #include "file/catalog.h"
@@ -152,6 +153,7 @@ struct FileBackupTest : ClusterTestBase {
     auto captured = co_await driver->capture(source, snapshot, upload, work);
     chain_cell.stores_left = INT32_MAX;
     if (!captured) co_return captured.error();
+    if (captured->has_default_access) source.labels[kDefaultAccessLabel] = "true";
     co_return co_await chain.commit({.source = source, .snapshot = snapshot, .attributes = captured->attributes});
   }
   Task<Result<backup::OpenBackup>> try_back_up(std::string name) {

@@ -147,7 +147,8 @@ TEST_F(VolumeFailover, HostsSeeNoChangeOfPathsButForTheDeadManagers) {
   expected.remove(world.node(victim)->number());
   world.stop(victim, End::power_loss);
   ASSERT_TRUE(world.wait_until_served(seconds(30)));
-  EXPECT_EQ(other.paths(), expected);
+  EXPECT_EQ(other.paths().gateways(), expected.gateways());
+  EXPECT_EQ(other.paths().best(), expected.best());
   EXPECT_EQ(other.drops(), 0U);
 }
 

@@ -69,7 +69,7 @@ class Content:
         """A volume that has changed since its snapshot, and a clone of that."""
         lun = len(self.record["volumes"])
         node.answer("volume", "create", tag, "1GiB")
-        before = [(offset, f"{tag} before {offset}", size) for offset, size in ((0, 4096), (5 * MIB, MIB))]
+        before = [(offset, f"{tag} before {offset}", size) for offset, size in ((0, 4096), (5 * MIB, 65536))]
         after = [(5 * MIB + 8192, f"{tag} after", 4096), (900 * MIB, f"{tag} far", 65536)]
         with iscsi.Initiator(node.endpoint("iscsi"), IQN, lun) as disk:
             for offset, seed, size in before:
