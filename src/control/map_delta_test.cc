@@ -133,5 +133,13 @@ TEST(MapHistory, GivesASmallDeltaOfALargeMapAndNothingToAReceiverFarBehind) {
   EXPECT_EQ(history.update_for(third, first.epoch), "");
 }
 
+TEST(MapHistory, GivesTheWholeMapToWhoeverHasNone) {
+  const ClusterMap first = *make_single_node_map({{1}}, {.id = {{2}}, .name = "n", .address = "a"},
+                                                 {{.id = {{3}}, .node = {{2}}, .shards = 1}});
+  MapHistory history;
+  history.record(ClusterMap(), first);
+  EXPECT_EQ(history.update_for(first, 0), first.encode());
+}
+
 }  // namespace
 }  // namespace cairn::control

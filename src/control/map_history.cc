@@ -16,7 +16,8 @@ void MapHistory::record(const ClusterMap& before, const ClusterMap& after) {
   checksum_.reset();
   whole_.reset();
   delta_since_.reset();
-  if (after.epoch == before.epoch) return;
+  // Epoch 0 stands for no map, and whoever has none needs a whole one.
+  if (before.epoch == 0 || after.epoch == before.epoch) return;
   steps_.push_back({.from = before.epoch, .to = after.epoch, .changes = MapChanges::between(before, after)});
   entries_ += steps_.back().changes.size();
   while (steps_.size() > kMaxSteps || entries_ > kMaxEntries) {

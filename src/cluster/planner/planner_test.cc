@@ -195,7 +195,7 @@ TEST(Planner, AnEtcdMemberThatCannotJoinBlocksNoRemoval) {
   model.add_node();
   for (int round = 0; round < 10 && !model.map.find_node(nth(3))->runs_etcd; ++round) {
     const Survey seen = model.survey();
-    model.map = *plan(seen, assess(seen)).map;
+    model.map = *plan_placement(seen, assess(seen)).map;
   }
   ASSERT_TRUE(model.map.find_node(nth(3))->runs_etcd);
   model.etcd_fails = {nth(3)};
