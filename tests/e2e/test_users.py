@@ -192,13 +192,13 @@ class OneNode(CommandTest):
         self.assertEqual(grace.list_objects_v2(Bucket="grace")["KeyCount"], 0)
 
     def test_a_policy_is_replaced_only_if_it_is_the_expected_one(self):
-        self.user_with_bucket("heidi")
+        self.user_with_bucket("edith")
         api = AdminApi(self.node)
-        api.ok("POST", "/v1/policies", {"name": "heidi", "policy": policy("Allow", "s3:*", "heidi")})
-        for path, stored, more in (("/v1/users/heidi/policy", "", {}),
-                                   ("/v1/buckets/heidi/policy", "", {"Principal": {"AWS": "heidi"}}),
-                                   ("/v1/policies/heidi/update", policy("Allow", "s3:*", "heidi"), {})):
-            first, second = (policy("Allow", action, "heidi", **more) for action in ("s3:GetObject", "s3:PutObject"))
+        api.ok("POST", "/v1/policies", {"name": "edith", "policy": policy("Allow", "s3:*", "edith")})
+        for path, stored, more in (("/v1/users/edith/policy", "", {}),
+                                   ("/v1/buckets/edith/policy", "", {"Principal": {"AWS": "edith"}}),
+                                   ("/v1/policies/edith/update", policy("Allow", "s3:*", "edith"), {})):
+            first, second = (policy("Allow", action, "edith", **more) for action in ("s3:GetObject", "s3:PutObject"))
             api.ok("POST", path, {"policy": first, "replaces": stored})
             self.assertEqual(api.call("POST", path, {"policy": second, "replaces": stored}).status, 409)
             self.assertEqual(api.ok("GET", path.removesuffix("/update"))["policy"], first)
