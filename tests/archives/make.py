@@ -84,6 +84,15 @@ def cluster(stack, content, first, *later):
     return members
 
 
+def long_manifest(stack, content, commit):
+    """The store's manifest outgrows the table of files, whose checksum would protect it."""
+    node, = single_node(stack, content, commit)
+    for number in range(40):
+        node.answer("checkpoint")
+        content.put(archives.administrator(node), archives.BUCKET, f"small {number}", 100)
+    return [node]
+
+
 def full_device(stack, content, commit):
     node, = single_node(stack, content, commit)
     client, refused = node.s3(), 0
@@ -112,7 +121,8 @@ def half_moved(stack, content, first, second):
 
 
 RECIPES = {
-    **{f"node-{commit}": (single_node, commit) for commit in FORMATS},
+    **{f"node-{commit}": (single_node, commit) for commit in ("1f4f67b", "acaacd5c", "fae73c7e")},
+    "node-8a4aacd6": (long_manifest, "8a4aacd6"),
     **{f"node-{commit}-fae73c7e": (single_node, commit, "fae73c7e") for commit in ("1f4f67b", "8a4aacd6", "acaacd5c")},
     "node-1f4f67b-fae73c7e-half-moved": (half_moved, "1f4f67b", "fae73c7e"),
     "full-1f4f67b": (full_device, "1f4f67b"),

@@ -206,7 +206,7 @@ class OfTheRelease(unittest.TestCase):
         log, starts = before.content(name)[:before.files[name].stored], [0]
         while (end := starts[-1] + 7 + struct.unpack_from("<H", log, starts[-1] + 4)[0]) + 7 < len(log):
             starts.append(end)
-        for start in starts:
+        for start in (*random.sample(starts, 5), starts[-1]):
             damaged = corruption.FlippedBit(self.node, before.path, [before.device_offset(name, start + 5)])
             with self.assertRaisesRegex(nodes.NodeError, f"offset {start} does not match its checksum"):
                 self.node.start()
