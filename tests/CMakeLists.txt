@@ -62,7 +62,11 @@ if(TARGET cairnd)
     get_filename_component(name "${suite}" NAME_WE)
     string(REGEX REPLACE "^test_" "cluster_" name "${name}")
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${suite})
-    set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT "${environment}")
+    set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 3600 ENVIRONMENT "${environment}")
+    # These measure time or memory, or load both cores themselves.
+    if(name MATCHES "^cluster_(scale.*|growth|overload|backup_memory)$")
+      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+    endif()
   endforeach()
   # Each forms twenty clusters or more, which takes minutes apiece on slow disks.
   set_tests_properties(cluster_faults cluster_suites PROPERTIES TIMEOUT 10800)
