@@ -248,8 +248,15 @@ class Permissions(tenants.TenantTest):
             self.assertNotEqual(scene.state(), before, "the state does not show what this operation changes")
 
     def test_the_table_has_every_operation_of_the_gateway(self):
-        source = (nodes.ROOT / "src/gateway/s3/operation.cc").read_text()
-        routes = set(re.findall(r'\{"([A-Z]+)",\s*Level::(\w+),\s*"([^"]*)"', source))
+        folder = nodes.ROOT / "src/gateway/s3"
+        found = re.findall(r'"([A-Z]+)",\s*Level::(\w+)(?:,\s*"([^"]*)")?', (folder / "operation.cc").read_text())
+        routes = set(found)
+        found = re.findall(r'\{"([\w-]+)", "([A-Z]+)"', (folder / "object_subresources.cc").read_text())
+        routes |= {(method, "object", name) for name, method in found}
+        table = (folder / "subresources.cc").read_text().split("kBucketSubresources[] = {")[1].split("\n};")[0]
+        signs = {"GET": "Action::get_", "PUT": "Action::put_", "DELETE": r"&clear_|\.change ="}
+        for row in table.split("\n    {")[1:]:
+            routes |= {(method, "bucket", row.split('"')[1]) for method, sign in signs.items() if re.search(sign, row)}
         self.assertEqual({(case.method, case.level, case.subresource) for case in CASES} | OTHER_ROUTES, routes)
         operations = set(re.findall(r'^s3_requests_total\{.*operation="(\w+)"', self.node.metrics_text(), re.MULTILINE))
         self.assertEqual({case.operation for case in CASES} | OTHER_OPERATIONS, operations)

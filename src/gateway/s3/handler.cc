@@ -11,125 +11,20 @@
 #include "gateway/s3/auth/assume_role.h"
 #include "gateway/s3/bucket_operations.h"
 #include "gateway/s3/cors.h"
-#include "gateway/s3/delete_operations.h"
 #include "gateway/s3/encryption.h"
-#include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
-#include "gateway/s3/multipart_operations.h"
 #include "gateway/s3/names.h"
-#include "gateway/s3/post_operations.h"
-#include "gateway/s3/put_operations.h"
-#include "gateway/s3/subresources.h"
 #include "gateway/s3/writer_pump.h"
 #include "gateway/s3/xml_response.h"
 
 namespace cairn::s3 {
 namespace {
 
-using Function = Answer (*)(Call&);
-
 // The client's, if it names one; else the request's id, so that what the nodes log can be found by it.
 Trace trace_of(const http::Request& request, std::string_view request_id) {
   if (const auto named = Trace::from_traceparent(request.headers().value("traceparent"))) return *named;
   const auto id = Id128::parse(std::string(16, '0').append(request_id));
   return {.id = id.value_or(Id128()), .span = {}};
-}
-
-Function function_of(Operation operation) {
-  switch (operation) {
-    case Operation::list_buckets:
-      return &list_buckets;
-    case Operation::create_bucket:
-      return &create_bucket;
-    case Operation::head_bucket:
-      return &head_bucket;
-    case Operation::delete_bucket:
-      return &delete_bucket;
-    case Operation::list_objects:
-      return &list_objects;
-    case Operation::list_versions:
-      return &list_versions;
-    case Operation::list_uploads:
-      return &list_uploads;
-    case Operation::delete_objects:
-      return &delete_objects;
-    case Operation::bucket_subresource:
-      return &bucket_subresource;
-    case Operation::put_object:
-      return &put_object;
-    case Operation::copy_object:
-      return &copy_object;
-    case Operation::get_object:
-      return &get_object;
-    case Operation::head_object:
-      return &head_object;
-    case Operation::get_attributes:
-      return &get_attributes;
-    case Operation::delete_object:
-      return &delete_object;
-    case Operation::create_upload:
-      return &create_upload;
-    case Operation::upload_part:
-      return &upload_part;
-    case Operation::upload_part_copy:
-      return &upload_part_copy;
-    case Operation::complete_upload:
-      return &complete_upload;
-    case Operation::abort_upload:
-      return &abort_upload;
-    case Operation::list_parts:
-      return &list_parts;
-    case Operation::post_object:
-      return &post_object;
-    case Operation::preflight:
-      return &preflight;
-    case Operation::assume_role:
-      return &assume_role;
-    case Operation::object_subresource:
-      return &object_subresource;
-  }
-  return nullptr;
-}
-
-// What is authorized before the operation begins. None: the operation does that itself, because the action depends on
-// the sub-resource, the object or the body.
-std::optional<access::Action> action_of(Operation operation) {
-  switch (operation) {
-    case Operation::head_bucket:
-    case Operation::list_objects:
-      return access::Action::list_bucket;
-    case Operation::delete_bucket:
-      return access::Action::delete_bucket;
-    case Operation::list_versions:
-      return access::Action::list_bucket_versions;
-    case Operation::list_uploads:
-      return access::Action::list_bucket_multipart_uploads;
-    case Operation::put_object:
-    case Operation::copy_object:
-    case Operation::create_upload:
-      return access::Action::put_object;
-    case Operation::abort_upload:
-      return access::Action::abort_multipart_upload;
-    case Operation::list_parts:
-      return access::Action::list_multipart_upload_parts;
-    case Operation::list_buckets:
-    case Operation::create_bucket:
-    case Operation::delete_objects:
-    case Operation::bucket_subresource:
-    case Operation::get_object:
-    case Operation::head_object:
-    case Operation::get_attributes:
-    case Operation::delete_object:
-    case Operation::upload_part:
-    case Operation::upload_part_copy:
-    case Operation::complete_upload:
-    case Operation::post_object:
-    case Operation::preflight:
-    case Operation::assume_role:
-    case Operation::object_subresource:
-      break;
-  }
-  return std::nullopt;
 }
 
 Answer load_bucket(Call& call) {
@@ -189,16 +84,16 @@ Handler::Handler(const Context& context, Settings settings)
       access_log_(context.access_log),
       refused_(context.registry.counter("s3_requests_refused_total",
                                         "Requests that are malformed, name no operation or aren't authenticated")) {
-  for (size_t i = 0; i < kOperations; ++i) {
-    const std::string label = fmt::format("operation=\"{}\"", operation_name(static_cast<Operation>(i)));
-    requests_[i] = &context.registry.counter("s3_requests_total", "Requests by operation", label);
-    errors_[i] = &context.registry.counter("s3_errors_total", "Requests that failed, by operation", label);
+  for (const Operation& operation : all_operations()) {
+    const std::string label = fmt::format("operation=\"{}\"", operation.name);
+    requests_.push_back(&context.registry.counter("s3_requests_total", "Requests by operation", label));
+    errors_.push_back(&context.registry.counter("s3_errors_total", "Requests that failed, by operation", label));
   }
 }
 
 std::string Handler::new_request_id() { return fmt::format("{:016X}", request_ids_.next()); }
 
-Task<S3Result<Operation>> Handler::admit(Call& call) {
+Task<S3Result<const Operation*>> Handler::admit(Call& call) {
   CO_TRY(address_of(call));
   if (is_sts_call(call)) {
     call.response.set_header("Cache-Control", "no-store");
@@ -208,12 +103,12 @@ Task<S3Result<Operation>> Handler::admit(Call& call) {
     auto parameters = parse_query(*body);
     if (!parameters) co_return S3Error(Code::InvalidArgument, "The body has a malformed percent-encoding.");
     call.query.insert(call.query.end(), parameters->begin(), parameters->end());
-    co_return Operation::assume_role;
+    co_return operation_of(&assume_role);
   }
   // A browser sends no credentials with it.
   if (!call.bucket.empty() && call.request.method() == http::Method::options) {
     CO_TRY(co_await load_bucket(call));
-    co_return Operation::preflight;
+    co_return operation_of(&preflight);
   }
   // First, so that a page can read every error, too.
   if (!call.bucket.empty() && call.request.headers().has("origin") && co_await load_bucket(call))
@@ -229,7 +124,7 @@ Task<S3Result<Operation>> Handler::admit(Call& call) {
   if (!operation && operation.error().code() == Code::MethodNotAllowed) {
     call.response.set_header("Allow", allowed_methods(target));
   }
-  if (operation && !call.bucket.empty() && *operation != Operation::create_bucket) {
+  if (operation && !call.bucket.empty() && (*operation)->serve != &create_bucket) {
     if (!call.bucket_state) CO_TRY(co_await load_bucket(call));
     CO_TRY(check_bucket_owner(call, *call.bucket_state, "x-amz-expected-bucket-owner"));
   }
@@ -237,17 +132,17 @@ Task<S3Result<Operation>> Handler::admit(Call& call) {
 }
 
 Answer Handler::serve(Call& call) {
-  const auto operation = co_await admit(call);
-  if (!operation) {
+  const auto admitted = co_await admit(call);
+  if (!admitted) {
     refused_.add();
-    co_return operation.error();
+    co_return admitted.error();
   }
-  const auto index = static_cast<size_t>(*operation);
+  const Operation& operation = **admitted;
+  const auto index = static_cast<size_t>(&operation - all_operations().data());
   requests_[index]->add();
-  call.operation = operation_name(*operation);
-  const std::optional<access::Action> action = action_of(*operation);
-  S3Result<void> done = action ? authorize(call, *action) : S3Result<void>();
-  if (done) done = co_await function_of(*operation)(call);
+  call.operation = operation.name;
+  S3Result<void> done = operation.action ? authorize(call, *operation.action) : S3Result<void>();
+  if (done) done = co_await operation.serve(call);
   if (!done) errors_[index]->add();
   co_return done;
 }

@@ -5,8 +5,8 @@
 //   http::Server server({...}, {.metrics_label = "listener=\"s3\""}, s3);
 #pragma once
 
-#include <array>
 #include <string>
+#include <vector>
 
 #include "base/metrics.h"
 #include "base/rng.h"
@@ -42,10 +42,8 @@ class Handler final : public http::Handler {
   objects::BucketTraffic& traffic() { return traffic_; }
 
  private:
-  static constexpr size_t kOperations = static_cast<size_t>(Operation::object_subresource) + 1;
-
   // Addressed, authenticated, routed, with its bucket.
-  Task<S3Result<Operation>> admit(Call& call);
+  Task<S3Result<const Operation*>> admit(Call& call);
   Answer serve(Call& call);
   std::string new_request_id();
 
@@ -55,8 +53,8 @@ class Handler final : public http::Handler {
   Authenticator authenticator_;
   objects::AccessLog* access_log_;
   objects::BucketTraffic traffic_;
-  std::array<Counter*, kOperations> requests_{};
-  std::array<Counter*, kOperations> errors_{};
+  std::vector<Counter*> requests_;  // in the order of all_operations()
+  std::vector<Counter*> errors_;
   Counter& refused_;  // no operation was chosen
 };
 

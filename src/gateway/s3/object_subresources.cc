@@ -69,7 +69,7 @@ AttributeTask put_legal_hold(Call& call, std::string body, const Attributes& /*n
 
 struct ObjectSubresource {
   std::string_view name;
-  http::Method method;
+  std::string_view method;
   Action action;
   Action on_version;
   Answer (*get)(Call& call, const Attributes& attributes) = nullptr;
@@ -78,25 +78,25 @@ struct ObjectSubresource {
 };
 
 constexpr ObjectSubresource kObjectSubresources[] = {
-    {"acl", http::Method::get, Action::get_object_acl, Action::get_object_version_acl, &get_object_acl},
-    {"acl", http::Method::put, Action::put_object_acl, Action::put_object_version_acl, nullptr, &put_object_acl,
+    {"acl", "GET", Action::get_object_acl, Action::get_object_version_acl, &get_object_acl},
+    {"acl", "PUT", Action::put_object_acl, Action::put_object_version_acl, nullptr, &put_object_acl,
      EventKind::acl_put},
-    {"tagging", http::Method::get, Action::get_object_tagging, Action::get_object_version_tagging, &get_object_tags},
-    {"tagging", http::Method::put, Action::put_object_tagging, Action::put_object_version_tagging, nullptr,
-     &put_object_tags, EventKind::tags_put},
-    {"tagging", http::Method::del, Action::delete_object_tagging, Action::delete_object_version_tagging, nullptr,
+    {"tagging", "GET", Action::get_object_tagging, Action::get_object_version_tagging, &get_object_tags},
+    {"tagging", "PUT", Action::put_object_tagging, Action::put_object_version_tagging, nullptr, &put_object_tags,
+     EventKind::tags_put},
+    {"tagging", "DELETE", Action::delete_object_tagging, Action::delete_object_version_tagging, nullptr,
      &delete_object_tags, EventKind::tags_removed},
-    {"retention", http::Method::get, Action::get_object_retention, Action::get_object_retention, &get_retention},
-    {"retention", http::Method::put, Action::put_object_retention, Action::put_object_retention, nullptr,
-     &put_retention, EventKind::retention_put},
-    {"legal-hold", http::Method::get, Action::get_object_legal_hold, Action::get_object_legal_hold, &get_legal_hold},
-    {"legal-hold", http::Method::put, Action::put_object_legal_hold, Action::put_object_legal_hold, nullptr,
-     &put_legal_hold, EventKind::legal_hold_put},
+    {"retention", "GET", Action::get_object_retention, Action::get_object_retention, &get_retention},
+    {"retention", "PUT", Action::put_object_retention, Action::put_object_retention, nullptr, &put_retention,
+     EventKind::retention_put},
+    {"legal-hold", "GET", Action::get_object_legal_hold, Action::get_object_legal_hold, &get_legal_hold},
+    {"legal-hold", "PUT", Action::put_object_legal_hold, Action::put_object_legal_hold, nullptr, &put_legal_hold,
+     EventKind::legal_hold_put},
 };
 
 // Before the decision, because policies can have conditions on it.
 Task<S3Result<std::string>> read_subresource_body(Call& call, const ObjectSubresource& row) {
-  if (row.method != http::Method::put) co_return std::string();
+  if (row.method != "PUT") co_return std::string();
   CO_TRY(std::string body, co_await read_document(call, kMaxDocumentBytes, {.etag = false}));
   if (row.name == "tagging") {
     CO_TRY(call.body_tags, parse_tagging(body, kMaxObjectTags));
@@ -108,9 +108,14 @@ Task<S3Result<std::string>> read_subresource_body(Call& call, const ObjectSubres
 
 }  // namespace
 
+bool has_object_subresource(std::string_view method, std::string_view name) {
+  return std::ranges::any_of(kObjectSubresources,
+                             [&](const auto& row) { return row.method == method && row.name == name; });
+}
+
 Answer object_subresource(Call& call) {
   const auto* const row = std::ranges::find_if(kObjectSubresources, [&](const ObjectSubresource& each) {
-    return each.method == call.request.method() && has_parameter(call.query, each.name);
+    return each.method == call.request.head().method_text && has_parameter(call.query, each.name);
   });
   ASSERT(row != std::end(kObjectSubresources));
   CO_TRY(const object::ObjectName name, object_name_of(call));
@@ -138,7 +143,7 @@ Answer object_subresource(Call& call) {
       call.bucket, name, {apply, bypasses_governance(call, call.key), row->event}, call.context());
   if (!changed) co_return lookup_error(call, changed.error());
   set_version_header(call, changed->version);
-  co_return co_await send_nothing(call, row->method == http::Method::del ? 204 : 200);
+  co_return co_await send_nothing(call, row->method == "DELETE" ? 204 : 200);
 }
 
 }  // namespace cairn::s3

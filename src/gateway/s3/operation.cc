@@ -1,90 +1,50 @@
 #include "gateway/s3/operation.h"
 
 #include <algorithm>
-#include <array>
 
+#include "gateway/s3/auth/assume_role.h"
+#include "gateway/s3/bucket_operations.h"
+#include "gateway/s3/cors.h"
+#include "gateway/s3/delete_operations.h"
+#include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
+#include "gateway/s3/multipart_operations.h"
+#include "gateway/s3/post_operations.h"
+#include "gateway/s3/put_operations.h"
 #include "gateway/s3/query_headers.h"
+#include "gateway/s3/subresources.h"
 
 namespace cairn::s3 {
 namespace {
 
-enum class Level : uint8_t { service, bucket, object };
-
-struct Row {
-  std::string_view method;
-  Level level;
-  std::string_view subresource;  // "" for none
-  Operation operation;
-};
-
-constexpr Row kRows[] = {
-    {"GET", Level::service, "", Operation::list_buckets},
-    {"PUT", Level::bucket, "", Operation::create_bucket},
-    {"HEAD", Level::bucket, "", Operation::head_bucket},
-    {"DELETE", Level::bucket, "", Operation::delete_bucket},
-    {"GET", Level::bucket, "", Operation::list_objects},
-    {"GET", Level::bucket, "versions", Operation::list_versions},
-    {"GET", Level::bucket, "uploads", Operation::list_uploads},
-    {"POST", Level::bucket, "delete", Operation::delete_objects},
-    {"GET", Level::bucket, "accelerate", Operation::bucket_subresource},
-    {"GET", Level::bucket, "acl", Operation::bucket_subresource},
-    {"GET", Level::bucket, "cors", Operation::bucket_subresource},
-    {"GET", Level::bucket, "encryption", Operation::bucket_subresource},
-    {"GET", Level::bucket, "lifecycle", Operation::bucket_subresource},
-    {"GET", Level::bucket, "location", Operation::bucket_subresource},
-    {"GET", Level::bucket, "logging", Operation::bucket_subresource},
-    {"GET", Level::bucket, "notification", Operation::bucket_subresource},
-    {"GET", Level::bucket, "object-lock", Operation::bucket_subresource},
-    {"GET", Level::bucket, "ownershipControls", Operation::bucket_subresource},
-    {"GET", Level::bucket, "policy", Operation::bucket_subresource},
-    {"GET", Level::bucket, "policyStatus", Operation::bucket_subresource},
-    {"GET", Level::bucket, "publicAccessBlock", Operation::bucket_subresource},
-    {"GET", Level::bucket, "replication", Operation::bucket_subresource},
-    {"GET", Level::bucket, "requestPayment", Operation::bucket_subresource},
-    {"GET", Level::bucket, "tagging", Operation::bucket_subresource},
-    {"GET", Level::bucket, "versioning", Operation::bucket_subresource},
-    {"GET", Level::bucket, "website", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "acl", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "cors", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "encryption", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "lifecycle", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "notification", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "object-lock", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "ownershipControls", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "policy", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "publicAccessBlock", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "replication", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "tagging", Operation::bucket_subresource},
-    {"PUT", Level::bucket, "versioning", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "cors", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "encryption", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "lifecycle", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "ownershipControls", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "policy", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "publicAccessBlock", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "replication", Operation::bucket_subresource},
-    {"DELETE", Level::bucket, "tagging", Operation::bucket_subresource},
-    {"POST", Level::bucket, "", Operation::post_object},
-    {"PUT", Level::object, "", Operation::put_object},
-    {"GET", Level::object, "", Operation::get_object},
-    {"HEAD", Level::object, "", Operation::head_object},
-    {"DELETE", Level::object, "", Operation::delete_object},
-    {"GET", Level::object, "attributes", Operation::get_attributes},
-    {"POST", Level::object, "uploads", Operation::create_upload},
-    {"PUT", Level::object, "uploadId", Operation::upload_part},
-    {"POST", Level::object, "uploadId", Operation::complete_upload},
-    {"DELETE", Level::object, "uploadId", Operation::abort_upload},
-    {"GET", Level::object, "uploadId", Operation::list_parts},
-    {"GET", Level::object, "acl", Operation::object_subresource},
-    {"GET", Level::object, "tagging", Operation::object_subresource},
-    {"GET", Level::object, "legal-hold", Operation::object_subresource},
-    {"GET", Level::object, "retention", Operation::object_subresource},
-    {"PUT", Level::object, "acl", Operation::object_subresource},
-    {"PUT", Level::object, "legal-hold", Operation::object_subresource},
-    {"PUT", Level::object, "retention", Operation::object_subresource},
-    {"PUT", Level::object, "tagging", Operation::object_subresource},
-    {"DELETE", Level::object, "tagging", Operation::object_subresource},
+constexpr Operation kOperations[] = {
+    {"ListBuckets", &list_buckets, "GET", Level::service},
+    {"CreateBucket", &create_bucket, "PUT", Level::bucket},
+    {"HeadBucket", &head_bucket, "HEAD", Level::bucket, "", access::Action::list_bucket},
+    {"DeleteBucket", &delete_bucket, "DELETE", Level::bucket, "", access::Action::delete_bucket},
+    {"ListObjects", &list_objects, "GET", Level::bucket, "", access::Action::list_bucket},
+    {"ListObjectVersions", &list_versions, "GET", Level::bucket, "versions", access::Action::list_bucket_versions},
+    {"ListMultipartUploads", &list_uploads, "GET", Level::bucket, "uploads",
+     access::Action::list_bucket_multipart_uploads},
+    {"DeleteObjects", &delete_objects, "POST", Level::bucket, "delete"},
+    {"BucketSubresource", &bucket_subresource},
+    {"PutObject", &put_object, "PUT", Level::object, "", access::Action::put_object},
+    {"CopyObject", &copy_object, "", Level::object, "", access::Action::put_object},
+    {"GetObject", &get_object, "GET", Level::object},
+    {"HeadObject", &head_object, "HEAD", Level::object},
+    {"GetObjectAttributes", &get_attributes, "GET", Level::object, "attributes"},
+    {"DeleteObject", &delete_object, "DELETE", Level::object},
+    {"CreateMultipartUpload", &create_upload, "POST", Level::object, "uploads", access::Action::put_object},
+    {"UploadPart", &upload_part, "PUT", Level::object, "uploadId"},
+    {"UploadPartCopy", &upload_part_copy},
+    {"CompleteMultipartUpload", &complete_upload, "POST", Level::object, "uploadId"},
+    {"AbortMultipartUpload", &abort_upload, "DELETE", Level::object, "uploadId",
+     access::Action::abort_multipart_upload},
+    {"ListParts", &list_parts, "GET", Level::object, "uploadId", access::Action::list_multipart_upload_parts},
+    {"PostObject", &post_object, "POST", Level::bucket},
+    {"Preflight", &preflight},
+    {"AssumeRole", &assume_role},
+    {"ObjectSubresource", &object_subresource},
 };
 
 // Every query parameter that names a sub-resource, ours or not; `append` is Ceph's. All others only refine an
@@ -131,39 +91,12 @@ constexpr std::string_view kSubresources[] = {"abac",
                                               "versions",
                                               "website"};
 
-constexpr std::array<std::string_view, 25> kNames = {"ListBuckets",
-                                                     "CreateBucket",
-                                                     "HeadBucket",
-                                                     "DeleteBucket",
-                                                     "ListObjects",
-                                                     "ListObjectVersions",
-                                                     "ListMultipartUploads",
-                                                     "DeleteObjects",
-                                                     "BucketSubresource",
-                                                     "PutObject",
-                                                     "CopyObject",
-                                                     "GetObject",
-                                                     "HeadObject",
-                                                     "GetObjectAttributes",
-                                                     "DeleteObject",
-                                                     "CreateMultipartUpload",
-                                                     "UploadPart",
-                                                     "UploadPartCopy",
-                                                     "CompleteMultipartUpload",
-                                                     "AbortMultipartUpload",
-                                                     "ListParts",
-                                                     "PostObject",
-                                                     "Preflight",
-                                                     "AssumeRole",
-                                                     "ObjectSubresource"};
-static_assert(kNames.size() == static_cast<size_t>(Operation::object_subresource) + 1);
-
 // Parameters that make a write mean something else than it would without them: a part whose upload got lost must not
 // become the object, nor a version the current one.
-S3Result<void> check_parameters(Operation operation, const QueryParameters& query) {
-  const bool whole = operation == Operation::put_object || operation == Operation::copy_object;
-  const bool writes = whole || operation == Operation::create_upload || operation == Operation::complete_upload ||
-                      operation == Operation::upload_part || operation == Operation::upload_part_copy;
+S3Result<void> check_parameters(const Operation& operation, const QueryParameters& query) {
+  const bool whole = operation.serve == &put_object;
+  const bool writes = whole || operation.serve == &create_upload || operation.serve == &complete_upload ||
+                      operation.serve == &upload_part;
   if (whole && has_parameter(query, "partNumber")) {
     return S3Error(Code::InvalidArgument, "This operation does not accept a part number without an upload id.");
   }
@@ -176,19 +109,19 @@ S3Result<void> check_parameters(Operation operation, const QueryParameters& quer
 // S3 gains sub-resources over time. One that we don't know must not turn a request about it into one that replaces or
 // deletes the object, so requests that change something accept only what is known. Names that begin with "x-" are
 // headers (query_headers.h) or the client's own.
-S3Result<void> check_all_known(const Row& row, const QueryParameters& query) {
-  if (row.method == "GET" || row.method == "HEAD") return {};
+S3Result<void> check_all_known(const Operation& operation, std::string_view method, const QueryParameters& query) {
+  if (method == "GET" || method == "HEAD") return {};
   for (const auto& [name, value] : query) {
     if (name.starts_with("x-") || name.starts_with("X-") || is_standard_query_header(name)) continue;
     // Presigners add these to uploads too. They describe an object in the response, and there is none.
     if (name.starts_with("response-")) continue;
-    const bool known = (name == row.subresource && !name.empty()) ||
-                       (name == "partNumber" && row.operation == Operation::upload_part) ||
-                       (name == "versionId" && (row.operation == Operation::delete_object ||
-                                                row.operation == Operation::object_subresource)) ||
-                       name == "AWSAccessKeyId" || name == "Signature" || name == "Expires";
+    // route() has refused a second sub-resource.
+    const bool known =
+        is_subresource(name) || (name == "partNumber" && operation.serve == &upload_part) ||
+        (name == "versionId" && (operation.serve == &delete_object || operation.serve == &object_subresource)) ||
+        name == "AWSAccessKeyId" || name == "Signature" || name == "Expires";
     if (!known) {
-      return S3Error(Code::NotImplemented, std::string(row.method) + " with the query parameter '" +
+      return S3Error(Code::NotImplemented, std::string(method) + " with the query parameter '" +
                                                uri_encode(name, false) + "' is not implemented by this server.");
     }
     if (parameter(query, name) != value) {
@@ -203,22 +136,33 @@ Level level_of(const Target& target) {
   return target.has_key ? Level::object : Level::bucket;
 }
 
-Operation turned_into_copy(Operation operation) {
-  if (operation == Operation::put_object) return Operation::copy_object;
-  return operation == Operation::upload_part ? Operation::upload_part_copy : operation;
+const Operation* find_operation(const Target& target, std::string_view subresource) {
+  const Level level = level_of(target);
+  for (const Operation& row : kOperations) {
+    if (row.method.empty()) continue;
+    if (row.level == level && row.subresource == subresource && row.method == target.method) return &row;
+  }
+  if (level == Level::bucket && has_bucket_subresource(target.method, subresource))
+    return operation_of(&bucket_subresource);
+  if (level == Level::object && has_object_subresource(target.method, subresource))
+    return operation_of(&object_subresource);
+  return nullptr;
 }
 
 }  // namespace
 
-std::string_view operation_name(Operation operation) { return kNames[static_cast<size_t>(operation)]; }
+std::span<const Operation> all_operations() { return kOperations; }
+
+const Operation* operation_of(Answer (*serve)(Call& call)) {
+  return std::ranges::find(kOperations, serve, &Operation::serve);
+}
 
 bool is_subresource(std::string_view name) {
   static_assert(std::ranges::is_sorted(kSubresources));
   return std::ranges::binary_search(kSubresources, name);
 }
 
-S3Result<Operation> route(const Target& target, const QueryParameters& query) {
-  const Level level = level_of(target);
+S3Result<const Operation*> route(const Target& target, const QueryParameters& query) {
   std::string_view subresource;
   for (const auto& [name, value] : query) {
     if (name == subresource || !is_subresource(name)) continue;
@@ -228,30 +172,23 @@ S3Result<Operation> route(const Target& target, const QueryParameters& query) {
     }
     subresource = name;
   }
-  bool method_known = false;
-  for (const Row& row : kRows) {
-    if (row.level != level || row.subresource != subresource) continue;
-    if (row.method != target.method) {
-      method_known = true;
-      continue;
-    }
-    const Operation operation = target.has_copy_source ? turned_into_copy(row.operation) : row.operation;
-    TRY(check_parameters(operation, query));
-    TRY(check_all_known(row, query));
-    return operation;
+  if (const Operation* const operation = find_operation(target, subresource)) {
+    TRY(check_parameters(*operation, query));
+    TRY(check_all_known(*operation, target.method, query));
+    if (target.has_copy_source && operation->serve == &put_object) return operation_of(&copy_object);
+    return target.has_copy_source && operation->serve == &upload_part ? operation_of(&upload_part_copy) : operation;
   }
   if (!subresource.empty()) {
     return S3Error(Code::NotImplemented, std::string(target.method) + " ?" + std::string(subresource) +
                                              " is not implemented by this server.");
   }
-  if (method_known || level == Level::service) return Code::MethodNotAllowed;
-  return Code::NotImplemented;
+  return Code::MethodNotAllowed;
 }
 
 std::string allowed_methods(const Target& target) {
   std::string methods;
-  for (const Row& row : kRows) {
-    if (row.level != level_of(target) || !row.subresource.empty()) continue;
+  for (const Operation& row : kOperations) {
+    if (row.method.empty() || row.level != level_of(target) || !row.subresource.empty()) continue;
     if (!methods.empty()) methods += ", ";
     methods += row.method;
   }

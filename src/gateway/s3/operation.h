@@ -3,43 +3,32 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
+#include "gateway/s3/call.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::s3 {
 
-enum class Operation : uint8_t {
-  list_buckets,
-  create_bucket,
-  head_bucket,
-  delete_bucket,
-  list_objects,
-  list_versions,
-  list_uploads,
-  delete_objects,
-  bucket_subresource,  // reads, sets or deletes a configuration; subresources.h
-  put_object,
-  copy_object,
-  get_object,
-  head_object,
-  get_attributes,
-  delete_object,
-  create_upload,
-  upload_part,
-  upload_part_copy,
-  complete_upload,
-  abort_upload,
-  list_parts,
-  post_object,
-  preflight,
-  assume_role,
-  object_subresource,
+enum class Level : uint8_t { service, bucket, object };
+
+struct Operation {
+  std::string_view name;  // in metrics and logs
+  Answer (*serve)(Call& call);
+  std::string_view method{};  // empty: route() or the handler chooses it by another rule
+  Level level = Level::service;
+  std::string_view subresource{};
+  // What is authorized before the operation begins. None: the operation does that itself, because the action depends
+  // on the sub-resource, the object or the body.
+  std::optional<access::Action> action{};
 };
-// As it stands in metrics and logs.
-std::string_view operation_name(Operation operation);
+
+std::span<const Operation> all_operations();
+const Operation* operation_of(Answer (*serve)(Call& call));
 
 // Whether a query parameter of this name selects another operation than the method alone does.
 bool is_subresource(std::string_view name);
@@ -52,7 +41,7 @@ struct Target {
 };
 // Errors: NotImplemented for a sub-resource that this server doesn't have (never the operation without it: PUT ?acl
 // must not overwrite the object), MethodNotAllowed.
-S3Result<Operation> route(const Target& target, const QueryParameters& query);
+S3Result<const Operation*> route(const Target& target, const QueryParameters& query);
 // What Allow says when route() gave MethodNotAllowed: "PUT, GET". RFC 9110, section 15.5.6.
 std::string allowed_methods(const Target& target);
 

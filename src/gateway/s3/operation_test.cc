@@ -13,7 +13,7 @@ std::string routed(std::string_view method, std::string_view path, bool copy = f
   const size_t slash = path.find('/', 1);
   const Target target{method, path.size() > 1, slash != std::string_view::npos && slash + 1 < path.size(), copy};
   const auto operation = route(target, *query);
-  return std::string(operation ? operation_name(*operation) : operation.error().name());
+  return std::string(operation ? (*operation)->name : operation.error().name());
 }
 
 TEST(Operation, Table) {

@@ -279,6 +279,13 @@ Answer change_config(Call& call, ConfigEdit edit) {
 
 }  // namespace
 
+bool has_bucket_subresource(std::string_view method, std::string_view name) {
+  const auto* const row = std::ranges::find(kBucketSubresources, name, &BucketSubresource::name);
+  if (row == std::end(kBucketSubresources)) return false;
+  if (method == "PUT") return row->put != nullptr || row->change != nullptr;
+  return method == "GET" || (method == "DELETE" && (row->remove != nullptr || row->change != nullptr));
+}
+
 Answer bucket_subresource(Call& call) {
   const auto* const row = std::ranges::find_if(
       kBucketSubresources, [&](const BucketSubresource& each) { return has_parameter(call.query, each.name); });

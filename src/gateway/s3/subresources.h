@@ -6,6 +6,9 @@
 
 namespace cairn::s3 {
 
+bool has_bucket_subresource(std::string_view method, std::string_view name);
+bool has_object_subresource(std::string_view method, std::string_view name);
+
 Answer bucket_subresource(Call& call);
 Answer object_subresource(Call& call);
 
