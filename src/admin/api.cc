@@ -16,15 +16,14 @@ Api::Api(Context context, std::string admin_token)
     : authenticator_(std::make_unique<Authenticator>(
           std::move(admin_token), context.client, context.clock, context.wall_clock,
           UserLogins(context.objects, context.passwords, context.clock, context.wall_clock, context.directories))),
-      routes_(std::make_unique<RouteTable>()) {
+      routes_(std::make_unique<RouteTable>(all_routes())),
+      fan_out_(std::make_unique<FanOut>(*this, context.nodes, *authenticator_, context.clock)),
+      services_(std::make_unique<Services>(Services{context, *fan_out_})) {
   const Dispatcher::Stages stages{.routes = *routes_,
                                   .access = {*authenticator_, context.node},
                                   .forwarder = {*authenticator_, context.nodes, context.forwarder},
-                                  .idempotent = {context.client, context.clock, context.wall_clock, context.rng},
                                   .peers = {context.node, context.monitor, context.audit}};
-  dispatcher_ = std::make_unique<Dispatcher>(stages, context.node, context.clock, context.rng, context.cancel);
-  fan_out_ = std::make_unique<FanOut>(*dispatcher_, context.nodes, *authenticator_, context.clock);
-  add_route_groups(*routes_, context, *fan_out_);
+  dispatcher_ = std::make_unique<Dispatcher>(stages, *services_);
 }
 
 Api::~Api() = default;

@@ -50,6 +50,7 @@ class Monitor;
 class PasswordHasher;
 class RouteTable;
 struct Route;
+struct Services;
 
 class Api {
  public:
@@ -98,8 +99,9 @@ class Api {
   // Pointers, so that other modules don't compile these classes' headers.
   std::unique_ptr<Authenticator> authenticator_;
   std::unique_ptr<RouteTable> routes_;
-  std::unique_ptr<Dispatcher> dispatcher_;
   std::unique_ptr<FanOut> fan_out_;
+  std::unique_ptr<Services> services_;
+  std::unique_ptr<Dispatcher> dispatcher_;
 };
 
 }  // namespace cairn::admin

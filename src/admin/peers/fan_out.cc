@@ -21,7 +21,7 @@ nlohmann::json NodeResponse::to_json() const {
 
 Task<void> FanOut::ask_node(control::NodeEntry node, const Request* request, Response* response) {
   if (node.id == nodes_->own_node()) {
-    *response = co_await local_.dispatch(*request);
+    *response = co_await local_.handle(*request);
     co_return;
   }
   *response =

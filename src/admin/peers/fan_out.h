@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "admin/api.h"
 #include "admin/auth/authenticator.h"
 #include "admin/message.h"
 #include "admin/node_forwarder.h"
-#include "admin/serving/dispatcher.h"
 #include "file/codec.h"
 #include "reactor/loop.h"
 #include "reactor/task.h"
@@ -46,7 +46,7 @@ std::vector<T> decode_responses(std::vector<NodeResponse> nodes, nlohmann::json&
 class FanOut {
  public:
   // `local` serves this node's share. With null for `nodes`, ask_each_node() must not be called.
-  FanOut(Dispatcher& local, NodeForwarder* nodes, const Authenticator& authenticator, Loop& loop)
+  FanOut(Api& local, NodeForwarder* nodes, const Authenticator& authenticator, Loop& loop)
       : local_(local), nodes_(nodes), authenticator_(authenticator), loop_(loop) {}
 
   // Uses the method and principal of `origin`. Returns one response for each node of the map, which is an error if the
@@ -56,7 +56,7 @@ class FanOut {
  private:
   Task<void> ask_node(control::NodeEntry node, const Request* request, Response* response);
 
-  Dispatcher& local_;
+  Api& local_;
   NodeForwarder* nodes_;
   const Authenticator& authenticator_;
   Loop& loop_;

@@ -17,8 +17,8 @@ constexpr std::array<std::string_view, 4> kGroupRoleNames = {"none", "viewer", "
 
 }  // namespace
 
-Task<Result<identity::CatalogPtr>> read_identity_catalog(object::ObjectStore& objects, const Call& call) {
-  return objects.directory().catalog().read(call.client_context());
+Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call) {
+  return call.api.objects.directory().catalog().read(call.client_context());
 }
 
 Result<std::vector<std::string>> name_list_member(const json& body, const char* name) {
@@ -96,9 +96,9 @@ json trusts_json(const object::User& user, const identity::Catalog& catalog) {
   return list;
 }
 
-Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,
-                                                  identity::Ids object::User::* list, identity::Id id) {
-  CO_TRY(const auto users, co_await objects.directory().list_users(call.within()));
+Task<Result<std::vector<std::string>>> users_with(const Call& call, identity::Ids object::User::* list,
+                                                  identity::Id id) {
+  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
   std::vector<std::string> names;
   for (const object::User& user : users) {
     if (std::ranges::binary_search(user.*list, id)) names.push_back(user.name);

@@ -12,7 +12,7 @@
 
 namespace cairn::admin {
 
-Task<Result<identity::CatalogPtr>> read_identity_catalog(object::ObjectStore& objects, const Call& call);
+Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call);
 
 // A list of texts; empty when missing.
 Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name);
@@ -40,7 +40,7 @@ nlohmann::json memberships_json(const object::User& user, const identity::Catalo
 // Without those of removed providers.
 nlohmann::json trusts_json(const object::User& user, const identity::Catalog& catalog);
 // The names of the users that have `id` in this list.
-Task<Result<std::vector<std::string>>> users_with(object::ObjectStore& objects, const Call& call,
-                                                  identity::Ids object::User::* list, identity::Id id);
+Task<Result<std::vector<std::string>>> users_with(const Call& call, identity::Ids object::User::* list,
+                                                  identity::Id id);
 
 }  // namespace cairn::admin

@@ -7,9 +7,9 @@
 namespace cairn::admin {
 
 Task<Response> Handler::operator()(const Call& call) const {
-  ASSERT((response_method_ == nullptr) != (json_method_ == nullptr));
-  if (response_method_ != nullptr) co_return co_await (group_->*response_method_)(call);
-  const Result<nlohmann::json> body = co_await (group_->*json_method_)(call);
+  ASSERT((response_function_ == nullptr) != (json_function_ == nullptr));
+  if (response_function_ != nullptr) co_return co_await response_function_(call);
+  const Result<nlohmann::json> body = co_await json_function_(call);
   co_return body ? json_response(*body, call.found_existing ? 200 : success_status_) : error_response(body.error());
 }
 

@@ -1,15 +1,16 @@
-// A route, and the interface of a group of routes. openapi/openapi.json describes each route, and a test compares the
-// two.
+// A route and its handler. openapi/openapi.json describes each route, and a test compares the two.
 //
 // Only administrators may use a route that creates or reveals a credential, grants access to objects, changes the
 // cluster's members or redundancy, or gives up data. A route for provisioners must be known to auth/scope.cc.
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "admin/api.h"
+#include "admin/console/login_limiter.h"
 #include "admin/message.h"
 #include "admin/requests/json_response.h"
 #include "base/rng.h"
@@ -29,44 +30,52 @@ enum class Trait {
   volumes,  // served by the volume manager, once it knows which volumes there are
 };
 
+class FanOut;
+
+// What the requests of one node share.
+struct Services : Api::Context {
+  FanOut& fan_out;
+  LoginLimiter password_attempts{};            // of users who change their own
+  std::set<std::string> updating_schedules{};  // between the read and the write of an update
+};
+
 // A routed request. It outlives its handler's task.
 struct Call {
   static constexpr Duration kTimeout = seconds(30);
 
+  Services& api;
   const Request& request;
   std::string name;  // what "{}" in the route's path matched, decoded
   Rng& secrets;      // for those that the response reveals
-  Clock& clock;
   CancelToken cancel{};
   mutable bool found_existing = false;  // set by an idempotent create that returns JSON, whose status is then 200
 
   // Each operation of a handler gets its own deadline.
   object::CallContext within(Duration timeout = kTimeout) const {
-    return {.deadline = clock.now() + timeout, .cancel = cancel};
+    return {.deadline = api.clock.now() + timeout, .cancel = cancel};
   }
-  client::CallContext client_context() const { return {.deadline = clock.now() + kTimeout, .cancel = cancel}; }
+  client::CallContext client_context() const { return {.deadline = api.clock.now() + kTimeout, .cancel = cancel}; }
 };
 
-class RouteGroup;
-
-// A method of a route group, bound to that group. It has no template parameters, so a route instantiates no code.
+// A function that returns JSON, or one that chooses the status and the content type itself.
 //
-// Invariant: exactly one of the two methods is set.
+// Invariant: exactly one of the two functions is set.
 class Handler {
  public:
-  using ResponseMethod = Task<Response> (RouteGroup::*)(const Call&);
-  using JsonMethod = JsonTask (RouteGroup::*)(const Call&);
+  using ResponseFunction = Task<Response> (*)(const Call&);
+  using JsonFunction = JsonTask (*)(const Call&);
 
-  Handler(RouteGroup& group, ResponseMethod method) : group_(&group), response_method_(method) {}
-  Handler(RouteGroup& group, JsonMethod method, int success_status)
-      : group_(&group), json_method_(method), success_status_(success_status) {}
+  // NOLINTBEGIN(google-explicit-constructor): a row of a route table names just the function
+  Handler(ResponseFunction function) : response_function_(function) {}
+  Handler(JsonFunction function, int success_status = 200)
+      : json_function_(function), success_status_(success_status) {}
+  // NOLINTEND(google-explicit-constructor)
 
   Task<Response> operator()(const Call& call) const;
 
  private:
-  RouteGroup* group_;
-  ResponseMethod response_method_ = nullptr;
-  JsonMethod json_method_ = nullptr;
+  ResponseFunction response_function_ = nullptr;
+  JsonFunction json_function_ = nullptr;
   int success_status_ = 200;
 };
 
@@ -81,29 +90,6 @@ struct Route {
   // Of a route that takes an Idempotency-Key: the response of `handler` for what it has created with these secrets, or
   // 404. It changes nothing.
   std::optional<Handler> recall{};
-};
-
-// The routes of one kind of resource. Requests interleave, so a group keeps nothing of a request in its fields.
-class RouteGroup {
- public:
-  RouteGroup() = default;
-  RouteGroup(const RouteGroup&) = delete;
-  RouteGroup& operator=(const RouteGroup&) = delete;
-  virtual ~RouteGroup() = default;
-
-  // The handlers refer to this group.
-  virtual std::vector<Route> routes() = 0;
-
- protected:
-  // A group can name only its own handlers, which are private, so the casts are safe.
-  template <typename Group>
-  Handler handler(Task<Response> (Group::*method)(const Call&)) {
-    return {*this, static_cast<Handler::ResponseMethod>(method)};
-  }
-  template <typename Group>
-  Handler handler(JsonTask (Group::*method)(const Call&), int success_status = 200) {
-    return {*this, static_cast<Handler::JsonMethod>(method), success_status};
-  }
 };
 
 }  // namespace cairn::admin

@@ -22,15 +22,14 @@ std::optional<std::string_view> match(std::string_view pattern, std::string_view
 
 }  // namespace
 
-void RouteTable::add(std::unique_ptr<RouteGroup> group) {
-  for (const Route& route : group->routes()) {
-    for (const Route& other : routes_) ASSERT(other.method != route.method || other.path != route.path);
+RouteTable::RouteTable(std::vector<Route> routes) : routes_(std::move(routes)) {
+  for (const Route& route : routes_) {
+    for (const Route& other : routes_)
+      ASSERT(&other == &route || other.method != route.method || other.path != route.path);
     ASSERT(route.path.find("{}") == route.path.rfind("{}"));
     ASSERT(!route.recall || !route.path.contains("{}"));
     if (route.trait == Trait::open || route.trait == Trait::metrics) ASSERT(route.method == "GET");
-    routes_.push_back(route);
   }
-  groups_.push_back(std::move(group));
 }
 
 RouteMatch RouteTable::find(const Request& request) const {

@@ -1,4 +1,4 @@
-// RouteTable: owns the route groups, and finds a request's route.
+// RouteTable: finds a request's route.
 //
 // Invariants:
 // - No two routes have the same method and path.
@@ -6,7 +6,6 @@
 // - A route that needs no token only reads.
 #pragma once
 
-#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,15 +24,13 @@ struct RouteMatch {
 
 class RouteTable {
  public:
-  // Invalidates all pointers to routes, so it must precede the first request.
-  void add(std::unique_ptr<RouteGroup> group);
+  explicit RouteTable(std::vector<Route> routes);
 
   // The first route that matches. The argument points into the request's path.
   RouteMatch find(const Request& request) const;
   std::span<const Route> routes() const { return routes_; }
 
  private:
-  std::vector<std::unique_ptr<RouteGroup>> groups_;
   std::vector<Route> routes_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "admin/requests/input.h"
 #include "admin/serving/audit.h"
+#include "admin/serving/idempotent_requests.h"
 #include "base/audit_log.h"
 #include "gateway/s3/uri.h"
 #include "object/outside_users.h"
@@ -108,7 +109,7 @@ Task<Response> Dispatcher::serve(const Route* route, const Request* request, std
   if (auto response = co_await stages_.forwarder.forward(route, request, std::move(node)))
     co_return *std::move(response);
   if (route->trait == Trait::volumes) {
-    if (const auto& known = node_.volumes().known(); !known) co_return error_response(known.error());
+    if (const auto& known = api_.node.volumes().known(); !known) co_return error_response(known.error());
   }
   // "vol@snap" may come as "vol%40snap".
   const auto decoded = s3::uri_decode(argument, false);
@@ -116,12 +117,12 @@ Task<Response> Dispatcher::serve(const Route* route, const Request* request, std
     co_return error_response(Error(Errc::invalid_argument, "the path contains a malformed percent-encoding"));
   if (const auto within = stages_.access.authorize_scope(*request, *decoded); !within)
     co_return error_response(within.error());
-  if (route->recall && !request->idempotency_key.empty()) co_return co_await stages_.idempotent.serve(route, request);
+  if (route->recall && !request->idempotency_key.empty()) co_return co_await serve_idempotently(api_, route, request);
   const std::string name = stored_name(*route, *decoded);
-  const Call call{*request, name, rng_, clock_, cancel_};
+  const Call call{api_, *request, name, api_.rng, api_.cancel};
   Response response = co_await run_route_handler(route, call);
   // A handler that has waited may have read the empty catalog, and clients take "not found" for a completed removal.
-  if (route->trait == Trait::volumes && response.status < 500 && has_dropped_catalog(node_.volumes()))
+  if (route->trait == Trait::volumes && response.status < 500 && has_dropped_catalog(api_.node.volumes()))
     co_return error_response(manager_moved_during(*request));
   co_return response;
 }

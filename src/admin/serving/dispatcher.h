@@ -16,8 +16,6 @@
 #include "admin/peers/peer_responder.h"
 #include "admin/routing/route.h"
 #include "admin/routing/route_table.h"
-#include "admin/serving/idempotent_requests.h"
-#include "base/rng.h"
 #include "reactor/task.h"
 
 namespace cairn::admin {
@@ -28,12 +26,10 @@ class Dispatcher {
     const RouteTable& routes;
     AccessControl access;
     RequestForwarder forwarder;
-    IdempotentRequests idempotent;
     PeerResponder peers;
   };
 
-  Dispatcher(const Stages& stages, NodeView& node, Clock& clock, Rng& rng, CancelToken cancel)
-      : stages_(stages), node_(node), clock_(clock), rng_(rng), cancel_(cancel) {}
+  Dispatcher(const Stages& stages, Services& api) : stages_(stages), api_(api) {}
 
   Task<Response> dispatch(Request request);
 
@@ -43,10 +39,7 @@ class Dispatcher {
                        std::optional<std::string> node);
 
   Stages stages_;
-  NodeView& node_;
-  Clock& clock_;
-  Rng& rng_;
-  const CancelToken cancel_;
+  Services& api_;
 };
 
 }  // namespace cairn::admin

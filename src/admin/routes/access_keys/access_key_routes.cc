@@ -2,14 +2,18 @@
 
 #include <fmt/format.h>
 
+#include "admin/message.h"
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/users/user_routes.h"
 #include "admin/secrets.h"
+#include "base/time.h"
 #include "identity/key_uses.h"
 #include "object/directory.h"
 #include "object/policy_warnings.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -52,6 +56,52 @@ Result<json> parse_new_key(const Request& request) {
   return parse_body(request, {"access_key", "secret_key", "note", "user", "restricted", "policy", "valid_seconds"});
 }
 
+JsonTask recall_access_key(const Call& call) {
+  CO_TRY(const json body, parse_new_key(call.request));
+  CO_TRY(auto wanted, new_access_key(call, body));
+  CO_TRY(const auto key, co_await find_same_key(call, std::move(wanted)));
+  CO_TRY(const object::UserPtr user, co_await user_member(call, body));
+  CO_TRY(const bool restricted, flag_member(body, "restricted"));
+  CO_TRY(const std::string policy, text_member(body, "policy", access::kMaxPolicyBytes));
+  // A body may give the name and the secret of a key that it has not created.
+  if (key.user != user->name || key.restricted != restricted || key.policy != policy) co_return Errc::not_found;
+  json answer = key_json(key);
+  answer["secret_key"] = key.secret_key;
+  answer["warnings"] = json::array();
+  if (!policy.empty()) {
+    CO_TRY(answer["warnings"], co_await object::policy_warnings(call.api.objects, policy, "", call.within()));
+  }
+  co_return answer;
+}
+
+JsonTask list_access_keys(const Call& call) {
+  CO_TRY(Page page, Page::parse(call.request, {"user"}));
+  CO_TRY(auto keys, co_await call.api.objects.list_access_keys(call.within()));
+  co_return co_await page_of_keys(call, std::move(page), std::move(keys), call.api.wall_clock.unix_ns());
+}
+
+JsonTask create_access_key(const Call& call) {
+  CO_TRY(const json body, parse_new_key(call.request));
+  CO_TRY(auto key, new_access_key(call, body));
+  CO_TRY(key.restricted, flag_member(body, "restricted"));
+  if (!has_member(body, "user"))
+    co_return Error(Errc::invalid_argument, "name the key's user (--user); a key of the user admin can do everything");
+  CO_TRY(const object::UserPtr user, co_await user_member(call, body));
+  key.user = user->name;
+  key.user_id = user->id;
+  co_return co_await store_access_key(call, body, std::move(key));
+}
+
+Task<Response> delete_access_key(const Call& call) {
+  const std::string& name = call.name;
+  const auto removed = co_await call.api.objects.remove_access_key(name, call.within());
+  if (removed.code() == Errc::not_found) {
+    co_return error_response(Error(Errc::not_found, fmt::format("no access key '{}'", name)));
+  }
+  if (!removed) co_return error_response(removed.error());
+  co_return json_response({{"deleted", name}});
+}
+
 }  // namespace
 
 // S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
@@ -63,13 +113,13 @@ Result<void> check_access_key(std::string_view key) {
   return {};
 }
 
-Result<object::ObjectStore::AccessKey> new_access_key(const WallClock& wall_clock, const Call& call, const json& body) {
+Result<object::ObjectStore::AccessKey> new_access_key(const Call& call, const json& body) {
   TRY(const std::string access_key, text_member(body, "access_key", 128));
   TRY(const std::string secret_key, text_member(body, "secret_key", 128));
   TRY(const std::string note, text_member(body, "note", kMaxNoteBytes));
   object::ObjectStore::AccessKey key{.access_key = access_key.empty() ? random_access_key(call.secrets) : access_key,
                                      .secret_key = secret_key.empty() ? random_secret_key(call.secrets) : secret_key,
-                                     .created_unix_ns = wall_clock.unix_ns(),
+                                     .created_unix_ns = call.api.wall_clock.unix_ns(),
                                      .note = note};
   TRY(check_access_key(key.access_key));
   TRY(check_secret_key(key.secret_key));
@@ -81,9 +131,8 @@ Result<object::ObjectStore::AccessKey> new_access_key(const WallClock& wall_cloc
   return key;
 }
 
-Task<Result<object::ObjectStore::AccessKey>> find_same_key(object::ObjectStore& objects, const Call& call,
-                                                           object::ObjectStore::AccessKey key) {
-  CO_TRY(auto stored, co_await objects.get_access_key(key.access_key, call.within()));
+Task<Result<object::ObjectStore::AccessKey>> find_same_key(const Call& call, object::ObjectStore::AccessKey key) {
+  CO_TRY(auto stored, co_await call.api.objects.get_access_key(key.access_key, call.within()));
   const auto lifetime = [](const auto& one) {
     return one.expires_unix_ns == 0 ? 0 : one.expires_unix_ns - one.created_unix_ns;
   };
@@ -92,14 +141,13 @@ Task<Result<object::ObjectStore::AccessKey>> find_same_key(object::ObjectStore& 
   co_return stored;
 }
 
-JsonTask store_access_key(object::ObjectStore& objects, const Call& call, const json& body,
-                          object::ObjectStore::AccessKey key) {
+JsonTask store_access_key(const Call& call, const json& body, object::ObjectStore::AccessKey key) {
   std::vector<std::string> warnings;
   if (body.contains("policy")) {
     CO_TRY(key.policy, policy_of(body, access::Policy::Kind::identity));
-    CO_TRY(warnings, co_await object::policy_warnings(objects, key.policy, "", call.within()));
+    CO_TRY(warnings, co_await object::policy_warnings(call.api.objects, key.policy, "", call.within()));
   }
-  if (const auto put = co_await objects.put_access_key(key, call.within()); !put)
+  if (const auto put = co_await call.api.objects.put_access_key(key, call.within()); !put)
     co_return naming("access key", key.access_key, put.error());
   json answer = key_json(key);
   answer["secret_key"] = key.secret_key;
@@ -107,9 +155,9 @@ JsonTask store_access_key(object::ObjectStore& objects, const Call& call, const 
   co_return answer;
 }
 
-JsonTask page_of_keys(client::Client& client, const Call& call, Page page,
-                      std::vector<object::ObjectStore::AccessKey> keys, int64_t now_unix_ns) {
-  CO_TRY(const auto uses, co_await identity::read_key_uses(client, call.client_context()));
+JsonTask page_of_keys(const Call& call, Page page, std::vector<object::ObjectStore::AccessKey> keys,
+                      int64_t now_unix_ns) {
+  CO_TRY(const auto uses, co_await identity::read_key_uses(call.api.client, call.client_context()));
   json list = json::array();
   page.order(keys, &object::ObjectStore::AccessKey::access_key);
   for (const auto& key : keys) {
@@ -122,59 +170,18 @@ JsonTask page_of_keys(client::Client& client, const Call& call, Page page,
   co_return page.answer("keys", std::move(list));
 }
 
-std::vector<Route> AccessKeyRoutes::routes() {
+std::vector<Route> access_key_routes() {
   return {
-      {"GET", "/v1/keys", kViewers, handler(&AccessKeyRoutes::list_keys), Input::page},
-      {"POST", "/v1/keys", kAdministrators, handler(&AccessKeyRoutes::create_key, 201), Input::body, Trait::none,
-       handler(&AccessKeyRoutes::recall_key, 201)},
-      {"DELETE", "/v1/keys/{}", kAdministrators, handler(&AccessKeyRoutes::delete_key)},
+      {"GET", "/v1/keys", kViewers, &list_access_keys, Input::page},
+      {"POST",
+       "/v1/keys",
+       kAdministrators,
+       {&create_access_key, 201},
+       Input::body,
+       Trait::none,
+       Handler(&recall_access_key, 201)},
+      {"DELETE", "/v1/keys/{}", kAdministrators, &delete_access_key},
   };
-}
-
-JsonTask AccessKeyRoutes::recall_key(const Call& call) {
-  CO_TRY(const json body, parse_new_key(call.request));
-  CO_TRY(auto wanted, new_access_key(wall_clock_, call, body));
-  CO_TRY(const auto key, co_await find_same_key(objects_, call, std::move(wanted)));
-  CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
-  CO_TRY(const bool restricted, flag_member(body, "restricted"));
-  CO_TRY(const std::string policy, text_member(body, "policy", access::kMaxPolicyBytes));
-  // A body may give the name and the secret of a key that it has not created.
-  if (key.user != user->name || key.restricted != restricted || key.policy != policy) co_return Errc::not_found;
-  json answer = key_json(key);
-  answer["secret_key"] = key.secret_key;
-  answer["warnings"] = json::array();
-  if (!policy.empty()) {
-    CO_TRY(answer["warnings"], co_await object::policy_warnings(objects_, policy, "", call.within()));
-  }
-  co_return answer;
-}
-
-JsonTask AccessKeyRoutes::list_keys(const Call& call) {
-  CO_TRY(Page page, Page::parse(call.request, {"user"}));
-  CO_TRY(auto keys, co_await objects_.list_access_keys(call.within()));
-  co_return co_await page_of_keys(client_, call, std::move(page), std::move(keys), wall_clock_.unix_ns());
-}
-
-JsonTask AccessKeyRoutes::create_key(const Call& call) {
-  CO_TRY(const json body, parse_new_key(call.request));
-  CO_TRY(auto key, new_access_key(wall_clock_, call, body));
-  CO_TRY(key.restricted, flag_member(body, "restricted"));
-  if (!has_member(body, "user"))
-    co_return Error(Errc::invalid_argument, "name the key's user (--user); a key of the user admin can do everything");
-  CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
-  key.user = user->name;
-  key.user_id = user->id;
-  co_return co_await store_access_key(objects_, call, body, std::move(key));
-}
-
-Task<Response> AccessKeyRoutes::delete_key(const Call& call) {
-  const std::string& name = call.name;
-  const auto removed = co_await objects_.remove_access_key(name, call.within());
-  if (removed.code() == Errc::not_found) {
-    co_return error_response(Error(Errc::not_found, fmt::format("no access key '{}'", name)));
-  }
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", name}});
 }
 
 }  // namespace cairn::admin

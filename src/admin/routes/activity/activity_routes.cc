@@ -1,14 +1,19 @@
-#include "admin/routes/activity/activity_routes.h"
-
+// The I/O statistics and rate limits of volumes.
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "admin/message.h"
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
 #include "admin/routes/activity/volume_figures.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/volumes/volume_routes.h"
 #include "block/edit_steps.h"
+#include "reactor/loop.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 
@@ -28,6 +33,43 @@ Result<block::Limits> change_limits(block::Limits limits, const json& body) {
   const uint64_t burst = kept_burst(limits.bytes_per_second, limits.burst_bytes_per_second);
   TRY(limits.burst_bytes_per_second, rate_member(body, "burst_bytes_per_second", burst));
   return limits;
+}
+
+Task<Response> volume_activity(const Call& call) {
+  auto page = Page::parse(call.request, {"volume"}, Page::OtherQuery::check);
+  if (!page) co_return error_response(page.error());
+  const block::Activities activities = co_await call.api.node.volumes().activity();
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
+  const auto only = volume_filter(call.request, *page, catalog);
+  if (!only) co_return error_response(only.error());
+  json list = json::array();
+  for (const auto& [name, volume] : catalog.volumes) {
+    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
+    const auto at = activities.volumes.find(volume.id);
+    if ((at == activities.volumes.end() && !*only) || !page->take(name)) continue;
+    json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
+    one["name"] = name;
+    list.push_back(std::move(one));
+  }
+  json answer = page->answer("volumes", std::move(list));
+  answer["time_us"] = call.api.clock.now().ns / 1000;
+  co_return json_response(answer);
+}
+
+Task<Response> limit_volume(const Call& call) {
+  const auto body = parse_body(call.request, {"iops", "burst_iops", "bytes_per_second", "burst_bytes_per_second"});
+  if (!body) co_return error_response(body.error());
+  const std::string& name = call.name;
+  block::Limits limits;
+  const auto revise = [&](block::Limits before) {
+    auto changed = change_limits(before, *body);
+    limits = changed.value_or(before);
+    return changed;
+  };
+  const auto limited = co_await call.api.node.volumes().limit(name, revise, call.client_context());
+  if (!limited) co_return error_response(limited.error());
+  co_return json_response(
+      {{"name", volume_name(call.api.node.volumes().catalog(), name)}, {"limits", describe(limits)}});
 }
 
 }  // namespace
@@ -58,49 +100,11 @@ json describe(const block::Activity& activity) {
   return out;
 }
 
-std::vector<Route> ActivityRoutes::routes() {
+std::vector<Route> activity_routes() {
   return {
-      {"POST", "/v1/volumes/{}/limit", kProvisioners, handler(&ActivityRoutes::limit_volume), Input::body,
-       Trait::volumes},
-      {"GET", "/v1/activity/volumes", kAllRoles, handler(&ActivityRoutes::volume_activity), Input::page,
-       Trait::volumes},
+      {"POST", "/v1/volumes/{}/limit", kProvisioners, &limit_volume, Input::body, Trait::volumes},
+      {"GET", "/v1/activity/volumes", kAllRoles, &volume_activity, Input::page, Trait::volumes},
   };
-}
-
-Task<Response> ActivityRoutes::volume_activity(const Call& call) {
-  auto page = Page::parse(call.request, {"volume"}, Page::OtherQuery::check);
-  if (!page) co_return error_response(page.error());
-  const block::Activities activities = co_await node_.volumes().activity();
-  const block::Catalog& catalog = node_.volumes().catalog();
-  const auto only = volume_filter(call.request, *page, catalog);
-  if (!only) co_return error_response(only.error());
-  json list = json::array();
-  for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
-    const auto at = activities.volumes.find(volume.id);
-    if ((at == activities.volumes.end() && !*only) || !page->take(name)) continue;
-    json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
-    one["name"] = name;
-    list.push_back(std::move(one));
-  }
-  json answer = page->answer("volumes", std::move(list));
-  answer["time_us"] = clock_.now().ns / 1000;
-  co_return json_response(answer);
-}
-
-Task<Response> ActivityRoutes::limit_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"iops", "burst_iops", "bytes_per_second", "burst_bytes_per_second"});
-  if (!body) co_return error_response(body.error());
-  const std::string& name = call.name;
-  block::Limits limits;
-  const auto revise = [&](block::Limits before) {
-    auto changed = change_limits(before, *body);
-    limits = changed.value_or(before);
-    return changed;
-  };
-  const auto limited = co_await node_.volumes().limit(name, revise, call.client_context());
-  if (!limited) co_return error_response(limited.error());
-  co_return json_response({{"name", volume_name(node_.volumes().catalog(), name)}, {"limits", describe(limits)}});
 }
 
 }  // namespace cairn::admin

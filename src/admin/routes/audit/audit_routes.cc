@@ -1,5 +1,4 @@
-#include "admin/routes/audit/audit_routes.h"
-
+// The route that merges the audit entries of all nodes, newest first.
 #include <fmt/format.h>
 
 #include <functional>
@@ -7,10 +6,14 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "admin/monitoring/audit_copies.h"
 #include "admin/monitoring/audit_source.h"
+#include "admin/peers/fan_out.h"
 #include "admin/peers/peer_responder.h"
 #include "admin/requests/query.h"
+#include "admin/routes/groups.h"
 #include "base/decimal.h"
 #include "base/units.h"
 #include "file/codec.h"
@@ -66,16 +69,7 @@ json merge_audit_page(const std::vector<NodeResponse>& nodes, std::vector<AuditC
   return page;
 }
 
-}  // namespace
-
-std::vector<Route> AuditRoutes::routes() {
-  // Entries have the bodies of requests that only administrators may send.
-  return {
-      {"GET", "/v1/audit", kAdministrators, handler(&AuditRoutes::list_entries)},
-  };
-}
-
-JsonTask AuditRoutes::list_entries(const Call& call) {
+JsonTask list_audit_entries(const Call& call) {
   CO_TRY(const Query query, Query::parse(call.request, {"limit", "cursor", "contains"}));
   CO_TRY(const uint64_t limit, query.number("limit", kDefaultAuditPage));
   if (limit == 0 || limit > kMaxAuditPage)
@@ -84,14 +78,23 @@ JsonTask AuditRoutes::list_entries(const Call& call) {
   // One more may be the cursor's own entry, and another shows that there is a next page.
   const AuditSearch search{.limit = limit + 2, .until_unix_ns = cursor.first, .contains = query.text("contains")};
   const std::vector<NodeResponse> nodes =
-      co_await fan_out_.ask_each_node(call.request, kPeerAudit, file::encode(search));
+      co_await call.api.fan_out.ask_each_node(call.request, kPeerAudit, file::encode(search));
   Result<std::vector<AuditCopy>> copies = std::vector<AuditCopy>();
-  const client::CallContext context{.deadline = call.clock.now() + kAuditCopiesTimeout, .cancel = call.cancel};
-  if (copies_.is_enabled()) copies = co_await copies_.find(search, context);
+  const client::CallContext context{.deadline = call.api.clock.now() + kAuditCopiesTimeout, .cancel = call.cancel};
+  if (AuditCopies(call.api.client).is_enabled()) copies = co_await AuditCopies(call.api.client).find(search, context);
   json page = merge_audit_page(nodes, copies.value_or(std::vector<AuditCopy>()), cursor, limit);
   page["warnings"] = json::array();
   if (!copies) page["warnings"].push_back("the entries of removed nodes can't be read: " + copies.error().to_string());
   co_return page;
+}
+
+}  // namespace
+
+std::vector<Route> audit_routes() {
+  // Entries have the bodies of requests that only administrators may send.
+  return {
+      {"GET", "/v1/audit", kAdministrators, &list_audit_entries},
+  };
 }
 
 }  // namespace cairn::admin

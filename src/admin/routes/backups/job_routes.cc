@@ -1,11 +1,13 @@
-#include "admin/routes/backups/job_routes.h"
-
+// Starting, watching and ending the jobs that back up, restore, verify and prune.
 #include <fmt/format.h>
 
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
 #include "admin/routes/backups/members.h"
+#include "admin/routes/groups.h"
+#include "backup/backup_manager.h"
 
 namespace cairn::admin {
 namespace {
@@ -32,29 +34,20 @@ Result<std::map<std::string, std::string>> pool_map_member(const json& body) {
   return pools;
 }
 
-}  // namespace
+using JobMethod = Task<Result<backup::Job>> (backup::BackupManager::*)(Id128, client::CallContext);
 
-std::vector<Route> BackupJobRoutes::routes() {
-  const auto starts_job = [this](std::string_view path, Roles roles, JsonTask (BackupJobRoutes::*method)(const Call&)) {
-    return Route{"POST", path, roles, handler(method, 202), Input::body, Trait::volumes};
-  };
-  return {
-      starts_job("/v1/backups", kOperators, &BackupJobRoutes::create_backup),
-      starts_job("/v1/backups/{}/restore", kOperators, &BackupJobRoutes::restore_backup),
-      starts_job("/v1/backups/{}/verify", kOperators, &BackupJobRoutes::verify_backup),
-      starts_job("/v1/backups/{}/remove", kAdministrators, &BackupJobRoutes::remove_backup),
-      starts_job("/v1/remotes/{}/prune", kAdministrators, &BackupJobRoutes::prune_remote),
-      starts_job("/v1/remotes/{}/restore", kAdministrators, &BackupJobRoutes::restore_cluster),
-      {"GET", "/v1/backup-jobs", kViewers, handler(&BackupJobRoutes::list_jobs), Input::none, Trait::volumes},
-      {"GET", "/v1/backup-jobs/{}", kViewers, handler(&BackupJobRoutes::get_job), Input::none, Trait::volumes},
-      {"POST", "/v1/backup-jobs/{}/cancel", kOperators, handler(&BackupJobRoutes::cancel_job), Input::none,
-       Trait::volumes},
-      {"POST", "/v1/backup-jobs/{}/promote", kOperators, handler(&BackupJobRoutes::promote_job), Input::none,
-       Trait::volumes},
-  };
+// Adds the body's "remote" and "as_of_unix_ns" to the request.
+JsonTask submit_job(const Call& call, const json& body, backup::JobRequest request) {
+  CO_TRY(revise_text(request.remote, body, "remote", kMaxNameBytes));
+  if (request.remote.empty())
+    co_return Error(Errc::invalid_argument, "'remote' must name a remote; see 'cairn remote list'");
+  CO_TRY(request.as_of_unix_ns, unix_ns_member(body, "as_of_unix_ns"));
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const backup::Job job, co_await call.api.backups->submit(std::move(request), call.client_context()));
+  co_return backup_job_json(job);
 }
 
-JsonTask BackupJobRoutes::create_backup(const Call& call) {
+JsonTask create_backup(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote", "volumes", "file_systems", "labels", "all", "snapshot",
                                                     "group", "full", "accept_rollback"}));
   backup::BackupRequest request;
@@ -63,10 +56,10 @@ JsonTask BackupJobRoutes::create_backup(const Call& call) {
   CO_TRY(request.group, flag_member(body, "group"));
   CO_TRY(request.full, flag_member(body, "full"));
   CO_TRY(request.accept_rollback, flag_member(body, "accept_rollback"));
-  co_return co_await submit(call, body, {.what = std::move(request)});
+  co_return co_await submit_job(call, body, {.what = std::move(request)});
 }
 
-JsonTask BackupJobRoutes::restore_backup(const Call& call) {
+JsonTask restore_backup(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote", "name", "pool", "paths", "directory", "standby",
                                                     "no_target", "as_of_unix_ns"}));
   backup::RestoreRequest request{.backup = call.name};
@@ -81,27 +74,27 @@ JsonTask BackupJobRoutes::restore_backup(const Call& call) {
   request.target.attach = !no_target;
   if (request.target.name.empty())
     co_return Error(Errc::invalid_argument, "'name' must name the volume or file system to restore to");
-  co_return co_await submit(call, body, {.what = std::move(request)});
+  co_return co_await submit_job(call, body, {.what = std::move(request)});
 }
 
-JsonTask BackupJobRoutes::verify_backup(const Call& call) {
+JsonTask verify_backup(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote", "as_of_unix_ns"}));
-  co_return co_await submit(call, body, {.what = backup::VerifyRequest{.backup = call.name}});
+  co_return co_await submit_job(call, body, {.what = backup::VerifyRequest{.backup = call.name}});
 }
 
-JsonTask BackupJobRoutes::remove_backup(const Call& call) {
+JsonTask remove_backup(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote"}));
-  co_return co_await submit(call, body, {.what = backup::PruneRequest{.backup = call.name}});
+  co_return co_await submit_job(call, body, {.what = backup::PruneRequest{.backup = call.name}});
 }
 
-JsonTask BackupJobRoutes::prune_remote(const Call& call) {
+JsonTask prune_remote(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"foreign_chain"}));
   backup::PruneRequest request;
   CO_TRY(request.foreign_chain, text_member(body, "foreign_chain", kMaxNameBytes));
-  co_return co_await submit(call, body, {.remote = call.name, .what = std::move(request)});
+  co_return co_await submit_job(call, body, {.remote = call.name, .what = std::move(request)});
 }
 
-JsonTask BackupJobRoutes::restore_cluster(const Call& call) {
+JsonTask restore_everything(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"cluster", "before_unix_ns", "pools", "configuration_only",
                                                     "dry_run", "as_of_unix_ns"}));
   backup::ClusterRestoreRequest request;
@@ -117,33 +110,49 @@ JsonTask BackupJobRoutes::restore_cluster(const Call& call) {
   CO_TRY(request.pools, pool_map_member(body));
   CO_TRY(request.configuration_only, flag_member(body, "configuration_only"));
   CO_TRY(request.dry_run, flag_member(body, "dry_run"));
-  co_return co_await submit(call, body, {.remote = call.name, .what = std::move(request)});
+  co_return co_await submit_job(call, body, {.remote = call.name, .what = std::move(request)});
 }
 
-JsonTask BackupJobRoutes::submit(const Call& call, const json& body, backup::JobRequest request) {
-  CO_TRY(revise_text(request.remote, body, "remote", kMaxNameBytes));
-  if (request.remote.empty())
-    co_return Error(Errc::invalid_argument, "'remote' must name a remote; see 'cairn remote list'");
-  CO_TRY(request.as_of_unix_ns, unix_ns_member(body, "as_of_unix_ns"));
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const backup::Job job, co_await backups_->submit(std::move(request), call.client_context()));
-  co_return backup_job_json(job);
-}
-
-JsonTask BackupJobRoutes::list_jobs(const Call& call) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const auto jobs, co_await backups_->jobs(call.client_context()));
+JsonTask list_jobs(const Call& call) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const auto jobs, co_await call.api.backups->jobs(call.client_context()));
   json list = json::array();
   for (const backup::Job& job : jobs) list.push_back(backup_job_json(job));
   co_return json{{"jobs", std::move(list)}};
 }
 
-JsonTask BackupJobRoutes::call_on_job(const Call& call, JobMethod method) {
+JsonTask call_on_job(const Call& call, JobMethod method) {
   const auto id = Id128::parse(call.name);
   if (!id) co_return Error(Errc::not_found, fmt::format("job '{}' does not exist; see 'cairn backup jobs'", call.name));
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const backup::Job job, co_await (backups_->*method)(*id, call.client_context()));
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const backup::Job job, co_await (call.api.backups->*method)(*id, call.client_context()));
   co_return backup_job_json(job);
+}
+
+JsonTask get_job(const Call& call) { return call_on_job(call, &backup::BackupManager::job); }
+
+JsonTask cancel_job(const Call& call) { return call_on_job(call, &backup::BackupManager::cancel); }
+
+JsonTask promote_job(const Call& call) { return call_on_job(call, &backup::BackupManager::promote); }
+
+}  // namespace
+
+std::vector<Route> backup_job_routes() {
+  const auto starts_job = [](std::string_view path, Roles roles, Handler::JsonFunction function) {
+    return Route{"POST", path, roles, {function, 202}, Input::body, Trait::volumes};
+  };
+  return {
+      starts_job("/v1/backups", kOperators, &create_backup),
+      starts_job("/v1/backups/{}/restore", kOperators, &restore_backup),
+      starts_job("/v1/backups/{}/verify", kOperators, &verify_backup),
+      starts_job("/v1/backups/{}/remove", kAdministrators, &remove_backup),
+      starts_job("/v1/remotes/{}/prune", kAdministrators, &prune_remote),
+      starts_job("/v1/remotes/{}/restore", kAdministrators, &restore_everything),
+      {"GET", "/v1/backup-jobs", kViewers, &list_jobs, Input::none, Trait::volumes},
+      {"GET", "/v1/backup-jobs/{}", kViewers, &get_job, Input::none, Trait::volumes},
+      {"POST", "/v1/backup-jobs/{}/cancel", kOperators, &cancel_job, Input::none, Trait::volumes},
+      {"POST", "/v1/backup-jobs/{}/promote", kOperators, &promote_job, Input::none, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

@@ -4,9 +4,12 @@
 #include <cstdlib>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "admin/backup_listing.h"
 #include "admin/routes/backups/members.h"
+#include "admin/routes/groups.h"
+#include "remote/registry.h"
 
 namespace cairn::admin {
 namespace {
@@ -100,6 +103,37 @@ class ProtectionTally {
   int64_t oldest_unix_ns_ = 0;
 };
 
+// The host says nothing, since a cluster has many names. The key alone doesn't either: a migration imports keys.
+Task<Result<bool>> is_local_remote(const Call& call, const remote::Settings* remote, object::CallContext context) {
+  const auto key = co_await call.api.objects.get_access_key(remote->access_key, context);
+  if (!key && key.code() != Errc::not_found) co_return key.error();
+  if (!key || key->secret_key != remote->secret_key) co_return false;
+  CO_TRY(const remote::Location place, remote::parse_url(remote->url));
+  object::ListQuery own_folders{.prefix = place.prefix + "cairn-", .max_keys = 1};
+  const auto found = co_await call.api.objects.list(place.bucket, std::move(own_folders), context);
+  // A bucket in a failed pool must not fail the whole report, which is needed most on that day.
+  co_return found ? !found->objects.empty() : found.code() != Errc::not_found;
+}
+
+JsonTask get_protection(const Call& call) {
+  CO_TRY(Page page, Page::parse(call.request, {"summary"}, Page::OtherQuery::check));
+  CO_TRY(const bool summary_only, page.flag("summary"));
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const auto sources, co_await call.api.backups->protection(call.client_context()));
+  std::vector<object::ReplicationStatus> buckets;
+  if (object::Replication* const replication = call.api.objects.replication()) {
+    CO_TRY(buckets, co_await replication->statuses(call.within(kRemoteCallTimeout)));
+  }
+  CO_TRY(const auto remotes, co_await remote::Registry(call.api.client).list(call.client_context()));
+  std::set<std::string> local_remotes;
+  for (const remote::Remote& remote : remotes) {
+    CO_TRY(const bool local, co_await is_local_remote(call, &remote.settings, call.within()));
+    if (local) local_remotes.insert(remote.settings.name);
+  }
+  co_return protection_report(sources, buckets, call.api.wall_clock.unix_ns(), summary_only, std::move(page),
+                              local_remotes);
+}
+
 }  // namespace
 
 json protection_report(std::span<const backup::Protection> sources, std::span<const object::ReplicationStatus> buckets,
@@ -117,38 +151,8 @@ json protection_report(std::span<const backup::Protection> sources, std::span<co
   return std::move(tally).report(std::move(page));
 }
 
-std::vector<Route> ProtectionRoutes::routes() {
-  return {{"GET", "/v1/protection", kViewers, handler(&ProtectionRoutes::get_protection), Input::page, Trait::volumes}};
-}
-
-// The host says nothing, since a cluster has many names. The key alone doesn't either: a migration imports keys.
-Task<Result<bool>> ProtectionRoutes::is_local(const remote::Settings* remote, object::CallContext context) {
-  const auto key = co_await objects_.get_access_key(remote->access_key, context);
-  if (!key && key.code() != Errc::not_found) co_return key.error();
-  if (!key || key->secret_key != remote->secret_key) co_return false;
-  CO_TRY(const remote::Location place, remote::parse_url(remote->url));
-  object::ListQuery own_folders{.prefix = place.prefix + "cairn-", .max_keys = 1};
-  const auto found = co_await objects_.list(place.bucket, std::move(own_folders), context);
-  // A bucket in a failed pool must not fail the whole report, which is needed most on that day.
-  co_return found ? !found->objects.empty() : found.code() != Errc::not_found;
-}
-
-JsonTask ProtectionRoutes::get_protection(const Call& call) {
-  CO_TRY(Page page, Page::parse(call.request, {"summary"}, Page::OtherQuery::check));
-  CO_TRY(const bool summary_only, page.flag("summary"));
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const auto sources, co_await backups_->protection(call.client_context()));
-  std::vector<object::ReplicationStatus> buckets;
-  if (object::Replication* const replication = objects_.replication()) {
-    CO_TRY(buckets, co_await replication->statuses(call.within(kRemoteCallTimeout)));
-  }
-  CO_TRY(const auto remotes, co_await registry_.list(call.client_context()));
-  std::set<std::string> local_remotes;
-  for (const remote::Remote& remote : remotes) {
-    CO_TRY(const bool local, co_await is_local(&remote.settings, call.within()));
-    if (local) local_remotes.insert(remote.settings.name);
-  }
-  co_return protection_report(sources, buckets, wall_clock_.unix_ns(), summary_only, std::move(page), local_remotes);
+std::vector<Route> protection_routes() {
+  return {{"GET", "/v1/protection", kViewers, &get_protection, Input::page, Trait::volumes}};
 }
 
 }  // namespace cairn::admin

@@ -4,13 +4,10 @@
 #include <set>
 #include <span>
 #include <string>
-#include <vector>
 
 #include "admin/requests/page.h"
-#include "admin/routing/route.h"
 #include "backup/backup_manager.h"
 #include "object/replication.h"
-#include "remote/registry.h"
 
 namespace cairn::admin {
 
@@ -18,23 +15,5 @@ namespace cairn::admin {
 nlohmann::json protection_report(std::span<const backup::Protection> sources,
                                  std::span<const object::ReplicationStatus> buckets, int64_t now_unix_ns,
                                  bool summary_only, Page page = {}, const std::set<std::string>& local_remotes = {});
-
-class ProtectionRoutes final : public RouteGroup {
- public:
-  ProtectionRoutes(client::Client& client, backup::BackupManager* backups, object::ObjectStore& objects,
-                   const WallClock& wall_clock)
-      : registry_(client), backups_(backups), objects_(objects), wall_clock_(wall_clock) {}
-
-  std::vector<Route> routes() override;
-
- private:
-  JsonTask get_protection(const Call& call);
-  Task<Result<bool>> is_local(const remote::Settings* remote, object::CallContext context);
-
-  remote::Registry registry_;
-  backup::BackupManager* backups_;
-  object::ObjectStore& objects_;
-  const WallClock& wall_clock_;
-};
 
 }  // namespace cairn::admin

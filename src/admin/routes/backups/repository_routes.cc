@@ -1,9 +1,13 @@
-#include "admin/routes/backups/repository_routes.h"
-
+// The backups on a remote, and the files in them. Any node reads them from the remote, with no help from the manager's
+// records, so a new cluster sees those of a lost one.
 #include <utility>
+#include <vector>
 
 #include "admin/backup_listing.h"
+#include "admin/requests/query.h"
 #include "admin/routes/backups/members.h"
+#include "admin/routes/groups.h"
+#include "backup/backup_manager.h"
 #include "reactor/deadline.h"
 
 namespace cairn::admin {
@@ -27,45 +31,47 @@ JsonTask read_backup_files(Loop& /*loop*/, backup::Repository& repository, const
   co_return co_await list_file_page(opened, query.text("path"), query.text("after"), limit);
 }
 
-}  // namespace
+using Reader = JsonTask (*)(Loop& loop, backup::Repository& repository, const Call& call, const Query& query);
 
-std::vector<Route> RepositoryRoutes::routes() {
-  return {
-      {"GET", "/v1/backups", kViewers, handler(&RepositoryRoutes::list_backups)},
-      {"GET", "/v1/backups/{}", kViewers, handler(&RepositoryRoutes::get_backup)},
-      // File names are users' data.
-      {"GET", "/v1/backups/{}/files", kOperators, handler(&RepositoryRoutes::list_files)},
-  };
+JsonTask read_repository(const Call& call, Result<Query> query, Reader reader) {
+  if (!query) co_return query.error();
+  const std::string name = query->text("remote");
+  if (name.empty()) co_return Error(Errc::invalid_argument, "this path needs the query parameter remote=NAME");
+  CO_TRY(const uint64_t as_of_unix_ns, query->number("as_of_unix_ns", 0));
+  CO_TRY(require_backups(call.api.backups));
+  Deadline deadline(call.api.clock, call.api.clock.now() + kRemoteCallTimeout, call.cancel);
+  const auto repository = co_await call.api.backups->open_repository(
+      name, {.as_of_unix_ns = static_cast<int64_t>(as_of_unix_ns), .cancel = deadline.token()});
+  if (!repository) co_return error_of_remote(name, repository.error());
+  auto response = co_await reader(call.api.clock, **repository, call, *query);
+  if (!response) co_return error_of_remote(name, response.error());
+  co_return response;
 }
 
-JsonTask RepositoryRoutes::list_backups(const Call& call) {
+JsonTask list_backups(const Call& call) {
   return read_repository(call,
                          Query::parse(call.request, {"remote", "kind", "name", "newest", "as_of_unix_ns", "cursor"}),
                          &read_backup_list);
 }
 
-JsonTask RepositoryRoutes::get_backup(const Call& call) {
+JsonTask get_backup(const Call& call) {
   return read_repository(call, Query::parse(call.request, {"remote", "as_of_unix_ns"}), &read_backup_info);
 }
 
-JsonTask RepositoryRoutes::list_files(const Call& call) {
+JsonTask list_backup_files(const Call& call) {
   return read_repository(call, Query::parse(call.request, {"remote", "path", "after", "limit", "as_of_unix_ns"}),
                          &read_backup_files);
 }
 
-JsonTask RepositoryRoutes::read_repository(const Call& call, Result<Query> query, Reader reader) {
-  if (!query) co_return query.error();
-  const std::string name = query->text("remote");
-  if (name.empty()) co_return Error(Errc::invalid_argument, "this path needs the query parameter remote=NAME");
-  CO_TRY(const uint64_t as_of_unix_ns, query->number("as_of_unix_ns", 0));
-  CO_TRY(require_backups(backups_));
-  Deadline deadline(loop_, loop_.now() + kRemoteCallTimeout, call.cancel);
-  const auto repository = co_await backups_->open_repository(
-      name, {.as_of_unix_ns = static_cast<int64_t>(as_of_unix_ns), .cancel = deadline.token()});
-  if (!repository) co_return error_of_remote(name, repository.error());
-  auto response = co_await reader(loop_, **repository, call, *query);
-  if (!response) co_return error_of_remote(name, response.error());
-  co_return response;
+}  // namespace
+
+std::vector<Route> repository_routes() {
+  return {
+      {"GET", "/v1/backups", kViewers, &list_backups},
+      {"GET", "/v1/backups/{}", kViewers, &get_backup},
+      // File names are users' data.
+      {"GET", "/v1/backups/{}/files", kOperators, &list_backup_files},
+  };
 }
 
 }  // namespace cairn::admin

@@ -4,8 +4,11 @@
 
 #include <array>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/users/user_routes.h"
 #include "base/hex.h"
@@ -52,6 +55,82 @@ void transfer_headers(BucketConfig& config, const std::string& from, const objec
   });
 }
 
+JsonTask edit_bucket(const Call& call, object::ObjectStore::BucketEdit edit) {
+  const auto bucket = co_await call.api.objects.update_bucket(call.name, std::move(edit), call.within());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  json answer = settings_json((*bucket)->config);
+  answer["name"] = call.name;
+  answer["user"] = (*bucket)->info.user;
+  co_return answer;
+}
+
+JsonTask set_bucket_owner(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"user"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give the new owner as 'user'");
+  CO_TRY(const object::UserPtr user, co_await user_member(call, body));
+  co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) {
+    if (config.acl) transfer_grants(*config.acl, info.user, *user);
+    if (info.user != user->name) transfer_headers(config, info.user, *user);
+    info.user = user->name;
+    return Result<void>();
+  });
+}
+
+JsonTask set_bucket_quota(const Call& call) {
+  CO_TRY(const QuotaChange change, QuotaChange::parse(call.request));
+  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
+    change.apply_to(config.quota);
+    return Result<void>();
+  });
+}
+
+JsonTask set_bucket_versioning(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"versioning"}));
+  CO_TRY(const std::string state, text_member(body, "versioning", kMaxNameBytes));
+  if (state != "enabled" && state != "suspended") {
+    co_return Error(Errc::invalid_argument, "'versioning' must be 'enabled' or 'suspended'");
+  }
+  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
+    config.versioning = state == "enabled" ? object::Versioning::enabled : object::Versioning::suspended;
+    return Result<void>();
+  });
+}
+
+JsonTask show_bucket_policy(const Call& call) {
+  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  const std::string& policy = (*bucket)->config.policy;
+  if (policy.empty()) co_return Error(Errc::not_found, fmt::format("bucket '{}' has no policy", call.name));
+  co_return json{{"policy", policy}};
+}
+
+JsonTask set_bucket_policy(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"policy", "replaces"}));
+  CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::bucket));
+  CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
+  CO_TRY(const auto warnings, co_await object::policy_warnings(call.api.objects, text, call.name, call.within()));
+  auto answer = co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
+    TRY(check_replaced_policy(body, config.policy));
+    TRY(policy.check_is_about(info.name));
+    if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
+      return Error(Errc::condition_failed,
+                   "the policy is public, which the bucket's public access block forbids; change that first with "
+                   "S3's PutPublicAccessBlock");
+    }
+    config.policy = text;
+    return {};
+  });
+  if (answer) (*answer)["warnings"] = warnings;
+  co_return answer;
+}
+
+JsonTask delete_bucket_policy(const Call& call) {
+  return edit_bucket(call, [](BucketInfo&, BucketConfig& config) {
+    config.policy.clear();
+    return Result<void>();
+  });
+}
+
 }  // namespace
 
 json settings_json(const BucketConfig& config) {
@@ -69,92 +148,15 @@ json settings_json(const BucketConfig& config) {
             {"key", config.encryption.mode == object::EncryptionMode::named_key ? config.encryption.key : ""}}}};
 }
 
-std::vector<Route> BucketSettingRoutes::routes() {
+std::vector<Route> bucket_setting_routes() {
   return {
-      {"POST", "/v1/buckets/{}/owner", kAdministrators, handler(&BucketSettingRoutes::set_bucket_owner), Input::body},
-      {"POST", "/v1/buckets/{}/quota", kOperators, handler(&BucketSettingRoutes::set_bucket_quota), Input::body},
-      {"POST", "/v1/buckets/{}/versioning", kAdministrators, handler(&BucketSettingRoutes::set_bucket_versioning),
-       Input::body},
-      {"GET", "/v1/buckets/{}/policy", kViewers, handler(&BucketSettingRoutes::show_bucket_policy)},
-      {"POST", "/v1/buckets/{}/policy", kAdministrators, handler(&BucketSettingRoutes::set_bucket_policy), Input::body},
-      {"DELETE", "/v1/buckets/{}/policy", kAdministrators, handler(&BucketSettingRoutes::delete_bucket_policy)},
+      {"POST", "/v1/buckets/{}/owner", kAdministrators, &set_bucket_owner, Input::body},
+      {"POST", "/v1/buckets/{}/quota", kOperators, &set_bucket_quota, Input::body},
+      {"POST", "/v1/buckets/{}/versioning", kAdministrators, &set_bucket_versioning, Input::body},
+      {"GET", "/v1/buckets/{}/policy", kViewers, &show_bucket_policy},
+      {"POST", "/v1/buckets/{}/policy", kAdministrators, &set_bucket_policy, Input::body},
+      {"DELETE", "/v1/buckets/{}/policy", kAdministrators, &delete_bucket_policy},
   };
-}
-
-JsonTask BucketSettingRoutes::edit_bucket(const Call& call, object::ObjectStore::BucketEdit edit) {
-  const auto bucket = co_await objects_.update_bucket(call.name, std::move(edit), call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  json answer = settings_json((*bucket)->config);
-  answer["name"] = call.name;
-  answer["user"] = (*bucket)->info.user;
-  co_return answer;
-}
-
-JsonTask BucketSettingRoutes::set_bucket_owner(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"user"}));
-  if (body.empty()) co_return Error(Errc::invalid_argument, "give the new owner as 'user'");
-  CO_TRY(const object::UserPtr user, co_await user_member(objects_, call, body));
-  co_return co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) {
-    if (config.acl) transfer_grants(*config.acl, info.user, *user);
-    if (info.user != user->name) transfer_headers(config, info.user, *user);
-    info.user = user->name;
-    return Result<void>();
-  });
-}
-
-JsonTask BucketSettingRoutes::set_bucket_quota(const Call& call) {
-  CO_TRY(const QuotaChange change, QuotaChange::parse(call.request));
-  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
-    change.apply_to(config.quota);
-    return Result<void>();
-  });
-}
-
-JsonTask BucketSettingRoutes::set_bucket_versioning(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"versioning"}));
-  CO_TRY(const std::string state, text_member(body, "versioning", kMaxNameBytes));
-  if (state != "enabled" && state != "suspended") {
-    co_return Error(Errc::invalid_argument, "'versioning' must be 'enabled' or 'suspended'");
-  }
-  co_return co_await edit_bucket(call, [&](BucketInfo&, BucketConfig& config) {
-    config.versioning = state == "enabled" ? object::Versioning::enabled : object::Versioning::suspended;
-    return Result<void>();
-  });
-}
-
-JsonTask BucketSettingRoutes::show_bucket_policy(const Call& call) {
-  const auto bucket = co_await objects_.find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  const std::string& policy = (*bucket)->config.policy;
-  if (policy.empty()) co_return Error(Errc::not_found, fmt::format("bucket '{}' has no policy", call.name));
-  co_return json{{"policy", policy}};
-}
-
-JsonTask BucketSettingRoutes::set_bucket_policy(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"policy", "replaces"}));
-  CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::bucket));
-  CO_TRY(const access::Policy policy, access::Policy::parse(text, access::Policy::Kind::bucket));
-  CO_TRY(const auto warnings, co_await object::policy_warnings(objects_, text, call.name, call.within()));
-  auto answer = co_await edit_bucket(call, [&](BucketInfo& info, BucketConfig& config) -> Result<void> {
-    TRY(check_replaced_policy(body, config.policy));
-    TRY(policy.check_is_about(info.name));
-    if (policy.is_public() && config.public_access_block && config.public_access_block->block_public_policy) {
-      return Error(Errc::condition_failed,
-                   "the policy is public, which the bucket's public access block forbids; change that first with "
-                   "S3's PutPublicAccessBlock");
-    }
-    config.policy = text;
-    return {};
-  });
-  if (answer) (*answer)["warnings"] = warnings;
-  co_return answer;
-}
-
-JsonTask BucketSettingRoutes::delete_bucket_policy(const Call& call) {
-  return edit_bucket(call, [](BucketInfo&, BucketConfig& config) {
-    config.policy.clear();
-    return Result<void>();
-  });
 }
 
 }  // namespace cairn::admin

@@ -1,16 +1,20 @@
-#include "admin/routes/buckets/bucket_routes.h"
-
+// Buckets.
 #include <fmt/format.h>
 
+#include <vector>
+#include "admin/message.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
 #include "admin/routes/bucket_settings/bucket_setting_routes.h"
 #include "admin/routes/conversions/conversion_routes.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/users/user_routes.h"
 #include "client/outages.h"
 #include "gateway/s3/names.h"
+#include "object/object_store.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -26,21 +30,10 @@ json bucket_json(const object::BucketInfo& bucket) {
 
 Error no_bucket(std::string_view name) { return Error(Errc::not_found, fmt::format("no bucket '{}'", name)); }
 
-}  // namespace
-
-std::vector<Route> BucketRoutes::routes() {
-  return {
-      {"GET", "/v1/buckets", kViewers, handler(&BucketRoutes::list_buckets), Input::page},
-      {"POST", "/v1/buckets", kAdministrators, handler(&BucketRoutes::create_bucket), Input::body},
-      {"GET", "/v1/buckets/{}", kViewers, handler(&BucketRoutes::show_bucket)},
-      {"DELETE", "/v1/buckets/{}", kAdministrators, handler(&BucketRoutes::delete_bucket), Input::query},
-  };
-}
-
-Task<Response> BucketRoutes::list_buckets(const Call& call) {
+Task<Response> list_buckets(const Call& call) {
   auto page = Page::parse(call.request, {"user", "pool"});
   if (!page) co_return error_response(page.error());
-  auto buckets = co_await objects_.list_buckets(call.within());
+  auto buckets = co_await call.api.objects.list_buckets(call.within());
   if (!buckets) co_return error_response(buckets.error());
   json list = json::array();
   page->order(*buckets, &object::BucketInfo::name);
@@ -51,7 +44,7 @@ Task<Response> BucketRoutes::list_buckets(const Call& call) {
   co_return json_response(page->answer("buckets", std::move(list)));
 }
 
-Task<Response> BucketRoutes::create_bucket(const Call& call) {
+Task<Response> create_bucket(const Call& call) {
   const auto body = parse_body(call.request, {"name", "user", "pool", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto idempotent = flag_member(*body, "idempotent");
@@ -63,12 +56,12 @@ Task<Response> BucketRoutes::create_bucket(const Call& call) {
   }
   const auto pool = text_member(*body, "pool", 255);
   if (!pool) co_return error_response(pool.error());
-  const auto user = co_await user_member(objects_, call, *body);
+  const auto user = co_await user_member(call, *body);
   if (!user) co_return error_response(user.error());
   object::BucketInfo info{.name = *name, .user = (*user)->name, .pool = *pool};
-  const auto created = co_await objects_.add_bucket(std::move(info), {}, call.within());
+  const auto created = co_await call.api.objects.add_bucket(std::move(info), {}, call.within());
   if (created.code() == Errc::already_exists && *idempotent) {
-    const auto found = co_await objects_.head_bucket(*name, call.within());
+    const auto found = co_await call.api.objects.head_bucket(*name, call.within());
     if (!found) co_return error_response(naming("bucket", *name, found.error()));
     if (found->user != (*user)->name) co_return error_response(exists_with("bucket", *name, "another owner"));
     if (!pool->empty() && found->pool != *pool) co_return error_response(exists_with("bucket", *name, "another pool"));
@@ -84,22 +77,22 @@ Task<Response> BucketRoutes::create_bucket(const Call& call) {
   co_return json_response(bucket_json(*created), 201);
 }
 
-Task<Response> BucketRoutes::show_bucket(const Call& call) {
+Task<Response> show_bucket(const Call& call) {
   const auto count = flag_parameter(call.request, "count");
   if (!count) co_return error_response(count.error());
   const std::string& name = call.name;
-  const auto bucket = co_await objects_.find_bucket(name, call.within());
+  const auto bucket = co_await call.api.objects.find_bucket(name, call.within());
   if (bucket.code() == Errc::not_found) co_return error_response(no_bucket(name));
   if (!bucket) co_return error_response(bucket.error());
   json answer = bucket_json((*bucket)->info);
   answer.update(settings_json((*bucket)->config));
   const object::CallContext counting = call.within(*count ? kFirstCountTimeout : kUsageTimeout);
-  const auto usage = co_await objects_.usage(name, counting);
+  const auto usage = co_await call.api.objects.usage(name, counting);
   answer["usage"] = usage ? usage_json(*usage) : json();
   answer["incomplete_uploads"] = usage ? uploads_json(*usage) : json();
-  const auto ranges = co_await objects_.index_ranges(name, call.within(kUsageTimeout));
+  const auto ranges = co_await call.api.objects.index_ranges(name, call.within(kUsageTimeout));
   answer["index_ranges"] = ranges ? json(*ranges) : json();
-  answer["conversion"] = (co_await conversion_json(objects_, call)).value_or(json());
+  answer["conversion"] = (co_await conversion_json(call)).value_or(json());
   if (*count) {
     if (!usage) co_return error_response(naming("bucket", name, usage.error()));
     answer["objects"] = usage->objects;
@@ -108,12 +101,12 @@ Task<Response> BucketRoutes::show_bucket(const Call& call) {
   co_return json_response(answer);
 }
 
-Task<Response> BucketRoutes::delete_bucket(const Call& call) {
+Task<Response> delete_bucket(const Call& call) {
   const std::string& name = call.name;
   const auto lost = flag_parameter(call.request, "lost");
   if (!lost) co_return error_response(lost.error());
-  const auto removed =
-      co_await (*lost ? objects_.remove_lost_bucket(name, call.within()) : objects_.remove_bucket(name, call.within()));
+  const auto removed = co_await (*lost ? call.api.objects.remove_lost_bucket(name, call.within())
+                                       : call.api.objects.remove_bucket(name, call.within()));
   if (client::is_unreachable(removed.code()) && !*lost) {
     co_return error_response(
         Error(removed.code(), fmt::format("{}; if the bucket's pool is lost: cairn bucket remove {} --lost",
@@ -127,6 +120,17 @@ Task<Response> BucketRoutes::delete_bucket(const Call& call) {
   }
   if (!removed) co_return error_response(removed.error());
   co_return json_response({{"deleted", name}});
+}
+
+}  // namespace
+
+std::vector<Route> bucket_routes() {
+  return {
+      {"GET", "/v1/buckets", kViewers, &list_buckets, Input::page},
+      {"POST", "/v1/buckets", kAdministrators, &create_bucket, Input::body},
+      {"GET", "/v1/buckets/{}", kViewers, &show_bucket},
+      {"DELETE", "/v1/buckets/{}", kAdministrators, &delete_bucket, Input::query},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,17 +1,25 @@
-#include "admin/routes/checks/check_routes.h"
-
+// The checks for leaked and lost data, and the confirmation of the clock.
 #include <algorithm>
 #include <iterator>
+#include <vector>
 
+#include "admin/node_view.h"
+#include "admin/requests/json_response.h"
 #include "admin/routes/checks/repair_report.h"
 #include "admin/routes/checks/versioned_orphans.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/volumes/volume_routes.h"
+#include "base/time.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
+#include "file/client/file_client.h"
 #include "file/lost_files.h"
+#include "object/core.h"
 #include "object/janitor.h"
 #include "object/lost_keys.h"
+#include "object/object_store.h"
+#include "reactor/scope.h"
 
 namespace cairn::admin {
 namespace {
@@ -43,29 +51,15 @@ Task<Result<std::set<engine::GroupId>>> groups_without_chunks(NodeView& node, st
 
 Error no_storage_client() { return {Errc::unsupported, "this process can't do that; ask a storage node"}; }
 
-}  // namespace
-
-std::vector<Route> CheckRoutes::routes() {
-  return {
-      {"POST", "/v1/clock/accept", kAdministrators, handler(&CheckRoutes::accept_clock)},
-      {"POST", "/v1/check/orphans", kOperators, handler(&CheckRoutes::check_orphans)},
-      {"POST", "/v1/check/orphans/delete", kAdministrators, handler(&CheckRoutes::delete_orphans)},
-      {"POST", "/v1/check/lost", kOperators, handler(&CheckRoutes::check_lost)},
-      {"POST", "/v1/check/repairs", kOperators, handler(&CheckRoutes::check_repairs)},
-      {"POST", "/v1/check/repairs/accept", kAdministrators, handler(&CheckRoutes::accept_repairs)},
-      {"POST", "/v1/buckets/{}/accept-loss", kAdministrators, handler(&CheckRoutes::accept_bucket_loss)},
-  };
+object::Base object_base(const Call& call, Scope& scope) {
+  file::FileClient& files = *call.api.files;
+  return {.loop = files.loop(), .client = files.client(), .wall = call.api.wall_clock, .background = scope};
 }
 
-object::Base CheckRoutes::object_base(Scope& scope) {
-  file::FileClient& files = *files_;
-  return {.loop = files.loop(), .client = files.client(), .wall = wall_clock_, .background = scope};
-}
-
-JsonTask CheckRoutes::handle_orphans(VersionedOrphans::Action action, CancelToken cancel) {
+JsonTask handle_orphans(const Call& call, VersionedOrphans::Action action, CancelToken cancel) {
   const bool deletes = action == VersionedOrphans::Action::remove;
-  if (deletes && files_ == nullptr) co_return no_storage_client();
-  CO_TRY(const object::OrphanReport report, co_await node_.check_orphans(deletes, cancel));
+  if (deletes && call.api.files == nullptr) co_return no_storage_client();
+  CO_TRY(const object::OrphanReport report, co_await call.api.node.check_orphans(deletes, cancel));
   json answer = {{"chunks", report.chunks},
                  {"referenced", report.referenced},
                  {"queued", report.queued},
@@ -74,9 +68,9 @@ JsonTask CheckRoutes::handle_orphans(VersionedOrphans::Action action, CancelToke
                  {"examples", report.examples},
                  {"skipped_pools", report.skipped_pools},
                  {"deleted", deletes}};
-  if (files_ == nullptr) co_return answer;
-  Scope scope(files_->loop());
-  const object::Base base = object_base(scope);
+  if (call.api.files == nullptr) co_return answer;
+  Scope scope(call.api.files->loop());
+  const object::Base base = object_base(call, scope);
   CO_TRY(const auto others, co_await VersionedOrphans::find(base, report.unavailable_groups, action, cancel));
   answer["volumes_and_files"] = {{"chunks", others.chunks}, {"orphans", others.orphans}};
   for (const control::PoolId pool : others.skipped_pools) {
@@ -86,16 +80,14 @@ JsonTask CheckRoutes::handle_orphans(VersionedOrphans::Action action, CancelToke
   co_return answer;
 }
 
-JsonTask CheckRoutes::check_orphans(const Call& call) {
-  return handle_orphans(VersionedOrphans::Action::count, call.cancel);
+JsonTask check_orphans(const Call& call) { return handle_orphans(call, VersionedOrphans::Action::count, call.cancel); }
+
+JsonTask delete_orphans(const Call& call) {
+  return handle_orphans(call, VersionedOrphans::Action::remove, call.cancel);
 }
 
-JsonTask CheckRoutes::delete_orphans(const Call& call) {
-  return handle_orphans(VersionedOrphans::Action::remove, call.cancel);
-}
-
-JsonTask CheckRoutes::check_lost(const Call& call) {
-  NodeView& node = node_;
+JsonTask check_lost(const Call& call) {
+  NodeView& node = call.api.node;
   CO_TRY(const object::LostReport report, co_await node.find_lost(call.cancel));
   json names = json::array();
   for (const auto& name : report.names) {
@@ -122,24 +114,26 @@ JsonTask CheckRoutes::check_lost(const Call& call) {
       }
     }
   }
-  if (files_ == nullptr) co_return answer;
+  if (call.api.files == nullptr) co_return answer;
   std::set<engine::ChunkId> suspects = co_await node.corrupt_chunks();
-  std::erase_if(suspects,
-                [&](const auto& chunk) { return unavailable.contains(files_->client().group_of_chunk(chunk)); });
+  std::erase_if(suspects, [&](const auto& chunk) {
+    return unavailable.contains(call.api.files->client().group_of_chunk(chunk));
+  });
   if (answer.contains("volumes")) {
     CO_TRY(const auto ranges, co_await node.volumes().find_corrupt(suspects, std::nullopt, {.cancel = call.cancel}));
     add_corrupt_ranges(answer, ranges);
   }
-  file::LostFiles finder(*files_, unavailable, suspects);
+  file::LostFiles finder(*call.api.files, unavailable, suspects);
   CO_TRY(const file::LostFileReport files, co_await finder.find(call.cancel));
   answer["files"] = lost_files_json(files);
   co_return answer;
 }
 
-JsonTask CheckRoutes::check_repairs(const Call& call) {
-  if (files_ == nullptr) co_return no_storage_client();
-  const bool is_complete = co_await await_pending_repairs(&node_.cluster(), &files_->loop(), call.cancel);
-  CO_TRY(json report, co_await report_repairs(files_, /*accepts=*/false, call.cancel));
+JsonTask check_repairs(const Call& call) {
+  if (call.api.files == nullptr) co_return no_storage_client();
+  const bool is_complete =
+      co_await await_pending_repairs(&call.api.node.cluster(), &call.api.files->loop(), call.cancel);
+  CO_TRY(json report, co_await report_repairs(call.api.files, /*accepts=*/false, call.cancel));
   if (is_complete) co_return report;
   if (report["repairs"].empty())
     co_return Error(Errc::unavailable, "repairs are still being recorded; see cairn health, and try again");
@@ -147,16 +141,16 @@ JsonTask CheckRoutes::check_repairs(const Call& call) {
   co_return report;
 }
 
-JsonTask CheckRoutes::accept_repairs(const Call& call) {
-  if (files_ == nullptr) co_return no_storage_client();
-  co_return co_await report_repairs(files_, /*accepts=*/true, call.cancel);
+JsonTask accept_repairs(const Call& call) {
+  if (call.api.files == nullptr) co_return no_storage_client();
+  co_return co_await report_repairs(call.api.files, /*accepts=*/true, call.cancel);
 }
 
-JsonTask CheckRoutes::accept_bucket_loss(const Call& call) {
-  if (files_ == nullptr) co_return no_storage_client();
-  const auto bucket = co_await objects_.find_bucket(call.name, call.within());
-  Scope scope(files_->loop());
-  const object::Base base = object_base(scope);
+JsonTask accept_bucket_loss(const Call& call) {
+  if (call.api.files == nullptr) co_return no_storage_client();
+  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
+  Scope scope(call.api.files->loop());
+  const object::Base base = object_base(call, scope);
   CO_TRY(const bool whole, co_await object::accept_lost_bucket(base, call.name, base.call(call.within())));
   if (whole) CO_TRY(co_await object::request_loss_search(base));
   if (whole && !bucket) co_return json{{"name", call.name}, {"key_ranges", 1}};
@@ -166,9 +160,23 @@ JsonTask CheckRoutes::accept_bucket_loss(const Call& call) {
   co_return json{{"name", call.name}, {"key_ranges", spans}};
 }
 
-JsonTask CheckRoutes::accept_clock(const Call& /*call*/) {
-  CO_TRY(const Duration jump, co_await node_.accept_clock());
+JsonTask accept_clock(const Call& call) {
+  CO_TRY(const Duration jump, co_await call.api.node.accept_clock());
   co_return json{{"accepted", jump != Duration()}, {"jump_seconds", jump.ns / seconds(1).ns}};
+}
+
+}  // namespace
+
+std::vector<Route> check_routes() {
+  return {
+      {"POST", "/v1/clock/accept", kAdministrators, &accept_clock},
+      {"POST", "/v1/check/orphans", kOperators, &check_orphans},
+      {"POST", "/v1/check/orphans/delete", kAdministrators, &delete_orphans},
+      {"POST", "/v1/check/lost", kOperators, &check_lost},
+      {"POST", "/v1/check/repairs", kOperators, &check_repairs},
+      {"POST", "/v1/check/repairs/accept", kAdministrators, &accept_repairs},
+      {"POST", "/v1/buckets/{}/accept-loss", kAdministrators, &accept_bucket_loss},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,16 +1,22 @@
-#include "admin/routes/client_keys/client_key_routes.h"
-
+// Client keys. The key itself is in the response to its creation, and is stored nowhere.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
+#include <nlohmann/json.hpp>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "base/printable.h"
 #include "block/catalog.h"
+#include "client_keys/key_store.h"
 #include "file/catalog.h"
+#include "file/client/file_client.h"
 
 namespace cairn::admin {
 namespace {
@@ -63,23 +69,12 @@ json key_resources_json(const std::vector<client_keys::Resource>& resources) {
   return names;
 }
 
-}  // namespace
-
-std::vector<Route> ClientKeyRoutes::routes() {
-  return {
-      {"GET", "/v1/client-keys", kAdministrators, handler(&ClientKeyRoutes::list_keys), Input::page},
-      {"POST", "/v1/client-keys", kAdministrators, handler(&ClientKeyRoutes::create_key, 201), Input::body},
-      {"DELETE", "/v1/client-keys/{}", kAdministrators, handler(&ClientKeyRoutes::remove_key)},
-      {"POST", "/v1/client-keys/{}/resume", kAdministrators, handler(&ClientKeyRoutes::resume_key)},
-  };
+Result<client_keys::KeyStore> client_key_store(const Call& call) {
+  if (call.api.files == nullptr) return Error(Errc::unsupported, "this node has no client keys");
+  return client_keys::KeyStore(call.api.files->loop(), call.api.files->client(), call.client_context());
 }
 
-Result<client_keys::KeyStore> ClientKeyRoutes::store_for(const Call& call) const {
-  if (files_ == nullptr) return Error(Errc::unsupported, "this node has no client keys");
-  return client_keys::KeyStore(files_->loop(), files_->client(), call.client_context());
-}
-
-json ClientKeyRoutes::key_json(const client_keys::KeyRecord& key, const client_keys::KeyStore& store) const {
+json client_key_json(const Call& call, const client_keys::KeyRecord& key, const client_keys::KeyStore& store) {
   constexpr std::array kStateNames{"active", "expired", "suspended"};
   return {{"name", key.name},
           {"file_systems", key_resources_json(key.file_systems)},
@@ -87,15 +82,15 @@ json ClientKeyRoutes::key_json(const client_keys::KeyRecord& key, const client_k
           {"read_only", key.read_only},
           {"created_unix_ns", key.created_unix_ns},
           {"expires_unix_ns", key.expires_unix_ns == 0 ? json() : json(key.expires_unix_ns)},
-          {"state", kStateNames.at(std::to_underlying(key.state(wall_clock_.unix_ns(), store.last_loss())))}};
+          {"state", kStateNames.at(std::to_underlying(key.state(call.api.wall_clock.unix_ns(), store.last_loss())))}};
 }
 
-Task<Result<void>> ClientKeyRoutes::find_ids(client_keys::KeyRecord& key, const Call& call) {
+Task<Result<void>> find_resource_ids(client_keys::KeyRecord& key, const Call& call) {
   for (client_keys::Resource& file_system : key.file_systems) {
-    CO_TRY(const auto found, co_await file::Catalog(*files_).find(file_system.name, call.client_context()));
+    CO_TRY(const auto found, co_await file::Catalog(*call.api.files).find(file_system.name, call.client_context()));
     file_system.id = found.id;
   }
-  client::Client& client = files_->client();
+  client::Client& client = call.api.files->client();
   for (client_keys::Resource& volume : key.volumes) {
     const std::string record = block::VolumeRecord{.name = volume.name}.key();
     CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), record, call.client_context()));
@@ -108,38 +103,49 @@ Task<Result<void>> ClientKeyRoutes::find_ids(client_keys::KeyRecord& key, const 
   co_return Result<void>{};
 }
 
-JsonTask ClientKeyRoutes::list_keys(const Call& call) {
+JsonTask list_client_keys(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(auto store, store_for(call));
+  CO_TRY(auto store, client_key_store(call));
   CO_TRY(const auto keys, co_await store.list());
   json list = json::array();
   for (const client_keys::KeyRecord& key : keys) {
-    if (page.take(key.name)) list.push_back(key_json(key, store));
+    if (page.take(key.name)) list.push_back(client_key_json(call, key, store));
   }
   co_return page.answer("client_keys", std::move(list));
 }
 
-JsonTask ClientKeyRoutes::create_key(const Call& call) {
-  CO_TRY(auto key, requested_client_key(call.request, wall_clock_.unix_ns()));
-  CO_TRY(auto store, store_for(call));
-  CO_TRY(co_await find_ids(key, call));
+JsonTask create_client_key(const Call& call) {
+  CO_TRY(auto key, requested_client_key(call.request, call.api.wall_clock.unix_ns()));
+  CO_TRY(auto store, client_key_store(call));
+  CO_TRY(co_await find_resource_ids(key, call));
   const srpc::ClientKey secret = key.generate(call.secrets);
   CO_TRY(const auto stored, co_await store.add(key));
-  json answer = key_json(stored, store);
+  json answer = client_key_json(call, stored, store);
   answer["key"] = secret.text();
   co_return answer;
 }
 
-JsonTask ClientKeyRoutes::resume_key(const Call& call) {
-  CO_TRY(auto store, store_for(call));
+JsonTask resume_client_key(const Call& call) {
+  CO_TRY(auto store, client_key_store(call));
   CO_TRY(const auto key, co_await store.resume(call.name));
-  co_return key_json(key, store);
+  co_return client_key_json(call, key, store);
 }
 
-JsonTask ClientKeyRoutes::remove_key(const Call& call) {
-  CO_TRY(auto store, store_for(call));
+JsonTask remove_client_key(const Call& call) {
+  CO_TRY(auto store, client_key_store(call));
   CO_TRY(const bool drained, co_await store.revoke(call.name));
   co_return json{{"deleted", call.name}, {"drained", drained}};
+}
+
+}  // namespace
+
+std::vector<Route> client_key_routes() {
+  return {
+      {"GET", "/v1/client-keys", kAdministrators, &list_client_keys, Input::page},
+      {"POST", "/v1/client-keys", kAdministrators, {&create_client_key, 201}, Input::body},
+      {"DELETE", "/v1/client-keys/{}", kAdministrators, &remove_client_key},
+      {"POST", "/v1/client-keys/{}/resume", kAdministrators, &resume_client_key},
+  };
 }
 
 }  // namespace cairn::admin

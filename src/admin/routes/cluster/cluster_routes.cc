@@ -2,11 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <vector>
+#include "admin/message.h"
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "base/units.h"
 #include "cluster/maintenance.h"
+#include "reactor/task.h"
 #include "upgrade/formats.h"
 
 namespace cairn::admin {
@@ -107,6 +112,98 @@ Response token_response(const Result<cluster::IssuedToken>& token, int status) {
                        status);
 }
 
+Task<Response> show_health(const Call& call) {
+  co_return json_response(health_json(co_await call.api.node.cluster().health()));
+}
+
+Task<Response> list_nodes(const Call& call) {
+  const cluster::Health health = co_await call.api.node.cluster().health();
+  co_return json_response({{"nodes", nodes_of(health)}});
+}
+
+Task<Response> init_cluster(const Call& call) {
+  const auto wanted = init_request(call.request);
+  if (!wanted) co_return error_response(wanted.error());
+  const auto formed = co_await call.api.node.cluster().init(wanted->replicas, wanted->trusted_network);
+  if (!formed) co_return error_response(formed.error());
+  co_return token_response(call.api.node.cluster().token(seconds(kDefaultTokenSeconds)), 201);
+}
+
+Task<Response> issue_join_token(const Call& call) {
+  const auto valid = sole_number(call.request, "valid_seconds", kDefaultTokenSeconds, 1, kMaxTokenSeconds);
+  if (!valid) co_return error_response(valid.error());
+  co_return token_response(call.api.node.cluster().token(seconds(static_cast<int64_t>(*valid))), 200);
+}
+
+Task<Response> restore_cluster(const Call& call) {
+  if (const auto body = parse_body(call.request, {}); !body) co_return error_response(body.error());
+  const auto restored = co_await call.api.node.cluster().restore();
+  if (!restored) co_return error_response(restored.error());
+  co_return json_response(health_json(co_await call.api.node.cluster().health()));
+}
+
+Task<Response> upgrade_cluster(const Call& call) {
+  const auto body = parse_body(call.request, {"force"});
+  if (!body) co_return error_response(body.error());
+  const auto force = flag_member(*body, "force");
+  if (!force) co_return error_response(force.error());
+  const auto before = co_await call.api.node.cluster().upgrade(*force);
+  if (!before) co_return error_response(before.error());
+  co_return json_response({{"format", upgrade::kLatestFormat}, {"previous_format", *before}});
+}
+
+Task<Response> limit_rebuild(const Call& call) {
+  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB, &rate_member);
+  if (!rate) co_return error_response(rate.error());
+  if (*rate != 0 && *rate < kMinRebuildRate) {
+    co_return error_response(
+        Error(Errc::invalid_argument, fmt::format("the rate must be at least {} per second, or 0 for automatic",
+                                                  format_size_exact(kMinRebuildRate))));
+  }
+  const auto set = co_await call.api.node.cluster().set_rebuild_rate(*rate);
+  if (!set) co_return error_response(set.error());
+  co_return json_response({{"bytes_per_second", *rate}});
+}
+
+Task<Response> drain_node(const Call& call) {
+  const auto body = parse_body(call.request, {"stop"});
+  if (!body) co_return error_response(body.error());
+  const auto stop = flag_member(*body, "stop");
+  if (!stop) co_return error_response(stop.error());
+  const auto node =
+      co_await call.api.node.cluster().depart(call.name, *stop ? cluster::Departure::stay : cluster::Departure::drain);
+  if (!node) co_return error_response(node.error());
+  co_return json_response({{"id", node->node.to_string()}, {"draining", !*stop}});
+}
+
+Task<Response> maintain_node(const Call& call) {
+  const auto length = maintenance_length(call.request);
+  if (!length) co_return error_response(length.error());
+  const bool begins = *length > Duration{};
+  control::NodeEntry node;
+  const auto prepare = [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
+    TRY(node, cluster::find_node(survey.map, call.name));
+    if (begins) return cluster::begin_maintenance(survey, node, *length);
+    return cluster::end_maintenance(node.id);
+  };
+  const auto changed = co_await call.api.node.cluster().reconfigure(prepare);
+  if (!changed) co_return error_response(changed.error());
+  co_return json_response(
+      {{"id", node.id.to_string()}, {"maintenance", begins}, {"maintenance_seconds", whole_seconds(*length)}});
+}
+
+Task<Response> remove_node(const Call& call) {
+  const bool names_lost = call.request.query.starts_with("lost");
+  const auto gone = flag_parameter(call.request, names_lost ? "lost" : "dead");
+  if (!gone) co_return error_response(gone.error());
+  using cluster::Departure;
+  const Departure how = !*gone ? Departure::remove : names_lost ? Departure::remove_lost : Departure::remove_dead;
+  const auto node = co_await call.api.node.cluster().depart(call.name, how);
+  if (!node) co_return error_response(node.error());
+  co_return json_response({{"id", node->node.to_string()}, {"removing", true}, {"lost_groups", node->lost_groups}},
+                          202);
+}
+
 }  // namespace
 
 json health_json(const cluster::Health& health) {
@@ -142,112 +239,20 @@ json health_json(const cluster::Health& health) {
           {"nodes", nodes_of(health)}};
 }
 
-std::vector<Route> ClusterRoutes::routes() {
+std::vector<Route> cluster_routes() {
   return {
-      {"GET", "/v1/health", kViewers, handler(&ClusterRoutes::health), Input::none, Trait::monitor},
+      {"GET", "/v1/health", kViewers, &show_health, Input::none, Trait::monitor},
       // A join token leads to all secrets of the cluster.
-      {"POST", "/v1/cluster/init", kAdministrators, handler(&ClusterRoutes::init_cluster), Input::body},
-      {"POST", "/v1/cluster/token", kAdministrators, handler(&ClusterRoutes::issue_token), Input::body},
-      {"POST", "/v1/cluster/restore", kAdministrators, handler(&ClusterRoutes::restore_cluster)},
-      {"POST", "/v1/cluster/upgrade", kAdministrators, handler(&ClusterRoutes::upgrade_cluster), Input::body},
-      {"POST", "/v1/cluster/rebuild-rate", kOperators, handler(&ClusterRoutes::limit_rebuild), Input::body},
-      {"GET", "/v1/nodes", kViewers, handler(&ClusterRoutes::list_nodes), Input::none, Trait::monitor},
-      {"POST", "/v1/nodes/{}/drain", kOperators, handler(&ClusterRoutes::drain_node), Input::body},
-      {"POST", "/v1/nodes/{}/maintenance", kOperators, handler(&ClusterRoutes::maintain_node), Input::body},
-      {"DELETE", "/v1/nodes/{}", kAdministrators, handler(&ClusterRoutes::remove_node), Input::query},
+      {"POST", "/v1/cluster/init", kAdministrators, &init_cluster, Input::body},
+      {"POST", "/v1/cluster/token", kAdministrators, &issue_join_token, Input::body},
+      {"POST", "/v1/cluster/restore", kAdministrators, &restore_cluster},
+      {"POST", "/v1/cluster/upgrade", kAdministrators, &upgrade_cluster, Input::body},
+      {"POST", "/v1/cluster/rebuild-rate", kOperators, &limit_rebuild, Input::body},
+      {"GET", "/v1/nodes", kViewers, &list_nodes, Input::none, Trait::monitor},
+      {"POST", "/v1/nodes/{}/drain", kOperators, &drain_node, Input::body},
+      {"POST", "/v1/nodes/{}/maintenance", kOperators, &maintain_node, Input::body},
+      {"DELETE", "/v1/nodes/{}", kAdministrators, &remove_node, Input::query},
   };
-}
-
-Task<Response> ClusterRoutes::health(const Call& /*call*/) {
-  co_return json_response(health_json(co_await node_.cluster().health()));
-}
-
-Task<Response> ClusterRoutes::list_nodes(const Call& /*call*/) {
-  const cluster::Health health = co_await node_.cluster().health();
-  co_return json_response({{"nodes", nodes_of(health)}});
-}
-
-Task<Response> ClusterRoutes::init_cluster(const Call& call) {
-  const auto wanted = init_request(call.request);
-  if (!wanted) co_return error_response(wanted.error());
-  const auto formed = co_await node_.cluster().init(wanted->replicas, wanted->trusted_network);
-  if (!formed) co_return error_response(formed.error());
-  co_return token_response(node_.cluster().token(seconds(kDefaultTokenSeconds)), 201);
-}
-
-Task<Response> ClusterRoutes::issue_token(const Call& call) {
-  const auto valid = sole_number(call.request, "valid_seconds", kDefaultTokenSeconds, 1, kMaxTokenSeconds);
-  if (!valid) co_return error_response(valid.error());
-  co_return token_response(node_.cluster().token(seconds(static_cast<int64_t>(*valid))), 200);
-}
-
-Task<Response> ClusterRoutes::restore_cluster(const Call& call) {
-  if (const auto body = parse_body(call.request, {}); !body) co_return error_response(body.error());
-  const auto restored = co_await node_.cluster().restore();
-  if (!restored) co_return error_response(restored.error());
-  co_return json_response(health_json(co_await node_.cluster().health()));
-}
-
-Task<Response> ClusterRoutes::upgrade_cluster(const Call& call) {
-  const auto body = parse_body(call.request, {"force"});
-  if (!body) co_return error_response(body.error());
-  const auto force = flag_member(*body, "force");
-  if (!force) co_return error_response(force.error());
-  const auto before = co_await node_.cluster().upgrade(*force);
-  if (!before) co_return error_response(before.error());
-  co_return json_response({{"format", upgrade::kLatestFormat}, {"previous_format", *before}});
-}
-
-Task<Response> ClusterRoutes::limit_rebuild(const Call& call) {
-  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB, &rate_member);
-  if (!rate) co_return error_response(rate.error());
-  if (*rate != 0 && *rate < kMinRebuildRate) {
-    co_return error_response(
-        Error(Errc::invalid_argument, fmt::format("the rate must be at least {} per second, or 0 for automatic",
-                                                  format_size_exact(kMinRebuildRate))));
-  }
-  const auto set = co_await node_.cluster().set_rebuild_rate(*rate);
-  if (!set) co_return error_response(set.error());
-  co_return json_response({{"bytes_per_second", *rate}});
-}
-
-Task<Response> ClusterRoutes::drain_node(const Call& call) {
-  const auto body = parse_body(call.request, {"stop"});
-  if (!body) co_return error_response(body.error());
-  const auto stop = flag_member(*body, "stop");
-  if (!stop) co_return error_response(stop.error());
-  const auto node =
-      co_await node_.cluster().depart(call.name, *stop ? cluster::Departure::stay : cluster::Departure::drain);
-  if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->node.to_string()}, {"draining", !*stop}});
-}
-
-Task<Response> ClusterRoutes::maintain_node(const Call& call) {
-  const auto length = maintenance_length(call.request);
-  if (!length) co_return error_response(length.error());
-  const bool begins = *length > Duration{};
-  control::NodeEntry node;
-  const auto prepare = [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
-    TRY(node, cluster::find_node(survey.map, call.name));
-    if (begins) return cluster::begin_maintenance(survey, node, *length);
-    return cluster::end_maintenance(node.id);
-  };
-  const auto changed = co_await node_.cluster().reconfigure(prepare);
-  if (!changed) co_return error_response(changed.error());
-  co_return json_response(
-      {{"id", node.id.to_string()}, {"maintenance", begins}, {"maintenance_seconds", whole_seconds(*length)}});
-}
-
-Task<Response> ClusterRoutes::remove_node(const Call& call) {
-  const bool names_lost = call.request.query.starts_with("lost");
-  const auto gone = flag_parameter(call.request, names_lost ? "lost" : "dead");
-  if (!gone) co_return error_response(gone.error());
-  using cluster::Departure;
-  const Departure how = !*gone ? Departure::remove : names_lost ? Departure::remove_lost : Departure::remove_dead;
-  const auto node = co_await node_.cluster().depart(call.name, how);
-  if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->node.to_string()}, {"removing", true}, {"lost_groups", node->lost_groups}},
-                          202);
 }
 
 }  // namespace cairn::admin

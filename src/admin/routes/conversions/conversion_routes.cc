@@ -3,8 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 
 namespace cairn::admin {
@@ -49,10 +52,30 @@ json conversion_warnings(const object::BucketInfo& bucket, const std::string& fo
   return warnings;
 }
 
+JsonTask convert_bucket(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"pool"}));
+  CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
+  if (has_member(body, "pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
+  auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
+  const std::string former_pool = bucket ? (*bucket)->info.pool : "";
+  if (bucket)
+    bucket = co_await call.api.objects.convert_bucket(call.name, pool.empty() ? former_pool : pool, call.within());
+  if (!bucket && object::is_unknown_pool(bucket.error())) co_return Error(Errc::not_found, bucket.error().message());
+  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  const object::BucketInfo& info = (*bucket)->info;
+  const cluster::Health health = co_await call.api.node.cluster().health();
+  CO_TRY(json conversion, co_await conversion_json(call));
+  co_return json{{"name", info.name},
+                 {"pool", info.pool},
+                 {"index_pool", info.index_pool},
+                 {"conversion", std::move(conversion)},
+                 {"warnings", conversion_warnings(info, former_pool, health.pools)}};
+}
+
 }  // namespace
 
-JsonTask conversion_json(object::ObjectStore& objects, const Call& call) {
-  const auto found = co_await objects.conversion_of(call.name, call.within());
+JsonTask conversion_json(const Call& call) {
+  const auto found = co_await call.api.objects.conversion_of(call.name, call.within());
   if (!found) co_return naming("bucket", call.name, found.error());
   const std::optional<object::ConversionProgress>& progress = *found;
   if (!progress) co_return json();
@@ -64,29 +87,10 @@ JsonTask conversion_json(object::ObjectStore& objects, const Call& call) {
                  {"obstacle", progress->obstacle}};
 }
 
-std::vector<Route> ConversionRoutes::routes() {
+std::vector<Route> conversion_routes() {
   return {
-      {"POST", "/v1/buckets/{}/convert", kOperators, handler(&ConversionRoutes::convert_bucket), Input::body},
+      {"POST", "/v1/buckets/{}/convert", kOperators, &convert_bucket, Input::body},
   };
-}
-
-JsonTask ConversionRoutes::convert_bucket(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"pool"}));
-  CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
-  if (has_member(body, "pool") && pool.empty()) co_return Error(Errc::invalid_argument, "the pool's name is empty");
-  auto bucket = co_await objects_.find_bucket(call.name, call.within());
-  const std::string former_pool = bucket ? (*bucket)->info.pool : "";
-  if (bucket) bucket = co_await objects_.convert_bucket(call.name, pool.empty() ? former_pool : pool, call.within());
-  if (!bucket && object::is_unknown_pool(bucket.error())) co_return Error(Errc::not_found, bucket.error().message());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  const object::BucketInfo& info = (*bucket)->info;
-  const cluster::Health health = co_await node_.cluster().health();
-  CO_TRY(json conversion, co_await conversion_json(objects_, call));
-  co_return json{{"name", info.name},
-                 {"pool", info.pool},
-                 {"index_pool", info.index_pool},
-                 {"conversion", std::move(conversion)},
-                 {"warnings", conversion_warnings(info, former_pool, health.pools)}};
 }
 
 }  // namespace cairn::admin

@@ -3,9 +3,13 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <vector>
 
+#include "admin/message.h"
 #include "admin/requests/input.h"
 #include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 
@@ -26,6 +30,66 @@ json hardware_json(const DeviceHardware& hardware) {
   if (smart.wear_percent) out["wear_percent"] = *smart.wear_percent;
   if (smart.temperature_celsius) out["temperature_celsius"] = *smart.temperature_celsius;
   return out;
+}
+
+Task<Response> list_devices(const Call& call) {
+  const auto status = co_await call.api.node.status();
+  if (!status) co_return error_response(status.error());
+  json devices = json::array();
+  for (const DeviceStatus& device : status->devices) devices.push_back(to_json(device));
+  co_return json_response({{"devices", std::move(devices)}});
+}
+
+Task<Response> add_device(const Call& call) {
+  const auto body = parse_body(call.request, {"path", "format"});
+  if (!body) co_return error_response(body.error());
+  auto path = text_member(*body, "path", 4096);
+  if (!path) co_return error_response(path.error());
+  const auto format = flag_member(*body, "format");
+  if (!format) co_return error_response(format.error());
+  const auto added = co_await call.api.node.add_device(*std::move(path), *format);
+  if (!added) co_return error_response(added.error());
+  co_return json_response({{"id", added->id.to_string()}, {"shards", added->shards}, {"warning", added->warning}}, 201);
+}
+
+Task<Response> drain_device(const Call& call) {
+  const auto id = parse_device_id(call.name);
+  if (!id) co_return error_response(id.error());
+  const auto body = parse_body(call.request, {"stop"});
+  if (!body) co_return error_response(body.error());
+  const auto stop = flag_member(*body, "stop");
+  if (!stop) co_return error_response(stop.error());
+  const auto done = co_await call.api.node.drain_device(*id, !*stop);
+  if (!done) co_return error_response(done.error());
+  co_return json_response({{"draining", !*stop}});
+}
+
+Task<Response> check_device(const Call& call) {
+  const auto id = parse_device_id(call.name);
+  if (!id) co_return error_response(id.error());
+  const auto check = co_await call.api.node.check_device(*id);
+  if (!check) co_return error_response(check.error());
+  co_return json_response({{"id", check->id.to_string()},
+                           {"path", check->path},
+                           {"read_us", check->read_us},
+                           {"flushed_write_us", check->flushed_write_us},
+                           {"slowest_us", check->slowest_us},
+                           {"problems", check->problems},
+                           {"faulty", check->problems.size() > check->latency_problems}});
+}
+
+Task<Response> remove_device(const Call& call) {
+  const auto id = parse_device_id(call.name);
+  if (!id) co_return error_response(id.error());
+  const auto lost = flag_parameter(call.request, "lost");
+  if (!lost) co_return error_response(lost.error());
+  const auto removed = co_await call.api.node.remove_device(*id, *lost);
+  if (!removed) co_return error_response(removed.error());
+  co_return json_response({{"removed", id->to_string()},
+                           {"blank", removed->blank},
+                           {"lost_groups", removed->lost_groups},
+                           {"erased", removed->erasure == DeviceErasure::done},
+                           {"erasing", removed->erasure == DeviceErasure::running}});
 }
 
 }  // namespace
@@ -90,75 +154,15 @@ json to_json(const DeviceStatus& device) {
   return out;
 }
 
-std::vector<Route> DeviceRoutes::routes() {
+std::vector<Route> device_routes() {
   return {
-      {"GET", "/v1/devices", kViewers, handler(&DeviceRoutes::list_devices)},
+      {"GET", "/v1/devices", kViewers, &list_devices},
       // A device gets the admin token and the cluster key, so whoever chooses its path can read them.
-      {"POST", "/v1/devices", kAdministrators, handler(&DeviceRoutes::add_device), Input::body},
-      {"DELETE", "/v1/devices/{}", kAdministrators, handler(&DeviceRoutes::remove_device), Input::query},
-      {"POST", "/v1/devices/{}/drain", kOperators, handler(&DeviceRoutes::drain_device), Input::body},
-      {"POST", "/v1/devices/{}/check", kOperators, handler(&DeviceRoutes::check_device)},
+      {"POST", "/v1/devices", kAdministrators, &add_device, Input::body},
+      {"DELETE", "/v1/devices/{}", kAdministrators, &remove_device, Input::query},
+      {"POST", "/v1/devices/{}/drain", kOperators, &drain_device, Input::body},
+      {"POST", "/v1/devices/{}/check", kOperators, &check_device},
   };
-}
-
-Task<Response> DeviceRoutes::list_devices(const Call& /*call*/) {
-  const auto status = co_await node_.status();
-  if (!status) co_return error_response(status.error());
-  json devices = json::array();
-  for (const DeviceStatus& device : status->devices) devices.push_back(to_json(device));
-  co_return json_response({{"devices", std::move(devices)}});
-}
-
-Task<Response> DeviceRoutes::add_device(const Call& call) {
-  const auto body = parse_body(call.request, {"path", "format"});
-  if (!body) co_return error_response(body.error());
-  auto path = text_member(*body, "path", 4096);
-  if (!path) co_return error_response(path.error());
-  const auto format = flag_member(*body, "format");
-  if (!format) co_return error_response(format.error());
-  const auto added = co_await node_.add_device(*std::move(path), *format);
-  if (!added) co_return error_response(added.error());
-  co_return json_response({{"id", added->id.to_string()}, {"shards", added->shards}, {"warning", added->warning}}, 201);
-}
-
-Task<Response> DeviceRoutes::drain_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto body = parse_body(call.request, {"stop"});
-  if (!body) co_return error_response(body.error());
-  const auto stop = flag_member(*body, "stop");
-  if (!stop) co_return error_response(stop.error());
-  const auto done = co_await node_.drain_device(*id, !*stop);
-  if (!done) co_return error_response(done.error());
-  co_return json_response({{"draining", !*stop}});
-}
-
-Task<Response> DeviceRoutes::check_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto check = co_await node_.check_device(*id);
-  if (!check) co_return error_response(check.error());
-  co_return json_response({{"id", check->id.to_string()},
-                           {"path", check->path},
-                           {"read_us", check->read_us},
-                           {"flushed_write_us", check->flushed_write_us},
-                           {"slowest_us", check->slowest_us},
-                           {"problems", check->problems},
-                           {"faulty", check->problems.size() > check->latency_problems}});
-}
-
-Task<Response> DeviceRoutes::remove_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto lost = flag_parameter(call.request, "lost");
-  if (!lost) co_return error_response(lost.error());
-  const auto removed = co_await node_.remove_device(*id, *lost);
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"removed", id->to_string()},
-                           {"blank", removed->blank},
-                           {"lost_groups", removed->lost_groups},
-                           {"erased", removed->erasure == DeviceErasure::done},
-                           {"erasing", removed->erasure == DeviceErasure::running}});
 }
 
 }  // namespace cairn::admin

@@ -1,12 +1,16 @@
-#include "admin/routes/file_salvage/file_salvage_routes.h"
-
+// The salvage of files that lack chunks after a loss.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
+#include "base/rng.h"
+#include "file/client/file_client.h"
 #include "file/salvage/salvage_plan.h"
 #include "file/salvage/salvage_writer.h"
 
@@ -40,28 +44,20 @@ Result<file::LostFiles::Window> salvage_window(const json& body) {
   return file::LostFiles::Window{skip, limit};
 }
 
-}  // namespace
-
-std::vector<Route> FileSalvageRoutes::routes() {
-  return {
-      {"POST", "/v1/file-systems/{}/salvage", kAdministrators, handler(&FileSalvageRoutes::salvage_files), Input::body},
-  };
-}
-
-JsonTask FileSalvageRoutes::salvage_files(const Call& call) {
+JsonTask salvage_files(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"destination", "pool", "skip", "limit"}));
   CO_TRY(const std::string destination, text_member(body, "destination", kMaxNameBytes));
   CO_TRY(std::string pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(const auto window, salvage_window(body));
-  if (files_ == nullptr) co_return Error(Errc::unsupported, "this process can't do that; ask a storage node");
-  CO_TRY(const file::FileSystem source, co_await file::Catalog(*files_).find(call.name, call.client_context()));
+  if (call.api.files == nullptr) co_return Error(Errc::unsupported, "this process can't do that; ask a storage node");
+  CO_TRY(const file::FileSystem source, co_await file::Catalog(*call.api.files).find(call.name, call.client_context()));
   if (pool.empty()) pool = source.pool;
-  CO_TRY(file::SalvagePlan plan, co_await file::SalvagePlan::make(*files_, source, window, call.cancel));
+  CO_TRY(file::SalvagePlan plan, co_await file::SalvagePlan::make(*call.api.files, source, window, call.cancel));
   const auto copies = std::ranges::count_if(plan.files, &file::DamagedFile::has_survivors);
   const bool writes = !destination.empty() && copies > 0;
   if (writes) {
-    file::SalvageWriter writer(*files_, plan, call.cancel);
-    CO_TRY(co_await writer.run(destination, pool, rng_));
+    file::SalvageWriter writer(*call.api.files, plan, call.cancel);
+    CO_TRY(co_await writer.run(destination, pool, call.api.rng));
   }
   json files = json::array();
   for (const file::DamagedFile& damaged : plan.files) files.push_back(damaged_file_json(damaged));
@@ -70,6 +66,14 @@ JsonTask FileSalvageRoutes::salvage_files(const Call& call) {
                  {"bytes", plan.bytes()},
                  {"remaining", plan.remaining},
                  {"files", std::move(files)}};
+}
+
+}  // namespace
+
+std::vector<Route> file_salvage_routes() {
+  return {
+      {"POST", "/v1/file-systems/{}/salvage", kAdministrators, &salvage_files, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

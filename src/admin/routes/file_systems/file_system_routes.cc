@@ -1,12 +1,18 @@
-#include "admin/routes/file_systems/file_system_routes.h"
-
+// File systems, with their quotas, exports and snapshots.
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/labels.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
+#include "admin/routes/shares/share_store.h"
+#include "base/rng.h"
 #include "file/catalog.h"
+#include "file/client/file_client.h"
 #include "file/copy/snapshot_copy.h"
 #include "file/snapshots/stored_records.h"
 
@@ -75,51 +81,29 @@ std::string_view file_system_difference(const file::FileSystem& found, const fil
   return includes_labels(found.labels, labels) ? "" : "other labels";
 }
 
-}  // namespace
-
-std::vector<Route> FileSystemRoutes::routes() {
-  return {
-      {"GET", "/v1/file-systems", kAllRoles, handler(&FileSystemRoutes::list_file_systems), Input::page},
-      {"POST", "/v1/file-systems", kProvisioners, handler(&FileSystemRoutes::create_file_system, 201), Input::body},
-      {"GET", "/v1/file-systems/{}", kAllRoles, handler(&FileSystemRoutes::show_file_system)},
-      {"DELETE", "/v1/file-systems/{}", kProvisioners, handler(&FileSystemRoutes::delete_file_system), Input::query},
-      {"POST", "/v1/file-systems/{}/update", kProvisioners, handler(&FileSystemRoutes::update_file_system),
-       Input::body},
-      {"POST", "/v1/file-systems/{}/quota", kProvisioners, handler(&FileSystemRoutes::set_file_system_quota),
-       Input::body},
-      {"POST", "/v1/file-systems/{}/allow", kProvisioners, handler(&FileSystemRoutes::allow_network), Input::body},
-      {"POST", "/v1/file-systems/{}/revoke", kProvisioners, handler(&FileSystemRoutes::revoke_network), Input::body},
-      {"POST", "/v1/file-systems/{}/snapshots", kProvisioners, handler(&FileSystemRoutes::create_file_snapshot, 201),
-       Input::body},
-      {"DELETE", "/v1/file-systems/{}/snapshots", kProvisioners, handler(&FileSystemRoutes::delete_file_snapshot),
-       Input::query},
-      {"POST", "/v1/file-systems/{}/copy", kProvisioners, handler(&FileSystemRoutes::copy_file_snapshot), Input::body},
-  };
-}
-
-file::Catalog FileSystemRoutes::catalog() { return file::Catalog(*files_); }
+file::Catalog file_catalog(const Call& call) { return file::Catalog(*call.api.files); }
 
 // With this node's NFS address, or null if it serves none.
-JsonTask FileSystemRoutes::with_nfs_address(Result<file::FileSystem> found) {
+JsonTask with_nfs_address(const Call& call, Result<file::FileSystem> found) {
   CO_TRY(const file::FileSystem file_system, std::move(found));
   json answer = file_system_json(file_system);
-  const std::string address = nfs_address_();
+  const std::string address = call.api.nfs_address();
   answer["nfs"] = address.empty() ? json() : json(address);
   co_return answer;
 }
 
-JsonTask FileSystemRoutes::list_file_systems(const Call& call) {
+JsonTask list_file_systems(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request, {"label"}));
   const auto selects = [&page](const std::string& name, const ResourceLabels& labels) {
     return page.has_labels(labels) && page.take(name);
   };
-  CO_TRY(const auto all, co_await catalog().list(call.client_context(), selects));
+  CO_TRY(const auto all, co_await file_catalog(call).list(call.client_context(), selects));
   json list = json::array();
   for (const file::FileSystem& file_system : all) list.push_back(file_system_json(file_system));
   co_return page.answer("file_systems", std::move(list));
 }
 
-JsonTask FileSystemRoutes::create_file_system(const Call& call) {
+JsonTask create_file_system(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "bytes", "files", "pool", "labels", "idempotent"}));
   CO_TRY(const std::string pool, text_member(body, "pool", kMaxNameBytes));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
@@ -127,51 +111,53 @@ JsonTask FileSystemRoutes::create_file_system(const Call& call) {
   CO_TRY(check_leaves_copy_labels(body));
   CO_TRY(const ResourceLabels labels, revise_labels({}, body));
   CO_TRY(const bool idempotent, flag_member(body, "idempotent"));
-  auto created = co_await catalog().create(name, quota, rng_, call.client_context(), pool, labels);
+  auto created = co_await file_catalog(call).create(name, quota, call.api.rng, call.client_context(), pool, labels);
   if (idempotent && created.code() == Errc::already_exists) {
-    CO_TRY(created, co_await catalog().find(name, call.client_context()));
+    CO_TRY(created, co_await file_catalog(call).find(name, call.client_context()));
     if (const auto difference = file_system_difference(*created, quota, pool, labels); !difference.empty())
       co_return exists_with("file system", name, difference);
     call.found_existing = true;
   }
-  co_return co_await with_nfs_address(std::move(created));
+  co_return co_await with_nfs_address(call, std::move(created));
 }
 
-JsonTask FileSystemRoutes::update_file_system(const Call& call) {
+JsonTask update_file_system(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"labels"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels'");
   CO_TRY(check_leaves_copy_labels(body));
   const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
-  co_return co_await with_nfs_address(co_await catalog().set_labels(call.name, revise, call.client_context()));
+  co_return co_await with_nfs_address(call,
+                                      co_await file_catalog(call).set_labels(call.name, revise, call.client_context()));
 }
 
-JsonTask FileSystemRoutes::show_file_system(const Call& call) {
-  CO_TRY(const file::FileSystem found, co_await catalog().find(call.name, call.client_context()));
-  CO_TRY(json answer, co_await with_nfs_address(found));
+JsonTask show_file_system(const Call& call) {
+  CO_TRY(const file::FileSystem found, co_await file_catalog(call).find(call.name, call.client_context()));
+  CO_TRY(json answer, co_await with_nfs_address(call, found));
   const auto& snapshots = found.config.snapshots;
   if (snapshots.empty()) co_return answer;
   // The labels cost a scan, so the other routes leave them out.
-  CO_TRY(auto labels,
-         co_await file::read_snapshot_labels(file::stored_records(files_->client(), found.id, call.client_context())));
+  CO_TRY(auto labels, co_await file::read_snapshot_labels(
+                          file::stored_records(call.api.files->client(), found.id, call.client_context())));
   for (size_t i = 0; i < snapshots.size(); ++i) add_labels(answer["snapshots"][i], labels[snapshots[i].number]);
   co_return answer;
 }
 
-JsonTask FileSystemRoutes::delete_file_system(const Call& call) {
+JsonTask delete_file_system(const Call& call) {
   CO_TRY(const bool force, flag_parameter(call.request, "force"));
-  CO_TRY(co_await shares_.check_has_no_shares(call.name));
-  CO_TRY(co_await catalog().remove(call.name, force, call.client_context()));
+  CO_TRY(co_await ShareStore(call).check_has_no_shares(call.name));
+  CO_TRY(co_await file_catalog(call).remove(call.name, force, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
-JsonTask FileSystemRoutes::set_file_system_quota(const Call& call) {
+JsonTask set_file_system_quota(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"bytes", "files"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'bytes', 'files' or both; 0 removes a limit");
   CO_TRY(const file::op::SetQuota quota, quota_members(body));
-  co_return co_await with_nfs_address(co_await catalog().set_quota(call.name, quota, call.client_context()));
+  co_return co_await with_nfs_address(call,
+                                      co_await file_catalog(call).set_quota(call.name, quota, call.client_context()));
 }
 
-JsonTask FileSystemRoutes::allow_network(const Call& call) {
+JsonTask allow_network(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"network", "read_only", "root_squash", "privileged_ports", "server_groups"}));
   file::op::SetExport change;
@@ -181,29 +167,30 @@ JsonTask FileSystemRoutes::allow_network(const Call& call) {
   CO_TRY(change.privileged_ports, optional_flag_member(body, "privileged_ports"));
   CO_TRY(const std::optional<bool> server_groups, optional_flag_member(body, "server_groups"));
   co_return co_await with_nfs_address(
-      co_await catalog().set_export(call.name, change, call.client_context(), server_groups));
+      call, co_await file_catalog(call).set_export(call.name, change, call.client_context(), server_groups));
 }
 
-JsonTask FileSystemRoutes::revoke_network(const Call& call) {
+JsonTask revoke_network(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"network"}));
   file::op::SetExport change{.remove = true};
   CO_TRY(change.network, text_member(body, "network", kMaxNameBytes));
-  co_return co_await with_nfs_address(co_await catalog().set_export(call.name, change, call.client_context()));
+  co_return co_await with_nfs_address(call,
+                                      co_await file_catalog(call).set_export(call.name, change, call.client_context()));
 }
 
-JsonTask FileSystemRoutes::create_file_snapshot(const Call& call) {
+JsonTask create_file_snapshot(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "idempotent"}));
   CO_TRY(std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const bool idempotent, flag_member(body, "idempotent"));
-  auto created = co_await catalog().create_snapshot(call.name, std::move(name), call.client_context());
+  auto created = co_await file_catalog(call).create_snapshot(call.name, std::move(name), call.client_context());
   if (idempotent && created.code() == Errc::already_exists) {
-    created = co_await catalog().find(call.name, call.client_context());
+    created = co_await file_catalog(call).find(call.name, call.client_context());
     call.found_existing = true;
   }
-  co_return co_await with_nfs_address(std::move(created));
+  co_return co_await with_nfs_address(call, std::move(created));
 }
 
-JsonTask FileSystemRoutes::copy_file_snapshot(const Call& call) {
+JsonTask copy_file_snapshot(const Call& call) {
   constexpr uint64_t kMaxWorkMs = 5000;
   CO_TRY(const json body, parse_body(call.request, {"source", "work_ms"}));
   CO_TRY(const std::string source, text_member(body, "source", kMaxNameBytes));
@@ -215,16 +202,34 @@ JsonTask FileSystemRoutes::copy_file_snapshot(const Call& call) {
                                 .snapshot = source.substr(at + 1),
                                 .destination = call.name,
                                 .work_time = milliseconds(static_cast<int64_t>(work_ms))};
-  CO_TRY(const bool complete, co_await file::continue_copy(*files_, copy, call.client_context()));
-  CO_TRY(const file::FileSystem found, co_await catalog().find(call.name, call.client_context()));
+  CO_TRY(const bool complete, co_await file::continue_copy(*call.api.files, copy, call.client_context()));
+  CO_TRY(const file::FileSystem found, co_await file_catalog(call).find(call.name, call.client_context()));
   co_return json{{"complete", complete}, {"bytes", found.usage.bytes}, {"files", found.usage.files}};
 }
 
-JsonTask FileSystemRoutes::delete_file_snapshot(const Call& call) {
+JsonTask delete_file_snapshot(const Call& call) {
   CO_TRY(std::string name, text_parameter(call.request, "name"));
   if (name.empty()) co_return Error(Errc::invalid_argument, "give the snapshot's name as the query parameter 'name'");
   co_return co_await with_nfs_address(
-      co_await catalog().remove_snapshot(call.name, std::move(name), call.client_context()));
+      call, co_await file_catalog(call).remove_snapshot(call.name, std::move(name), call.client_context()));
+}
+
+}  // namespace
+
+std::vector<Route> file_system_routes() {
+  return {
+      {"GET", "/v1/file-systems", kAllRoles, &list_file_systems, Input::page},
+      {"POST", "/v1/file-systems", kProvisioners, {&create_file_system, 201}, Input::body},
+      {"GET", "/v1/file-systems/{}", kAllRoles, &show_file_system},
+      {"DELETE", "/v1/file-systems/{}", kProvisioners, &delete_file_system, Input::query},
+      {"POST", "/v1/file-systems/{}/update", kProvisioners, &update_file_system, Input::body},
+      {"POST", "/v1/file-systems/{}/quota", kProvisioners, &set_file_system_quota, Input::body},
+      {"POST", "/v1/file-systems/{}/allow", kProvisioners, &allow_network, Input::body},
+      {"POST", "/v1/file-systems/{}/revoke", kProvisioners, &revoke_network, Input::body},
+      {"POST", "/v1/file-systems/{}/snapshots", kProvisioners, {&create_file_snapshot, 201}, Input::body},
+      {"DELETE", "/v1/file-systems/{}/snapshots", kProvisioners, &delete_file_snapshot, Input::query},
+      {"POST", "/v1/file-systems/{}/copy", kProvisioners, &copy_file_snapshot, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

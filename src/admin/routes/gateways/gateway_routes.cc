@@ -1,28 +1,25 @@
-#include "admin/routes/gateways/gateway_routes.h"
-
+// Gateways: the processes by which hosts reach volumes, the node itself included.
 #include <fmt/format.h>
 
 #include <charconv>
+#include <vector>
 
+#include "admin/message.h"
+#include "admin/node_view.h"
 #include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
+#include "admin/volume_forwarder.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
+namespace {
 
-using nlohmann::json;
-
-std::vector<Route> GatewayRoutes::routes() {
-  return {
-      {"GET", "/v1/gateways", kAllRoles, handler(&GatewayRoutes::list_gateways), Input::none, Trait::volumes},
-      {"DELETE", "/v1/gateways/{}", kOperators, handler(&GatewayRoutes::delete_gateway), Input::none, Trait::volumes},
-  };
-}
-
-Task<Response> GatewayRoutes::list_gateways(const Call& call) {
-  block::VolumeManager& volumes = node_.volumes();
+Task<Response> list_gateways(const Call& call) {
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto known = co_await volumes.known_gateways(call.client_context());
   if (!known) co_return error_response(known.error());
   const block::Paths& paths = volumes.paths();
-  const VolumeForwarder* cluster = forwarder_;
+  const VolumeForwarder* cluster = call.api.forwarder;
   const auto node_name = [cluster](Id128 id) { return cluster == nullptr ? std::string() : cluster->node_name(id); };
   const block::Paths preferred = paths.of_target("default", 0);
   json list = json::array();
@@ -56,26 +53,37 @@ Task<Response> GatewayRoutes::list_gateways(const Call& call) {
   co_return json_response({{"gateways", std::move(list)}});
 }
 
-Task<Response> GatewayRoutes::delete_gateway(const Call& call) {
+Task<Response> delete_gateway(const Call& call) {
   uint16_t number = 0;
   const std::string_view text = call.name;
   const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (problem != std::errc() || end != text.data() + text.size()) {
     co_return error_response(Error(Errc::invalid_argument, "a gateway must be specified by its number"));
   }
-  const auto known = co_await node_.volumes().known_gateways(call.client_context());
+  const auto known = co_await call.api.node.volumes().known_gateways(call.client_context());
   if (!known) co_return error_response(known.error());
-  if (known->contains(number) && forwarder_ != nullptr) {
-    if (const std::string node = forwarder_->node_name(known->at(number)); !node.empty()) {
+  if (known->contains(number) && call.api.forwarder != nullptr) {
+    if (const std::string node = call.api.forwarder->node_name(known->at(number)); !node.empty()) {
       co_return error_response(
           Error(Errc::condition_failed,
                 fmt::format("gateway {} is node {}; its number is freed when the node is removed (cairn node remove)",
                             number, node)));
     }
   }
-  const auto removed = co_await node_.volumes().forget_gateway(number, call.client_context());
+  const auto removed = co_await call.api.node.volumes().forget_gateway(number, call.client_context());
   if (!removed) co_return error_response(removed.error());
   co_return json_response({{"deleted", number}});
+}
+
+}  // namespace
+
+using nlohmann::json;
+
+std::vector<Route> gateway_routes() {
+  return {
+      {"GET", "/v1/gateways", kAllRoles, &list_gateways, Input::none, Trait::volumes},
+      {"DELETE", "/v1/gateways/{}", kOperators, &delete_gateway, Input::none, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,11 +1,14 @@
-#include "admin/routes/key_server/key_server_routes.h"
-
+// The key server that wraps the master keys. No response contains its credential.
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "object/directory.h"
 #include "object/key_server_control.h"
+#include "object/object_store.h"
 
 namespace cairn::admin {
 namespace {
@@ -38,20 +41,8 @@ Result<object::TransitSettings> transit_settings_of(const json& body) {
   return settings;
 }
 
-}  // namespace
-
-std::vector<Route> KeyServerRoutes::routes() {
-  return {
-      {"GET", "/v1/kms/server", kViewers, handler(&KeyServerRoutes::show_server)},
-      {"POST", "/v1/kms/server", kAdministrators, handler(&KeyServerRoutes::set_server), Input::body},
-      {"POST", "/v1/kms/server/test", kAdministrators, handler(&KeyServerRoutes::test_server)},
-      {"POST", "/v1/kms/server/rewrap", kAdministrators, handler(&KeyServerRoutes::rewrap_keys), Input::body},
-      {"POST", "/v1/kms/server/remove", kAdministrators, handler(&KeyServerRoutes::remove_server), Input::body},
-  };
-}
-
-JsonTask KeyServerRoutes::show_server(const Call& call) {
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+JsonTask show_key_server(const Call& call) {
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   CO_TRY(const object::KeyServerStatus status, co_await server.status());
   json answer = {{"state", "none"},
                  {"keys", status.keys.size()},
@@ -68,39 +59,39 @@ JsonTask KeyServerRoutes::show_server(const Call& call) {
   co_return answer;
 }
 
-JsonTask KeyServerRoutes::show_with_token_warning(const Call& call) {
-  CO_TRY(json answer, co_await show_server(call));
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+JsonTask show_with_token_warning(const Call& call) {
+  CO_TRY(json answer, co_await show_key_server(call));
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   const std::string warning = co_await server.renew_token();
   if (!warning.empty()) answer["token_warning"] = warning;
   co_return answer;
 }
 
-JsonTask KeyServerRoutes::set_server(const Call& call) {
+JsonTask set_key_server(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"url", "namespace", "transit_mount", "transit_key", "approle_mount",
                                                     "role_id", "secret", "ca_pem", "allow_unreadable"}));
   CO_TRY(object::TransitSettings settings, transit_settings_of(body));
   CO_TRY(const bool allow_unreadable, flag_member(body, "allow_unreadable"));
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   CO_TRY(co_await server.set(std::move(settings), allow_unreadable));
   co_return co_await show_with_token_warning(call);
 }
 
-JsonTask KeyServerRoutes::test_server(const Call& call) {
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+JsonTask test_key_server(const Call& call) {
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   CO_TRY(co_await server.test());
   co_return co_await show_with_token_warning(call);
 }
 
-JsonTask KeyServerRoutes::rewrap_keys(const Call& call) {
+JsonTask rewrap_keys(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"allow_unreadable"}));
   CO_TRY(const bool allow_unreadable, flag_member(body, "allow_unreadable"));
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   CO_TRY(co_await server.rewrap(allow_unreadable));
-  co_return co_await show_server(call);
+  co_return co_await show_key_server(call);
 }
 
-JsonTask KeyServerRoutes::remove_server(const Call& call) {
+JsonTask remove_key_server(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"store_keys_unencrypted", "allow_unreadable"}));
   CO_TRY(const bool agreed, flag_member(body, "store_keys_unencrypted"));
   CO_TRY(const bool allow_unreadable, flag_member(body, "allow_unreadable"));
@@ -110,9 +101,21 @@ JsonTask KeyServerRoutes::remove_server(const Call& call) {
         "without a key server, the master keys are stored unencrypted on the devices; confirm that with "
         "--store-keys-unencrypted (store_keys_unencrypted in the API), or move them with cairn kms server set");
   }
-  object::KeyServerControl server(objects_.directory().master_keys(), call.cancel);
+  object::KeyServerControl server(call.api.objects.directory().master_keys(), call.cancel);
   CO_TRY(co_await server.remove(allow_unreadable));
-  co_return co_await show_server(call);
+  co_return co_await show_key_server(call);
+}
+
+}  // namespace
+
+std::vector<Route> key_server_routes() {
+  return {
+      {"GET", "/v1/kms/server", kViewers, &show_key_server},
+      {"POST", "/v1/kms/server", kAdministrators, &set_key_server, Input::body},
+      {"POST", "/v1/kms/server/test", kAdministrators, &test_key_server},
+      {"POST", "/v1/kms/server/rewrap", kAdministrators, &rewrap_keys, Input::body},
+      {"POST", "/v1/kms/server/remove", kAdministrators, &remove_key_server, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

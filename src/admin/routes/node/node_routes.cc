@@ -3,14 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
+#include "admin/message.h"
 #include "admin/openapi/description.h"
 #include "admin/requests/json_response.h"
 #include "admin/routes/devices/device_routes.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/pools/pool_routes.h"
 #include "admin/routes/shares/share_store.h"
 #include "base/health_codes.h"
 #include "base/units.h"
+#include "reactor/task.h"
 #include "upgrade/formats.h"
 #include "version/build_version.h"
 
@@ -203,6 +207,50 @@ json to_json(const NodeStatus& status) {
           {"links", std::move(links)}};
 }
 
+Task<Response> show_liveness(const Call& /*call*/) {
+  // Answering at all is the proof: this reactor runs.
+  co_return json_response({{"alive", true}, {"version", build_version()}});
+}
+
+Task<Response> show_readiness(const Call& call) {
+  const auto ready = call.api.node.ready();
+  if (ready) co_return json_response({{"ready", true}});
+  co_return json_response({{"ready", false}, {"reason", ready.error().message()}}, 503);
+}
+
+Task<Response> show_metrics(const Call& call) {
+  std::string text = co_await call.api.node.volumes().metrics();
+  co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
+                     .body = call.api.node.metrics() + std::move(text)};
+}
+
+Task<Response> show_openapi(const Call& /*call*/) { co_return Response{.body = std::string(openapi_description())}; }
+
+Task<Response> show_status(const Call& call) { return status_response(call.api.node); }
+
+Task<Response> show_config(const Call& call) {
+  json settings = json::array();
+  for (const auto& row : call.api.node.config()) {
+    settings.push_back({{"name", row.name},
+                        {"value", row.value},
+                        {"default", row.default_value},
+                        {"origin", row.origin},
+                        {"type", row.type},
+                        {"help", row.help}});
+  }
+  co_return json_response({{"settings", std::move(settings)}});
+}
+
+Task<Response> checkpoint_shards(const Call& call) {
+  const auto done = co_await call.api.node.checkpoint();
+  if (!done) co_return error_response(done.error());
+  co_return json_response({{"checkpointed", true}});
+}
+
+Task<Response> start_scrub(const Call& call) { return scrub_response(call.api.node, true); }
+
+Task<Response> show_scrub(const Call& call) { return scrub_response(call.api.node, false); }
+
 }  // namespace
 
 Task<Response> status_response(NodeView& node) {
@@ -236,65 +284,19 @@ Task<Response> scrub_response(NodeView& node, bool start) {
   co_return json_response(to_json(*report));
 }
 
-std::vector<Route> NodeRoutes::routes() {
+std::vector<Route> node_routes() {
   return {
-      {"GET", "/healthz", kAllRoles, handler(&NodeRoutes::healthz), Input::none, Trait::open},
-      {"GET", "/readyz", kAllRoles, handler(&NodeRoutes::readyz), Input::none, Trait::open},
-      {"GET", "/metrics", kViewers, handler(&NodeRoutes::metrics), Input::none, Trait::metrics},
-      {"GET", "/v1/openapi.json", kAllRoles, handler(&NodeRoutes::openapi)},
-      {"GET", "/v1/status", kViewers, handler(&NodeRoutes::status), Input::none, Trait::monitor},
+      {"GET", "/healthz", kAllRoles, &show_liveness, Input::none, Trait::open},
+      {"GET", "/readyz", kAllRoles, &show_readiness, Input::none, Trait::open},
+      {"GET", "/metrics", kViewers, &show_metrics, Input::none, Trait::metrics},
+      {"GET", "/v1/openapi.json", kAllRoles, &show_openapi},
+      {"GET", "/v1/status", kViewers, &show_status, Input::none, Trait::monitor},
       // A URL in a setting may contain a credential.
-      {"GET", "/v1/config", kAdministrators, handler(&NodeRoutes::config)},
-      {"POST", "/v1/checkpoint", kOperators, handler(&NodeRoutes::checkpoint)},
-      {"GET", "/v1/check/scrub", kViewers, handler(&NodeRoutes::show_scrub)},
-      {"POST", "/v1/check/scrub", kOperators, handler(&NodeRoutes::start_scrub)},
+      {"GET", "/v1/config", kAdministrators, &show_config},
+      {"POST", "/v1/checkpoint", kOperators, &checkpoint_shards},
+      {"GET", "/v1/check/scrub", kViewers, &show_scrub},
+      {"POST", "/v1/check/scrub", kOperators, &start_scrub},
   };
 }
-
-Task<Response> NodeRoutes::healthz(const Call& /*call*/) {
-  // Answering at all is the proof: this reactor runs.
-  co_return json_response({{"alive", true}, {"version", build_version()}});
-}
-
-Task<Response> NodeRoutes::readyz(const Call& /*call*/) {
-  const auto ready = node_.ready();
-  if (ready) co_return json_response({{"ready", true}});
-  co_return json_response({{"ready", false}, {"reason", ready.error().message()}}, 503);
-}
-
-Task<Response> NodeRoutes::metrics(const Call& /*call*/) {
-  std::string text = co_await node_.volumes().metrics();
-  co_return Response{.content_type = "text/plain; version=0.0.4; charset=utf-8",
-                     .body = node_.metrics() + std::move(text)};
-}
-
-Task<Response> NodeRoutes::openapi(const Call& /*call*/) {
-  co_return Response{.body = std::string(openapi_description())};
-}
-
-Task<Response> NodeRoutes::status(const Call& /*call*/) { return status_response(node_); }
-
-Task<Response> NodeRoutes::config(const Call& /*call*/) {
-  json settings = json::array();
-  for (const auto& row : node_.config()) {
-    settings.push_back({{"name", row.name},
-                        {"value", row.value},
-                        {"default", row.default_value},
-                        {"origin", row.origin},
-                        {"type", row.type},
-                        {"help", row.help}});
-  }
-  co_return json_response({{"settings", std::move(settings)}});
-}
-
-Task<Response> NodeRoutes::checkpoint(const Call& /*call*/) {
-  const auto done = co_await node_.checkpoint();
-  if (!done) co_return error_response(done.error());
-  co_return json_response({{"checkpointed", true}});
-}
-
-Task<Response> NodeRoutes::start_scrub(const Call& /*call*/) { return scrub_response(node_, true); }
-
-Task<Response> NodeRoutes::show_scrub(const Call& /*call*/) { return scrub_response(node_, false); }
 
 }  // namespace cairn::admin

@@ -1,20 +1,23 @@
-#include "admin/routes/oidc/oidc_routes.h"
-
+// OpenID Connect providers, and the tokens that users trust.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "access/pattern.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/oidc/unlinked_users.h"
 #include "base/printable.h"
 #include "oidc/diagnosis.h"
+#include "oidc/federation.h"
 #include "oidc/issuer.h"
 #include "oidc/settings.h"
 
@@ -80,24 +83,9 @@ Result<identity::Trust> parse_trust(const json& body, const identity::Catalog& c
   return trust;
 }
 
-}  // namespace
-
-std::vector<Route> OidcRoutes::routes() {
-  return {
-      {"GET", "/v1/oidc-providers", kViewers, handler(&OidcRoutes::list_providers), Input::page},
-      {"POST", "/v1/oidc-providers", kAdministrators, handler(&OidcRoutes::create_provider, 201), Input::body},
-      {"GET", "/v1/oidc-providers/{}", kViewers, handler(&OidcRoutes::show_provider)},
-      {"DELETE", "/v1/oidc-providers/{}", kAdministrators, handler(&OidcRoutes::delete_provider)},
-      {"POST", "/v1/oidc-providers/{}/update", kAdministrators, handler(&OidcRoutes::update_provider), Input::body},
-      {"POST", "/v1/oidc-providers/{}/test", kAdministrators, handler(&OidcRoutes::test_provider), Input::body},
-      {"POST", "/v1/users/{}/trust", kAdministrators, handler(&OidcRoutes::add_trust), Input::body},
-      {"POST", "/v1/users/{}/untrust", kAdministrators, handler(&OidcRoutes::remove_trust), Input::body},
-  };
-}
-
-JsonTask OidcRoutes::list_providers(const Call& call) {
+JsonTask list_providers(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   json list = json::array();
   for (const auto& [name, provider] : catalog->providers()) {
     if (provider->kind != kOidcKind || !page.take(name)) continue;
@@ -107,10 +95,10 @@ JsonTask OidcRoutes::list_providers(const Call& call) {
   co_return page.answer("providers", std::move(list));
 }
 
-JsonTask OidcRoutes::show_provider(const Call& call) {
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+JsonTask show_provider(const Call& call) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::ProviderPtr provider, catalog->find_provider(call.name, kOidcKind));
-  CO_TRY(const auto users, co_await objects_.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
   CO_TRY(json answer, oidc_provider_json(*provider));
   for (const char* list : {"groups", "users", "roles"}) answer[list] = json::array();
   for (const auto& [name, group] : catalog->groups()) {
@@ -124,13 +112,13 @@ JsonTask OidcRoutes::show_provider(const Call& call) {
   co_return answer;
 }
 
-JsonTask OidcRoutes::create_provider(const Call& call) {
+JsonTask create_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "issuer", "client_id", "client_secret", "scopes",
                                                     "name_claim", "groups_claim", "allow_anyone", "keys_url", "keys",
                                                     "ca_pem", "proxy", "suspend_after_seconds"}));
-  identity::CatalogStore& store = objects_.directory().catalog();
+  identity::CatalogStore& store = call.api.objects.directory().catalog();
   identity::Provider provider{.id = store.new_id(),
-                              .created_unix_ns = wall_clock_.unix_ns(),
+                              .created_unix_ns = call.api.wall_clock.unix_ns(),
                               .kind = kOidcKind,
                               .settings = "{}",
                               .suspend_after_seconds = kDefaultSuspendSeconds};
@@ -148,16 +136,17 @@ JsonTask OidcRoutes::create_provider(const Call& call) {
 }
 
 // Cairn knows a person by `sub`. If that changed, a disabled user would return as a new, enabled one.
-Task<Result<void>> OidcRoutes::check_new_client(const Call& call, const json& body) {
+Task<Result<void>> check_new_client(const Call& call, const json& body) {
   CO_TRY(const json shown, co_await show_provider(call));
   CO_TRY(const std::string client, text_member(body, "client_id", kMaxBodyBytes));
   if (client.empty() || shown.at("client_id") == client || shown.at("users").empty()) co_return Result<void>();
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::ProviderPtr stored, catalog->find_provider(call.name, kOidcKind));
   identity::Provider changed = *stored;
   CO_TRY(apply_oidc_settings(body, *catalog, changed));
-  if (federation_ == nullptr) co_return Error(Errc::unsupported, "this process can't call identity providers");
-  CO_TRY(const auto source, federation_->source_of(std::make_shared<const identity::Provider>(std::move(changed))));
+  if (call.api.federation == nullptr) co_return Error(Errc::unsupported, "this process can't call identity providers");
+  CO_TRY(const auto source,
+         call.api.federation->source_of(std::make_shared<const identity::Provider>(std::move(changed))));
   CO_TRY(co_await source.issuer->load());
   if (source.issuer->endpoints().has_public_subjects) co_return Result<void>();
   co_return Error(
@@ -167,7 +156,7 @@ Task<Result<void>> OidcRoutes::check_new_client(const Call& call, const json& bo
                   call.name));
 }
 
-JsonTask OidcRoutes::update_provider(const Call& call) {
+JsonTask update_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"disabled", "issuer", "client_id", "client_secret", "scopes",
                                                     "name_claim", "groups_claim", "allow_anyone", "keys_url", "keys",
                                                     "ca_pem", "proxy", "suspend_after_seconds"}));
@@ -187,10 +176,10 @@ JsonTask OidcRoutes::update_provider(const Call& call) {
     }
     return identity::Changes{.providers = {provider}};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
   CO_TRY(json answer, oidc_provider_json(provider));
   if (!has_member(body, "allow_anyone")) co_return answer;
-  CO_TRY(const size_t suspended, co_await suspend_unlinked_users(objects_, call, provider.id));
+  CO_TRY(const size_t suspended, co_await suspend_unlinked_users(call, provider.id));
   if (suspended > 0) {
     answer["warnings"].push_back(
         fmt::format("suspended {} users who are in no linked group; see 'cairn user list'", suspended));
@@ -198,7 +187,7 @@ JsonTask OidcRoutes::update_provider(const Call& call) {
   co_return answer;
 }
 
-JsonTask OidcRoutes::delete_provider(const Call& call) {
+JsonTask delete_provider(const Call& call) {
   CO_TRY(const json shown, co_await show_provider(call));
   if (!shown.at("disabled").get<bool>() && (!shown.at("users").empty() || !shown.at("roles").empty())) {
     co_return Error(
@@ -211,20 +200,20 @@ JsonTask OidcRoutes::delete_provider(const Call& call) {
     TRY(catalog.find_provider(call.name, kOidcKind));
     return identity::Changes{.removed_provider = call.name};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
-JsonTask OidcRoutes::test_provider(const Call& call) {
+JsonTask test_oidc_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"token", "redirect_uri"}));
-  oidc::Probe probe{.now_unix_ns = wall_clock_.unix_ns()};
+  oidc::Probe probe{.now_unix_ns = call.api.wall_clock.unix_ns()};
   CO_TRY(probe.token, text_member(body, "token", kMaxBodyBytes));
   CO_TRY(probe.redirect_uri, text_member(body, "redirect_uri", kMaxBodyBytes));
   if (probe.redirect_uri.empty()) probe.redirect_uri = "http://localhost/";
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::ProviderPtr provider, catalog->find_provider(call.name, kOidcKind));
-  if (federation_ == nullptr) co_return Error(Errc::unsupported, "this process can't call identity providers");
-  CO_TRY(auto source, federation_->source_of(provider));
+  if (call.api.federation == nullptr) co_return Error(Errc::unsupported, "this process can't call identity providers");
+  CO_TRY(auto source, call.api.federation->source_of(provider));
   const std::vector<oidc::Step> steps = co_await oidc::test_provider(std::move(source), catalog, std::move(probe));
   json list = json::array();
   for (const oidc::Step& step : steps)
@@ -232,11 +221,11 @@ JsonTask OidcRoutes::test_provider(const Call& call) {
   co_return json{{"ok", steps.back().ok}, {"steps", std::move(list)}};
 }
 
-JsonTask OidcRoutes::change_trust(const Call& call, bool adds) {
+JsonTask change_trust(const Call& call, bool adds) {
   CO_TRY(const json body, parse_body(call.request, {"provider", "audience", "subject"}));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(identity::Trust trust, parse_trust(body, *catalog));
-  trust.id = objects_.directory().catalog().new_id();
+  trust.id = call.api.objects.directory().catalog().new_id();
   const auto is_same = [&](const identity::Trust& other) {
     return other.provider == trust.provider && other.audience == trust.audience && other.subject == trust.subject;
   };
@@ -254,11 +243,30 @@ JsonTask OidcRoutes::change_trust(const Call& call, bool adds) {
     user.trusts.push_back(trust);
     return {};
   };
-  const auto changed = co_await objects_.directory().update_user(call.name, edit, call.within());
+  const auto changed = co_await call.api.objects.directory().update_user(call.name, edit, call.within());
   if (!changed) co_return naming("user", call.name, changed.error());
   co_return json{{"user", call.name},
                  {"role_arn", "arn:aws:iam:::role/" + call.name},
                  {"trusts", trusts_json(*changed, *catalog)}};
+}
+
+JsonTask add_trust(const Call& call) { return change_trust(call, true); }
+
+JsonTask remove_trust(const Call& call) { return change_trust(call, false); }
+
+}  // namespace
+
+std::vector<Route> oidc_routes() {
+  return {
+      {"GET", "/v1/oidc-providers", kViewers, &list_providers, Input::page},
+      {"POST", "/v1/oidc-providers", kAdministrators, {&create_provider, 201}, Input::body},
+      {"GET", "/v1/oidc-providers/{}", kViewers, &show_provider},
+      {"DELETE", "/v1/oidc-providers/{}", kAdministrators, &delete_provider},
+      {"POST", "/v1/oidc-providers/{}/update", kAdministrators, &update_provider, Input::body},
+      {"POST", "/v1/oidc-providers/{}/test", kAdministrators, &test_oidc_provider, Input::body},
+      {"POST", "/v1/users/{}/trust", kAdministrators, &add_trust, Input::body},
+      {"POST", "/v1/users/{}/untrust", kAdministrators, &remove_trust, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

@@ -11,9 +11,8 @@
 
 namespace cairn::admin {
 
-Task<Result<size_t>> suspend_unlinked_users(object::ObjectStore& objects, const Call& call, identity::Id provider_id,
-                                            identity::Id removed_group) {
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects, call));
+Task<Result<size_t>> suspend_unlinked_users(const Call& call, identity::Id provider_id, identity::Id removed_group) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   const identity::ProviderPtr provider = catalog->provider_with(provider_id);
   if (!provider || provider->kind != identity::ProviderKind::oidc) co_return size_t{0};
   CO_TRY(const auto settings, oidc::Settings::decode(provider->settings));
@@ -26,7 +25,7 @@ Task<Result<size_t>> suspend_unlinked_users(object::ObjectStore& objects, const 
     return provider->subject_of(user.outside_id).has_value() && !user.disabled_outside &&
            std::ranges::none_of(user.groups, is_linked);
   };
-  CO_TRY(const auto users, co_await objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
   std::vector<std::string> names;
   for (const object::User& user : users) {
     if (must_leave(user)) names.push_back(user.name);
@@ -38,7 +37,7 @@ Task<Result<size_t>> suspend_unlinked_users(object::ObjectStore& objects, const 
     return {};
   };
   if (names.empty()) co_return size_t{0};
-  Result<void> done = co_await objects.directory().update_users(names, suspend, call.within());
+  Result<void> done = co_await call.api.objects.directory().update_users(names, suspend, call.within());
   if (!done)
     co_return std::move(done).error().with_context("some users in no linked group keep their access; repeat this");
   co_return names.size();

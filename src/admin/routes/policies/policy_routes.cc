@@ -1,16 +1,19 @@
-#include "admin/routes/policies/policy_routes.h"
-
+// Named policies, and who has them.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "base/time.h"
+#include "object/directory.h"
 #include "object/policy_warnings.h"
 
 namespace cairn::admin {
@@ -52,23 +55,9 @@ Result<void> change_attachment(identity::Ids& ids, const identity::Catalog& cata
                fmt::format("policy '{0}' is not attached there; 'cairn policy show {0}' shows who has it", name));
 }
 
-}  // namespace
-
-std::vector<Route> PolicyRoutes::routes() {
-  return {
-      {"GET", "/v1/policies", kViewers, handler(&PolicyRoutes::list_policies), Input::page},
-      {"POST", "/v1/policies", kAdministrators, handler(&PolicyRoutes::create_policy, 201), Input::body},
-      {"GET", "/v1/policies/{}", kViewers, handler(&PolicyRoutes::show_policy)},
-      {"DELETE", "/v1/policies/{}", kAdministrators, handler(&PolicyRoutes::delete_policy)},
-      {"POST", "/v1/policies/{}/update", kAdministrators, handler(&PolicyRoutes::update_policy), Input::body},
-      {"POST", "/v1/policies/{}/attach", kAdministrators, handler(&PolicyRoutes::attach_policy), Input::body},
-      {"POST", "/v1/policies/{}/detach", kAdministrators, handler(&PolicyRoutes::detach_policy), Input::body},
-  };
-}
-
-JsonTask PolicyRoutes::list_policies(const Call& call) {
+JsonTask list_policies(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   auto groups = groups_by_policy(*catalog);
   json list = json::array();
   for (const auto& [name, policy] : catalog->policies()) {
@@ -77,18 +66,18 @@ JsonTask PolicyRoutes::list_policies(const Call& call) {
   co_return page.answer("policies", std::move(list));
 }
 
-JsonTask PolicyRoutes::show_policy(const Call& call) {
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+JsonTask show_policy(const Call& call) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::NamedPolicy* const policy, catalog->find_policy(call.name));
   json answer = named_policy_json(*policy, groups_by_policy(*catalog)[policy->id]);
   answer["policy"] = policy->text;
-  CO_TRY(answer["users"], co_await users_with(objects_, call, &object::User::policies, policy->id));
+  CO_TRY(answer["users"], co_await users_with(call, &object::User::policies, policy->id));
   co_return answer;
 }
 
-JsonTask PolicyRoutes::store_policy(const Call& call, const json& body, identity::NamedPolicy policy, bool is_new) {
+JsonTask store_policy(const Call& call, const json& body, identity::NamedPolicy policy, bool is_new) {
   CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::identity));
-  CO_TRY(const auto warnings, co_await object::policy_warnings(objects_, text, "", call.within()));
+  CO_TRY(const auto warnings, co_await object::policy_warnings(call.api.objects, text, "", call.within()));
   json answer;
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     const auto stored = catalog.find_policy(policy.name);
@@ -100,41 +89,42 @@ JsonTask PolicyRoutes::store_policy(const Call& call, const json& body, identity
     answer = named_policy_json(policy, groups_by_policy(catalog)[policy.id]);
     return identity::Changes{.policies = {policy}};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
   answer["warnings"] = warnings;
   co_return answer;
 }
 
-JsonTask PolicyRoutes::create_policy(const Call& call) {
+JsonTask create_policy(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "policy"}));
-  identity::NamedPolicy policy{.id = objects_.directory().catalog().new_id(), .created_unix_ns = wall_clock_.unix_ns()};
+  identity::NamedPolicy policy{.id = call.api.objects.directory().catalog().new_id(),
+                               .created_unix_ns = call.api.wall_clock.unix_ns()};
   CO_TRY(policy.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a policy", policy.name));
   co_return co_await store_policy(call, body, std::move(policy), true);
 }
 
-JsonTask PolicyRoutes::update_policy(const Call& call) {
+JsonTask update_policy(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"policy", "replaces"}));
   co_return co_await store_policy(call, body, {.name = call.name}, false);
 }
 
-JsonTask PolicyRoutes::delete_policy(const Call& call) {
-  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(objects_, call));
+JsonTask delete_policy(const Call& call) {
+  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(call));
   CO_TRY(const identity::NamedPolicy* const policy, before->find_policy(call.name));
-  CO_TRY(const auto users, co_await users_with(objects_, call, &object::User::policies, policy->id));
+  CO_TRY(const auto users, co_await users_with(call, &object::User::policies, policy->id));
   CO_TRY(check_policy_is_unused(call.name, "user", users));
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     TRY(check_policy_is_unused(call.name, "group", groups_by_policy(catalog)[policy->id]));
     return identity::Changes{.removed_policy = catalog.policy_with(policy->id) != nullptr ? call.name : ""};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
-JsonTask PolicyRoutes::set_attached(const Call& call, bool attached) {
+JsonTask set_attached(const Call& call, bool attached) {
   CO_TRY(const json body, parse_body(call.request, {"user", "group"}));
   CO_TRY(const UserOrGroup holder, UserOrGroup::parse(body));
-  object::Directory& directory = objects_.directory();
+  object::Directory& directory = call.api.objects.directory();
   if (holder.is_group) {
     const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
       TRY(const identity::Group* const stored, catalog.find_group(holder.name));
@@ -144,7 +134,7 @@ JsonTask PolicyRoutes::set_attached(const Call& call, bool attached) {
     };
     CO_TRY(co_await directory.catalog().change(edit, call.client_context()));
   }
-  CO_TRY(const identity::CatalogPtr current, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr current, co_await read_identity_catalog(call));
   if (!holder.is_group) {
     if (const auto found = co_await directory.find_user(holder.name, call.within()); !found)
       co_return naming("user", holder.name, found.error());
@@ -158,8 +148,22 @@ JsonTask PolicyRoutes::set_attached(const Call& call, bool attached) {
   co_return named_policy_json(*policy, groups_by_policy(*current)[policy->id]);
 }
 
-JsonTask PolicyRoutes::attach_policy(const Call& call) { return set_attached(call, true); }
+JsonTask attach_policy(const Call& call) { return set_attached(call, true); }
 
-JsonTask PolicyRoutes::detach_policy(const Call& call) { return set_attached(call, false); }
+JsonTask detach_policy(const Call& call) { return set_attached(call, false); }
+
+}  // namespace
+
+std::vector<Route> policy_routes() {
+  return {
+      {"GET", "/v1/policies", kViewers, &list_policies, Input::page},
+      {"POST", "/v1/policies", kAdministrators, {&create_policy, 201}, Input::body},
+      {"GET", "/v1/policies/{}", kViewers, &show_policy},
+      {"DELETE", "/v1/policies/{}", kAdministrators, &delete_policy},
+      {"POST", "/v1/policies/{}/update", kAdministrators, &update_policy, Input::body},
+      {"POST", "/v1/policies/{}/attach", kAdministrators, &attach_policy, Input::body},
+      {"POST", "/v1/policies/{}/detach", kAdministrators, &detach_policy, Input::body},
+  };
+}
 
 }  // namespace cairn::admin

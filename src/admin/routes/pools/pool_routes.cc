@@ -6,19 +6,28 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/routes/devices/device_routes.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/pools/pool_contents.h"
 #include "base/decimal.h"
 #include "base/printable.h"
+#include "base/time.h"
 #include "cluster/pool_undo.h"
 #include "cluster/recovery/hidden_writes.h"
 #include "control/pool_names.h"
 #include "control/pools.h"
 #include "file/catalog.h"
+#include "file/client/file_client.h"
+#include "object/object_store.h"
 #include "object/pool_use.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -167,28 +176,8 @@ Result<void> check_nothing_returns(const PoolContents& contents, control::Cluste
   return {};
 }
 
-}  // namespace
-
-json pools_json(const cluster::Health& health) {
-  json pools = json::array();
-  for (const cluster::PoolSummary& pool : health.pools) pools.push_back(pool_json(pool));
-  return pools;
-}
-
-std::vector<Route> PoolRoutes::routes() {
-  return {
-      {"POST", "/v1/devices/{}/update", kOperators, handler(&PoolRoutes::update_device), Input::body},
-      {"POST", "/v1/nodes/{}/update", kOperators, handler(&PoolRoutes::update_node), Input::body},
-      {"GET", "/v1/pools", kAllRoles, handler(&PoolRoutes::list_pools)},
-      {"POST", "/v1/pools", kAdministrators, handler(&PoolRoutes::create_pool, 201), Input::body},
-      {"GET", "/v1/pools/{}", kAllRoles, handler(&PoolRoutes::show_pool)},
-      {"DELETE", "/v1/pools/{}", kAdministrators, handler(&PoolRoutes::remove_pool), Input::none, Trait::volumes},
-      {"POST", "/v1/pools/{}/update", kAdministrators, handler(&PoolRoutes::update_pool), Input::body},
-  };
-}
-
-JsonTask PoolRoutes::describe_pool(std::string name) {
-  const cluster::Health health = co_await node_.cluster().health();
+JsonTask describe_pool(const Call& call, std::string name) {
+  const cluster::Health health = co_await call.api.node.cluster().health();
   const auto pool = std::ranges::find(health.pools, name, &cluster::PoolSummary::name);
   if (pool == health.pools.end()) {
     co_return Error(Errc::not_found, fmt::format("there is no pool '{}'; cairn pool list shows them", printable(name)));
@@ -206,18 +195,18 @@ JsonTask PoolRoutes::describe_pool(std::string name) {
   co_return answer;
 }
 
-Task<Result<std::vector<std::string>>> PoolRoutes::users_of_pool(const Call& call, std::string pool) {
+Task<Result<std::vector<std::string>>> users_of_pool(const Call& call, std::string pool) {
   std::vector<std::string> users;
-  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
+  CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
   for (const auto& bucket : buckets) {
     if (bucket.pool == pool || bucket.index_pool == pool) users.push_back("bucket " + bucket.name);
   }
   CO_TRY(const auto file_systems,
-         co_await file::Catalog(*files_, file::Catalog::Staged::visible).list(call.client_context()));
+         co_await file::Catalog(*call.api.files, file::Catalog::Staged::visible).list(call.client_context()));
   for (const file::FileSystem& file_system : file_systems) {
     if (file_system.pool == pool) users.push_back("file system " + file_system.config.name);
   }
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   // The catalog of a former manager is empty or outdated, so the pool would seem unused.
   CO_TRY(co_await volumes.confirm(call.client_context()));
   for (const auto& [name, volume] : volumes.catalog().volumes) {
@@ -226,10 +215,12 @@ Task<Result<std::vector<std::string>>> PoolRoutes::users_of_pool(const Call& cal
   co_return users;
 }
 
-Task<Result<void>> PoolRoutes::check_has_no_objects(const Call& call, control::PoolId pool) {
-  Scope unused(files_->loop());
-  const object::Base base{
-      .loop = files_->loop(), .client = files_->client(), .wall = wall_clock_, .background = unused};
+Task<Result<void>> check_has_no_objects(const Call& call, control::PoolId pool) {
+  Scope unused(call.api.files->loop());
+  const object::Base base{.loop = call.api.files->loop(),
+                          .client = call.api.files->client(),
+                          .wall = call.api.wall_clock,
+                          .background = unused};
   CO_TRY(const bool used, co_await object::has_referenced_chunks(base, pool, {}));
   if (!used) co_return Result<void>();
   co_return Error(
@@ -240,29 +231,29 @@ Task<Result<void>> PoolRoutes::check_has_no_objects(const Call& call, control::P
                   call.name));
 }
 
-Task<Result<void>> PoolRoutes::check_still_unused(const Call& call, control::PoolId pool) {
-  std::string current_name(control::name_of(files_->client().map(), pool));
+Task<Result<void>> check_still_unused(const Call& call, control::PoolId pool) {
+  std::string current_name(control::name_of(call.api.files->client().map(), pool));
   CO_TRY(const std::vector<std::string> users, co_await users_of_pool(call, std::move(current_name)));
   if (users.empty()) co_return co_await check_has_no_objects(call, pool);
   co_return Error(Errc::condition_failed,
                   fmt::format("pool '{}' is in use; {} was created during its removal", call.name, users.front()));
 }
 
-JsonTask PoolRoutes::list_pools(const Call& /*call*/) {
-  const cluster::Health health = co_await node_.cluster().health();
+JsonTask list_pools(const Call& call) {
+  const cluster::Health health = co_await call.api.node.cluster().health();
   co_return json{{"pools", pools_json(health)}};
 }
 
-JsonTask PoolRoutes::show_pool(const Call& call) { return describe_pool(call.name); }
+JsonTask show_pool(const Call& call) { return describe_pool(call, call.name); }
 
-JsonTask PoolRoutes::create_pool(const Call& call) {
+JsonTask create_pool(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "replicas", "failure_domain", "class", "erasure",
                                                     "fragments_per_domain", "storage_classes", "default_for_buckets"}));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const cluster::PoolRule rule, rule_members(body));
-  CO_TRY(co_await node_.cluster().reconfigure(
+  CO_TRY(co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::create_pool(survey, name, rule); }));
-  CO_TRY(json pool, co_await describe_pool(name));
+  CO_TRY(json pool, co_await describe_pool(call, name));
   json& notices = pool["notices"] = json::array();
   if (rule.code && !rule.for_new_buckets && !rule.storage_classes) {
     notices.push_back(
@@ -271,7 +262,7 @@ JsonTask PoolRoutes::create_pool(const Call& call) {
                     name));
   }
   if (rule.code && pool["erasure"]["index_pool"] == control::kDefaultPoolName) {
-    CO_TRY(const json index, co_await describe_pool(std::string(control::kDefaultPoolName)));
+    CO_TRY(const json index, co_await describe_pool(call, std::string(control::kDefaultPoolName)));
     notices.push_back(
         fmt::format("its index is in pool 'default', where volumes and files take {} copies too; for "
                     "fewer: cairn pool create NAME --replicas N",
@@ -280,7 +271,7 @@ JsonTask PoolRoutes::create_pool(const Call& call) {
   co_return pool;
 }
 
-JsonTask PoolRoutes::update_pool(const Call& call) {
+JsonTask update_pool(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"replicas", "failure_domain", "class", "erasure",
                                                     "fragments_per_domain", "storage_classes", "default_for_buckets"}));
   if (body.empty())
@@ -288,25 +279,25 @@ JsonTask PoolRoutes::update_pool(const Call& call) {
                     "give 'replicas', 'failure_domain', 'class', 'fragments_per_domain', 'storage_classes' or "
                     "'default_for_buckets'");
   CO_TRY(const cluster::PoolRule rule, rule_members(body));
-  CO_TRY(co_await node_.cluster().reconfigure(
+  CO_TRY(co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::change_pool(survey, call.name, rule); }));
-  co_return co_await describe_pool(call.name);
+  co_return co_await describe_pool(call, call.name);
 }
 
-JsonTask PoolRoutes::remove_pool(const Call& call) {
+JsonTask remove_pool(const Call& call) {
   constexpr size_t kMostNamed = 10;
   // Also before the search, which would only time out on a group that has gone back.
-  CO_TRY(cluster::check_no_hidden_writes(co_await node_.cluster().survey()));
+  CO_TRY(cluster::check_no_hidden_writes(co_await call.api.node.cluster().survey()));
   CO_TRY(const std::vector<std::string> users, co_await users_of_pool(call, call.name));
   PoolContents contents;
-  const auto pool = control::find_pool(files_->client().map(), call.name);
+  const auto pool = control::find_pool(call.api.files->client().map(), call.name);
   if (users.empty() && pool && *pool != control::kDefaultPool) {
-    CO_TRY(contents, co_await PoolContents::find(*files_, *pool));
+    CO_TRY(contents, co_await PoolContents::find(*call.api.files, *pool));
     if (contents.users.empty()) CO_TRY(co_await check_has_no_objects(call, *pool));
   }
   control::PoolId removed;
   cluster::MapChange undo;
-  CO_TRY(co_await node_.cluster().reconfigure([&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
+  CO_TRY(co_await call.api.node.cluster().reconfigure([&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
     TRY(cluster::MapChange change, cluster::remove_pool(survey, call.name));
     TRY(cluster::check_no_hidden_writes(survey));
     TRY(check_nothing_returns(contents, survey.map, change));
@@ -321,34 +312,54 @@ JsonTask PoolRoutes::remove_pool(const Call& call) {
   // Clients could use the pool until the removal reached them, and the checks above may have read every index.
   const Result<void> unused = co_await check_still_unused(call, removed);
   if (unused) co_return json{{"deleted", call.name}};
-  Result<void> undone = co_await node_.cluster().reconfigure(
+  Result<void> undone = co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& /*survey*/) -> Result<cluster::MapChange> { return undo; });
   if (undone) co_return unused.error();
   co_return std::move(undone).error().with_context(
       fmt::format("{}; the removal can't be undone", unused.error().message()));
 }
 
-JsonTask PoolRoutes::update_node(const Call& call) {
+JsonTask update_node(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"rack", "zone"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'rack', 'zone' or both; an empty text removes one");
   cluster::NodeLabels labels;
   CO_TRY(labels.rack, label_member(body, "rack"));
   CO_TRY(labels.zone, label_member(body, "zone"));
-  CO_TRY(co_await node_.cluster().reconfigure(
+  CO_TRY(co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::label_node(survey, call.name, labels); }));
-  const cluster::Survey survey = co_await node_.cluster().survey();
+  const cluster::Survey survey = co_await call.api.node.cluster().survey();
   CO_TRY(const control::NodeEntry node, cluster::find_node(survey.map, call.name));
   co_return json{{"id", node.id.to_string()}, {"name", node.name}, {"rack", node.rack}, {"zone", node.zone}};
 }
 
-JsonTask PoolRoutes::update_device(const Call& call) {
+JsonTask update_device(const Call& call) {
   CO_TRY(const Id128 id, parse_device_id(call.name));
   CO_TRY(const json body, parse_body(call.request, {"class"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'class'; an empty text removes it");
   CO_TRY(const std::string device_class, text_member(body, "class", kMaxNameBytes));
-  CO_TRY(co_await node_.cluster().reconfigure(
+  CO_TRY(co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::label_device(survey, id, device_class); }));
   co_return json{{"id", id.to_string()}, {"class", device_class}};
+}
+
+}  // namespace
+
+json pools_json(const cluster::Health& health) {
+  json pools = json::array();
+  for (const cluster::PoolSummary& pool : health.pools) pools.push_back(pool_json(pool));
+  return pools;
+}
+
+std::vector<Route> pool_routes() {
+  return {
+      {"POST", "/v1/devices/{}/update", kOperators, &update_device, Input::body},
+      {"POST", "/v1/nodes/{}/update", kOperators, &update_node, Input::body},
+      {"GET", "/v1/pools", kAllRoles, &list_pools},
+      {"POST", "/v1/pools", kAdministrators, {&create_pool, 201}, Input::body},
+      {"GET", "/v1/pools/{}", kAllRoles, &show_pool},
+      {"DELETE", "/v1/pools/{}", kAdministrators, &remove_pool, Input::none, Trait::volumes},
+      {"POST", "/v1/pools/{}/update", kAdministrators, &update_pool, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,5 +1,4 @@
-#include "admin/routes/recovery/recovery_routes.h"
-
+// Recovery from lost nodes and devices, and new addresses for all nodes.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,8 +6,11 @@
 #include <set>
 #include <vector>
 
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/routes/devices/device_routes.h"
+#include "admin/routes/groups.h"
 #include "base/reason.h"
 #include "cluster/operations.h"
 #include "control/pools.h"
@@ -63,36 +65,23 @@ Result<json> losses_without_json(const cluster::Survey& survey, const Id128& own
               {"unverified_pools", pool_names_json(survey.map, cluster::unverified_pools(survey, {}, {owner}))}};
 }
 
-}  // namespace
-
-std::vector<Route> RecoveryRoutes::routes() {
-  return {
-      {"GET", "/v1/devices/{}/losses", kViewers, handler(&RecoveryRoutes::show_device_losses)},
-      {"GET", "/v1/salvage", kViewers, handler(&RecoveryRoutes::show_salvage)},
-      {"POST", "/v1/salvage", kAdministrators, handler(&RecoveryRoutes::start_salvage), Input::body},
-      {"POST", "/v1/cluster/recover", kAdministrators, handler(&RecoveryRoutes::recover_cluster), Input::body},
-      {"POST", "/v1/cluster/readdress", kAdministrators, handler(&RecoveryRoutes::readdress_cluster), Input::body},
-      {"GET", "/v1/nodes/{}/losses", kViewers, handler(&RecoveryRoutes::show_node_losses)},
-  };
-}
-
-JsonTask RecoveryRoutes::show_node_losses(const Call& call) {
-  const cluster::Survey survey = co_await node_.cluster().survey_with_buckets();
+JsonTask show_node_losses(const Call& call) {
+  const cluster::Survey survey = co_await call.api.node.cluster().survey_with_buckets();
   CO_TRY(const control::NodeEntry node, cluster::find_node(survey.map, call.name));
   CO_TRY(cluster::check_departure(survey, node.id, cluster::Departure::remove_lost));
   co_return losses_without_json(survey, node.id);
 }
 
-JsonTask RecoveryRoutes::show_device_losses(const Call& call) {
+JsonTask show_device_losses(const Call& call) {
   CO_TRY(const Id128 device, parse_device_id(call.name));
-  const cluster::Survey survey = co_await node_.cluster().survey_with_buckets();
+  const cluster::Survey survey = co_await call.api.node.cluster().survey_with_buckets();
   if (survey.map.find_device(device) == nullptr)
     co_return Error(Errc::not_found, fmt::format("there is no device {}", device.to_string()));
   co_return losses_without_json(survey, device);
 }
 
-JsonTask RecoveryRoutes::show_salvage(const Call& /*call*/) {
-  const SalvageStatus status = node_.salvage_status();
+JsonTask show_salvage(const Call& call) {
+  const SalvageStatus status = call.api.node.salvage_status();
   co_return json{{"path", status.path},
                  {"running", status.running},
                  {"shards", status.shards},
@@ -106,14 +95,14 @@ JsonTask RecoveryRoutes::show_salvage(const Call& /*call*/) {
                  {"problem", status.problem}};
 }
 
-JsonTask RecoveryRoutes::start_salvage(const Call& call) {
+JsonTask start_salvage(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"path"}));
   CO_TRY(std::string path, text_member(body, "path", 4096));
-  CO_TRY(co_await node_.salvage_device(std::move(path)));
+  CO_TRY(co_await call.api.node.salvage_device(std::move(path)));
   co_return co_await show_salvage(call);
 }
 
-JsonTask RecoveryRoutes::recover_cluster(const Call& call) {
+JsonTask recover_cluster(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"keep", "discard_diverged", "confirm"}));
   cluster::RecoveryOptions options;
   CO_TRY(options.keep, text_member(body, "keep", kMaxNameBytes));
@@ -121,7 +110,7 @@ JsonTask RecoveryRoutes::recover_cluster(const Call& call) {
   if (has_member(body, "confirm")) {
     CO_TRY(options.confirmed, text_member(body, "confirm", kMaxNameBytes));
   }
-  CO_TRY(const cluster::Recovery recovery, co_await node_.cluster().recover(options));
+  CO_TRY(const cluster::Recovery recovery, co_await call.api.node.cluster().recover(options));
   json nodes = json::array();
   for (const Id128& node : recovery.plan.lost_nodes) nodes.push_back(node_address_json(*recovery.map.find_node(node)));
   co_return json{{"needed", recovery.is_needed()},
@@ -137,7 +126,7 @@ JsonTask RecoveryRoutes::recover_cluster(const Call& call) {
                  {"diverged_groups", recovery.plan.undecided_groups}};
 }
 
-JsonTask RecoveryRoutes::readdress_cluster(const Call& call) {
+JsonTask readdress_cluster(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"addresses"}));
   const json list = body.value("addresses", json::array());
   const auto is_text = [](const json& one) { return one.is_string(); };
@@ -145,10 +134,23 @@ JsonTask RecoveryRoutes::readdress_cluster(const Call& call) {
     co_return Error(Errc::invalid_argument,
                     fmt::format("'addresses' must be a list of up to {} texts", kMaxNodeAddresses));
   }
-  CO_TRY(const auto moved, co_await node_.cluster().readdress(list.get<std::vector<std::string>>()));
+  CO_TRY(const auto moved, co_await call.api.node.cluster().readdress(list.get<std::vector<std::string>>()));
   json nodes = json::array();
   for (const control::NodeEntry& node : moved) nodes.push_back(node_address_json(node));
   co_return json{{"moved", std::move(nodes)}};
+}
+
+}  // namespace
+
+std::vector<Route> recovery_routes() {
+  return {
+      {"GET", "/v1/devices/{}/losses", kViewers, &show_device_losses},
+      {"GET", "/v1/salvage", kViewers, &show_salvage},
+      {"POST", "/v1/salvage", kAdministrators, &start_salvage, Input::body},
+      {"POST", "/v1/cluster/recover", kAdministrators, &recover_cluster, Input::body},
+      {"POST", "/v1/cluster/readdress", kAdministrators, &readdress_cluster, Input::body},
+      {"GET", "/v1/nodes/{}/losses", kViewers, &show_node_losses},
+  };
 }
 
 }  // namespace cairn::admin

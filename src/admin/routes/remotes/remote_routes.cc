@@ -1,16 +1,20 @@
-#include "admin/routes/remotes/remote_routes.h"
-
+// Remotes: buckets of other S3 servers. Only administrators choose the URLs that a node calls. No response contains a
+// secret key, a backup key or a proxy's URL.
 #include <fmt/format.h>
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
 #include "admin/routes/backups/members.h"
+#include "admin/routes/groups.h"
+#include "backup/backup_manager.h"
 #include "base/typed_text.h"
 #include "object/replication.h"
 #include "reactor/deadline.h"
 #include "remote/overlap.h"
+#include "remote/registry.h"
 
 namespace cairn::admin {
 namespace {
@@ -102,10 +106,10 @@ Result<void> check_bucket_spares_remote(const object::ReplicationStatus& bucket,
 }
 
 // A bucket's versions count as replicated, and its checks have passed, only for the place that its remote had then.
-Task<Result<void>> check_place_of_remote(const Call& call, remote::Registry& registry, object::Replication* replication,
-                                         const remote::Remote& remote) {
+Task<Result<void>> check_place_of_remote(const Call& call, const remote::Remote& remote) {
+  object::Replication* const replication = call.api.objects.replication();
   const std::string& name = remote.settings.name;
-  CO_TRY(const auto remotes, co_await registry.list(call.client_context()));
+  CO_TRY(const auto remotes, co_await remote::Registry(call.api.client).list(call.client_context()));
   for (const remote::Remote& other : remotes) {
     const bool is_itself = other.settings.name == name;
     const Result<void> apart = remote::require_backups_apart(remote, other);
@@ -138,24 +142,12 @@ Task<Result<void>> resync_buckets_of(const Call& call, object::Replication* repl
   co_return Result<void>();
 }
 
-}  // namespace
-
-std::vector<Route> RemoteRoutes::routes() {
-  return {
-      {"GET", "/v1/remotes", kViewers, handler(&RemoteRoutes::list_remotes)},
-      {"POST", "/v1/remotes", kAdministrators, handler(&RemoteRoutes::create_remote, 201), Input::body},
-      {"GET", "/v1/remotes/{}", kViewers, handler(&RemoteRoutes::get_remote)},
-      {"DELETE", "/v1/remotes/{}", kAdministrators, handler(&RemoteRoutes::delete_remote), Input::none, Trait::volumes},
-      {"POST", "/v1/remotes/{}/update", kAdministrators, handler(&RemoteRoutes::update_remote), Input::body},
-      {"POST", "/v1/remotes/{}/check", kOperators, handler(&RemoteRoutes::check_remote), Input::none, Trait::volumes},
-  };
-}
-
-JsonTask RemoteRoutes::probe(const Call& call, const remote::Remote& remote, bool create_repository, bool must_write) {
-  CO_TRY(require_backups(backups_));
-  const backup::Environment& environment = backups_->environment();
+// Checks the server, the credentials and the key, and returns the bucket's features.
+JsonTask probe_remote(const Call& call, const remote::Remote& remote, bool create_repository, bool must_write = false) {
+  CO_TRY(require_backups(call.api.backups));
+  const backup::Environment& environment = call.api.backups->environment();
   Deadline deadline(environment.loop, environment.loop.now() + kRemoteCallTimeout, call.cancel);
-  CO_TRY(auto bucket, factory_->open(remote.settings));
+  CO_TRY(auto bucket, call.api.remotes->open(remote.settings));
   auto features = co_await probe_remote_bucket(
       environment, std::move(bucket),
       {.key = remote.sealing_key, .create = create_repository, .cancel = deadline.token()}, must_write);
@@ -163,19 +155,19 @@ JsonTask RemoteRoutes::probe(const Call& call, const remote::Remote& remote, boo
   co_return features;
 }
 
-JsonTask RemoteRoutes::list_remotes(const Call& call) {
-  CO_TRY(const auto remotes, co_await registry_.list(call.client_context()));
+JsonTask list_remotes(const Call& call) {
+  CO_TRY(const auto remotes, co_await remote::Registry(call.api.client).list(call.client_context()));
   json list = json::array();
   for (const remote::Remote& remote : remotes) list.push_back(registered_remote_json(remote));
   co_return json{{"remotes", std::move(list)}};
 }
 
-JsonTask RemoteRoutes::get_remote(const Call& call) {
-  CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
+JsonTask get_remote(const Call& call) {
+  CO_TRY(const auto remote, co_await remote::Registry(call.api.client).get(call.name, call.client_context()));
   co_return registered_remote_json(remote);
 }
 
-JsonTask RemoteRoutes::create_remote(const Call& call) {
+JsonTask create_remote(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"name", "url", "access_key", "secret_key", "key", "create", "region",
                                    "ca_certificate", "proxy", "rate_limit_bytes_per_second"}));
@@ -183,62 +175,76 @@ JsonTask RemoteRoutes::create_remote(const Call& call) {
   CO_TRY(remote.settings.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(revise_remote(remote, body));
   CO_TRY(const auto create, optional_flag_member(body, "create"));
-  CO_TRY(co_await registry_.check_new(remote.settings, call.client_context()));
-  CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
-  CO_TRY(co_await probe(call, remote, create.value_or(true)));
-  remote.created_unix_s = backups_->environment().wall.unix_ns() / seconds(1).ns;
-  const auto created = co_await registry_.create(std::move(remote), call.client_context());
+  CO_TRY(co_await remote::Registry(call.api.client).check_new(remote.settings, call.client_context()));
+  CO_TRY(co_await check_place_of_remote(call, remote));
+  CO_TRY(co_await probe_remote(call, remote, create.value_or(true)));
+  remote.created_unix_s = call.api.backups->environment().wall.unix_ns() / seconds(1).ns;
+  const auto created = co_await remote::Registry(call.api.client).create(std::move(remote), call.client_context());
   // The bucket may now depend on the key, which the CLI would discard after already_exists.
   if (created.code() == Errc::already_exists) co_return Error(Errc::condition_failed, created.error().message());
   if (!created) co_return created.error();
   co_return registered_remote_json(*created);
 }
 
-JsonTask RemoteRoutes::update_remote(const Call& call) {
+JsonTask update_remote(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"url", "access_key", "secret_key", "key", "create", "region",
                                                     "ca_certificate", "proxy", "rate_limit_bytes_per_second"}));
   CO_TRY(const auto create, optional_flag_member(body, "create"));
-  CO_TRY(remote::Remote remote, co_await registry_.get(call.name, call.client_context()));
+  CO_TRY(remote::Remote remote, co_await remote::Registry(call.api.client).get(call.name, call.client_context()));
   const remote::Settings before = remote.settings;
   // A mistyped URL must not become an empty repository that hides the old backups.
   const bool creates_repository = create.value_or(remote.sealing_key.empty());
   CO_TRY(revise_remote(remote, body));
   const bool needs_place = body.contains("url") || body.contains("key");
-  if (needs_place) CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
+  if (needs_place) CO_TRY(co_await check_place_of_remote(call, remote));
   // A limit that is too low for the probe must be correctable.
   const bool only_rate = body.size() == 1 && body.contains("rate_limit_bytes_per_second");
-  if (!only_rate) CO_TRY(co_await probe(call, remote, creates_repository));
+  if (!only_rate) CO_TRY(co_await probe_remote(call, remote, creates_repository));
   // A bucket may have taken the remote during the probe.
-  if (needs_place) CO_TRY(co_await check_place_of_remote(call, registry_, objects_.replication(), remote));
-  CO_TRY(const auto updated, co_await registry_.update(std::move(remote), call.client_context()));
-  if (!remote::is_same_place(before, updated.settings) && objects_.replication() != nullptr)
-    CO_TRY(co_await resync_buckets_of(call, objects_.replication()));
+  if (needs_place) CO_TRY(co_await check_place_of_remote(call, remote));
+  CO_TRY(const auto updated,
+         co_await remote::Registry(call.api.client).update(std::move(remote), call.client_context()));
+  if (!remote::is_same_place(before, updated.settings) && call.api.objects.replication() != nullptr)
+    CO_TRY(co_await resync_buckets_of(call, call.api.objects.replication()));
   co_return registered_remote_json(updated);
 }
 
-JsonTask RemoteRoutes::check_remote(const Call& call) {
-  CO_TRY(const auto remote, co_await registry_.get(call.name, call.client_context()));
-  auto features = co_await probe(call, remote, /*create_repository=*/false, /*must_write=*/true);
-  if (!features && backups_ != nullptr) backups_->suspect_remote(call.name);
+JsonTask check_remote(const Call& call) {
+  CO_TRY(const auto remote, co_await remote::Registry(call.api.client).get(call.name, call.client_context()));
+  auto features = co_await probe_remote(call, remote, /*create_repository=*/false, /*must_write=*/true);
+  if (!features && call.api.backups != nullptr) call.api.backups->suspect_remote(call.name);
   co_return features;
 }
 
-JsonTask RemoteRoutes::delete_remote(const Call& call) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(co_await registry_.get(call.name, call.client_context()));
-  object::Replication* const replication = objects_.replication();
+JsonTask delete_remote(const Call& call) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(co_await remote::Registry(call.api.client).get(call.name, call.client_context()));
+  object::Replication* const replication = call.api.objects.replication();
   std::vector<object::ReplicationStatus> buckets;
   if (replication != nullptr) {
     CO_TRY(buckets, co_await replication->statuses(call.within()));
   }
   for (const object::ReplicationStatus& bucket : buckets) CO_TRY(check_bucket_spares_remote(bucket, call.name));
-  CO_TRY(co_await backups_->release_remote(call.name, call.client_context()));
+  CO_TRY(co_await call.api.backups->release_remote(call.name, call.client_context()));
   // A later remote of this name must not inherit the permission.
   for (const object::ReplicationStatus& bucket : buckets) {
     if (bucket.allowed_remote == call.name) CO_TRY(co_await replication->allow(bucket.bucket, "", call.within()));
   }
-  CO_TRY(co_await registry_.remove(call.name, call.client_context()));
+  CO_TRY(co_await remote::Registry(call.api.client).remove(call.name, call.client_context()));
   co_return json{{"deleted", call.name}};
+}
+
+}  // namespace
+
+std::vector<Route> remote_routes() {
+  return {
+      {"GET", "/v1/remotes", kViewers, &list_remotes},
+      {"POST", "/v1/remotes", kAdministrators, {&create_remote, 201}, Input::body},
+      {"GET", "/v1/remotes/{}", kViewers, &get_remote},
+      {"DELETE", "/v1/remotes/{}", kAdministrators, &delete_remote, Input::none, Trait::volumes},
+      {"POST", "/v1/remotes/{}/update", kAdministrators, &update_remote, Input::body},
+      {"POST", "/v1/remotes/{}/check", kOperators, &check_remote, Input::none, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,11 +1,15 @@
-#include "admin/routes/replication/replication_routes.h"
-
+// Bucket replication: its status, which remote a bucket may use, and pulling a bucket back.
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "gateway/s3/names.h"
+#include "object/replication.h"
 
 namespace cairn::admin {
 namespace {
@@ -51,49 +55,33 @@ Result<std::string> replication_remote_of(const json& body) {
   return remote;
 }
 
-}  // namespace
-
-std::vector<Route> ReplicationRoutes::routes() {
-  return {
-      {"GET", "/v1/replication", kViewers, handler(&ReplicationRoutes::list)},
-      {"GET", "/v1/buckets/{}/replication", kViewers, handler(&ReplicationRoutes::show)},
-      {"POST", "/v1/buckets/{}/replication", kAdministrators, handler(&ReplicationRoutes::enable), Input::body},
-      {"DELETE", "/v1/buckets/{}/replication", kAdministrators, handler(&ReplicationRoutes::disable), Input::query},
-      {"POST", "/v1/buckets/{}/replication/allow", kAdministrators, handler(&ReplicationRoutes::allow), Input::body},
-      {"POST", "/v1/buckets/{}/replication/retry", kOperators, handler(&ReplicationRoutes::retry)},
-      {"POST", "/v1/buckets/{}/replication/resync", kOperators, handler(&ReplicationRoutes::resync)},
-      {"POST", "/v1/buckets/{}/replication/pull", kAdministrators, handler(&ReplicationRoutes::pull), Input::body},
-      {"DELETE", "/v1/buckets/{}/replication/pull", kAdministrators, handler(&ReplicationRoutes::cancel_pull)},
-  };
+Result<object::Replication*> replication_service(const Call& call) {
+  if (call.api.objects.replication() == nullptr) return Error(Errc::unsupported, "this node can't replicate buckets");
+  return call.api.objects.replication();
 }
 
-Result<object::Replication*> ReplicationRoutes::service() {
-  if (objects_.replication() == nullptr) return Error(Errc::unsupported, "this node can't replicate buckets");
-  return objects_.replication();
-}
-
-JsonTask ReplicationRoutes::status_after(const Call& call, Result<void> change) {
+JsonTask status_after(const Call& call, Result<void> change) {
   if (!change) co_return naming("bucket", call.name, change.error());
-  CO_TRY(auto* const replication, service());
+  CO_TRY(auto* const replication, replication_service(call));
   const auto status = co_await replication->status(call.name, call.within());
   if (!status) co_return naming("bucket", call.name, status.error());
   co_return bucket_replication_json(*status);
 }
 
-JsonTask ReplicationRoutes::list(const Call& call) {
-  CO_TRY(auto* const replication, service());
+JsonTask list_replications(const Call& call) {
+  CO_TRY(auto* const replication, replication_service(call));
   CO_TRY(const auto statuses, co_await replication->statuses(call.within()));
   json buckets = json::array();
   for (const object::ReplicationStatus& status : statuses) buckets.push_back(bucket_replication_json(status));
   co_return json{{"buckets", std::move(buckets)}};
 }
 
-JsonTask ReplicationRoutes::enable(const Call& call) {
+JsonTask enable_replication(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote", "delete_markers"}));
   CO_TRY(const std::string remote, replication_remote_of(body));
   CO_TRY(const auto delete_markers, optional_flag_member(body, "delete_markers"));
-  CO_TRY(auto* const replication, service());
-  const auto bucket = co_await objects_.find_bucket(call.name, call.within());
+  CO_TRY(auto* const replication, replication_service(call));
+  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
   if (!bucket) co_return naming("bucket", call.name, bucket.error());
   // A move is one step, so that a refusal leaves the old rules in force.
   const object::ReplicationConfig& current = (*bucket)->config.replication;
@@ -107,7 +95,7 @@ JsonTask ReplicationRoutes::enable(const Call& call) {
     config.versioning = object::Versioning::enabled;
     return Result<void>();
   };
-  CO_TRY(co_await objects_.update_bucket(call.name, enable_versioning, call.within()));
+  CO_TRY(co_await call.api.objects.update_bucket(call.name, enable_versioning, call.within()));
   object::Replication::Rules rules{.destination = remote, .by_administrator = moves, .by_name_only = true};
   rules.rules.push_back({.id = "everything",
                          .enabled = true,
@@ -120,14 +108,14 @@ JsonTask ReplicationRoutes::enable(const Call& call) {
   co_return co_await status_after(call, co_await replication->configure(call.name, std::move(rules), call.within()));
 }
 
-Task<Result<void>> ReplicationRoutes::require_no_expiring_backlog(const Call& call) {
-  const auto bucket = co_await objects_.find_bucket(call.name, call.within());
+Task<Result<void>> require_no_expiring_backlog(const Call& call) {
+  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
   if (!bucket) co_return naming("bucket", call.name, bucket.error());
   const auto expires = [](const object::LifecycleRule& rule) {
     return rule.enabled && (rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.noncurrent_kept);
   };
   if (std::ranges::none_of((*bucket)->config.lifecycle, expires)) co_return Result<void>();
-  CO_TRY(auto* const replication, service());
+  CO_TRY(auto* const replication, replication_service(call));
   CO_TRY(const object::ReplicationStatus status, co_await replication->status(call.name, call.within()));
   if (status.pending + status.failed == 0 && !status.scanning) co_return Result<void>();
   co_return Error(Errc::condition_failed,
@@ -136,34 +124,34 @@ Task<Result<void>> ReplicationRoutes::require_no_expiring_backlog(const Call& ca
                   "'cairn replication disable --force'");
 }
 
-JsonTask ReplicationRoutes::disable(const Call& call) {
+JsonTask disable_replication(const Call& call) {
   CO_TRY(const bool force, flag_parameter(call.request, "force"));
   if (!force) CO_TRY(co_await require_no_expiring_backlog(call));
-  CO_TRY(auto* const replication, service());
+  CO_TRY(auto* const replication, replication_service(call));
   co_return co_await status_after(call, co_await replication->allow(call.name, "", call.within()));
 }
 
-JsonTask ReplicationRoutes::allow(const Call& call) {
+JsonTask allow_replication(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote"}));
   CO_TRY(const std::string remote, replication_remote_of(body));
-  CO_TRY(auto* const replication, service());
+  CO_TRY(auto* const replication, replication_service(call));
   co_return co_await status_after(call, co_await replication->allow(call.name, remote, call.within()));
 }
 
-JsonTask ReplicationRoutes::retry(const Call& call) {
-  CO_TRY(auto* const replication, service());
+JsonTask retry_replication(const Call& call) {
+  CO_TRY(auto* const replication, replication_service(call));
   co_return co_await status_after(call, co_await replication->retry(call.name, call.within()));
 }
 
-JsonTask ReplicationRoutes::resync(const Call& call) {
-  CO_TRY(auto* const replication, service());
+JsonTask resync_replication(const Call& call) {
+  CO_TRY(auto* const replication, replication_service(call));
   co_return co_await status_after(call, co_await replication->resync(call.name, call.within()));
 }
 
-JsonTask ReplicationRoutes::pull(const Call& call) {
+JsonTask pull_bucket(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"remote"}));
   CO_TRY(const std::string remote, replication_remote_of(body));
-  CO_TRY(auto* const replication, service());
+  CO_TRY(auto* const replication, replication_service(call));
   // A wrong remote is reported before a missing bucket, so it leaves none behind.
   Result<void> started = co_await replication->start_pull(call.name, remote, {}, call.within());
   if (started.code() == Errc::not_found) {
@@ -171,16 +159,34 @@ JsonTask ReplicationRoutes::pull(const Call& call) {
       co_return Error(Errc::invalid_argument, std::string(valid.error().message()));
     // The replicas carry their ACLs, but not the setting that may have disabled the public ones.
     const object::BucketConfig config{.public_access_block = access::PublicAccessBlock{.ignore_public_acls = true}};
-    const auto created = co_await objects_.add_bucket({.name = call.name}, config, call.within());
+    const auto created = co_await call.api.objects.add_bucket({.name = call.name}, config, call.within());
     if (!created) co_return naming("bucket", call.name, created.error());
     started = co_await replication->start_pull(call.name, remote, {}, call.within());
   }
   co_return co_await status_after(call, std::move(started));
 }
 
-JsonTask ReplicationRoutes::cancel_pull(const Call& call) {
-  CO_TRY(auto* const replication, service());
+JsonTask cancel_pull(const Call& call) {
+  CO_TRY(auto* const replication, replication_service(call));
   co_return co_await status_after(call, co_await replication->cancel_pull(call.name, call.within()));
+}
+
+JsonTask show_replication(const Call& call) { return status_after(call, {}); }
+
+}  // namespace
+
+std::vector<Route> replication_routes() {
+  return {
+      {"GET", "/v1/replication", kViewers, &list_replications},
+      {"GET", "/v1/buckets/{}/replication", kViewers, &show_replication},
+      {"POST", "/v1/buckets/{}/replication", kAdministrators, &enable_replication, Input::body},
+      {"DELETE", "/v1/buckets/{}/replication", kAdministrators, &disable_replication, Input::query},
+      {"POST", "/v1/buckets/{}/replication/allow", kAdministrators, &allow_replication, Input::body},
+      {"POST", "/v1/buckets/{}/replication/retry", kOperators, &retry_replication},
+      {"POST", "/v1/buckets/{}/replication/resync", kOperators, &resync_replication},
+      {"POST", "/v1/buckets/{}/replication/pull", kAdministrators, &pull_bucket, Input::body},
+      {"DELETE", "/v1/buckets/{}/replication/pull", kAdministrators, &cancel_pull},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,5 +1,4 @@
-#include "admin/routes/rotation/rotation_routes.h"
-
+// The rotation of the cluster's secrets.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -9,7 +8,11 @@
 #include <vector>
 
 #include "access/acl.h"
+#include "admin/key_rotator.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/domain/computer_password.h"
+#include "admin/routes/groups.h"
 #include "admin/secrets.h"
 #include "identity/key_uses.h"
 #include "object/directory.h"
@@ -63,24 +66,23 @@ Task<Result<std::vector<std::string>>> find_generated_keys(object::ObjectStore& 
 }
 
 // Why S3 clients may hold secrets that a rotation revokes. Empty: nothing suggests that.
-Task<Result<std::string>> find_s3_risk(object::ObjectStore& objects, client::Client& store, const Call& call,
-                                       std::string first_key) {
+Task<Result<std::string>> find_s3_risk(const Call& call, std::string first_key) {
   const object::CallContext context = call.within(kS3RiskTimeout);
   const client::CallContext reading{.deadline = context.deadline, .cancel = call.cancel};
   std::vector<std::string> risks;
-  CO_TRY(const auto keys, co_await find_generated_keys(objects, first_key, context));
-  CO_TRY(const auto uses, co_await identity::read_key_uses(store, reading));
+  CO_TRY(const auto keys, co_await find_generated_keys(call.api.objects, first_key, context));
+  CO_TRY(const auto uses, co_await identity::read_key_uses(call.api.client, reading));
   for (const std::string& key : keys) {
     if (uses.contains(key)) {
       risks.push_back(fmt::format("the first access key {} has been used (see 'cairn key list')", key));
     } else if (key == first_key) {
       // Uses before cluster format 4 have left no record.
-      CO_TRY(const auto buckets, co_await objects.list_buckets(context));
+      CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(context));
       if (!buckets.empty()) risks.push_back(fmt::format("the first access key {} may be in use for a bucket", key));
     }
   }
   // Temporary credentials are not stored, so any enabled provider may have some.
-  CO_TRY(const identity::CatalogPtr catalog, co_await objects.directory().catalog().read(reading));
+  CO_TRY(const identity::CatalogPtr catalog, co_await call.api.objects.directory().catalog().read(reading));
   for (const auto& [name, provider] : catalog->providers()) {
     if (!provider->disabled) risks.push_back(fmt::format("they may have temporary credentials from '{}'", name));
   }
@@ -88,20 +90,19 @@ Task<Result<std::string>> find_s3_risk(object::ObjectStore& objects, client::Cli
 }
 
 // The new key is stored first, so that a repetition after a crash finds one to replace.
-Task<Result<bool>> replace_first_access_key(object::ObjectStore& objects, const Call& call, std::string name,
-                                            int64_t now_unix_ns, json* answer) {
-  CO_TRY(const auto revoked, co_await find_generated_keys(objects, std::move(name), call.within()));
+Task<Result<bool>> replace_first_access_key(const Call& call, std::string name, int64_t now_unix_ns, json* answer) {
+  CO_TRY(const auto revoked, co_await find_generated_keys(call.api.objects, std::move(name), call.within()));
   if (revoked.empty()) co_return false;
-  auto key = co_await objects.get_access_key(revoked.front(), call.within());
+  auto key = co_await call.api.objects.get_access_key(revoked.front(), call.within());
   if (!key) co_return key.error();
   key->access_key = random_access_key(call.secrets);
   key->secret_key = random_secret_key(call.secrets);
   key->created_unix_ns = now_unix_ns;
   key->note = kReplacementKeyNote;
-  CO_TRY(co_await objects.put_access_key(*key, call.within()));
+  CO_TRY(co_await call.api.objects.put_access_key(*key, call.within()));
   (*answer)["access_key"] = key->access_key;
   (*answer)["secret_key"] = key->secret_key;
-  for (const std::string& old : revoked) CO_TRY(co_await objects.remove_access_key(old, call.within()));
+  for (const std::string& old : revoked) CO_TRY(co_await call.api.objects.remove_access_key(old, call.within()));
   co_return true;
 }
 
@@ -139,7 +140,7 @@ Task<Result<bool>> rotate_provider_keys(object::Directory& directory, const Call
     has_any = !changes.providers.empty();
     return changes;
   };
-  const client::CallContext context{.deadline = call.clock.now() + seconds(10), .cancel = call.cancel};
+  const client::CallContext context{.deadline = call.api.clock.now() + seconds(10), .cancel = call.cancel};
   CO_TRY(co_await directory.catalog().change(edit, context));
   co_return has_any;
 }
@@ -162,24 +163,16 @@ Result<KeyRotator::Options> parse_rotation_options(const Request& request) {
   return options;
 }
 
-}  // namespace
-
-std::vector<Route> RotationRoutes::routes() {
-  return {
-      {"POST", "/v1/cluster/rotate-keys", kAdministrators, handler(&RotationRoutes::rotate_keys), Input::body},
-  };
-}
-
-JsonTask RotationRoutes::rotate_keys(const Call& call) {
+JsonTask rotate_keys(const Call& call) {
   CO_TRY(KeyRotator::Options options, parse_rotation_options(call.request));
-  if (rotator_ == nullptr) co_return Error(Errc::unsupported, "this process can't rotate keys");
-  const std::string first_key = rotator_->first_access_key();
+  if (call.api.rotator == nullptr) co_return Error(Errc::unsupported, "this process can't rotate keys");
+  const std::string first_key = call.api.rotator->first_access_key();
   if (!options.revoke_s3 && !options.keep_s3) {
     // An error must not stop a rotation that has begun, which can go on without the system group.
-    const Result<std::string> risk = co_await find_s3_risk(objects_, client_, call, first_key);
+    const Result<std::string> risk = co_await find_s3_risk(call, first_key);
     options.s3_risk = risk ? *risk : "it is unknown which secrets they use: " + risk.error().to_string();
   }
-  CO_TRY(const KeyRotator::Progress progress, co_await rotator_->advance(options));
+  CO_TRY(const KeyRotator::Progress progress, co_await call.api.rotator->advance(options));
 
   json answer{{"phase", std::string(cluster::phase_name(progress.phase))}, {"left_out", progress.left_out}};
   // A named token expires and can be removed, so it does not get the admin token.
@@ -191,27 +184,29 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
   if (progress.is_cluster) replaced.insert(replaced.end(), {"all join tokens", "etcd's certificate authority"});
   answer["replaced"] = replaced;
   answer["failed"] = json::array();
-  const int64_t now_unix_ns = wall_clock_.unix_ns();
+  const int64_t now_unix_ns = call.api.wall_clock.unix_ns();
   const bool revokes = progress.revoke_s3;
   if (revokes) {
-    const Result<bool> key = co_await replace_first_access_key(objects_, call, first_key, now_unix_ns, &answer);
+    const Result<bool> key = co_await replace_first_access_key(call, first_key, now_unix_ns, &answer);
     note_replacement(answer, "the first access key", key);
-  } else if ((co_await objects_.get_access_key(first_key, call.within(seconds(3)))).code() != Errc::not_found) {
+  } else if ((co_await call.api.objects.get_access_key(first_key, call.within(seconds(3)))).code() != Errc::not_found) {
     note_not_replaced(answer, "the first access key, which is on every device",
                       "cairn key create --user admin, then cairn key remove " + first_key);
   }
-  const Result<bool> logins = co_await rotate_login_secrets(objects_.directory(), call);
+  const Result<bool> logins = co_await rotate_login_secrets(call.api.objects.directory(), call);
   note_replacement(answer, "the keys that sign users' logins", logins);
-  const Result<bool> providers = co_await rotate_provider_keys(objects_.directory(), call, now_unix_ns, revokes);
+  const Result<bool> providers =
+      co_await rotate_provider_keys(call.api.objects.directory(), call, now_unix_ns, revokes);
   note_replacement(answer, "the keys that sign sessions from identity providers", providers);
-  const Result<bool> computer = co_await computer_.replace(call.secrets, call.cancel);
+  const Result<bool> computer = co_await ComputerPassword(call.api.files, call.api.directories, call.api.wall_clock)
+                                    .replace(call.secrets, call.cancel);
   note_replacement(answer, "the computer account's password", computer);
   if (computer.value_or(false))
     note_not_replaced(answer, "Kerberos tickets for the computer's old password, for 12 hours", "cairn domain join");
   if (answer["failed"].empty()) {
-    co_await client_.await_copies(client_.system_group(), call.clock.now(), call.cancel);
+    co_await call.api.client.await_copies(call.api.client.system_group(), call.api.clock.now(), call.cancel);
     // An error response would lose the new access key.
-    const Result<void> concluded = co_await rotator_->conclude(std::move(options));
+    const Result<void> concluded = co_await call.api.rotator->conclude(std::move(options));
     if (!concluded) answer["failed"].push_back("the record of the rotation: " + concluded.error().message());
   }
   note_secrets_of_others(answer);
@@ -222,6 +217,14 @@ JsonTask RotationRoutes::rotate_keys(const Call& call) {
                       "cairn cluster rotate-keys --revoke-s3");
   }
   co_return answer;
+}
+
+}  // namespace
+
+std::vector<Route> rotation_routes() {
+  return {
+      {"POST", "/v1/cluster/rotate-keys", kAdministrators, &rotate_keys, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

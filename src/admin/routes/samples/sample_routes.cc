@@ -1,5 +1,4 @@
-#include "admin/routes/samples/sample_routes.h"
-
+// The routes that measure for a moment: the busiest volumes and buckets, and where a volume's latency comes from.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,10 +7,16 @@
 #include <utility>
 #include <vector>
 
+#include "admin/message.h"
 #include "admin/monitoring/monitor.h"
+#include "admin/node_view.h"
+#include "admin/peers/fan_out.h"
 #include "admin/peers/peer_responder.h"
 #include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "block/edit_steps.h"
+#include "reactor/loop.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -76,31 +81,12 @@ void keep_busiest(std::vector<Item>& items, Operations operations, Bytes bytes) 
   std::ranges::sort(items, std::greater<>(), operations);
 }
 
-}  // namespace
-
-Flow flow_of(const block::Activity& activity) {
-  const auto traffic = [&](block::Operation operation) {
-    const block::OperationCounts& counts = activity.of(operation);
-    return Traffic{counts.operations(), counts.bytes, counts.total_us};
-  };
-  return {traffic(block::Operation::read), traffic(block::Operation::write)};
-}
-
-std::vector<Route> SampleRoutes::routes() {
-  return {
-      {"GET", "/v1/activity/busiest-volumes", kViewers, handler(&SampleRoutes::busiest_volumes), Input::none,
-       Trait::volumes},
-      {"GET", "/v1/activity/busiest-buckets", kViewers, handler(&SampleRoutes::busiest_buckets)},
-      {"GET", "/v1/volumes/{}/latency", kAllRoles, handler(&SampleRoutes::volume_latency), Input::none, Trait::volumes},
-  };
-}
-
-Task<Response> SampleRoutes::busiest_volumes(const Call& /*call*/) {
-  block::VolumeManager& volumes = node_.volumes();
-  const Time began = clock_.now();
+Task<Response> busiest_volumes(const Call& call) {
+  block::VolumeManager& volumes = call.api.node.volumes();
+  const Time began = call.api.clock.now();
   const block::Activities before = co_await volumes.activity();
-  (void)co_await clock_.sleep(kSampleTime);
-  const Duration time = clock_.now() - began;
+  (void)co_await call.api.clock.sleep(kSampleTime);
+  const Duration time = call.api.clock.now() - began;
   const block::Activities after = co_await volumes.activity();
 
   using Named = std::pair<std::string, VolumeGain>;
@@ -122,12 +108,13 @@ Task<Response> SampleRoutes::busiest_volumes(const Call& /*call*/) {
   co_return json_response({{"volumes", std::move(list)}, {"active", active}});
 }
 
-Task<Response> SampleRoutes::busiest_buckets(const Call& call) {
+Task<Response> busiest_buckets(const Call& call) {
   json silent = json::array();
   std::map<std::string, objects::BucketCounts> sums;
-  for (const Sample& sample : decode_responses<Sample>(
-           co_await fan_out_.ask_each_node(call.request, kPeerSample, file::encode(std::vector<engine::ChunkId>())),
-           silent)) {
+  for (const Sample& sample :
+       decode_responses<Sample>(co_await call.api.fan_out.ask_each_node(call.request, kPeerSample,
+                                                                        file::encode(std::vector<engine::ChunkId>())),
+                                silent)) {
     for (const Sample::Bucket& bucket : sample.buckets) sums[bucket.name] += bucket.counts;
   }
   using Named = std::pair<std::string, objects::BucketCounts>;
@@ -146,29 +133,47 @@ Task<Response> SampleRoutes::busiest_buckets(const Call& call) {
   co_return json_response({{"buckets", std::move(list)}, {"active", sums.size()}, {"silent", std::move(silent)}});
 }
 
-Task<Response> SampleRoutes::volume_latency(const Call& call) {
-  block::VolumeManager& volumes = node_.volumes();
+Task<Response> volume_latency(const Call& call) {
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto found = block::find_volume(volumes.catalog(), call.name);
   if (!found) co_return error_response(found.error());
   const block::VolumeRecord& volume = *found;
   std::vector<engine::ChunkId> layers;
   for (const block::LayerRecord& layer : volumes.catalog().chain(volume.layer)) layers.push_back(layer.id.chunk(0));
 
-  const Time began = clock_.now();
+  const Time began = call.api.clock.now();
   const block::Activities before = co_await volumes.activity();
   json silent = json::array();
   Sample sum;
   for (const Sample& sample : decode_responses<Sample>(
-           co_await fan_out_.ask_each_node(call.request, kPeerSample, file::encode(layers)), silent)) {
+           co_await call.api.fan_out.ask_each_node(call.request, kPeerSample, file::encode(layers)), silent)) {
     sum += sample;
   }
-  const Duration time = std::max(clock_.now() - began, microseconds(1));
+  const Duration time = std::max(call.api.clock.now() - began, microseconds(1));
   const VolumeGain gain = gain_of(before, co_await volumes.activity(), volume.id);
   const uint64_t limit_us = mean_us(gain.waited_us, gain.operations());
   co_return json_response({{"name", volume.name},
                            {"read", latency_json(gain.flow.read, time, sum.reads, limit_us)},
                            {"write", latency_json(gain.flow.write, time, sum.writes, limit_us)},
                            {"silent", std::move(silent)}});
+}
+
+}  // namespace
+
+Flow flow_of(const block::Activity& activity) {
+  const auto traffic = [&](block::Operation operation) {
+    const block::OperationCounts& counts = activity.of(operation);
+    return Traffic{counts.operations(), counts.bytes, counts.total_us};
+  };
+  return {traffic(block::Operation::read), traffic(block::Operation::write)};
+}
+
+std::vector<Route> sample_routes() {
+  return {
+      {"GET", "/v1/activity/busiest-volumes", kViewers, &busiest_volumes, Input::none, Trait::volumes},
+      {"GET", "/v1/activity/busiest-buckets", kViewers, &busiest_buckets},
+      {"GET", "/v1/volumes/{}/latency", kAllRoles, &volume_latency, Input::none, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,13 +1,16 @@
-#include "admin/routes/schedules/schedule_routes.h"
-
+// Schedules of snapshots and backups. Only administrators change one, because less retention gives up data.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
 #include "admin/routes/backups/members.h"
+#include "admin/routes/groups.h"
+#include "backup/backup_manager.h"
 
 namespace cairn::admin {
 namespace {
@@ -69,44 +72,29 @@ json schedule_status_json(const backup::ScheduleStatus& status) {
           {"last_error", nullable_text(status.last_error)}};
 }
 
-}  // namespace
-
-std::vector<Route> ScheduleRoutes::routes() {
-  std::vector<Route> all = {
-      {"GET", "/v1/schedules", kViewers, handler(&ScheduleRoutes::list_schedules)},
-      {"POST", "/v1/schedules", kOperators, handler(&ScheduleRoutes::create_schedule, 201), Input::body},
-      {"GET", "/v1/schedules/{}", kViewers, handler(&ScheduleRoutes::get_schedule)},
-      {"DELETE", "/v1/schedules/{}", kAdministrators, handler(&ScheduleRoutes::delete_schedule)},
-      {"POST", "/v1/schedules/{}/update", kAdministrators, handler(&ScheduleRoutes::update_schedule), Input::body},
-      {"POST", "/v1/schedules/{}/run", kOperators, handler(&ScheduleRoutes::run_schedule, 202)},
-  };
-  for (Route& route : all) route.trait = Trait::volumes;
-  return all;
-}
-
-Task<Result<backup::ScheduleStatus>> ScheduleRoutes::find(const Call& call, std::string name) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(auto all, co_await backups_->schedules(call.client_context()));
+Task<Result<backup::ScheduleStatus>> find_schedule(const Call& call, std::string name) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(auto all, co_await call.api.backups->schedules(call.client_context()));
   for (backup::ScheduleStatus& status : all) {
     if (status.schedule.name == name) co_return std::move(status);
   }
   co_return Error(Errc::not_found, fmt::format("schedule '{}' does not exist; see 'cairn schedule list'", name));
 }
 
-JsonTask ScheduleRoutes::list_schedules(const Call& call) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const auto all, co_await backups_->schedules(call.client_context()));
+JsonTask list_schedules(const Call& call) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const auto all, co_await call.api.backups->schedules(call.client_context()));
   json list = json::array();
   for (const backup::ScheduleStatus& status : all) list.push_back(schedule_status_json(status));
   co_return json{{"schedules", std::move(list)}};
 }
 
-JsonTask ScheduleRoutes::get_schedule(const Call& call) {
-  CO_TRY(const auto status, co_await find(call, call.name));
+JsonTask get_schedule(const Call& call) {
+  CO_TRY(const auto status, co_await find_schedule(call, call.name));
   co_return schedule_status_json(status);
 }
 
-JsonTask ScheduleRoutes::create_schedule(const Call& call) {
+JsonTask create_schedule(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"name", "interval_seconds", "volumes", "file_systems", "labels", "all", "keep",
                                    "group", "remote", "verify_interval_seconds", "paused"}));
@@ -115,40 +103,55 @@ JsonTask ScheduleRoutes::create_schedule(const Call& call) {
   CO_TRY(schedule.name, text_member(body, "name", kMaxNameBytes));
   if (has_member(body, "keep")) schedule.keep = {.last = 1, .hourly = 0, .daily = 0, .weekly = 0};
   CO_TRY(revise_schedule(schedule, body));
-  CO_TRY(require_backups(backups_));
-  CO_TRY(co_await backups_->create_schedule(schedule, call.client_context()));
-  CO_TRY(const auto status, co_await find(call, schedule.name));
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(co_await call.api.backups->create_schedule(schedule, call.client_context()));
+  CO_TRY(const auto status, co_await find_schedule(call, schedule.name));
   co_return schedule_status_json(status);
 }
 
-JsonTask ScheduleRoutes::update_schedule(const Call& call) {
+Task<Result<void>> apply_schedule_update(const Call& call, const json& body) {
+  CO_TRY(backup::ScheduleStatus status, co_await find_schedule(call, call.name));
+  CO_TRY(revise_schedule(status.schedule, body));
+  co_return co_await call.api.backups->update_schedule(std::move(status.schedule), call.client_context());
+}
+
+JsonTask update_schedule(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"interval_seconds", "volumes", "file_systems", "labels", "all",
                                                     "keep", "group", "remote", "verify_interval_seconds", "paused"}));
   // Two updates that both read the old schedule would undo each other.
-  if (!updating_.insert(call.name).second)
+  if (!call.api.updating_schedules.insert(call.name).second)
     co_return Error(Errc::busy, "another request is changing this schedule; try again");
-  const Result<void> updated = co_await apply_update(call, body);
-  updating_.erase(call.name);
+  const Result<void> updated = co_await apply_schedule_update(call, body);
+  call.api.updating_schedules.erase(call.name);
   if (!updated) co_return updated.error();
   co_return co_await get_schedule(call);
 }
 
-Task<Result<void>> ScheduleRoutes::apply_update(const Call& call, const json& body) {
-  CO_TRY(backup::ScheduleStatus status, co_await find(call, call.name));
-  CO_TRY(revise_schedule(status.schedule, body));
-  co_return co_await backups_->update_schedule(std::move(status.schedule), call.client_context());
-}
-
-JsonTask ScheduleRoutes::delete_schedule(const Call& call) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(co_await backups_->remove_schedule(call.name, call.client_context()));
+JsonTask delete_schedule(const Call& call) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(co_await call.api.backups->remove_schedule(call.name, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
-JsonTask ScheduleRoutes::run_schedule(const Call& call) {
-  CO_TRY(require_backups(backups_));
-  CO_TRY(const backup::Job job, co_await backups_->run_schedule(call.name, call.client_context()));
+JsonTask run_schedule(const Call& call) {
+  CO_TRY(require_backups(call.api.backups));
+  CO_TRY(const backup::Job job, co_await call.api.backups->run_schedule(call.name, call.client_context()));
   co_return backup_job_json(job);
+}
+
+}  // namespace
+
+std::vector<Route> schedule_routes() {
+  std::vector<Route> all = {
+      {"GET", "/v1/schedules", kViewers, &list_schedules},
+      {"POST", "/v1/schedules", kOperators, {&create_schedule, 201}, Input::body},
+      {"GET", "/v1/schedules/{}", kViewers, &get_schedule},
+      {"DELETE", "/v1/schedules/{}", kAdministrators, &delete_schedule},
+      {"POST", "/v1/schedules/{}/update", kAdministrators, &update_schedule, Input::body},
+      {"POST", "/v1/schedules/{}/run", kOperators, {&run_schedule, 202}},
+  };
+  for (Route& route : all) route.trait = Trait::volumes;
+  return all;
 }
 
 }  // namespace cairn::admin

@@ -9,6 +9,7 @@
 
 #include "admin/node_view.h"
 #include "admin/requests/json_response.h"
+#include "admin/routing/route.h"
 #include "file/client/file_client.h"
 #include "gateway/smb/share_catalog.h"
 #include "identity/records.h"
@@ -18,8 +19,8 @@ namespace cairn::admin {
 
 class ShareStore {
  public:
-  // `files` may be null on a node without an SMB server, where catalog() and change() must not be called.
-  ShareStore(NodeView& node, file::FileClient* files, Clock& clock) : node_(node), files_(files), clock_(clock) {}
+  // On a node without an SMB server, catalog() and change() must not be called.
+  explicit ShareStore(const Call& call) : node_(call.api.node), files_(call.api.files), clock_(call.api.clock) {}
 
   // Its timeout starts with this call.
   smb::ShareCatalog catalog() const;

@@ -5,13 +5,18 @@
 #include <algorithm>
 #include <set>
 
+#include "admin/message.h"
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/labels.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "base/typed_text.h"
 #include "block/edit_steps.h"
 #include "gateway/nvmf/dhchap.h"
 #include "gateway/nvmf/tls_key.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 
@@ -204,28 +209,9 @@ Result<block::HostEntry> change_host(block::HostEntry host, const json& body) {
   return host;
 }
 
-}  // namespace
-
-std::vector<Route> TargetRoutes::routes() {
-  return {
-      {"GET", "/v1/targets", kAllRoles, handler(&TargetRoutes::list_targets), Input::page, Trait::volumes},
-      {"POST", "/v1/targets", kProvisioners, handler(&TargetRoutes::create_target), Input::body, Trait::volumes},
-      {"GET", "/v1/targets/{}", kAllRoles, handler(&TargetRoutes::show_target), Input::none, Trait::volumes},
-      {"DELETE", "/v1/targets/{}", kProvisioners, handler(&TargetRoutes::delete_target), Input::none, Trait::volumes},
-      {"POST", "/v1/targets/{}/update", kProvisioners, handler(&TargetRoutes::update_target), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/targets/{}/attach", kProvisioners, handler(&TargetRoutes::attach_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/targets/{}/detach", kProvisioners, handler(&TargetRoutes::detach_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/targets/{}/admit", kProvisioners, handler(&TargetRoutes::admit_host), Input::body, Trait::volumes},
-      {"POST", "/v1/targets/{}/expel", kProvisioners, handler(&TargetRoutes::expel_host), Input::body, Trait::volumes},
-  };
-}
-
-Task<Response> TargetRoutes::show_target(const Call& call) {
-  const block::Activities activities = co_await node_.volumes().activity();
-  const block::Catalog& catalog = node_.volumes().catalog();
+Task<Response> show_target(const Call& call) {
+  const block::Activities activities = co_await call.api.node.volumes().activity();
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
   const auto target = catalog.targets.find(call.name);
   if (target == catalog.targets.end()) {
     co_return error_response(Error(Errc::not_found, fmt::format("there is no target '{}'", call.name)));
@@ -239,12 +225,12 @@ Task<Response> TargetRoutes::show_target(const Call& call) {
   co_return json_response(answer);
 }
 
-Task<Response> TargetRoutes::list_targets(const Call& call) {
+Task<Response> list_targets(const Call& call) {
   auto page = Page::parse(call.request, {"label", "brief"});
   if (!page) co_return error_response(page.error());
   const auto is_brief = page->flag("brief");
   if (!is_brief) co_return error_response(is_brief.error());
-  const block::Catalog& catalog = node_.volumes().catalog();
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
   json list = json::array();
   for (const auto& [name, target] : catalog.targets) {
     if (page->has_labels(target.labels) && page->take(name)) list.push_back(target_json(target, catalog, *is_brief));
@@ -252,7 +238,7 @@ Task<Response> TargetRoutes::list_targets(const Call& call) {
   co_return json_response(page->answer("targets", std::move(list)));
 }
 
-Task<Response> TargetRoutes::create_target(const Call& call) {
+Task<Response> create_target(const Call& call) {
   const auto body = parse_body(call.request, {"name", "closed", "labels", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto name = text_member(*body, "name", kMaxNameBytes);
@@ -261,31 +247,31 @@ Task<Response> TargetRoutes::create_target(const Call& call) {
   if (!settings) co_return error_response(settings.error());
   const auto idempotent = flag_member(*body, "idempotent");
   if (!idempotent) co_return error_response(idempotent.error());
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto created = co_await volumes.create_target(*name, *settings, call.client_context());
   if (*idempotent && created.code() == Errc::already_exists)
     co_return respond_with_target(check_same_target(volumes.catalog(), *name, *settings), volumes.catalog(), *name);
   co_return respond_with_target(created, volumes.catalog(), *name, 201);
 }
 
-JsonTask TargetRoutes::update_target(const Call& call) {
+JsonTask update_target(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"closed", "labels"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'closed', 'labels' or both");
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto revise = [&body](TargetSettings before) { return change_settings(std::move(before), body); };
   CO_TRY(co_await volumes.update_target(call.name, revise, call.client_context()));
   CO_TRY(const block::TargetRecord target, block::find_target(volumes.catalog(), call.name));
   co_return target_json(target, volumes.catalog());
 }
 
-Task<Response> TargetRoutes::delete_target(const Call& call) {
+Task<Response> delete_target(const Call& call) {
   const std::string& name = call.name;
-  const auto removed = co_await node_.volumes().remove_target(name, call.client_context());
+  const auto removed = co_await call.api.node.volumes().remove_target(name, call.client_context());
   if (!removed) co_return error_response(removed.error());
   co_return json_response({{"deleted", name}});
 }
 
-Task<Response> TargetRoutes::attach_volume(const Call& call) {
+Task<Response> attach_volume(const Call& call) {
   const auto body = parse_body(call.request, {"volume", "number", "exclusive", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto volume = text_member(*body, "volume", kMaxNameBytes);
@@ -296,7 +282,7 @@ Task<Response> TargetRoutes::attach_volume(const Call& call) {
   if (!exclusive) co_return error_response(exclusive.error());
   const auto idempotent = flag_member(*body, "idempotent");
   if (!idempotent) co_return error_response(idempotent.error());
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const block::VolumeManager::Attachment how{.number = static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX)),
                                              .exclusive = *exclusive};
   auto attached = co_await volumes.attach(call.name, *volume, how, call.client_context());
@@ -305,7 +291,7 @@ Task<Response> TargetRoutes::attach_volume(const Call& call) {
   co_return respond_with_target(attached, volumes.catalog(), call.name);
 }
 
-Task<Response> TargetRoutes::detach_volume(const Call& call) {
+Task<Response> detach_volume(const Call& call) {
   const auto body = parse_body(call.request, {"volume", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto idempotent = flag_member(*body, "idempotent");
@@ -313,23 +299,23 @@ Task<Response> TargetRoutes::detach_volume(const Call& call) {
   const auto volume = text_member(*body, "volume", kMaxNameBytes);
   if (!volume) co_return error_response(volume.error());
   if (*idempotent && volume->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'volume'"));
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto detached = co_await volumes.detach(call.name, *volume, call.client_context());
   co_return respond_to_removal(detached, *idempotent, volumes.catalog(), call.name);
 }
 
-Task<Response> TargetRoutes::admit_host(const Call& call) {
+Task<Response> admit_host(const Call& call) {
   const auto body = parse_body(call.request, {"host", "secret", "target_secret", "tls_key"});
   if (!body) co_return error_response(body.error());
   const auto host = host_member(*body);
   if (!host) co_return error_response(host.error());
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto revise = [&body](block::HostEntry before) { return change_host(std::move(before), *body); };
   const auto admitted = co_await volumes.admit_host(call.name, *host, revise, call.client_context());
   co_return respond_with_target(admitted, volumes.catalog(), call.name);
 }
 
-Task<Response> TargetRoutes::expel_host(const Call& call) {
+Task<Response> expel_host(const Call& call) {
   const auto body = parse_body(call.request, {"host", "idempotent"});
   if (!body) co_return error_response(body.error());
   const auto idempotent = flag_member(*body, "idempotent");
@@ -337,9 +323,25 @@ Task<Response> TargetRoutes::expel_host(const Call& call) {
   const auto host = host_member(*body);
   if (!host) co_return error_response(host.error());
   if (*idempotent && host->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'host'"));
-  block::VolumeManager& volumes = node_.volumes();
+  block::VolumeManager& volumes = call.api.node.volumes();
   const auto expelled = co_await volumes.expel_host(call.name, *host, call.client_context());
   co_return respond_to_removal(expelled, *idempotent, volumes.catalog(), call.name);
+}
+
+}  // namespace
+
+std::vector<Route> target_routes() {
+  return {
+      {"GET", "/v1/targets", kAllRoles, &list_targets, Input::page, Trait::volumes},
+      {"POST", "/v1/targets", kProvisioners, &create_target, Input::body, Trait::volumes},
+      {"GET", "/v1/targets/{}", kAllRoles, &show_target, Input::none, Trait::volumes},
+      {"DELETE", "/v1/targets/{}", kProvisioners, &delete_target, Input::none, Trait::volumes},
+      {"POST", "/v1/targets/{}/update", kProvisioners, &update_target, Input::body, Trait::volumes},
+      {"POST", "/v1/targets/{}/attach", kProvisioners, &attach_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/targets/{}/detach", kProvisioners, &detach_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/targets/{}/admit", kProvisioners, &admit_host, Input::body, Trait::volumes},
+      {"POST", "/v1/targets/{}/expel", kProvisioners, &expel_host, Input::body, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

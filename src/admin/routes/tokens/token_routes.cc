@@ -1,8 +1,8 @@
-#include "admin/routes/tokens/token_routes.h"
-
+// Named tokens. A token's text leaves the node only in the response to its creation.
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <ranges>
 #include <utility>
 #include <vector>
@@ -10,7 +10,12 @@
 #include "admin/auth/scope.h"
 #include "admin/auth/token_store.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
+#include "base/rng.h"
+#include "base/time.h"
+#include "client/client.h"
 
 namespace cairn::admin {
 namespace {
@@ -35,7 +40,7 @@ struct NewToken {
   std::string text;
 };
 
-Result<NewToken> make_token(const WallClock& wall_clock, Rng& rng, const Call& call) {
+Result<NewToken> make_token(const Call& call) {
   TRY(const json body, parse_body(call.request, {"name", "role", "scope", "valid_seconds"}));
   Principal principal;
   TRY(principal.name, text_member(body, "name", kMaxNameBytes));
@@ -56,9 +61,9 @@ Result<NewToken> make_token(const WallClock& wall_clock, Rng& rng, const Call& c
     return Error(Errc::invalid_argument,
                  fmt::format("'valid_seconds' must be from 1 to {}, which is 3650 days", kMaxValidSeconds));
   }
-  const int64_t now = wall_clock.unix_ns();
+  const int64_t now = call.api.wall_clock.unix_ns();
   principal.expires_unix_ns = now + seconds(static_cast<int64_t>(valid_seconds)).ns;
-  principal.id = Id128::random(rng);
+  principal.id = Id128::random(call.api.rng);
   const std::string text = new_token_text(principal.name, call.secrets);
   return NewToken{.record = {.principal = std::move(principal),
                              .hash = hash_of_token(text),
@@ -67,62 +72,49 @@ Result<NewToken> make_token(const WallClock& wall_clock, Rng& rng, const Call& c
                   .text = text};
 }
 
-}  // namespace
+TokenStore tokens_of(const Call& call) { return {call.api.client, call.within().deadline}; }
 
-std::vector<Route> TokenRoutes::routes() {
-  return {
-      {"GET", "/v1/identity", kAllRoles, handler(&TokenRoutes::show_identity)},
-      {"GET", "/v1/tokens", kAdministrators, handler(&TokenRoutes::list_tokens), Input::page},
-      {"POST", "/v1/tokens", kAdministrators, handler(&TokenRoutes::create_token, 201), Input::body, Trait::none,
-       handler(&TokenRoutes::recall_token, 201)},
-      {"GET", "/v1/tokens/{}", kAdministrators, handler(&TokenRoutes::show_token)},
-      {"DELETE", "/v1/tokens/{}", kAdministrators, handler(&TokenRoutes::delete_token)},
-  };
-}
-
-TokenStore TokenRoutes::tokens_of(const Call& call) { return {client_, call.within().deadline}; }
-
-json TokenRoutes::token_json(const TokenRecord& token) {
+json token_json(const Call& call, const TokenRecord& token) {
   json answer = principal_json(token.principal);
   answer["created_unix_ns"] = token.created_unix_ns;
   answer["created_by"] = text_or_null(token.created_by);
-  answer["expired"] = wall_clock_.unix_ns() >= token.principal.expires_unix_ns;
+  answer["expired"] = call.api.wall_clock.unix_ns() >= token.principal.expires_unix_ns;
   return answer;
 }
 
-JsonTask TokenRoutes::list_tokens(const Call& call) {
+JsonTask list_tokens(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto tokens, co_await tokens_of(call).list());
   json list = json::array();
   for (const TokenRecord& token : tokens) {
-    if (page.take(token.principal.name)) list.push_back(token_json(token));
+    if (page.take(token.principal.name)) list.push_back(token_json(call, token));
   }
   co_return page.answer("tokens", std::move(list));
 }
 
-JsonTask TokenRoutes::create_token(const Call& call) {
-  CO_TRY(const NewToken token, make_token(wall_clock_, rng_, call));
+JsonTask create_token(const Call& call) {
+  CO_TRY(const NewToken token, make_token(call));
   CO_TRY(co_await tokens_of(call).add(token.record));
-  json answer = token_json(token.record);
+  json answer = token_json(call, token.record);
   answer["token"] = token.text;
   co_return answer;
 }
 
-JsonTask TokenRoutes::recall_token(const Call& call) {
-  CO_TRY(const NewToken token, make_token(wall_clock_, rng_, call));
+JsonTask recall_token(const Call& call) {
+  CO_TRY(const NewToken token, make_token(call));
   CO_TRY(const TokenRecord stored, co_await tokens_of(call).find(token.record.principal.name));
   if (!stored.matches(token.text)) co_return Errc::not_found;
-  json answer = token_json(stored);
+  json answer = token_json(call, stored);
   answer["token"] = token.text;
   co_return answer;
 }
 
-JsonTask TokenRoutes::show_token(const Call& call) {
+JsonTask show_token(const Call& call) {
   CO_TRY(const TokenRecord token, co_await tokens_of(call).find(call.name));
-  co_return token_json(token);
+  co_return token_json(call, token);
 }
 
-JsonTask TokenRoutes::delete_token(const Call& call) {
+JsonTask delete_token(const Call& call) {
   TokenStore store = tokens_of(call);
   CO_TRY(const TokenRecord first, co_await store.find(call.name));
   CO_TRY(const auto all, co_await store.list());
@@ -139,10 +131,28 @@ JsonTask TokenRoutes::delete_token(const Call& call) {
   for (const TokenRecord& token : doomed | std::views::drop(1))
     answer["warnings"].push_back(fmt::format("also removed token '{}', which derives from it", token.principal.name));
   CO_TRY(co_await store.remove_all(std::move(doomed)));
-  co_await client_.await_copies(client_.system_group(), call.clock.now(), call.cancel);
+  co_await call.api.client.await_copies(call.api.client.system_group(), call.api.clock.now(), call.cancel);
   co_return answer;
 }
 
-JsonTask TokenRoutes::show_identity(const Call& call) { co_return principal_json(*call.request.principal); }
+JsonTask show_identity(const Call& call) { co_return principal_json(*call.request.principal); }
+
+}  // namespace
+
+std::vector<Route> token_routes() {
+  return {
+      {"GET", "/v1/identity", kAllRoles, &show_identity},
+      {"GET", "/v1/tokens", kAdministrators, &list_tokens, Input::page},
+      {"POST",
+       "/v1/tokens",
+       kAdministrators,
+       {&create_token, 201},
+       Input::body,
+       Trait::none,
+       Handler(&recall_token, 201)},
+      {"GET", "/v1/tokens/{}", kAdministrators, &show_token},
+      {"DELETE", "/v1/tokens/{}", kAdministrators, &delete_token},
+  };
+}
 
 }  // namespace cairn::admin

@@ -1,18 +1,22 @@
-#include "admin/routes/user_groups/user_group_routes.h"
-
+// Groups of users, their roles and their members.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
 #include "admin/routes/oidc/unlinked_users.h"
+#include "admin/routes/shares/share_store.h"
 #include "base/printable.h"
+#include "base/time.h"
 #include "gateway/smb/unix_groups.h"
+#include "object/directory.h"
 
 namespace cairn::admin {
 namespace {
@@ -57,22 +61,9 @@ Result<std::string> linked_group_id(const json& body, const identity::Catalog& c
   return provider->outside_id(subject);
 }
 
-}  // namespace
-
-std::vector<Route> UserGroupRoutes::routes() {
-  return {
-      {"GET", "/v1/groups", kViewers, handler(&UserGroupRoutes::list_groups), Input::page},
-      {"POST", "/v1/groups", kAdministrators, handler(&UserGroupRoutes::create_group, 201), Input::body},
-      {"GET", "/v1/groups/{}", kViewers, handler(&UserGroupRoutes::show_group)},
-      {"DELETE", "/v1/groups/{}", kAdministrators, handler(&UserGroupRoutes::delete_group)},
-      {"POST", "/v1/groups/{}/update", kAdministrators, handler(&UserGroupRoutes::update_group), Input::body},
-      {"POST", "/v1/groups/{}/members", kAdministrators, handler(&UserGroupRoutes::change_members), Input::body},
-  };
-}
-
-JsonTask UserGroupRoutes::list_groups(const Call& call) {
+JsonTask list_groups(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   json list = json::array();
   for (const auto& [name, group] : catalog->groups()) {
     if (page.take(name)) list.push_back(user_group_json(group, *catalog));
@@ -80,20 +71,20 @@ JsonTask UserGroupRoutes::list_groups(const Call& call) {
   co_return page.answer("groups", std::move(list));
 }
 
-JsonTask UserGroupRoutes::show_group(const Call& call) {
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+JsonTask show_group(const Call& call) {
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::Group* const group, catalog->find_group(call.name));
   json answer = user_group_json(*group, *catalog);
-  CO_TRY(answer["users"], co_await users_with(objects_, call, &object::User::groups, group->id));
-  CO_TRY(answer["shares"], co_await shares_.shares_of_group(group->id));
+  CO_TRY(answer["users"], co_await users_with(call, &object::User::groups, group->id));
+  CO_TRY(answer["shares"], co_await ShareStore(call).shares_of_group(group->id));
   co_return answer;
 }
 
-JsonTask UserGroupRoutes::create_group(const Call& call) {
+JsonTask create_group(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"name", "description", "role", "gid", "policies", "provider", "outside_group"}));
-  identity::CatalogStore& store = objects_.directory().catalog();
-  identity::Group group{.id = store.new_id(), .created_unix_ns = wall_clock_.unix_ns()};
+  identity::CatalogStore& store = call.api.objects.directory().catalog();
+  identity::Group group{.id = store.new_id(), .created_unix_ns = call.api.wall_clock.unix_ns()};
   CO_TRY(group.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a group", group.name));
   CO_TRY(apply_group_settings(body, group));
@@ -109,7 +100,7 @@ JsonTask UserGroupRoutes::create_group(const Call& call) {
   co_return answer;
 }
 
-JsonTask UserGroupRoutes::update_group(const Call& call) {
+JsonTask update_group(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"description", "role", "gid"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give a role, a description or a gid");
   identity::Id id = 0;
@@ -122,19 +113,19 @@ JsonTask UserGroupRoutes::update_group(const Call& call) {
     answer = user_group_json(group, catalog);
     return identity::Changes{.groups = {group}};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
-  if (has_member(body, "gid")) CO_TRY(co_await shares_.update_group(id, false));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  if (has_member(body, "gid")) CO_TRY(co_await ShareStore(call).update_group(id, false));
   co_return answer;
 }
 
-JsonTask UserGroupRoutes::change_members(const Call& call) {
+JsonTask change_members(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"add", "remove"}));
   CO_TRY(const auto added, name_list_member(body, "add"));
   CO_TRY(auto names, name_list_member(body, "remove"));
   names.insert(names.end(), added.begin(), added.end());
   if (names.empty() || names.size() > kMaxMemberChanges)
     co_return Error(Errc::invalid_argument, fmt::format("name 1 to {} users to add or remove", kMaxMemberChanges));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::Group* const group, catalog->find_group(call.name));
   CO_TRY(check_has_local_members(*group));
   // A mistyped name must change nobody.
@@ -144,7 +135,7 @@ JsonTask UserGroupRoutes::change_members(const Call& call) {
       co_return Error(Errc::invalid_argument, "the built-in administrator has no groups");
     if (std::ranges::count(names, name) > 1)
       co_return Error(Errc::invalid_argument, fmt::format("user '{}' is named twice", name));
-    if (const auto user = co_await objects_.directory().find_user(name, call.within()); !user)
+    if (const auto user = co_await call.api.objects.directory().find_user(name, call.within()); !user)
       co_return naming("user", name, user.error());
   }
   const auto edit = [&](object::User& user) {
@@ -153,26 +144,26 @@ JsonTask UserGroupRoutes::change_members(const Call& call) {
     identity::set_member(user.groups, group->id, std::ranges::count(added, user.name) > 0);
     return Result<void>();
   };
-  Result<void> changed = co_await objects_.directory().update_users(names, edit, call.within());
-  CO_TRY(co_await shares_.update_group(group->id, false));
+  Result<void> changed = co_await call.api.objects.directory().update_users(names, edit, call.within());
+  CO_TRY(co_await ShareStore(call).update_group(group->id, false));
   if (!changed) co_return std::move(changed).error().with_context("only some of the users may have been changed");
   co_return user_group_json(*group, *catalog);
 }
 
-JsonTask UserGroupRoutes::delete_group(const Call& call) {
-  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(objects_, call));
+JsonTask delete_group(const Call& call) {
+  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(call));
   CO_TRY(const identity::Group* const group, before->find_group(call.name));
   // The group goes last, so that the request can be repeated after a failure.
-  CO_TRY(co_await shares_.update_group(group->id, true));
+  CO_TRY(co_await ShareStore(call).update_group(group->id, true));
   const identity::Id provider = identity::provider_id_of(group->outside_id);
-  CO_TRY(const size_t suspended, co_await suspend_unlinked_users(objects_, call, provider, group->id));
+  CO_TRY(const size_t suspended, co_await suspend_unlinked_users(call, provider, group->id));
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     return identity::Changes{.removed_group = catalog.group_with(group->id) != nullptr ? call.name : ""};
   };
-  CO_TRY(co_await objects_.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
   // Until now, a login could undo a suspension.
-  const Result<size_t> again = co_await suspend_unlinked_users(objects_, call, provider);
-  if (group->gid != 0) CO_TRY(co_await shares_.update_group(group->id, false));
+  const Result<size_t> again = co_await suspend_unlinked_users(call, provider);
+  if (group->gid != 0) CO_TRY(co_await ShareStore(call).update_group(group->id, false));
   if (!again) {
     co_return Error(again.code(),
                     "the group is removed, but users who logged in meanwhile may keep their access; "
@@ -183,6 +174,19 @@ JsonTask UserGroupRoutes::delete_group(const Call& call) {
     answer["warnings"].push_back(
         fmt::format("suspended {} users who are in no linked group; see 'cairn user list'", count));
   co_return answer;
+}
+
+}  // namespace
+
+std::vector<Route> user_group_routes() {
+  return {
+      {"GET", "/v1/groups", kViewers, &list_groups, Input::page},
+      {"POST", "/v1/groups", kAdministrators, {&create_group, 201}, Input::body},
+      {"GET", "/v1/groups/{}", kViewers, &show_group},
+      {"DELETE", "/v1/groups/{}", kAdministrators, &delete_group},
+      {"POST", "/v1/groups/{}/update", kAdministrators, &update_group, Input::body},
+      {"POST", "/v1/groups/{}/members", kAdministrators, &change_members, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

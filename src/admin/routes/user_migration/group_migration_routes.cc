@@ -5,11 +5,15 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/migration_step.h"
+#include "base/time.h"
 #include "migration/minio_policy.h"
+#include "object/directory.h"
 
 namespace cairn::admin {
 namespace {
@@ -63,28 +67,27 @@ nlohmann::json flattened_group(const Error& why) {
   return step.outcome("skip");
 }
 
-}  // namespace
-
-std::vector<Route> GroupMigrationRoutes::routes() {
-  return {
-      {"POST", "/v1/migrate/minio/group", kAdministrators, handler(&GroupMigrationRoutes::migrate_minio_group),
-       Input::body},
-  };
-}
-
-JsonTask GroupMigrationRoutes::migrate_minio_group(const Call& call) {
+JsonTask migrate_minio_group(const Call& call) {
   CO_TRY(const nlohmann::json body, parse_body(call.request, {"name", "policies", "dry_run"}));
   MigrationStep step;
-  MinioGroup group{objects_.directory().catalog(), wall_clock_.unix_ns()};
+  MinioGroup group{call.api.objects.directory().catalog(), call.api.wall_clock.unix_ns()};
   CO_TRY(step.dry_run, flag_member(body, "dry_run"));
   CO_TRY(group.name, text_member(body, "name", kMaxBodyBytes));
   CO_TRY(group.documents, documents_member(body, "policies"));
-  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr before, co_await read_identity_catalog(call));
   const auto edit = [&](const identity::Catalog& catalog) { return group.plan(catalog, step); };
   if (const auto planned = edit(*before); !planned) co_return flattened_group(planned.error());
   if (!step.dry_run) CO_TRY(co_await group.store.change(edit, call.client_context()));
   // A new group that replaces the policy of others needs consent, too.
   co_return step.outcome_if(before->groups().contains(group.name) || !step.replaced.empty());
+}
+
+}  // namespace
+
+std::vector<Route> group_migration_routes() {
+  return {
+      {"POST", "/v1/migrate/minio/group", kAdministrators, &migrate_minio_group, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

@@ -1,21 +1,30 @@
-#include "admin/routes/user_migration/user_migration_routes.h"
-
+// MinIO's users and service accounts. A user of MinIO is also an access key, so it becomes a limited user with a key of
+// its name. A service account becomes a further key of its user.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/routes/access_keys/access_key_routes.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/migration_step.h"
 #include "admin/routes/object_members.h"
+#include "admin/routes/shares/share_store.h"
 #include "admin/routes/user_migration/group_migration_routes.h"
 #include "admin/secrets.h"
 #include "base/iso8601.h"
 #include "base/printable.h"
+#include "base/time.h"
 #include "migration/minio_policy.h"
+#include "object/directory.h"
+#include "object/object_store.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -59,47 +68,36 @@ std::string taken_by(const StoredKey& key) {
   return fmt::format("the access key '{}' already belongs to the user '{}'", key.access_key, key.user);
 }
 
-}  // namespace
-
-std::vector<Route> UserMigrationRoutes::routes() {
-  return {
-      {"POST", "/v1/migrate/minio/user", kAdministrators, handler(&UserMigrationRoutes::migrate_minio_user),
-       Input::body},
-      {"POST", "/v1/migrate/minio/key", kAdministrators, handler(&UserMigrationRoutes::migrate_minio_key), Input::body},
-  };
-}
-
-Task<Result<std::optional<StoredKey>>> UserMigrationRoutes::key_if_any(const Call& call, std::string name) {
-  auto key = co_await objects_.get_access_key(std::move(name), call.within());
+Task<Result<std::optional<StoredKey>>> key_if_any(const Call& call, std::string name) {
+  auto key = co_await call.api.objects.get_access_key(std::move(name), call.within());
   if (key) co_return std::optional(*std::move(key));
   if (key.code() == Errc::not_found) co_return std::optional<StoredKey>();
   co_return key.error();
 }
 
-Task<Result<object::UserPtr>> UserMigrationRoutes::user_if_any(const Call& call, std::string name) {
-  auto user = co_await objects_.directory().find_user(std::move(name), call.within());
+Task<Result<object::UserPtr>> user_if_any(const Call& call, std::string name) {
+  auto user = co_await call.api.objects.directory().find_user(std::move(name), call.within());
   if (user.code() == Errc::not_found) co_return object::UserPtr();
   co_return user;
 }
 
 // Adds what differs to `step`.
-Task<Result<void>> UserMigrationRoutes::replace_key(const Call& call, MigrationStep& step, std::optional<StoredKey> old,
-                                                    StoredKey key) {
+Task<Result<void>> replace_key(const Call& call, MigrationStep& step, std::optional<StoredKey> old, StoredKey key) {
   const size_t before = step.replaced.size();
   if (old && (old->secret_key != key.secret_key || old->user_id != key.user_id))
     step.replaced.emplace_back("secret key");
   if (old && (old->policy != key.policy || old->restricted)) step.replaced.emplace_back("key policy");
   if (step.dry_run || (old && step.replaced.size() == before)) co_return Result<void>();
-  if (old) CO_TRY(co_await objects_.remove_access_key(key.access_key, call.within()));
-  key.created_unix_ns = wall_clock_.unix_ns();
-  const auto put = co_await objects_.put_access_key(key, call.within());
+  if (old) CO_TRY(co_await call.api.objects.remove_access_key(key.access_key, call.within()));
+  key.created_unix_ns = call.api.wall_clock.unix_ns();
+  const auto put = co_await call.api.objects.put_access_key(key, call.within());
   if (!put) co_return naming("access key", key.access_key, put.error());
   co_return Result<void>();
 }
 
 // Whether an interrupted migration has left the user without its own key. Otherwise it is somebody else.
-Task<Result<bool>> UserMigrationRoutes::awaits_its_key(const Call& call, object::UserPtr user) {
-  CO_TRY(const auto keys, co_await objects_.list_access_keys(call.within()));
+Task<Result<bool>> awaits_its_key(const Call& call, object::UserPtr user) {
+  CO_TRY(const auto keys, co_await call.api.objects.list_access_keys(call.within()));
   const auto is_foreign = [&](const StoredKey& key) {
     return key.user == user->name && !key.note.starts_with(kServiceAccountNote);
   };
@@ -107,8 +105,7 @@ Task<Result<bool>> UserMigrationRoutes::awaits_its_key(const Call& call, object:
 }
 
 // Returns the user's id.
-Task<Result<Id128>> UserMigrationRoutes::replace_user(const Call& call, MigrationStep& step, object::UserPtr old,
-                                                      object::User wanted) {
+Task<Result<Id128>> replace_user(const Call& call, MigrationStep& step, object::UserPtr old, object::User wanted) {
   if (old && old->policy != wanted.policy) step.replaced.emplace_back("policy");
   if (old && old->disabled != wanted.disabled) step.replaced.emplace_back("disabled");
   if (old && old->groups != wanted.groups) step.replaced.emplace_back("groups");
@@ -122,15 +119,15 @@ Task<Result<Id128>> UserMigrationRoutes::replace_user(const Call& call, Migratio
     if (user.disabled && !user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
     return Result<void>();
   };
-  const auto user = co_await (old ? objects_.directory().update_user(wanted.name, edit, call.within())
-                                  : objects_.directory().add_user(wanted, call.within()));
+  const auto user = co_await (old ? call.api.objects.directory().update_user(wanted.name, edit, call.within())
+                                  : call.api.objects.directory().add_user(wanted, call.within()));
   if (!user) co_return naming("user", wanted.name, user.error());
   if (old && (old->disabled != wanted.disabled || old->groups != wanted.groups))
-    CO_TRY(co_await shares_.update_account(wanted.name, false));
+    CO_TRY(co_await ShareStore(call).update_account(wanted.name, false));
   co_return user->id;
 }
 
-JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
+JsonTask migrate_minio_user(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"name", "secret_key", "disabled", "policies", "groups", "dry_run"}));
   MigrationStep step;
@@ -165,7 +162,7 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
   }
   // The policy that is left out may have denied what a group allows.
   if (!policy) groups.clear();
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(wanted.groups, groups_after_migration(*catalog, old, groups, step.dry_run));
   CO_TRY(key.user_id, co_await replace_user(call, step, old, wanted));
   if (old && !old_key) step.replaced.emplace_back("secret key");
@@ -173,7 +170,7 @@ JsonTask UserMigrationRoutes::migrate_minio_user(const Call& call) {
   co_return step.outcome_if(old != nullptr);
 }
 
-JsonTask UserMigrationRoutes::migrate_minio_key(const Call& call) {
+JsonTask migrate_minio_key(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"access_key", "secret_key", "parent", "parent_is_root", "name",
                                                     "disabled", "policy", "expires", "dry_run"}));
   MigrationStep step;
@@ -198,9 +195,9 @@ JsonTask UserMigrationRoutes::migrate_minio_key(const Call& call) {
                          printable(name.substr(0, kMaxAccountNameBytes)));
   CO_TRY(const auto old, co_await key_if_any(call, key.access_key));
   if (old && old->user != key.user) co_return step.skip(taken_by(*old));
-  if (disabled || (expires_unix_ns && *expires_unix_ns <= wall_clock_.unix_ns())) {
+  if (disabled || (expires_unix_ns && *expires_unix_ns <= call.api.wall_clock.unix_ns())) {
     step.findings.note(disabled ? "it is disabled in MinIO, so it gets no key" : "it has expired, so it gets no key");
-    if (old && !step.dry_run) CO_TRY(co_await objects_.remove_access_key(key.access_key, call.within()));
+    if (old && !step.dry_run) CO_TRY(co_await call.api.objects.remove_access_key(key.access_key, call.within()));
     co_return step.outcome(old ? "remove" : "none");
   }
   const auto policy =
@@ -208,7 +205,7 @@ JsonTask UserMigrationRoutes::migrate_minio_key(const Call& call) {
   if (!policy && !old) co_return step.skip(policy.error().message());
   if (!policy) {
     step.findings = {.omissions = {policy.error().message() + ", so its earlier key is removed"}, .notes = {}};
-    if (!step.dry_run) CO_TRY(co_await objects_.remove_access_key(key.access_key, call.within()));
+    if (!step.dry_run) CO_TRY(co_await call.api.objects.remove_access_key(key.access_key, call.within()));
     co_return step.outcome("remove");
   }
   key.policy = *policy;
@@ -220,6 +217,15 @@ JsonTask UserMigrationRoutes::migrate_minio_key(const Call& call) {
   if (user) key.user_id = user->id;
   CO_TRY(co_await replace_key(call, step, old, std::move(key)));
   co_return step.outcome_if(old.has_value());
+}
+
+}  // namespace
+
+std::vector<Route> user_migration_routes() {
+  return {
+      {"POST", "/v1/migrate/minio/user", kAdministrators, &migrate_minio_user, Input::body},
+      {"POST", "/v1/migrate/minio/key", kAdministrators, &migrate_minio_key, Input::body},
+  };
 }
 
 }  // namespace cairn::admin

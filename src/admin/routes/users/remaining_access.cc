@@ -14,9 +14,9 @@
 
 namespace cairn::admin {
 
-JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& call) {
+JsonTask revoke_created_tokens(const Call& call) {
   std::set<std::string> creators{std::string(kLoginPrefix) + call.name};
-  TokenStore token_store(client, call.within().deadline);
+  TokenStore token_store(call.api.client, call.within().deadline);
   CO_TRY(const auto all, co_await token_store.list());
   std::vector<TokenRecord> tokens;
   for (const TokenRecord& token : all) {
@@ -29,7 +29,7 @@ JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& c
     warnings.push_back(fmt::format("removed token '{}', which derives from this user; replace it where it is in use",
                                    token.principal.name));
   }
-  client_keys::KeyStore key_store(loop, client, call.client_context());
+  client_keys::KeyStore key_store(call.api.clock, call.api.client, call.client_context());
   CO_TRY(const auto keys, co_await key_store.list());
   for (const client_keys::KeyRecord& key : keys) {
     if (!creators.contains(key.created_by)) continue;
@@ -40,21 +40,20 @@ JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& c
   co_return warnings;
 }
 
-Task<Result<void>> report_namesakes(object::ObjectStore& objects, ldap::Service* directories, const Call& call,
-                                    nlohmann::json& answer) {
+Task<Result<void>> report_namesakes(const Call& call, nlohmann::json& answer) {
   const std::string name = call.name;
   const size_t at = name.rfind('@');
   if (at == std::string::npos) co_return Result<void>();
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   const auto found = catalog->providers().find(name.substr(at + 1));
   if (found == catalog->providers().end()) co_return Result<void>();
   const identity::Provider& provider = *found->second;
   const auto warn = [&](const std::string& text) { answer["warnings"].push_back(text); };
 
   std::string owner;
-  if (directories != nullptr && provider.kind == identity::ProviderKind::ldap) {
-    const Result<object::UserPtr> login = co_await directories->find_login(name);
-    if (login && (*login)->name != name && objects.directory().is_active(**login)) {
+  if (call.api.directories != nullptr && provider.kind == identity::ProviderKind::ldap) {
+    const Result<object::UserPtr> login = co_await call.api.directories->find_login(name);
+    if (login && (*login)->name != name && call.api.objects.directory().is_active(**login)) {
       owner = (*login)->name;
       answer["logs_in_as"] = owner;
       warn(fmt::format("whoever logs in as '{0}' is the user '{1}', and keeps all access; see 'cairn user disable {1}'",
@@ -64,7 +63,7 @@ Task<Result<void>> report_namesakes(object::ObjectStore& objects, ldap::Service*
                        name));
     }
   }
-  CO_TRY(const auto users, co_await objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
   for (const object::User& user : users) {
     if (user.name == name && user.disabled_outside)
       warn("its provider had already locked this user out; a person who still has access is another user");

@@ -16,11 +16,10 @@ namespace cairn::admin {
 
 // Removes the tokens that derive from the call's user. Returns warnings that name them, and the client keys that the
 // user or they have created. Those stay, because other machines' mounts depend on them.
-JsonTask revoke_created_tokens(Loop& loop, client::Client& client, const Call& call);
+JsonTask revoke_created_tokens(const Call& call);
 
 // A person's user may have another name than its login. Adds to the answer's "warnings", and sets "logs_in_as" if a
 // directory admits the call's name as another user. `directories` may be null.
-Task<Result<void>> report_namesakes(object::ObjectStore& objects, ldap::Service* directories, const Call& call,
-                                    nlohmann::json& answer);
+Task<Result<void>> report_namesakes(const Call& call, nlohmann::json& answer);
 
 }  // namespace cairn::admin

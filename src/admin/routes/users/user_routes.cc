@@ -6,20 +6,27 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
 #include "admin/routes/access_keys/access_key_routes.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/identity_members.h"
 #include "admin/routes/object_members.h"
+#include "admin/routes/shares/share_store.h"
 #include "admin/routes/users/remaining_access.h"
 #include "admin/secrets.h"
 #include "base/printable.h"
+#include "base/time.h"
 #include "base/typed_text.h"
 #include "object/named_grants.h"
 #include "object/policy_warnings.h"
+#include "reactor/loop.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -92,8 +99,8 @@ Task<json> user_with_usage(object::ObjectStore& store, const User& user, const s
   co_return answer;
 }
 
-Task<Result<object::UserPtr>> find_named_user(object::ObjectStore& objects, const Call& call, std::string name) {
-  auto user = co_await objects.directory().find_user(name, call.within());
+Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name) {
+  auto user = co_await call.api.objects.directory().find_user(name, call.within());
   if (!user) co_return naming("user", name, user.error());
   co_return user;
 }
@@ -118,14 +125,14 @@ Result<std::optional<std::string>> printable_member(const json& body, const char
   return std::optional(std::move(text));
 }
 
-Task<Result<Contact>> contact_of(object::ObjectStore& objects, const Call& call, const json& body, std::string name) {
+Task<Result<Contact>> contact_of(const Call& call, const json& body, std::string name) {
   Contact contact;
   CO_TRY(contact.display_name, printable_member(body, "display_name", kMaxDisplayNameBytes));
   CO_TRY(contact.email, printable_member(body, "email", kMaxEmailBytes));
   const std::string email = lower_case(contact.email.value_or(""));
   if (email.empty()) co_return contact;
   // An ACL may name its grantee by this address.
-  CO_TRY(const auto users, co_await objects.directory().users_mentioning(email, call.within()));
+  CO_TRY(const auto users, co_await call.api.objects.directory().users_mentioning(email, call.within()));
   for (const User& other : users) {
     if (other.name == name || lower_case(other.email) != email) continue;
     co_return Error(Errc::already_exists, fmt::format("user '{}' already has this email address", other.name));
@@ -143,48 +150,22 @@ bool gets_first_key(const User& user, const json& body) {
   return !user.service_account || has_member(body, "access_key") || has_member(body, "secret_key");
 }
 
-}  // namespace
-
-Task<Result<object::UserPtr>> user_member(object::ObjectStore& objects, const Call& call, const json& body) {
-  if (!body.contains("user") || body.at("user") == access::kAdministrator)
-    co_return std::make_shared<User>(User{.name = std::string(access::kAdministrator)});
-  CO_TRY(std::string name, text_member(body, "user", kMaxNameBytes));
-  // Not the administrator: a script's unset variable must not yield a key that can do everything.
-  if (name.empty()) co_return Error(Errc::invalid_argument, "the user's name is empty");
-  co_return co_await find_named_user(objects, call, std::move(name));
-}
-
-std::vector<Route> UserRoutes::routes() {
-  return {
-      {"GET", "/v1/users", kViewers, handler(&UserRoutes::list_users), Input::page},
-      {"POST", "/v1/users", kAdministrators, handler(&UserRoutes::create_user, 201), Input::body, Trait::none,
-       handler(&UserRoutes::recall_user, 201)},
-      {"GET", "/v1/users/{}", kViewers, handler(&UserRoutes::show_user)},
-      {"DELETE", "/v1/users/{}", kAdministrators, handler(&UserRoutes::delete_user)},
-      {"POST", "/v1/users/{}/update", kAdministrators, handler(&UserRoutes::update_user), Input::body},
-      {"POST", "/v1/users/{}/quota", kOperators, handler(&UserRoutes::set_user_quota), Input::body},
-      {"GET", "/v1/users/{}/policy", kViewers, handler(&UserRoutes::show_user_policy)},
-      {"POST", "/v1/users/{}/policy", kAdministrators, handler(&UserRoutes::set_user_policy), Input::body},
-      {"DELETE", "/v1/users/{}/policy", kAdministrators, handler(&UserRoutes::delete_user_policy)},
-  };
-}
-
-JsonTask UserRoutes::edit_user(const Call& call, std::function<void(User&)> edit) {
+JsonTask edit_user(const Call& call, std::function<void(User&)> edit) {
   const auto apply = [&edit](User& user) {
     edit(user);
     return Result<void>();
   };
-  const auto user = co_await objects_.directory().update_user(call.name, apply, call.within());
+  const auto user = co_await call.api.objects.directory().update_user(call.name, apply, call.within());
   if (!user) co_return naming("user", call.name, user.error());
   co_return user_json(*user);
 }
 
 // Buckets name their owner. One that was created while its user was being removed must not pass to a namesake.
-Task<Result<void>> UserRoutes::check_name_is_free(const Call& call, std::string name) {
-  const auto existing = co_await objects_.directory().find_user(name, call.within());
+Task<Result<void>> check_name_is_free(const Call& call, std::string name) {
+  const auto existing = co_await call.api.objects.directory().find_user(name, call.within());
   if (existing) co_return naming("user", name, Error(Errc::already_exists));
   if (existing.code() != Errc::not_found) co_return existing.error();
-  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
+  CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
   const std::vector<std::string> left = buckets_of(name, buckets);
   if (left.empty()) co_return Result<void>();
   co_return Error(Errc::condition_failed,
@@ -194,15 +175,15 @@ Task<Result<void>> UserRoutes::check_name_is_free(const Call& call, std::string 
 }
 
 // A policy may name a user before it exists, and earlier releases left the grants of removed users in place.
-Task<std::vector<std::string>> UserRoutes::warnings_about_name(const Call& call, std::string name) {
-  const auto places = co_await object::find_named_grants(objects_, name, call.within(kGrantSearchTimeout));
+Task<std::vector<std::string>> warnings_about_name(const Call& call, std::string name) {
+  const auto places = co_await object::find_named_grants(call.api.objects, name, call.within(kGrantSearchTimeout));
   std::vector<std::string> warnings;
   for (const std::string& place : places.value_or(std::vector<std::string>()))
     warnings.push_back(fmt::format("{} already has a grant for the name '{}', which now means this user", place, name));
   co_return warnings;
 }
 
-Task<json> UserRoutes::new_user_json(const Call& call, User user, object::ObjectStore::AccessKey key) {
+Task<json> new_user_json(const Call& call, User user, object::ObjectStore::AccessKey key) {
   json answer = user_json(user);
   if (!key.access_key.empty()) {
     answer["access_key"] = key.access_key;
@@ -212,33 +193,33 @@ Task<json> UserRoutes::new_user_json(const Call& call, User user, object::Object
   co_return answer;
 }
 
-JsonTask UserRoutes::list_users(const Call& call) {
+JsonTask list_users(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request, {"group"}));
-  CO_TRY(auto users, co_await objects_.directory().list_users(call.within()));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   if (const auto name = page.filter("group")) {
     CO_TRY(const identity::Group* const group, catalog->find_group(*name));
     std::erase_if(users, [&](const User& user) { return !std::ranges::binary_search(user.groups, group->id); });
   }
-  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
+  CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
   const object::CallContext counting = call.within(kUsageTimeout);
   json list = json::array();
   page.order(users, &User::name);
   for (const User& user : users) {
     if (!page.take(user.name)) continue;
-    list.push_back(co_await user_with_usage(objects_, user, buckets, counting));
+    list.push_back(co_await user_with_usage(call.api.objects, user, buckets, counting));
     if (catalog->rights_of(user.groups, user.policies).policies) list.back()["has_named_policies"] = true;
   }
   co_return page.answer("users", std::move(list));
 }
 
-JsonTask UserRoutes::show_user(const Call& call) {
-  CO_TRY(const object::UserPtr user, co_await find_named_user(objects_, call, call.name));
-  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
-  CO_TRY(const auto keys, co_await objects_.list_access_keys(call.within()));
-  json answer = co_await user_with_usage(objects_, *user, buckets, call.within(kUsageTimeout));
-  CO_TRY(answer["smb"], co_await shares_.describe_account(call.name));
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+JsonTask show_user(const Call& call) {
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
+  CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
+  CO_TRY(const auto keys, co_await call.api.objects.list_access_keys(call.within()));
+  json answer = co_await user_with_usage(call.api.objects, *user, buckets, call.within(kUsageTimeout));
+  CO_TRY(answer["smb"], co_await ShareStore(call).describe_account(call.name));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   answer.update(memberships_json(*user, *catalog));
   answer["trusts"] = trusts_json(*user, *catalog);
   json& own_keys = answer["keys"] = json::array();
@@ -248,7 +229,7 @@ JsonTask UserRoutes::show_user(const Call& call) {
   co_return answer;
 }
 
-JsonTask UserRoutes::create_user(const Call& call) {
+JsonTask create_user(const Call& call) {
   CO_TRY(const json body, parse_new_user(call.request));
   User wanted;
   CO_TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
@@ -256,22 +237,22 @@ JsonTask UserRoutes::create_user(const Call& call) {
   CO_TRY(wanted.service_account, flag_member(body, "service_account"));
   CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
   wanted.limited = limited.value_or(wanted.service_account);
-  CO_TRY(auto key, new_access_key(wall_clock_, call, body));
+  CO_TRY(auto key, new_access_key(call, body));
   CO_TRY(co_await check_name_is_free(call, wanted.name));
-  CO_TRY(const Contact contact, co_await contact_of(objects_, call, body, wanted.name));
+  CO_TRY(const Contact contact, co_await contact_of(call, body, wanted.name));
   contact.apply_to(wanted);
-  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+  CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(wanted.groups, group_ids_member(body, *catalog));
   CO_TRY(wanted.policies, policy_ids_member(body, *catalog));
 
-  const auto user = co_await objects_.directory().add_user(wanted, call.within());
+  const auto user = co_await call.api.objects.directory().add_user(wanted, call.within());
   if (!user) co_return naming("user", wanted.name, user.error());
   if (!gets_first_key(*user, body)) co_return co_await new_user_json(call, *user, {});
   key.user = user->name;
   key.user_id = user->id;
-  if (const auto put = co_await objects_.put_access_key(key, call.within()); !put) {
+  if (const auto put = co_await call.api.objects.put_access_key(key, call.within()); !put) {
     const Error why = naming("access key", key.access_key, put.error());
-    if (co_await objects_.directory().remove_user(user->name, call.within())) co_return why;
+    if (co_await call.api.objects.directory().remove_user(user->name, call.within())) co_return why;
     co_return Error(why.code(), fmt::format("user '{0}' may exist without a key ({1}); add one with 'cairn key create "
                                             "--user {0}'",
                                             user->name, why.message()));
@@ -279,32 +260,32 @@ JsonTask UserRoutes::create_user(const Call& call) {
   co_return co_await new_user_json(call, *user, key);
 }
 
-JsonTask UserRoutes::recall_user(const Call& call) {
+JsonTask recall_user(const Call& call) {
   CO_TRY(const json body, parse_new_user(call.request));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
-  CO_TRY(const object::UserPtr user, co_await find_named_user(objects_, call, name));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, name));
   CO_TRY(const bool is_service, flag_member(body, "service_account"));
   if (is_service && !gets_first_key(*user, body)) {
     // No secret shows that this request has created it, so its rights must match.
-    CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(objects_, call));
+    CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
     CO_TRY(const identity::Ids groups, group_ids_member(body, *catalog));
     CO_TRY(const identity::Ids policies, policy_ids_member(body, *catalog));
     if (groups != user->groups || policies != user->policies) co_return Errc::not_found;
     co_return co_await new_user_json(call, *user, {});
   }
-  CO_TRY(auto wanted, new_access_key(wall_clock_, call, body));
-  CO_TRY(const auto key, co_await find_same_key(objects_, call, std::move(wanted)));
+  CO_TRY(auto wanted, new_access_key(call, body));
+  CO_TRY(const auto key, co_await find_same_key(call, std::move(wanted)));
   if (key.user != name || key.user_id != user->id) co_return Errc::not_found;
   co_return co_await new_user_json(call, *user, key);
 }
 
-JsonTask UserRoutes::delete_user(const Call& call) {
+JsonTask delete_user(const Call& call) {
   if (call.name == access::kAdministrator) {
     co_return Error(Errc::invalid_argument, "the built-in administrator can't be removed");
   }
-  CO_TRY(const object::UserPtr user, co_await find_named_user(objects_, call, call.name));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
   CO_TRY(check_removal_keeps_lock_out(*user));
-  CO_TRY(const auto buckets, co_await objects_.list_buckets(call.within()));
+  CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
   if (const auto owned = buckets_of(call.name, buckets); !owned.empty()) {
     co_return Error(
         Errc::condition_failed,
@@ -313,28 +294,28 @@ JsonTask UserRoutes::delete_user(const Call& call) {
                     call.name, owned.front(), owned.size() > 1 ? fmt::format(" and {} more", owned.size() - 1) : ""));
   }
   // The user goes last, so that the request can be repeated after a failure.
-  CO_TRY(co_await shares_.update_account(call.name, true));
-  CO_TRY(const auto keys, co_await objects_.list_access_keys(call.within()));
+  CO_TRY(co_await ShareStore(call).update_account(call.name, true));
+  CO_TRY(const auto keys, co_await call.api.objects.list_access_keys(call.within()));
   json deleted_keys = json::array();
   for (const auto& key : keys) {
     if (key.user != call.name) continue;
-    const auto removed = co_await objects_.remove_access_key(key.access_key, call.within());
+    const auto removed = co_await call.api.objects.remove_access_key(key.access_key, call.within());
     if (!removed && removed.code() != Errc::not_found) co_return removed.error();
     deleted_keys.push_back(key.access_key);
   }
   // After the keys, so that the user can't grant itself anything meanwhile.
-  const auto revoked = co_await object::revoke_named_grants(objects_, call.name, clock_, seconds(30));
+  const auto revoked = co_await object::revoke_named_grants(call.api.objects, call.name, call.api.clock, seconds(30));
   if (!revoked) {
     co_return Error(revoked.code(), fmt::format("user '{}' has lost its keys, but stays until its grants are revoked; "
                                                 "repeat this once the cause is gone: {}",
                                                 call.name, revoked.error().message()));
   }
-  CO_TRY(json warnings, co_await revoke_created_tokens(clock_, client_, call));
+  CO_TRY(json warnings, co_await revoke_created_tokens(call));
   if (user->provider) {
     warnings.push_back(
         fmt::format("the user is created again if provider '{}' admits the person", user->provider->name));
   }
-  const auto removed = co_await objects_.directory().remove_user(call.name, call.within());
+  const auto removed = co_await call.api.objects.directory().remove_user(call.name, call.within());
   if (!removed) co_return naming("user", call.name, removed.error());
   co_return json{{"deleted", call.name},
                  {"deleted_keys", std::move(deleted_keys)},
@@ -342,12 +323,12 @@ JsonTask UserRoutes::delete_user(const Call& call) {
                  {"warnings", std::move(warnings)}};
 }
 
-JsonTask UserRoutes::update_user(const Call& call) {
+JsonTask update_user(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"disabled", "limited", "display_name", "email"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'disabled', 'limited', 'display_name' or 'email'");
   CO_TRY(const std::optional<bool> disabled, optional_flag_member(body, "disabled"));
   CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
-  CO_TRY(const Contact contact, co_await contact_of(objects_, call, body, call.name));
+  CO_TRY(const Contact contact, co_await contact_of(call, body, call.name));
   auto answer = co_await edit_user(call, [&](User& user) {
     user.disabled = disabled.value_or(user.disabled);
     user.limited = limited.value_or(user.limited);
@@ -355,37 +336,37 @@ JsonTask UserRoutes::update_user(const Call& call) {
     // Enabling it again must not bring its logins back.
     if (user.disabled && !user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
   });
-  if (answer && disabled.has_value()) CO_TRY(co_await shares_.update_account(call.name, false));
+  if (answer && disabled.has_value()) CO_TRY(co_await ShareStore(call).update_account(call.name, false));
   if (answer && disabled.value_or(false)) {
-    CO_TRY((*answer)["warnings"], co_await revoke_created_tokens(clock_, client_, call));
-    CO_TRY(co_await report_namesakes(objects_, directories_, call, *answer));
+    CO_TRY((*answer)["warnings"], co_await revoke_created_tokens(call));
+    CO_TRY(co_await report_namesakes(call, *answer));
   }
   co_return answer;
 }
 
-JsonTask UserRoutes::set_user_quota(const Call& call) {
+JsonTask set_user_quota(const Call& call) {
   CO_TRY(const QuotaChange change, QuotaChange::parse(call.request));
   co_return co_await edit_user(call, [&](User& user) { change.apply_to(user.quota); });
 }
 
-JsonTask UserRoutes::show_user_policy(const Call& call) {
-  CO_TRY(const object::UserPtr user, co_await find_named_user(objects_, call, call.name));
+JsonTask show_user_policy(const Call& call) {
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
   if (user->policy.empty()) co_return Error(Errc::not_found, fmt::format("user '{}' has no policy", call.name));
   co_return json{{"policy", user->policy}};
 }
 
-JsonTask UserRoutes::set_user_policy(const Call& call) {
+JsonTask set_user_policy(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"policy", "replaces", "limited"}));
   CO_TRY(const std::string text, policy_of(body, access::Policy::Kind::identity));
   CO_TRY(const std::optional<bool> limited, optional_flag_member(body, "limited"));
-  CO_TRY(auto warnings, co_await object::policy_warnings(objects_, text, "", call.within()));
+  CO_TRY(auto warnings, co_await object::policy_warnings(call.api.objects, text, "", call.within()));
   const auto edit = [&](User& user) -> Result<void> {
     TRY(check_replaced_policy(body, user.policy));
     user.policy = text;
     user.limited = limited.value_or(user.limited);
     return {};
   };
-  const auto user = co_await objects_.directory().update_user(call.name, edit, call.within());
+  const auto user = co_await call.api.objects.directory().update_user(call.name, edit, call.within());
   if (!user) co_return naming("user", call.name, user.error());
   json answer = user_json(*user);
   answer["warnings"] = std::move(warnings);
@@ -400,8 +381,33 @@ JsonTask UserRoutes::set_user_policy(const Call& call) {
   co_return answer;
 }
 
-JsonTask UserRoutes::delete_user_policy(const Call& call) {
+JsonTask delete_user_policy(const Call& call) {
   return edit_user(call, [](User& user) { user.policy.clear(); });
+}
+
+}  // namespace
+
+Task<Result<object::UserPtr>> user_member(const Call& call, const json& body) {
+  if (!body.contains("user") || body.at("user") == access::kAdministrator)
+    co_return std::make_shared<User>(User{.name = std::string(access::kAdministrator)});
+  CO_TRY(std::string name, text_member(body, "user", kMaxNameBytes));
+  // Not the administrator: a script's unset variable must not yield a key that can do everything.
+  if (name.empty()) co_return Error(Errc::invalid_argument, "the user's name is empty");
+  co_return co_await find_named_user(call, std::move(name));
+}
+
+std::vector<Route> user_routes() {
+  return {
+      {"GET", "/v1/users", kViewers, &list_users, Input::page},
+      {"POST", "/v1/users", kAdministrators, {&create_user, 201}, Input::body, Trait::none, Handler(&recall_user, 201)},
+      {"GET", "/v1/users/{}", kViewers, &show_user},
+      {"DELETE", "/v1/users/{}", kAdministrators, &delete_user},
+      {"POST", "/v1/users/{}/update", kAdministrators, &update_user, Input::body},
+      {"POST", "/v1/users/{}/quota", kOperators, &set_user_quota, Input::body},
+      {"GET", "/v1/users/{}/policy", kViewers, &show_user_policy},
+      {"POST", "/v1/users/{}/policy", kAdministrators, &set_user_policy, Input::body},
+      {"DELETE", "/v1/users/{}/policy", kAdministrators, &delete_user_policy},
+  };
 }
 
 }  // namespace cairn::admin

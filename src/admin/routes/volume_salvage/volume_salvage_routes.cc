@@ -1,15 +1,20 @@
-#include "admin/routes/volume_salvage/volume_salvage_routes.h"
-
+// The salvage of a volume's forgotten layers.
 #include <fmt/format.h>
 
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
+#include "admin/routes/groups.h"
 #include "base/decimal.h"
 #include "block/volume_salvage.h"
+#include "client/client.h"
+#include "reactor/loop.h"
 
 namespace cairn::admin {
 namespace {
@@ -49,22 +54,13 @@ json salvage_plan_json(const VolumeSalvage::Plan& plan) {
   return {{"bytes", plan.bytes}, {"layers", std::move(layers)}, {"relatives", plan.relatives}};
 }
 
-}  // namespace
-
-std::vector<Route> VolumeSalvageRoutes::routes() {
-  return {
-      {"POST", "/v1/volumes/{}/salvage", kAdministrators, handler(&VolumeSalvageRoutes::salvage_volume), Input::body,
-       Trait::volumes},
-  };
-}
-
-JsonTask VolumeSalvageRoutes::salvage_volume(const Call& call) {
+JsonTask salvage_volume(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"destination", "layers", "position"}));
   VolumeSalvage::Request request{.source = call.name};
   CO_TRY(request.destination, text_member(body, "destination", kMaxNameBytes));
   CO_TRY(request.layers, parse_salvage_layers(body));
   CO_TRY(const std::string position, text_member(body, "position", kMaxNameBytes));
-  VolumeSalvage salvage(loop_, client_, node_.volumes(), request, call.client_context());
+  VolumeSalvage salvage(call.api.clock, call.api.client, call.api.node.volumes(), request, call.client_context());
   if (request.destination.empty()) {
     if (!position.empty()) co_return Error(Errc::invalid_argument, "'position' needs 'destination'");
     CO_TRY(const VolumeSalvage::Plan plan, co_await salvage.plan());
@@ -78,6 +74,14 @@ JsonTask VolumeSalvageRoutes::salvage_volume(const Call& call) {
     CO_TRY(step, co_await salvage.copy(from));
   }
   co_return salvage_step_json(step);
+}
+
+}  // namespace
+
+std::vector<Route> volume_salvage_routes() {
+  return {
+      {"POST", "/v1/volumes/{}/salvage", kAdministrators, &salvage_volume, Input::body, Trait::volumes},
+  };
 }
 
 }  // namespace cairn::admin

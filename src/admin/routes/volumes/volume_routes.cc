@@ -7,13 +7,18 @@
 #include <utility>
 
 #include "admin/auth/scope.h"
+#include "admin/message.h"
+#include "admin/node_view.h"
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/labels.h"
 #include "admin/routes/activity/volume_figures.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/targets/target_routes.h"
 #include "base/decimal.h"
 #include "block/edit_steps.h"
 #include "control/windows.h"
+#include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
@@ -251,6 +256,225 @@ Response respond(const Result<json>& found, int status = 200) {
   return found ? json_response(*found, status) : error_response(found.error());
 }
 
+Task<Response> list_volumes(const Call& call) {
+  auto page = Page::parse(call.request, {"label", "pool", "target"});
+  if (!page) co_return error_response(page.error());
+  const block::VolumeManager& volumes = call.api.node.volumes();
+  const std::optional<std::string_view> target = page->filter("target");
+  const auto is_target = [&](const auto& place) { return place.first == target; };
+  json list = json::array();
+  for (const auto& [name, volume] : volumes.catalog().volumes) {
+    if (block::is_staged(volume)) continue;
+    if (!page->has_labels(volume.labels) || !page->passes("pool", volumes.pool_of(volume))) continue;
+    if (target && std::ranges::none_of(volumes.catalog().places_of(volume.id), is_target)) continue;
+    if (page->take(name)) list.push_back(record_json(volume, volumes));
+  }
+  co_return json_response(page->answer("volumes", std::move(list)));
+}
+
+Task<Response> create_volume(const Call& call) {
+  const auto body = parse_body(call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target", "pool",
+                                              "width", "labels", "idempotent"});
+  if (!body) co_return error_response(body.error());
+  auto wanted = parse_new_volume(*body);
+  if (!wanted) co_return error_response(wanted.error());
+  const auto idempotent = flag_member(*body, "idempotent");
+  if (!idempotent) co_return error_response(idempotent.error());
+  const uint64_t requested = wanted->bytes;
+  if (wanted->source_volume.empty()) wanted->bytes = in_whole_blocks(requested, wanted->block_bytes);
+  block::VolumeManager& volumes = call.api.node.volumes();
+  if (!wanted->source_volume.empty() && !body->contains("target") && !is_source_on_target(volumes.catalog(), *wanted))
+    wanted->target.reset();
+  const auto created = co_await volumes.create(*wanted, call.client_context());
+  if (created) co_return respond(find_sized_volume(volumes, wanted->name, requested), 201);
+  const auto found = block::find_volume(volumes.catalog(), wanted->name);
+  if (created.code() != Errc::already_exists || !*idempotent || !found) co_return error_response(created.error());
+  if (const std::string_view difference = volume_difference(volumes, *found, *wanted); !difference.empty())
+    co_return error_response(exists_with("volume", wanted->name, difference));
+  co_return respond(find_sized_volume(volumes, wanted->name, wanted->source_volume.empty() ? requested : 0));
+}
+
+JsonTask update_volume(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"labels", "width"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels' or 'width'");
+  CO_TRY(const std::optional<uint32_t> width, width_member(body));
+  std::optional<block::CurrentLeader> leader;
+  if (width) {
+    // A width can't be taken back, so bad labels are refused first.
+    CO_TRY(const block::VolumeRecord volume, block::find_volume(call.api.node.volumes().catalog(), call.name));
+    CO_TRY(revise_labels(volume.labels, body));
+    // Before the splits, whose elections would delay the response.
+    leader = co_await call.api.node.volumes().current_leader(call.name, call.cancel);
+    CO_TRY(co_await call.api.node.volumes().widen(call.name, *width, call.client_context()));
+  }
+  const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
+  if (body.contains("labels")) CO_TRY(co_await call.api.node.volumes().label(call.name, revise, call.client_context()));
+  auto updated = describe_volume(call.api.node.volumes(), call.name);
+  if (updated && leader) add_current_leader(*updated, *leader);
+  co_return updated;
+}
+
+Task<Response> show_volume(const Call& call) {
+  const std::string& name = call.name;
+  // A missing device hides how much there is, and nothing else of the volume.
+  const auto mapped = co_await call.api.node.volumes().mapped_bytes(name, call.client_context());
+  const auto leader = co_await call.api.node.volumes().current_leader(name, call.cancel);
+  const block::Activities activities = co_await call.api.node.volumes().activity();
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
+  auto volume = describe_volume(call.api.node.volumes(), name);
+  if (volume && leader) add_current_leader(*volume, *leader);
+  if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
+  if (volume) {
+    const block::VolumeRecord record = *block::find_volume(catalog, name);
+    const Id128 id = record.id;
+    (*volume)["last_loss"] = call.api.node.volumes().last_loss(record);
+    if ((*volume)["may_have_lost"] == true) add_shared_losses(*volume, call.api.node.volumes(), id);
+    const auto at = activities.volumes.find(id);
+    (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
+    if (activities.may_omit_hosts_of(id)) (*volume)["connected_incomplete"] = true;
+    json& connected = (*volume)["connected"] = json::array();
+    for (const auto& [target, number] : catalog.places_of(id))
+      add_sessions(connected, activities.sessions, target, number);
+    for (const block::DirectClient& client : call.api.node.volumes().direct_clients_of(id)) {
+      connected.push_back({{"host", client.host},
+                           {"address", client.socket},
+                           {"target", ""},
+                           {"gateway", 0},
+                           {"protocol", "vhost-user"},
+                           {"read_only", client.read_only}});
+    }
+  }
+  co_return respond(volume);
+}
+
+Task<Response> delete_volume(const Call& call) {
+  const auto with_snapshots = flag_parameter(call.request, "snapshots");
+  if (!with_snapshots) co_return error_response(with_snapshots.error());
+  const std::string name = volume_name(call.api.node.volumes().catalog(), call.name);
+  const auto removed = co_await call.api.node.volumes().remove(call.name, *with_snapshots, call.client_context());
+  if (!removed) co_return error_response(removed.error());
+  co_return json_response({{"deleted", name}});
+}
+
+Task<Response> resize_volume(const Call& call) {
+  const auto body = parse_body(call.request, {"bytes", "shrink"});
+  if (!body) co_return error_response(body.error());
+  const auto bytes = size_member(*body, "bytes", 0);
+  if (!bytes) co_return error_response(bytes.error());
+  const auto shrink = flag_member(*body, "shrink");
+  if (!shrink) co_return error_response(shrink.error());
+  const std::string& name = call.name;
+  const auto before = block::find_volume(call.api.node.volumes().catalog(), name);
+  const uint64_t rounded = before ? in_whole_blocks(*bytes, before->block_bytes) : *bytes;
+  const auto resized = co_await call.api.node.volumes().resize(name, rounded, *shrink, call.client_context());
+  if (!resized) co_return error_response(resized.error());
+  co_return respond(find_sized_volume(call.api.node.volumes(), name, *bytes));
+}
+
+Task<Response> rename_volume(const Call& call) {
+  const auto body = parse_body(call.request, {"name"});
+  if (!body) co_return error_response(body.error());
+  const auto name = text_member(*body, "name", kMaxNameBytes);
+  if (!name) co_return error_response(name.error());
+  const auto renamed = co_await call.api.node.volumes().rename(call.name, *name, call.client_context());
+  if (!renamed) co_return error_response(renamed.error());
+  co_return respond(describe_volume(call.api.node.volumes(), *name));
+}
+
+Task<Response> roll_back_volume(const Call& call) {
+  const auto body = parse_body(call.request, {"snapshot"});
+  if (!body) co_return error_response(body.error());
+  const auto snapshot = text_member(*body, "snapshot", kMaxNameBytes);
+  if (!snapshot) co_return error_response(snapshot.error());
+  const std::string& name = call.name;
+  const auto done = co_await call.api.node.volumes().roll_back(name, *snapshot, call.client_context());
+  if (!done) co_return error_response(done.error());
+  co_return respond(describe_volume(call.api.node.volumes(), name));
+}
+
+Task<Response> accept_loss_of_volume(const Call& call) {
+  const std::string& name = call.name;
+  const auto before = block::find_volume(call.api.node.volumes().catalog(), name);
+  const bool had_no_loss = before && !call.api.node.volumes().may_have_lost(*before);
+  json answer = json::object();
+  if (before && !had_no_loss) add_shared_losses(answer, call.api.node.volumes(), before->id);
+  const auto done = co_await call.api.node.volumes().accept_loss(name, call.client_context());
+  if (!done) co_return error_response(done.error());
+  const auto volume = block::find_volume(call.api.node.volumes().catalog(), name);
+  if (!volume) co_return error_response(volume.error());
+  answer.update(record_json(*volume, call.api.node.volumes()));
+  if (had_no_loss) answer["had_no_loss"] = true;
+  // Corrupt pages are only reported. Zeroing one could undo a host's concurrent write, or destroy an intact copy on a
+  // device that is away.
+  auto suspects = co_await call.api.node.corrupt_chunks();
+  const auto ranges =
+      co_await call.api.node.volumes().find_corrupt(std::move(suspects), volume->id, call.client_context());
+  if (!ranges) co_return error_response(ranges.error());
+  add_corrupt_ranges(answer, *ranges);
+  co_return json_response(answer);
+}
+
+Task<Response> list_snapshots(const Call& call) {
+  auto page = Page::parse(call.request, {"label", "volume"}, Page::OtherQuery::check);
+  if (!page) co_return error_response(page.error());
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
+  const auto only = volume_filter(call.request, *page, catalog);
+  if (!only) co_return error_response(only.error());
+  json list = json::array();
+  for (const auto& [name, volume] : catalog.volumes) {
+    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
+    for (const auto* snapshot : catalog.snapshots_of(volume.id)) {
+      // A space sorts before all characters of a name, and '@' does not.
+      if (page->has_labels(snapshot->labels) && page->take(name + "@" + snapshot->name, name + " " + snapshot->name))
+        list.push_back(record_json(name, *snapshot));
+    }
+  }
+  co_return json_response(page->answer("snapshots", std::move(list)));
+}
+
+Task<Response> create_snapshots(const Call& call) {
+  const auto wanted = parse_new_snapshots(call.request);
+  if (!wanted) co_return error_response(wanted.error());
+  block::VolumeManager::NewSnapshot snapshot(wanted->name);
+  snapshot.labels = wanted->labels;
+  const auto created = co_await call.api.node.volumes().snapshot(wanted->volumes, snapshot, call.client_context());
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
+  const bool is_repeated =
+      created.code() == Errc::already_exists && wanted->idempotent && has_snapshots(catalog, *wanted);
+  if (!created && !is_repeated) co_return error_response(created.error());
+  json list = json::array();
+  for (const std::string& volume : wanted->volumes) {
+    // One may have been removed since.
+    if (const auto found = find_snapshot(catalog, {volume, wanted->name}))
+      list.push_back(record_json(volume_name(catalog, volume), *found));
+  }
+  co_return json_response({{"snapshots", std::move(list)}}, is_repeated ? 200 : 201);
+}
+
+JsonTask show_snapshot(const Call& call) {
+  const block::Catalog& catalog = call.api.node.volumes().catalog();
+  CO_TRY(const SnapshotName name, parse_snapshot(call.name));
+  CO_TRY(const block::SnapshotRecord snapshot, find_snapshot(catalog, name));
+  co_return record_json(volume_name(catalog, name.volume), snapshot);
+}
+
+JsonTask update_snapshot(const Call& call) {
+  CO_TRY(const json body, parse_label_update(call.request));
+  CO_TRY(const SnapshotName name, parse_snapshot(call.name));
+  const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
+  CO_TRY(co_await call.api.node.volumes().label_snapshot(name.volume, name.snapshot, revise, call.client_context()));
+  co_return co_await show_snapshot(call);
+}
+
+Task<Response> delete_snapshot(const Call& call) {
+  auto name = parse_snapshot(call.name);
+  if (!name) co_return error_response(name.error());
+  const auto removed = co_await call.api.node.volumes().remove_snapshot(
+      std::move(name->volume), std::move(name->snapshot), call.client_context());
+  if (!removed) co_return error_response(removed.error());
+  co_return json_response({{"deleted", call.name}});
+}
+
 }  // namespace
 
 std::string volume_name(const block::Catalog& catalog, std::string_view name_or_id) {
@@ -273,248 +497,23 @@ void add_corrupt_ranges(json& answer, const std::vector<block::CorruptRange>& ra
   }
 }
 
-std::vector<Route> VolumeRoutes::routes() {
+std::vector<Route> volume_routes() {
   return {
-      {"GET", "/v1/volumes", kAllRoles, handler(&VolumeRoutes::list_volumes), Input::page, Trait::volumes},
-      {"POST", "/v1/volumes", kProvisioners, handler(&VolumeRoutes::create_volume), Input::body, Trait::volumes},
-      {"GET", "/v1/volumes/{}", kAllRoles, handler(&VolumeRoutes::show_volume), Input::none, Trait::volumes},
-      {"DELETE", "/v1/volumes/{}", kProvisioners, handler(&VolumeRoutes::delete_volume), Input::query, Trait::volumes},
-      {"POST", "/v1/volumes/{}/resize", kProvisioners, handler(&VolumeRoutes::resize_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/volumes/{}/rename", kProvisioners, handler(&VolumeRoutes::rename_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/volumes/{}/update", kProvisioners, handler(&VolumeRoutes::update_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/volumes/{}/rollback", kProvisioners, handler(&VolumeRoutes::roll_back_volume), Input::body,
-       Trait::volumes},
-      {"POST", "/v1/volumes/{}/accept-loss", kAdministrators, handler(&VolumeRoutes::accept_loss_of_volume),
-       Input::none, Trait::volumes},
-      {"GET", "/v1/snapshots", kAllRoles, handler(&VolumeRoutes::list_snapshots), Input::page, Trait::volumes},
-      {"POST", "/v1/snapshots", kProvisioners, handler(&VolumeRoutes::create_snapshots), Input::body, Trait::volumes},
-      {"GET", "/v1/snapshots/{}", kAllRoles, handler(&VolumeRoutes::show_snapshot), Input::none, Trait::volumes},
-      {"DELETE", "/v1/snapshots/{}", kProvisioners, handler(&VolumeRoutes::delete_snapshot), Input::none,
-       Trait::volumes},
-      {"POST", "/v1/snapshots/{}/update", kProvisioners, handler(&VolumeRoutes::update_snapshot), Input::body,
-       Trait::volumes},
+      {"GET", "/v1/volumes", kAllRoles, &list_volumes, Input::page, Trait::volumes},
+      {"POST", "/v1/volumes", kProvisioners, &create_volume, Input::body, Trait::volumes},
+      {"GET", "/v1/volumes/{}", kAllRoles, &show_volume, Input::none, Trait::volumes},
+      {"DELETE", "/v1/volumes/{}", kProvisioners, &delete_volume, Input::query, Trait::volumes},
+      {"POST", "/v1/volumes/{}/resize", kProvisioners, &resize_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/volumes/{}/rename", kProvisioners, &rename_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/volumes/{}/update", kProvisioners, &update_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/volumes/{}/rollback", kProvisioners, &roll_back_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/volumes/{}/accept-loss", kAdministrators, &accept_loss_of_volume, Input::none, Trait::volumes},
+      {"GET", "/v1/snapshots", kAllRoles, &list_snapshots, Input::page, Trait::volumes},
+      {"POST", "/v1/snapshots", kProvisioners, &create_snapshots, Input::body, Trait::volumes},
+      {"GET", "/v1/snapshots/{}", kAllRoles, &show_snapshot, Input::none, Trait::volumes},
+      {"DELETE", "/v1/snapshots/{}", kProvisioners, &delete_snapshot, Input::none, Trait::volumes},
+      {"POST", "/v1/snapshots/{}/update", kProvisioners, &update_snapshot, Input::body, Trait::volumes},
   };
-}
-
-Task<Response> VolumeRoutes::list_volumes(const Call& call) {
-  auto page = Page::parse(call.request, {"label", "pool", "target"});
-  if (!page) co_return error_response(page.error());
-  const block::VolumeManager& volumes = node_.volumes();
-  const std::optional<std::string_view> target = page->filter("target");
-  const auto is_target = [&](const auto& place) { return place.first == target; };
-  json list = json::array();
-  for (const auto& [name, volume] : volumes.catalog().volumes) {
-    if (block::is_staged(volume)) continue;
-    if (!page->has_labels(volume.labels) || !page->passes("pool", volumes.pool_of(volume))) continue;
-    if (target && std::ranges::none_of(volumes.catalog().places_of(volume.id), is_target)) continue;
-    if (page->take(name)) list.push_back(record_json(volume, volumes));
-  }
-  co_return json_response(page->answer("volumes", std::move(list)));
-}
-
-Task<Response> VolumeRoutes::create_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target", "pool",
-                                              "width", "labels", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  auto wanted = parse_new_volume(*body);
-  if (!wanted) co_return error_response(wanted.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
-  const uint64_t requested = wanted->bytes;
-  if (wanted->source_volume.empty()) wanted->bytes = in_whole_blocks(requested, wanted->block_bytes);
-  block::VolumeManager& volumes = node_.volumes();
-  if (!wanted->source_volume.empty() && !body->contains("target") && !is_source_on_target(volumes.catalog(), *wanted))
-    wanted->target.reset();
-  const auto created = co_await volumes.create(*wanted, call.client_context());
-  if (created) co_return respond(find_sized_volume(volumes, wanted->name, requested), 201);
-  const auto found = block::find_volume(volumes.catalog(), wanted->name);
-  if (created.code() != Errc::already_exists || !*idempotent || !found) co_return error_response(created.error());
-  if (const std::string_view difference = volume_difference(volumes, *found, *wanted); !difference.empty())
-    co_return error_response(exists_with("volume", wanted->name, difference));
-  co_return respond(find_sized_volume(volumes, wanted->name, wanted->source_volume.empty() ? requested : 0));
-}
-
-JsonTask VolumeRoutes::update_volume(const Call& call) {
-  CO_TRY(const json body, parse_body(call.request, {"labels", "width"}));
-  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels' or 'width'");
-  CO_TRY(const std::optional<uint32_t> width, width_member(body));
-  std::optional<block::CurrentLeader> leader;
-  if (width) {
-    // A width can't be taken back, so bad labels are refused first.
-    CO_TRY(const block::VolumeRecord volume, block::find_volume(node_.volumes().catalog(), call.name));
-    CO_TRY(revise_labels(volume.labels, body));
-    // Before the splits, whose elections would delay the response.
-    leader = co_await node_.volumes().current_leader(call.name, call.cancel);
-    CO_TRY(co_await node_.volumes().widen(call.name, *width, call.client_context()));
-  }
-  const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
-  if (body.contains("labels")) CO_TRY(co_await node_.volumes().label(call.name, revise, call.client_context()));
-  auto updated = describe_volume(node_.volumes(), call.name);
-  if (updated && leader) add_current_leader(*updated, *leader);
-  co_return updated;
-}
-
-Task<Response> VolumeRoutes::show_volume(const Call& call) {
-  const std::string& name = call.name;
-  // A missing device hides how much there is, and nothing else of the volume.
-  const auto mapped = co_await node_.volumes().mapped_bytes(name, call.client_context());
-  const auto leader = co_await node_.volumes().current_leader(name, call.cancel);
-  const block::Activities activities = co_await node_.volumes().activity();
-  const block::Catalog& catalog = node_.volumes().catalog();
-  auto volume = describe_volume(node_.volumes(), name);
-  if (volume && leader) add_current_leader(*volume, *leader);
-  if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
-  if (volume) {
-    const block::VolumeRecord record = *block::find_volume(catalog, name);
-    const Id128 id = record.id;
-    (*volume)["last_loss"] = node_.volumes().last_loss(record);
-    if ((*volume)["may_have_lost"] == true) add_shared_losses(*volume, node_.volumes(), id);
-    const auto at = activities.volumes.find(id);
-    (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
-    if (activities.may_omit_hosts_of(id)) (*volume)["connected_incomplete"] = true;
-    json& connected = (*volume)["connected"] = json::array();
-    for (const auto& [target, number] : catalog.places_of(id))
-      add_sessions(connected, activities.sessions, target, number);
-    for (const block::DirectClient& client : node_.volumes().direct_clients_of(id)) {
-      connected.push_back({{"host", client.host},
-                           {"address", client.socket},
-                           {"target", ""},
-                           {"gateway", 0},
-                           {"protocol", "vhost-user"},
-                           {"read_only", client.read_only}});
-    }
-  }
-  co_return respond(volume);
-}
-
-Task<Response> VolumeRoutes::delete_volume(const Call& call) {
-  const auto with_snapshots = flag_parameter(call.request, "snapshots");
-  if (!with_snapshots) co_return error_response(with_snapshots.error());
-  const std::string name = volume_name(node_.volumes().catalog(), call.name);
-  const auto removed = co_await node_.volumes().remove(call.name, *with_snapshots, call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", name}});
-}
-
-Task<Response> VolumeRoutes::resize_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"bytes", "shrink"});
-  if (!body) co_return error_response(body.error());
-  const auto bytes = size_member(*body, "bytes", 0);
-  if (!bytes) co_return error_response(bytes.error());
-  const auto shrink = flag_member(*body, "shrink");
-  if (!shrink) co_return error_response(shrink.error());
-  const std::string& name = call.name;
-  const auto before = block::find_volume(node_.volumes().catalog(), name);
-  const uint64_t rounded = before ? in_whole_blocks(*bytes, before->block_bytes) : *bytes;
-  const auto resized = co_await node_.volumes().resize(name, rounded, *shrink, call.client_context());
-  if (!resized) co_return error_response(resized.error());
-  co_return respond(find_sized_volume(node_.volumes(), name, *bytes));
-}
-
-Task<Response> VolumeRoutes::rename_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"name"});
-  if (!body) co_return error_response(body.error());
-  const auto name = text_member(*body, "name", kMaxNameBytes);
-  if (!name) co_return error_response(name.error());
-  const auto renamed = co_await node_.volumes().rename(call.name, *name, call.client_context());
-  if (!renamed) co_return error_response(renamed.error());
-  co_return respond(describe_volume(node_.volumes(), *name));
-}
-
-Task<Response> VolumeRoutes::roll_back_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"snapshot"});
-  if (!body) co_return error_response(body.error());
-  const auto snapshot = text_member(*body, "snapshot", kMaxNameBytes);
-  if (!snapshot) co_return error_response(snapshot.error());
-  const std::string& name = call.name;
-  const auto done = co_await node_.volumes().roll_back(name, *snapshot, call.client_context());
-  if (!done) co_return error_response(done.error());
-  co_return respond(describe_volume(node_.volumes(), name));
-}
-
-Task<Response> VolumeRoutes::accept_loss_of_volume(const Call& call) {
-  const std::string& name = call.name;
-  const auto before = block::find_volume(node_.volumes().catalog(), name);
-  const bool had_no_loss = before && !node_.volumes().may_have_lost(*before);
-  json answer = json::object();
-  if (before && !had_no_loss) add_shared_losses(answer, node_.volumes(), before->id);
-  const auto done = co_await node_.volumes().accept_loss(name, call.client_context());
-  if (!done) co_return error_response(done.error());
-  const auto volume = block::find_volume(node_.volumes().catalog(), name);
-  if (!volume) co_return error_response(volume.error());
-  answer.update(record_json(*volume, node_.volumes()));
-  if (had_no_loss) answer["had_no_loss"] = true;
-  // Corrupt pages are only reported. Zeroing one could undo a host's concurrent write, or destroy an intact copy on a
-  // device that is away.
-  auto suspects = co_await node_.corrupt_chunks();
-  const auto ranges = co_await node_.volumes().find_corrupt(std::move(suspects), volume->id, call.client_context());
-  if (!ranges) co_return error_response(ranges.error());
-  add_corrupt_ranges(answer, *ranges);
-  co_return json_response(answer);
-}
-
-Task<Response> VolumeRoutes::list_snapshots(const Call& call) {
-  auto page = Page::parse(call.request, {"label", "volume"}, Page::OtherQuery::check);
-  if (!page) co_return error_response(page.error());
-  const block::Catalog& catalog = node_.volumes().catalog();
-  const auto only = volume_filter(call.request, *page, catalog);
-  if (!only) co_return error_response(only.error());
-  json list = json::array();
-  for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
-    for (const auto* snapshot : catalog.snapshots_of(volume.id)) {
-      // A space sorts before all characters of a name, and '@' does not.
-      if (page->has_labels(snapshot->labels) && page->take(name + "@" + snapshot->name, name + " " + snapshot->name))
-        list.push_back(record_json(name, *snapshot));
-    }
-  }
-  co_return json_response(page->answer("snapshots", std::move(list)));
-}
-
-Task<Response> VolumeRoutes::create_snapshots(const Call& call) {
-  const auto wanted = parse_new_snapshots(call.request);
-  if (!wanted) co_return error_response(wanted.error());
-  block::VolumeManager::NewSnapshot snapshot(wanted->name);
-  snapshot.labels = wanted->labels;
-  const auto created = co_await node_.volumes().snapshot(wanted->volumes, snapshot, call.client_context());
-  const block::Catalog& catalog = node_.volumes().catalog();
-  const bool is_repeated =
-      created.code() == Errc::already_exists && wanted->idempotent && has_snapshots(catalog, *wanted);
-  if (!created && !is_repeated) co_return error_response(created.error());
-  json list = json::array();
-  for (const std::string& volume : wanted->volumes) {
-    // One may have been removed since.
-    if (const auto found = find_snapshot(catalog, {volume, wanted->name}))
-      list.push_back(record_json(volume_name(catalog, volume), *found));
-  }
-  co_return json_response({{"snapshots", std::move(list)}}, is_repeated ? 200 : 201);
-}
-
-JsonTask VolumeRoutes::show_snapshot(const Call& call) {
-  const block::Catalog& catalog = node_.volumes().catalog();
-  CO_TRY(const SnapshotName name, parse_snapshot(call.name));
-  CO_TRY(const block::SnapshotRecord snapshot, find_snapshot(catalog, name));
-  co_return record_json(volume_name(catalog, name.volume), snapshot);
-}
-
-JsonTask VolumeRoutes::update_snapshot(const Call& call) {
-  CO_TRY(const json body, parse_label_update(call.request));
-  CO_TRY(const SnapshotName name, parse_snapshot(call.name));
-  const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
-  CO_TRY(co_await node_.volumes().label_snapshot(name.volume, name.snapshot, revise, call.client_context()));
-  co_return co_await show_snapshot(call);
-}
-
-Task<Response> VolumeRoutes::delete_snapshot(const Call& call) {
-  auto name = parse_snapshot(call.name);
-  if (!name) co_return error_response(name.error());
-  const auto removed = co_await node_.volumes().remove_snapshot(std::move(name->volume), std::move(name->snapshot),
-                                                                call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", call.name}});
 }
 
 }  // namespace cairn::admin

@@ -1,14 +1,18 @@
-#include "admin/routes/webhooks/webhook_routes.h"
-
+// Webhooks, the destinations of event notifications. Only the administrator chooses the URLs that a node calls; owners
+// of buckets refer to them by name. No response contains a bearer token.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/page.h"
+#include "admin/routes/groups.h"
 #include "admin/routes/object_members.h"
 #include "object/directory.h"
+#include "object/object_store.h"
 #include "system/url.h"
 
 namespace cairn::admin {
@@ -38,20 +42,9 @@ Result<void> check_webhook_url(std::string_view url) {
   return Error(Errc::invalid_argument, "a webhook's URL must have spaces and non-ASCII characters percent-encoded");
 }
 
-}  // namespace
-
-std::vector<Route> WebhookRoutes::routes() {
-  return {
-      // A webhook's URL may contain a credential.
-      {"GET", "/v1/webhooks", kAdministrators, handler(&WebhookRoutes::list_webhooks), Input::page},
-      {"POST", "/v1/webhooks", kAdministrators, handler(&WebhookRoutes::create_webhook, 201), Input::body},
-      {"DELETE", "/v1/webhooks/{}", kAdministrators, handler(&WebhookRoutes::delete_webhook)},
-  };
-}
-
-JsonTask WebhookRoutes::list_webhooks(const Call& call) {
+JsonTask list_webhooks(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const auto webhooks, co_await objects_.directory().list_webhooks(call.within()));
+  CO_TRY(const auto webhooks, co_await call.api.objects.directory().list_webhooks(call.within()));
   json list = json::array();
   for (const object::Secret& webhook : webhooks) {
     if (!page.take(webhook.name)) continue;
@@ -61,7 +54,7 @@ JsonTask WebhookRoutes::list_webhooks(const Call& call) {
   co_return page.answer("webhooks", std::move(list));
 }
 
-JsonTask WebhookRoutes::create_webhook(const Call& call) {
+JsonTask create_webhook(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "url", "token"}));
   object::Secret webhook;
   CO_TRY(webhook.name, text_member(body, "name", kMaxNameBytes));
@@ -73,15 +66,26 @@ JsonTask WebhookRoutes::create_webhook(const Call& call) {
     co_return Error(Errc::invalid_argument,
                     "a token may contain only visible ASCII characters; leave out the word 'Bearer'");
   }
-  const auto added = co_await objects_.directory().add_webhook(webhook, call.within());
+  const auto added = co_await call.api.objects.directory().add_webhook(webhook, call.within());
   if (!added) co_return naming("webhook", webhook.name, added.error());
   co_return webhook_json(webhook);
 }
 
-JsonTask WebhookRoutes::delete_webhook(const Call& call) {
-  const auto removed = co_await objects_.directory().remove_webhook(call.name, call.within());
+JsonTask delete_webhook(const Call& call) {
+  const auto removed = co_await call.api.objects.directory().remove_webhook(call.name, call.within());
   if (!removed) co_return naming("webhook", call.name, removed.error());
   co_return json{{"deleted", call.name}};
+}
+
+}  // namespace
+
+std::vector<Route> webhook_routes() {
+  return {
+      // A webhook's URL may contain a credential.
+      {"GET", "/v1/webhooks", kAdministrators, &list_webhooks, Input::page},
+      {"POST", "/v1/webhooks", kAdministrators, {&create_webhook, 201}, Input::body},
+      {"DELETE", "/v1/webhooks/{}", kAdministrators, &delete_webhook},
+  };
 }
 
 }  // namespace cairn::admin
