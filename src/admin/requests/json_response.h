@@ -15,4 +15,8 @@ inline Response json_response(const nlohmann::json& body, int status = 200) {
   return {.status = status, .body = body.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }
 
+inline Response json_or_error(const Result<nlohmann::json>& body, int success_status) {
+  return body ? json_response(*body, success_status) : error_response(body.error());
+}
+
 }  // namespace cairn::admin

@@ -92,14 +92,10 @@ JsonTask create_access_key(const Call& call) {
   co_return co_await store_access_key(call, body, std::move(key));
 }
 
-Task<Response> delete_access_key(const Call& call) {
-  const std::string& name = call.name;
-  const auto removed = co_await call.api.objects.remove_access_key(name, call.within());
-  if (removed.code() == Errc::not_found) {
-    co_return error_response(Error(Errc::not_found, fmt::format("no access key '{}'", name)));
-  }
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", name}});
+JsonTask delete_access_key(const Call& call) {
+  const auto removed = co_await call.api.objects.remove_access_key(call.name, call.within());
+  if (!removed) co_return naming("access key", call.name, removed.error());
+  co_return json{{"deleted", call.name}};
 }
 
 }  // namespace

@@ -35,41 +35,37 @@ Result<block::Limits> change_limits(block::Limits limits, const json& body) {
   return limits;
 }
 
-Task<Response> volume_activity(const Call& call) {
-  auto page = Page::parse(call.request, {"volume"}, Page::OtherQuery::check);
-  if (!page) co_return error_response(page.error());
+JsonTask volume_activity(const Call& call) {
+  CO_TRY(auto page, Page::parse(call.request, {"volume"}, Page::OtherQuery::check));
   const block::Activities activities = co_await call.api.node.volumes().activity();
   const block::Catalog& catalog = call.api.node.volumes().catalog();
-  const auto only = volume_filter(call.request, *page, catalog);
-  if (!only) co_return error_response(only.error());
+  CO_TRY(const auto only, volume_filter(call.request, page, catalog));
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
+    if (only.value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     const auto at = activities.volumes.find(volume.id);
-    if ((at == activities.volumes.end() && !*only) || !page->take(name)) continue;
+    if ((at == activities.volumes.end() && !only) || !page.take(name)) continue;
     json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
     one["name"] = name;
     list.push_back(std::move(one));
   }
-  json answer = page->answer("volumes", std::move(list));
+  json answer = page.answer("volumes", std::move(list));
   answer["time_us"] = call.api.clock.now().ns / 1000;
-  co_return json_response(answer);
+  co_return answer;
 }
 
-Task<Response> limit_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"iops", "burst_iops", "bytes_per_second", "burst_bytes_per_second"});
-  if (!body) co_return error_response(body.error());
+JsonTask limit_volume(const Call& call) {
+  CO_TRY(const auto body,
+         parse_body(call.request, {"iops", "burst_iops", "bytes_per_second", "burst_bytes_per_second"}));
   const std::string& name = call.name;
   block::Limits limits;
   const auto revise = [&](block::Limits before) {
-    auto changed = change_limits(before, *body);
+    auto changed = change_limits(before, body);
     limits = changed.value_or(before);
     return changed;
   };
-  const auto limited = co_await call.api.node.volumes().limit(name, revise, call.client_context());
-  if (!limited) co_return error_response(limited.error());
-  co_return json_response(
-      {{"name", volume_name(call.api.node.volumes().catalog(), name)}, {"limits", describe(limits)}});
+  CO_TRY(co_await call.api.node.volumes().limit(name, revise, call.client_context()));
+  co_return json{{"name", volume_name(call.api.node.volumes().catalog(), name)}, {"limits", describe(limits)}};
 }
 
 }  // namespace

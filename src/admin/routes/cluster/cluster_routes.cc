@@ -78,20 +78,6 @@ Result<uint64_t> sole_number(const Request& request, const char* name, uint64_t 
   return Error(Errc::invalid_argument, fmt::format("'{}' must be from {} to {}", name, least, most));
 }
 
-struct InitRequest {
-  uint32_t replicas = 0;
-  bool trusted_network = false;
-};
-
-Result<InitRequest> init_request(const Request& request) {
-  TRY(const json body, parse_body(request, {"replicas", "trusted_network"}));
-  TRY(const uint64_t replicas, number_member(body, "replicas", kDefaultReplicas));
-  TRY(const bool trusted_network, flag_member(body, "trusted_network"));
-  if (replicas < 1 || replicas > cluster::kMaxReplicas)
-    return Error(Errc::invalid_argument, fmt::format("'replicas' must be from 1 to {}", cluster::kMaxReplicas));
-  return InitRequest{.replicas = static_cast<uint32_t>(replicas), .trusted_network = trusted_network};
-}
-
 // Zero: the maintenance is to end.
 Result<Duration> maintenance_length(const Request& request) {
   TRY(const json body, parse_body(request, {"seconds", "stop"}));
@@ -103,105 +89,87 @@ Result<Duration> maintenance_length(const Request& request) {
   return seconds(static_cast<int64_t>(count));
 }
 
-Response token_response(const Result<cluster::IssuedToken>& token, int status) {
-  if (!token) return error_response(token.error());
-  return json_response({{"join_token", token->text},
-                        {"expires_unix_s", token->expires_unix_s},
-                        {"loopback", token->loopback},
-                        {"encrypted", token->encrypted}},
-                       status);
+Result<json> new_join_token(const Call& call, uint64_t valid_seconds) {
+  TRY(const auto token, call.api.node.cluster().token(seconds(static_cast<int64_t>(valid_seconds))));
+  return json{{"join_token", token.text},
+              {"expires_unix_s", token.expires_unix_s},
+              {"loopback", token.loopback},
+              {"encrypted", token.encrypted}};
 }
 
-Task<Response> show_health(const Call& call) {
-  co_return json_response(health_json(co_await call.api.node.cluster().health()));
-}
+JsonTask show_health(const Call& call) { co_return health_json(co_await call.api.node.cluster().health()); }
 
-Task<Response> list_nodes(const Call& call) {
+JsonTask list_nodes(const Call& call) {
   const cluster::Health health = co_await call.api.node.cluster().health();
-  co_return json_response({{"nodes", nodes_of(health)}});
+  co_return json{{"nodes", nodes_of(health)}};
 }
 
-Task<Response> init_cluster(const Call& call) {
-  const auto wanted = init_request(call.request);
-  if (!wanted) co_return error_response(wanted.error());
-  const auto formed = co_await call.api.node.cluster().init(wanted->replicas, wanted->trusted_network);
-  if (!formed) co_return error_response(formed.error());
-  co_return token_response(call.api.node.cluster().token(seconds(kDefaultTokenSeconds)), 201);
+JsonTask init_cluster(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"replicas", "trusted_network"}));
+  CO_TRY(const uint64_t replicas, number_member(body, "replicas", kDefaultReplicas));
+  CO_TRY(const bool trusted_network, flag_member(body, "trusted_network"));
+  if (replicas < 1 || replicas > cluster::kMaxReplicas)
+    co_return Error(Errc::invalid_argument, fmt::format("'replicas' must be from 1 to {}", cluster::kMaxReplicas));
+  CO_TRY(co_await call.api.node.cluster().init(static_cast<uint32_t>(replicas), trusted_network));
+  co_return new_join_token(call, kDefaultTokenSeconds);
 }
 
-Task<Response> issue_join_token(const Call& call) {
-  const auto valid = sole_number(call.request, "valid_seconds", kDefaultTokenSeconds, 1, kMaxTokenSeconds);
-  if (!valid) co_return error_response(valid.error());
-  co_return token_response(call.api.node.cluster().token(seconds(static_cast<int64_t>(*valid))), 200);
+JsonTask issue_join_token(const Call& call) {
+  CO_TRY(const auto valid, sole_number(call.request, "valid_seconds", kDefaultTokenSeconds, 1, kMaxTokenSeconds));
+  co_return new_join_token(call, valid);
 }
 
-Task<Response> restore_cluster(const Call& call) {
-  if (const auto body = parse_body(call.request, {}); !body) co_return error_response(body.error());
-  const auto restored = co_await call.api.node.cluster().restore();
-  if (!restored) co_return error_response(restored.error());
-  co_return json_response(health_json(co_await call.api.node.cluster().health()));
+JsonTask restore_cluster(const Call& call) {
+  CO_TRY(parse_body(call.request, {}));
+  CO_TRY(co_await call.api.node.cluster().restore());
+  co_return health_json(co_await call.api.node.cluster().health());
 }
 
-Task<Response> upgrade_cluster(const Call& call) {
-  const auto body = parse_body(call.request, {"force"});
-  if (!body) co_return error_response(body.error());
-  const auto force = flag_member(*body, "force");
-  if (!force) co_return error_response(force.error());
-  const auto before = co_await call.api.node.cluster().upgrade(*force);
-  if (!before) co_return error_response(before.error());
-  co_return json_response({{"format", upgrade::kLatestFormat}, {"previous_format", *before}});
+JsonTask upgrade_cluster(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"force"}));
+  CO_TRY(const auto force, flag_member(body, "force"));
+  CO_TRY(const auto before, co_await call.api.node.cluster().upgrade(force));
+  co_return json{{"format", upgrade::kLatestFormat}, {"previous_format", before}};
 }
 
-Task<Response> limit_rebuild(const Call& call) {
-  const auto rate = sole_number(call.request, "bytes_per_second", 0, 0, kTiB, &rate_member);
-  if (!rate) co_return error_response(rate.error());
-  if (*rate != 0 && *rate < kMinRebuildRate) {
-    co_return error_response(
-        Error(Errc::invalid_argument, fmt::format("the rate must be at least {} per second, or 0 for automatic",
-                                                  format_size_exact(kMinRebuildRate))));
+JsonTask limit_rebuild(const Call& call) {
+  CO_TRY(const auto rate, sole_number(call.request, "bytes_per_second", 0, 0, kTiB, &rate_member));
+  if (rate != 0 && rate < kMinRebuildRate) {
+    co_return Error(Errc::invalid_argument, fmt::format("the rate must be at least {} per second, or 0 for automatic",
+                                                        format_size_exact(kMinRebuildRate)));
   }
-  const auto set = co_await call.api.node.cluster().set_rebuild_rate(*rate);
-  if (!set) co_return error_response(set.error());
-  co_return json_response({{"bytes_per_second", *rate}});
+  CO_TRY(co_await call.api.node.cluster().set_rebuild_rate(rate));
+  co_return json{{"bytes_per_second", rate}};
 }
 
-Task<Response> drain_node(const Call& call) {
-  const auto body = parse_body(call.request, {"stop"});
-  if (!body) co_return error_response(body.error());
-  const auto stop = flag_member(*body, "stop");
-  if (!stop) co_return error_response(stop.error());
-  const auto node =
-      co_await call.api.node.cluster().depart(call.name, *stop ? cluster::Departure::stay : cluster::Departure::drain);
-  if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->node.to_string()}, {"draining", !*stop}});
+JsonTask drain_node(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"stop"}));
+  CO_TRY(const auto stop, flag_member(body, "stop"));
+  CO_TRY(const auto node, co_await call.api.node.cluster().depart(
+                              call.name, stop ? cluster::Departure::stay : cluster::Departure::drain));
+  co_return json{{"id", node.node.to_string()}, {"draining", !stop}};
 }
 
-Task<Response> maintain_node(const Call& call) {
-  const auto length = maintenance_length(call.request);
-  if (!length) co_return error_response(length.error());
-  const bool begins = *length > Duration{};
+JsonTask maintain_node(const Call& call) {
+  CO_TRY(const auto length, maintenance_length(call.request));
+  const bool begins = length > Duration{};
   control::NodeEntry node;
   const auto prepare = [&](const cluster::Survey& survey) -> Result<cluster::MapChange> {
     TRY(node, cluster::find_node(survey.map, call.name));
-    if (begins) return cluster::begin_maintenance(survey, node, *length);
+    if (begins) return cluster::begin_maintenance(survey, node, length);
     return cluster::end_maintenance(node.id);
   };
-  const auto changed = co_await call.api.node.cluster().reconfigure(prepare);
-  if (!changed) co_return error_response(changed.error());
-  co_return json_response(
-      {{"id", node.id.to_string()}, {"maintenance", begins}, {"maintenance_seconds", whole_seconds(*length)}});
+  CO_TRY(co_await call.api.node.cluster().reconfigure(prepare));
+  co_return json{{"id", node.id.to_string()}, {"maintenance", begins}, {"maintenance_seconds", whole_seconds(length)}};
 }
 
-Task<Response> remove_node(const Call& call) {
+JsonTask remove_node(const Call& call) {
   const bool names_lost = call.request.query.starts_with("lost");
-  const auto gone = flag_parameter(call.request, names_lost ? "lost" : "dead");
-  if (!gone) co_return error_response(gone.error());
+  CO_TRY(const auto gone, flag_parameter(call.request, names_lost ? "lost" : "dead"));
   using cluster::Departure;
-  const Departure how = !*gone ? Departure::remove : names_lost ? Departure::remove_lost : Departure::remove_dead;
-  const auto node = co_await call.api.node.cluster().depart(call.name, how);
-  if (!node) co_return error_response(node.error());
-  co_return json_response({{"id", node->node.to_string()}, {"removing", true}, {"lost_groups", node->lost_groups}},
-                          202);
+  const Departure how = !gone ? Departure::remove : names_lost ? Departure::remove_lost : Departure::remove_dead;
+  CO_TRY(const auto node, co_await call.api.node.cluster().depart(call.name, how));
+  co_return json{{"id", node.node.to_string()}, {"removing", true}, {"lost_groups", node.lost_groups}};
 }
 
 }  // namespace
@@ -243,7 +211,7 @@ std::vector<Route> cluster_routes() {
   return {
       {"GET", "/v1/health", kViewers, &show_health, Input::none, Trait::monitor},
       // A join token leads to all secrets of the cluster.
-      {"POST", "/v1/cluster/init", kAdministrators, &init_cluster, Input::body},
+      {"POST", "/v1/cluster/init", kAdministrators, {&init_cluster, 201}, Input::body},
       {"POST", "/v1/cluster/token", kAdministrators, &issue_join_token, Input::body},
       {"POST", "/v1/cluster/restore", kAdministrators, &restore_cluster},
       {"POST", "/v1/cluster/upgrade", kAdministrators, &upgrade_cluster, Input::body},
@@ -251,7 +219,7 @@ std::vector<Route> cluster_routes() {
       {"GET", "/v1/nodes", kViewers, &list_nodes, Input::none, Trait::monitor},
       {"POST", "/v1/nodes/{}/drain", kOperators, &drain_node, Input::body},
       {"POST", "/v1/nodes/{}/maintenance", kOperators, &maintain_node, Input::body},
-      {"DELETE", "/v1/nodes/{}", kAdministrators, &remove_node, Input::query},
+      {"DELETE", "/v1/nodes/{}", kAdministrators, {&remove_node, 202}, Input::query},
   };
 }
 

@@ -32,64 +32,50 @@ json hardware_json(const DeviceHardware& hardware) {
   return out;
 }
 
-Task<Response> list_devices(const Call& call) {
-  const auto status = co_await call.api.node.status();
-  if (!status) co_return error_response(status.error());
+JsonTask list_devices(const Call& call) {
+  CO_TRY(const auto status, co_await call.api.node.status());
   json devices = json::array();
-  for (const DeviceStatus& device : status->devices) devices.push_back(to_json(device));
-  co_return json_response({{"devices", std::move(devices)}});
+  for (const DeviceStatus& device : status.devices) devices.push_back(to_json(device));
+  co_return json{{"devices", std::move(devices)}};
 }
 
-Task<Response> add_device(const Call& call) {
-  const auto body = parse_body(call.request, {"path", "format"});
-  if (!body) co_return error_response(body.error());
-  auto path = text_member(*body, "path", 4096);
-  if (!path) co_return error_response(path.error());
-  const auto format = flag_member(*body, "format");
-  if (!format) co_return error_response(format.error());
-  const auto added = co_await call.api.node.add_device(*std::move(path), *format);
-  if (!added) co_return error_response(added.error());
-  co_return json_response({{"id", added->id.to_string()}, {"shards", added->shards}, {"warning", added->warning}}, 201);
+JsonTask add_device(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"path", "format"}));
+  CO_TRY(auto path, text_member(body, "path", 4096));
+  CO_TRY(const auto format, flag_member(body, "format"));
+  CO_TRY(const auto added, co_await call.api.node.add_device(std::move(path), format));
+  co_return json{{"id", added.id.to_string()}, {"shards", added.shards}, {"warning", added.warning}};
 }
 
-Task<Response> drain_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto body = parse_body(call.request, {"stop"});
-  if (!body) co_return error_response(body.error());
-  const auto stop = flag_member(*body, "stop");
-  if (!stop) co_return error_response(stop.error());
-  const auto done = co_await call.api.node.drain_device(*id, !*stop);
-  if (!done) co_return error_response(done.error());
-  co_return json_response({{"draining", !*stop}});
+JsonTask drain_device(const Call& call) {
+  CO_TRY(const auto id, parse_device_id(call.name));
+  CO_TRY(const auto body, parse_body(call.request, {"stop"}));
+  CO_TRY(const auto stop, flag_member(body, "stop"));
+  CO_TRY(co_await call.api.node.drain_device(id, !stop));
+  co_return json{{"draining", !stop}};
 }
 
-Task<Response> check_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto check = co_await call.api.node.check_device(*id);
-  if (!check) co_return error_response(check.error());
-  co_return json_response({{"id", check->id.to_string()},
-                           {"path", check->path},
-                           {"read_us", check->read_us},
-                           {"flushed_write_us", check->flushed_write_us},
-                           {"slowest_us", check->slowest_us},
-                           {"problems", check->problems},
-                           {"faulty", check->problems.size() > check->latency_problems}});
+JsonTask check_device(const Call& call) {
+  CO_TRY(const auto id, parse_device_id(call.name));
+  CO_TRY(const auto check, co_await call.api.node.check_device(id));
+  co_return json{{"id", check.id.to_string()},
+                 {"path", check.path},
+                 {"read_us", check.read_us},
+                 {"flushed_write_us", check.flushed_write_us},
+                 {"slowest_us", check.slowest_us},
+                 {"problems", check.problems},
+                 {"faulty", check.problems.size() > check.latency_problems}};
 }
 
-Task<Response> remove_device(const Call& call) {
-  const auto id = parse_device_id(call.name);
-  if (!id) co_return error_response(id.error());
-  const auto lost = flag_parameter(call.request, "lost");
-  if (!lost) co_return error_response(lost.error());
-  const auto removed = co_await call.api.node.remove_device(*id, *lost);
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"removed", id->to_string()},
-                           {"blank", removed->blank},
-                           {"lost_groups", removed->lost_groups},
-                           {"erased", removed->erasure == DeviceErasure::done},
-                           {"erasing", removed->erasure == DeviceErasure::running}});
+JsonTask remove_device(const Call& call) {
+  CO_TRY(const auto id, parse_device_id(call.name));
+  CO_TRY(const auto lost, flag_parameter(call.request, "lost"));
+  CO_TRY(const auto removed, co_await call.api.node.remove_device(id, lost));
+  co_return json{{"removed", id.to_string()},
+                 {"blank", removed.blank},
+                 {"lost_groups", removed.lost_groups},
+                 {"erased", removed.erasure == DeviceErasure::done},
+                 {"erasing", removed.erasure == DeviceErasure::running}};
 }
 
 }  // namespace
@@ -158,7 +144,7 @@ std::vector<Route> device_routes() {
   return {
       {"GET", "/v1/devices", kViewers, &list_devices},
       // A device gets the admin token and the cluster key, so whoever chooses its path can read them.
-      {"POST", "/v1/devices", kAdministrators, &add_device, Input::body},
+      {"POST", "/v1/devices", kAdministrators, {&add_device, 201}, Input::body},
       {"DELETE", "/v1/devices/{}", kAdministrators, &remove_device, Input::query},
       {"POST", "/v1/devices/{}/drain", kOperators, &drain_device, Input::body},
       {"POST", "/v1/devices/{}/check", kOperators, &check_device},

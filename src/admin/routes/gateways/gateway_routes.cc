@@ -1,7 +1,6 @@
 // Gateways: the processes by which hosts reach volumes, the node itself included.
 #include <fmt/format.h>
 
-#include <charconv>
 #include <vector>
 
 #include "admin/message.h"
@@ -9,37 +8,37 @@
 #include "admin/requests/json_response.h"
 #include "admin/routes/groups.h"
 #include "admin/volume_forwarder.h"
+#include "base/decimal.h"
 #include "reactor/task.h"
 
 namespace cairn::admin {
 namespace {
 
-Task<Response> list_gateways(const Call& call) {
+JsonTask list_gateways(const Call& call) {
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto known = co_await volumes.known_gateways(call.client_context());
-  if (!known) co_return error_response(known.error());
+  CO_TRY(const auto known, co_await volumes.known_gateways(call.client_context()));
   const block::Paths& paths = volumes.paths();
   const VolumeForwarder* cluster = call.api.forwarder;
   const auto node_name = [cluster](Id128 id) { return cluster == nullptr ? std::string() : cluster->node_name(id); };
   const block::Paths preferred = paths.of_target("default", 0);
   json list = json::array();
   for (const auto& [number, gateway] : paths.gateways()) {
-    const auto id = known->find(number);
+    const auto id = known.find(number);
     json groups = json::array();
     for (uint16_t group = 1; group <= block::Paths::kGroups; ++group) {
       if (preferred.best().at(group - 1U) == number) groups.push_back(group);
     }
     list.push_back(
         {{"number", number},
-         {"id", id == known->end() ? "" : id->second.to_string()},
-         {"node", id == known->end() ? "" : node_name(id->second)},
-         {"manager", id == known->end() ? number == 1 : cluster != nullptr && id->second == cluster->own_node()},
+         {"id", id == known.end() ? "" : id->second.to_string()},
+         {"node", id == known.end() ? "" : node_name(id->second)},
+         {"manager", id == known.end() ? number == 1 : cluster != nullptr && id->second == cluster->own_node()},
          {"state", "serving"},
          {"nvmf", gateway.nvmf},
          {"iscsi", gateway.iscsi},
          {"path_groups", std::move(groups)}});
   }
-  for (const auto& [number, id] : *known) {
+  for (const auto& [number, id] : known) {
     if (paths.serves(number)) continue;
     list.push_back({{"number", number},
                     {"id", id.to_string()},
@@ -50,29 +49,24 @@ Task<Response> list_gateways(const Call& call) {
                     {"iscsi", ""},
                     {"path_groups", json::array()}});
   }
-  co_return json_response({{"gateways", std::move(list)}});
+  co_return json{{"gateways", std::move(list)}};
 }
 
-Task<Response> delete_gateway(const Call& call) {
-  uint16_t number = 0;
-  const std::string_view text = call.name;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (problem != std::errc() || end != text.data() + text.size()) {
-    co_return error_response(Error(Errc::invalid_argument, "a gateway must be specified by its number"));
-  }
-  const auto known = co_await call.api.node.volumes().known_gateways(call.client_context());
-  if (!known) co_return error_response(known.error());
-  if (known->contains(number) && call.api.forwarder != nullptr) {
-    if (const std::string node = call.api.forwarder->node_name(known->at(number)); !node.empty()) {
-      co_return error_response(
-          Error(Errc::condition_failed,
-                fmt::format("gateway {} is node {}; its number is freed when the node is removed (cairn node remove)",
-                            number, node)));
+JsonTask delete_gateway(const Call& call) {
+  const auto parsed = parse_decimal<uint16_t>(call.name);
+  if (!parsed) co_return Error(Errc::invalid_argument, "a gateway must be specified by its number");
+  const uint16_t number = *parsed;
+  CO_TRY(const auto known, co_await call.api.node.volumes().known_gateways(call.client_context()));
+  if (known.contains(number) && call.api.forwarder != nullptr) {
+    if (const std::string node = call.api.forwarder->node_name(known.at(number)); !node.empty()) {
+      co_return Error(
+          Errc::condition_failed,
+          fmt::format("gateway {} is node {}; its number is freed when the node is removed (cairn node remove)", number,
+                      node));
     }
   }
-  const auto removed = co_await call.api.node.volumes().forget_gateway(number, call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", number}});
+  CO_TRY(co_await call.api.node.volumes().forget_gateway(number, call.client_context()));
+  co_return json{{"deleted", number}};
 }
 
 }  // namespace

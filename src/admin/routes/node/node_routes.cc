@@ -207,9 +207,9 @@ json to_json(const NodeStatus& status) {
           {"links", std::move(links)}};
 }
 
-Task<Response> show_liveness(const Call& /*call*/) {
+JsonTask show_liveness(const Call& /*call*/) {
   // Answering at all is the proof: this reactor runs.
-  co_return json_response({{"alive", true}, {"version", build_version()}});
+  co_return json{{"alive", true}, {"version", build_version()}};
 }
 
 Task<Response> show_readiness(const Call& call) {
@@ -226,9 +226,9 @@ Task<Response> show_metrics(const Call& call) {
 
 Task<Response> show_openapi(const Call& /*call*/) { co_return Response{.body = std::string(openapi_description())}; }
 
-Task<Response> show_status(const Call& call) { return status_response(call.api.node); }
+JsonTask show_status(const Call& call) { return status_json(call.api.node); }
 
-Task<Response> show_config(const Call& call) {
+JsonTask show_config(const Call& call) {
   json settings = json::array();
   for (const auto& row : call.api.node.config()) {
     settings.push_back({{"name", row.name},
@@ -238,32 +238,30 @@ Task<Response> show_config(const Call& call) {
                         {"type", row.type},
                         {"help", row.help}});
   }
-  co_return json_response({{"settings", std::move(settings)}});
+  co_return json{{"settings", std::move(settings)}};
 }
 
-Task<Response> checkpoint_shards(const Call& call) {
-  const auto done = co_await call.api.node.checkpoint();
-  if (!done) co_return error_response(done.error());
-  co_return json_response({{"checkpointed", true}});
+JsonTask checkpoint_shards(const Call& call) {
+  CO_TRY(co_await call.api.node.checkpoint());
+  co_return json{{"checkpointed", true}};
 }
 
-Task<Response> start_scrub(const Call& call) { return scrub_response(call.api.node, true); }
+JsonTask start_scrub(const Call& call) { return scrub_json(call.api.node, true); }
 
-Task<Response> show_scrub(const Call& call) { return scrub_response(call.api.node, false); }
+JsonTask show_scrub(const Call& call) { return scrub_json(call.api.node, false); }
 
 }  // namespace
 
-Task<Response> status_response(NodeView& node) {
-  const auto status = co_await node.status();
-  if (!status) co_return error_response(status.error());
-  json answer = to_json(*status);
+JsonTask status_json(NodeView& node) {
+  CO_TRY(const auto status, co_await node.status());
+  json answer = to_json(status);
   answer["smb"] = smb_status_json(node);
-  if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status->cluster.is_cluster) {
+  if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status.cluster.is_cluster) {
     answer["problems"].push_back("SMB: " + problem.get<std::string>());
     answer["health"] = "degraded";
   }
-  if (answer["problems"].empty() && !status->cluster.healthy) {
-    for (const auto& problem : status->cluster.problems)
+  if (answer["problems"].empty() && !status.cluster.healthy) {
+    for (const auto& problem : status.cluster.problems)
       answer["warnings"].push_back(problem.what + "; see cairn health");
   }
   const block::VolumeManager& volumes = node.volumes();
@@ -275,13 +273,12 @@ Task<Response> status_response(NodeView& node) {
                     "check lost and cairn volume accept-loss",
                     lost));
   }
-  co_return json_response(answer);
+  co_return answer;
 }
 
-Task<Response> scrub_response(NodeView& node, bool start) {
-  const auto report = co_await node.scrub(start);
-  if (!report) co_return error_response(report.error());
-  co_return json_response(to_json(*report));
+JsonTask scrub_json(NodeView& node, bool start) {
+  CO_TRY(const auto report, co_await node.scrub(start));
+  co_return to_json(report);
 }
 
 std::vector<Route> node_routes() {

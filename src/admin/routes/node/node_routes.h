@@ -6,7 +6,7 @@
 namespace cairn::admin {
 
 // The responses of /v1/status and /v1/check/scrub, which a support bundle also contains.
-Task<Response> status_response(NodeView& node);
-Task<Response> scrub_response(NodeView& node, bool start);
+JsonTask status_json(NodeView& node);
+JsonTask scrub_json(NodeView& node, bool start);
 
 }  // namespace cairn::admin

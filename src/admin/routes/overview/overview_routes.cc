@@ -18,7 +18,7 @@
 namespace cairn::admin {
 namespace {
 
-Task<Response> ask_all_nodes(const Call& call, std::string path) {
+JsonTask ask_all_nodes(const Call& call, std::string path) {
   json answers = json::array();
   json silent = json::array();
   for (const NodeResponse& node : co_await call.api.fan_out.ask_each_node(call.request, path, "")) {
@@ -28,23 +28,23 @@ Task<Response> ask_all_nodes(const Call& call, std::string path) {
     body.erase("groups");
     (node.response.status == 200 ? answers : silent).push_back(std::move(body));
   }
-  co_return json_response({{"nodes", std::move(answers)}, {"silent", std::move(silent)}});
+  co_return json{{"nodes", std::move(answers)}, {"silent", std::move(silent)}};
 }
 
-Task<Response> cluster_status(const Call& call) { return ask_all_nodes(call, "/v1/status"); }
+JsonTask cluster_status(const Call& call) { return ask_all_nodes(call, "/v1/status"); }
 
-Task<Response> cluster_devices(const Call& call) { return ask_all_nodes(call, "/v1/devices"); }
+JsonTask cluster_devices(const Call& call) { return ask_all_nodes(call, "/v1/devices"); }
 
-Task<Response> cluster_scrub(const Call& call) { return ask_all_nodes(call, "/v1/check/scrub"); }
+JsonTask cluster_scrub(const Call& call) { return ask_all_nodes(call, "/v1/check/scrub"); }
 
 Task<Response> show_history(const Call& call) {
   return cluster_history(call.api.fan_out, call.api.wall_clock, call.request);
 }
 
 // The bundle serves to diagnose a cluster remotely. It has no credential and no stored data.
-Task<Response> support_bundle(const Call& call) {
+JsonTask support_bundle(const Call& call) {
   json bundle = {{"version", build_version()}, {"created_unix_ns", call.api.wall_clock.unix_ns()}};
-  bundle["health"] = bundle_part(json_response(health_json(co_await call.api.node.cluster().health())));
+  bundle["health"] = health_json(co_await call.api.node.cluster().health());
   Request of_history = call.request;
   for (const char* range : {"hour", "day"}) {
     for (const char* source : {"clients", "devices"}) {
@@ -56,7 +56,7 @@ Task<Response> support_bundle(const Call& call) {
   bundle["nodes"] = bundle["silent"] = json::array();
   for (const NodeResponse& node : co_await call.api.fan_out.ask_each_node(call.request, kPeerSupport, ""))
     bundle[node.response.status == 200 ? "nodes" : "silent"].push_back(node.to_json());
-  co_return json_response(bundle);
+  co_return bundle;
 }
 
 }  // namespace

@@ -81,7 +81,7 @@ void keep_busiest(std::vector<Item>& items, Operations operations, Bytes bytes) 
   std::ranges::sort(items, std::greater<>(), operations);
 }
 
-Task<Response> busiest_volumes(const Call& call) {
+JsonTask busiest_volumes(const Call& call) {
   block::VolumeManager& volumes = call.api.node.volumes();
   const Time began = call.api.clock.now();
   const block::Activities before = co_await volumes.activity();
@@ -105,10 +105,10 @@ Task<Response> busiest_volumes(const Call& call) {
     list.push_back(
         {{"name", name}, {"read", rates_json(gain.flow.read, time)}, {"write", rates_json(gain.flow.write, time)}});
   }
-  co_return json_response({{"volumes", std::move(list)}, {"active", active}});
+  co_return json{{"volumes", std::move(list)}, {"active", active}};
 }
 
-Task<Response> busiest_buckets(const Call& call) {
+JsonTask busiest_buckets(const Call& call) {
   json silent = json::array();
   std::map<std::string, objects::BucketCounts> sums;
   for (const Sample& sample :
@@ -130,14 +130,12 @@ Task<Response> busiest_buckets(const Call& call) {
                     {"sent_bytes_per_second", std::llround(per_sampled_second(counts.sent_bytes))},
                     {"latency_us", mean_us(counts.total_us, counts.requests)}});
   }
-  co_return json_response({{"buckets", std::move(list)}, {"active", sums.size()}, {"silent", std::move(silent)}});
+  co_return json{{"buckets", std::move(list)}, {"active", sums.size()}, {"silent", std::move(silent)}};
 }
 
-Task<Response> volume_latency(const Call& call) {
+JsonTask volume_latency(const Call& call) {
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto found = block::find_volume(volumes.catalog(), call.name);
-  if (!found) co_return error_response(found.error());
-  const block::VolumeRecord& volume = *found;
+  CO_TRY(const block::VolumeRecord volume, block::find_volume(volumes.catalog(), call.name));
   std::vector<engine::ChunkId> layers;
   for (const block::LayerRecord& layer : volumes.catalog().chain(volume.layer)) layers.push_back(layer.id.chunk(0));
 
@@ -152,10 +150,10 @@ Task<Response> volume_latency(const Call& call) {
   const Duration time = std::max(call.api.clock.now() - began, microseconds(1));
   const VolumeGain gain = gain_of(before, co_await volumes.activity(), volume.id);
   const uint64_t limit_us = mean_us(gain.waited_us, gain.operations());
-  co_return json_response({{"name", volume.name},
-                           {"read", latency_json(gain.flow.read, time, sum.reads, limit_us)},
-                           {"write", latency_json(gain.flow.write, time, sum.writes, limit_us)},
-                           {"silent", std::move(silent)}});
+  co_return json{{"name", volume.name},
+                 {"read", latency_json(gain.flow.read, time, sum.reads, limit_us)},
+                 {"write", latency_json(gain.flow.write, time, sum.writes, limit_us)},
+                 {"silent", std::move(silent)}};
 }
 
 }  // namespace

@@ -106,21 +106,20 @@ json target_json(const block::TargetRecord& target, const block::Catalog& catalo
 }
 
 // What a change of a target answers: the target as it is now.
-Response respond_with_target(const Result<void>& changed, const block::Catalog& catalog, std::string_view name,
-                             int status = 200) {
-  if (!changed) return error_response(changed.error());
+Result<json> changed_target_json(const block::Catalog& catalog, std::string_view name) {
   const auto target = catalog.targets.find(name);
   if (target == catalog.targets.end()) {
-    return error_response(Error(Errc::not_found, fmt::format("target '{}' was removed during the request", name)));
+    return Error(Errc::not_found, fmt::format("target '{}' was removed during the request", name));
   }
-  return json_response(target_json(target->second, catalog), status);
+  return target_json(target->second, catalog);
 }
 
 // With "idempotent", there is no error if the target lacks what was to be taken from it.
-Response respond_to_removal(const Result<void>& removed, bool idempotent, const block::Catalog& catalog,
-                            std::string_view name) {
+Result<json> respond_to_removal(const Result<void>& removed, bool idempotent, const block::Catalog& catalog,
+                                std::string_view name) {
   const bool is_repeated = idempotent && removed.code() == Errc::not_found && catalog.targets.contains(name);
-  return respond_with_target(is_repeated ? Result<void>() : removed, catalog, name);
+  if (!removed && !is_repeated) return removed.error();
+  return changed_target_json(catalog, name);
 }
 
 using TargetSettings = block::VolumeManager::TargetSettings;
@@ -209,12 +208,12 @@ Result<block::HostEntry> change_host(block::HostEntry host, const json& body) {
   return host;
 }
 
-Task<Response> show_target(const Call& call) {
+JsonTask show_target(const Call& call) {
   const block::Activities activities = co_await call.api.node.volumes().activity();
   const block::Catalog& catalog = call.api.node.volumes().catalog();
   const auto target = catalog.targets.find(call.name);
   if (target == catalog.targets.end()) {
-    co_return error_response(Error(Errc::not_found, fmt::format("there is no target '{}'", call.name)));
+    co_return Error(Errc::not_found, fmt::format("there is no target '{}'", call.name));
   }
   // Other parameters are ignored, as on most routes that read.
   json answer = target_json(target->second, catalog, flag_parameter(call.request, "brief").value_or(false));
@@ -222,36 +221,30 @@ Task<Response> show_target(const Call& call) {
   for (const auto& [number, volume] : target->second.members) {
     if (activities.may_omit_hosts_of(volume)) answer["connected_incomplete"] = true;
   }
-  co_return json_response(answer);
+  co_return answer;
 }
 
-Task<Response> list_targets(const Call& call) {
-  auto page = Page::parse(call.request, {"label", "brief"});
-  if (!page) co_return error_response(page.error());
-  const auto is_brief = page->flag("brief");
-  if (!is_brief) co_return error_response(is_brief.error());
+JsonTask list_targets(const Call& call) {
+  CO_TRY(auto page, Page::parse(call.request, {"label", "brief"}));
+  CO_TRY(const auto is_brief, page.flag("brief"));
   const block::Catalog& catalog = call.api.node.volumes().catalog();
   json list = json::array();
   for (const auto& [name, target] : catalog.targets) {
-    if (page->has_labels(target.labels) && page->take(name)) list.push_back(target_json(target, catalog, *is_brief));
+    if (page.has_labels(target.labels) && page.take(name)) list.push_back(target_json(target, catalog, is_brief));
   }
-  co_return json_response(page->answer("targets", std::move(list)));
+  co_return page.answer("targets", std::move(list));
 }
 
-Task<Response> create_target(const Call& call) {
-  const auto body = parse_body(call.request, {"name", "closed", "labels", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  const auto name = text_member(*body, "name", kMaxNameBytes);
-  if (!name) co_return error_response(name.error());
-  const auto settings = change_settings({}, *body);
-  if (!settings) co_return error_response(settings.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
+JsonTask create_target(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"name", "closed", "labels", "idempotent"}));
+  CO_TRY(const auto name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(const auto settings, change_settings({}, body));
+  CO_TRY(const auto idempotent, flag_member(body, "idempotent"));
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto created = co_await volumes.create_target(*name, *settings, call.client_context());
-  if (*idempotent && created.code() == Errc::already_exists)
-    co_return respond_with_target(check_same_target(volumes.catalog(), *name, *settings), volumes.catalog(), *name);
-  co_return respond_with_target(created, volumes.catalog(), *name, 201);
+  const auto created = co_await volumes.create_target(name, settings, call.client_context());
+  call.found_existing = idempotent && created.code() == Errc::already_exists;
+  CO_TRY(call.found_existing ? check_same_target(volumes.catalog(), name, settings) : created);
+  co_return changed_target_json(volumes.catalog(), name);
 }
 
 JsonTask update_target(const Call& call) {
@@ -264,68 +257,55 @@ JsonTask update_target(const Call& call) {
   co_return target_json(target, volumes.catalog());
 }
 
-Task<Response> delete_target(const Call& call) {
+JsonTask delete_target(const Call& call) {
   const std::string& name = call.name;
-  const auto removed = co_await call.api.node.volumes().remove_target(name, call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", name}});
+  CO_TRY(co_await call.api.node.volumes().remove_target(name, call.client_context()));
+  co_return json{{"deleted", name}};
 }
 
-Task<Response> attach_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"volume", "number", "exclusive", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  const auto volume = text_member(*body, "volume", kMaxNameBytes);
-  if (!volume) co_return error_response(volume.error());
-  const auto number = number_member(*body, "number", 0);
-  if (!number) co_return error_response(number.error());
-  const auto exclusive = flag_member(*body, "exclusive");
-  if (!exclusive) co_return error_response(exclusive.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
+JsonTask attach_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"volume", "number", "exclusive", "idempotent"}));
+  CO_TRY(const auto volume, text_member(body, "volume", kMaxNameBytes));
+  CO_TRY(const auto number, number_member(body, "number", 0));
+  CO_TRY(const auto exclusive, flag_member(body, "exclusive"));
+  CO_TRY(const auto idempotent, flag_member(body, "idempotent"));
   block::VolumeManager& volumes = call.api.node.volumes();
-  const block::VolumeManager::Attachment how{.number = static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX)),
-                                             .exclusive = *exclusive};
-  auto attached = co_await volumes.attach(call.name, *volume, how, call.client_context());
-  if (*idempotent && attached.code() == Errc::already_exists && is_attached(volumes.catalog(), call.name, *volume, how))
-    attached = {};
-  co_return respond_with_target(attached, volumes.catalog(), call.name);
+  const block::VolumeManager::Attachment how{.number = static_cast<uint32_t>(std::min<uint64_t>(number, UINT32_MAX)),
+                                             .exclusive = exclusive};
+  const auto attached = co_await volumes.attach(call.name, volume, how, call.client_context());
+  const bool is_repeated =
+      idempotent && attached.code() == Errc::already_exists && is_attached(volumes.catalog(), call.name, volume, how);
+  if (!attached && !is_repeated) co_return attached.error();
+  co_return changed_target_json(volumes.catalog(), call.name);
 }
 
-Task<Response> detach_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"volume", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
-  const auto volume = text_member(*body, "volume", kMaxNameBytes);
-  if (!volume) co_return error_response(volume.error());
-  if (*idempotent && volume->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'volume'"));
+JsonTask detach_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"volume", "idempotent"}));
+  CO_TRY(const auto idempotent, flag_member(body, "idempotent"));
+  CO_TRY(const auto volume, text_member(body, "volume", kMaxNameBytes));
+  if (idempotent && volume.empty()) co_return Error(Errc::invalid_argument, "give 'volume'");
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto detached = co_await volumes.detach(call.name, *volume, call.client_context());
-  co_return respond_to_removal(detached, *idempotent, volumes.catalog(), call.name);
+  const auto detached = co_await volumes.detach(call.name, volume, call.client_context());
+  co_return respond_to_removal(detached, idempotent, volumes.catalog(), call.name);
 }
 
-Task<Response> admit_host(const Call& call) {
-  const auto body = parse_body(call.request, {"host", "secret", "target_secret", "tls_key"});
-  if (!body) co_return error_response(body.error());
-  const auto host = host_member(*body);
-  if (!host) co_return error_response(host.error());
+JsonTask admit_host(const Call& call) {
+  CO_TRY(const json body, parse_body(call.request, {"host", "secret", "target_secret", "tls_key"}));
+  CO_TRY(const auto host, host_member(body));
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto revise = [&body](block::HostEntry before) { return change_host(std::move(before), *body); };
-  const auto admitted = co_await volumes.admit_host(call.name, *host, revise, call.client_context());
-  co_return respond_with_target(admitted, volumes.catalog(), call.name);
+  const auto revise = [&body](block::HostEntry before) { return change_host(std::move(before), body); };
+  CO_TRY(co_await volumes.admit_host(call.name, host, revise, call.client_context()));
+  co_return changed_target_json(volumes.catalog(), call.name);
 }
 
-Task<Response> expel_host(const Call& call) {
-  const auto body = parse_body(call.request, {"host", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
-  const auto host = host_member(*body);
-  if (!host) co_return error_response(host.error());
-  if (*idempotent && host->empty()) co_return error_response(Error(Errc::invalid_argument, "give 'host'"));
+JsonTask expel_host(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"host", "idempotent"}));
+  CO_TRY(const auto idempotent, flag_member(body, "idempotent"));
+  CO_TRY(const auto host, host_member(body));
+  if (idempotent && host.empty()) co_return Error(Errc::invalid_argument, "give 'host'");
   block::VolumeManager& volumes = call.api.node.volumes();
-  const auto expelled = co_await volumes.expel_host(call.name, *host, call.client_context());
-  co_return respond_to_removal(expelled, *idempotent, volumes.catalog(), call.name);
+  const auto expelled = co_await volumes.expel_host(call.name, host, call.client_context());
+  co_return respond_to_removal(expelled, idempotent, volumes.catalog(), call.name);
 }
 
 }  // namespace
@@ -333,7 +313,7 @@ Task<Response> expel_host(const Call& call) {
 std::vector<Route> target_routes() {
   return {
       {"GET", "/v1/targets", kAllRoles, &list_targets, Input::page, Trait::volumes},
-      {"POST", "/v1/targets", kProvisioners, &create_target, Input::body, Trait::volumes},
+      {"POST", "/v1/targets", kProvisioners, {&create_target, 201}, Input::body, Trait::volumes},
       {"GET", "/v1/targets/{}", kAllRoles, &show_target, Input::none, Trait::volumes},
       {"DELETE", "/v1/targets/{}", kProvisioners, &delete_target, Input::none, Trait::volumes},
       {"POST", "/v1/targets/{}/update", kProvisioners, &update_target, Input::body, Trait::volumes},

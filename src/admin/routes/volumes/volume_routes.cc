@@ -252,46 +252,39 @@ Result<json> find_sized_volume(const block::VolumeManager& volumes, const std::s
   return volume;
 }
 
-Response respond(const Result<json>& found, int status = 200) {
-  return found ? json_response(*found, status) : error_response(found.error());
-}
-
-Task<Response> list_volumes(const Call& call) {
-  auto page = Page::parse(call.request, {"label", "pool", "target"});
-  if (!page) co_return error_response(page.error());
+JsonTask list_volumes(const Call& call) {
+  CO_TRY(auto page, Page::parse(call.request, {"label", "pool", "target"}));
   const block::VolumeManager& volumes = call.api.node.volumes();
-  const std::optional<std::string_view> target = page->filter("target");
+  const std::optional<std::string_view> target = page.filter("target");
   const auto is_target = [&](const auto& place) { return place.first == target; };
   json list = json::array();
   for (const auto& [name, volume] : volumes.catalog().volumes) {
     if (block::is_staged(volume)) continue;
-    if (!page->has_labels(volume.labels) || !page->passes("pool", volumes.pool_of(volume))) continue;
+    if (!page.has_labels(volume.labels) || !page.passes("pool", volumes.pool_of(volume))) continue;
     if (target && std::ranges::none_of(volumes.catalog().places_of(volume.id), is_target)) continue;
-    if (page->take(name)) list.push_back(record_json(volume, volumes));
+    if (page.take(name)) list.push_back(record_json(volume, volumes));
   }
-  co_return json_response(page->answer("volumes", std::move(list)));
+  co_return page.answer("volumes", std::move(list));
 }
 
-Task<Response> create_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target", "pool",
-                                              "width", "labels", "idempotent"});
-  if (!body) co_return error_response(body.error());
-  auto wanted = parse_new_volume(*body);
-  if (!wanted) co_return error_response(wanted.error());
-  const auto idempotent = flag_member(*body, "idempotent");
-  if (!idempotent) co_return error_response(idempotent.error());
-  const uint64_t requested = wanted->bytes;
-  if (wanted->source_volume.empty()) wanted->bytes = in_whole_blocks(requested, wanted->block_bytes);
+JsonTask create_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"name", "bytes", "block_bytes", "source", "clone_of", "target",
+                                                    "pool", "width", "labels", "idempotent"}));
+  CO_TRY(auto wanted, parse_new_volume(body));
+  CO_TRY(const auto idempotent, flag_member(body, "idempotent"));
+  const uint64_t requested = wanted.bytes;
+  if (wanted.source_volume.empty()) wanted.bytes = in_whole_blocks(requested, wanted.block_bytes);
   block::VolumeManager& volumes = call.api.node.volumes();
-  if (!wanted->source_volume.empty() && !body->contains("target") && !is_source_on_target(volumes.catalog(), *wanted))
-    wanted->target.reset();
-  const auto created = co_await volumes.create(*wanted, call.client_context());
-  if (created) co_return respond(find_sized_volume(volumes, wanted->name, requested), 201);
-  const auto found = block::find_volume(volumes.catalog(), wanted->name);
-  if (created.code() != Errc::already_exists || !*idempotent || !found) co_return error_response(created.error());
-  if (const std::string_view difference = volume_difference(volumes, *found, *wanted); !difference.empty())
-    co_return error_response(exists_with("volume", wanted->name, difference));
-  co_return respond(find_sized_volume(volumes, wanted->name, wanted->source_volume.empty() ? requested : 0));
+  if (!wanted.source_volume.empty() && !body.contains("target") && !is_source_on_target(volumes.catalog(), wanted))
+    wanted.target.reset();
+  const auto created = co_await volumes.create(wanted, call.client_context());
+  if (created) co_return find_sized_volume(volumes, wanted.name, requested);
+  const auto found = block::find_volume(volumes.catalog(), wanted.name);
+  if (created.code() != Errc::already_exists || !idempotent || !found) co_return created.error();
+  if (const std::string_view difference = volume_difference(volumes, *found, wanted); !difference.empty())
+    co_return exists_with("volume", wanted.name, difference);
+  call.found_existing = true;
+  co_return find_sized_volume(volumes, wanted.name, wanted.source_volume.empty() ? requested : 0);
 }
 
 JsonTask update_volume(const Call& call) {
@@ -314,7 +307,7 @@ JsonTask update_volume(const Call& call) {
   co_return updated;
 }
 
-Task<Response> show_volume(const Call& call) {
+JsonTask show_volume(const Call& call) {
   const std::string& name = call.name;
   // A missing device hides how much there is, and nothing else of the volume.
   const auto mapped = co_await call.api.node.volumes().mapped_bytes(name, call.client_context());
@@ -344,111 +337,92 @@ Task<Response> show_volume(const Call& call) {
                            {"read_only", client.read_only}});
     }
   }
-  co_return respond(volume);
+  co_return volume;
 }
 
-Task<Response> delete_volume(const Call& call) {
-  const auto with_snapshots = flag_parameter(call.request, "snapshots");
-  if (!with_snapshots) co_return error_response(with_snapshots.error());
+JsonTask delete_volume(const Call& call) {
+  CO_TRY(const auto with_snapshots, flag_parameter(call.request, "snapshots"));
   const std::string name = volume_name(call.api.node.volumes().catalog(), call.name);
-  const auto removed = co_await call.api.node.volumes().remove(call.name, *with_snapshots, call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", name}});
+  CO_TRY(co_await call.api.node.volumes().remove(call.name, with_snapshots, call.client_context()));
+  co_return json{{"deleted", name}};
 }
 
-Task<Response> resize_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"bytes", "shrink"});
-  if (!body) co_return error_response(body.error());
-  const auto bytes = size_member(*body, "bytes", 0);
-  if (!bytes) co_return error_response(bytes.error());
-  const auto shrink = flag_member(*body, "shrink");
-  if (!shrink) co_return error_response(shrink.error());
+JsonTask resize_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"bytes", "shrink"}));
+  CO_TRY(const auto bytes, size_member(body, "bytes", 0));
+  CO_TRY(const auto shrink, flag_member(body, "shrink"));
   const std::string& name = call.name;
   const auto before = block::find_volume(call.api.node.volumes().catalog(), name);
-  const uint64_t rounded = before ? in_whole_blocks(*bytes, before->block_bytes) : *bytes;
-  const auto resized = co_await call.api.node.volumes().resize(name, rounded, *shrink, call.client_context());
-  if (!resized) co_return error_response(resized.error());
-  co_return respond(find_sized_volume(call.api.node.volumes(), name, *bytes));
+  const uint64_t rounded = before ? in_whole_blocks(bytes, before->block_bytes) : bytes;
+  CO_TRY(co_await call.api.node.volumes().resize(name, rounded, shrink, call.client_context()));
+  co_return find_sized_volume(call.api.node.volumes(), name, bytes);
 }
 
-Task<Response> rename_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"name"});
-  if (!body) co_return error_response(body.error());
-  const auto name = text_member(*body, "name", kMaxNameBytes);
-  if (!name) co_return error_response(name.error());
-  const auto renamed = co_await call.api.node.volumes().rename(call.name, *name, call.client_context());
-  if (!renamed) co_return error_response(renamed.error());
-  co_return respond(describe_volume(call.api.node.volumes(), *name));
+JsonTask rename_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"name"}));
+  CO_TRY(const auto name, text_member(body, "name", kMaxNameBytes));
+  CO_TRY(co_await call.api.node.volumes().rename(call.name, name, call.client_context()));
+  co_return describe_volume(call.api.node.volumes(), name);
 }
 
-Task<Response> roll_back_volume(const Call& call) {
-  const auto body = parse_body(call.request, {"snapshot"});
-  if (!body) co_return error_response(body.error());
-  const auto snapshot = text_member(*body, "snapshot", kMaxNameBytes);
-  if (!snapshot) co_return error_response(snapshot.error());
+JsonTask roll_back_volume(const Call& call) {
+  CO_TRY(const auto body, parse_body(call.request, {"snapshot"}));
+  CO_TRY(const auto snapshot, text_member(body, "snapshot", kMaxNameBytes));
   const std::string& name = call.name;
-  const auto done = co_await call.api.node.volumes().roll_back(name, *snapshot, call.client_context());
-  if (!done) co_return error_response(done.error());
-  co_return respond(describe_volume(call.api.node.volumes(), name));
+  CO_TRY(co_await call.api.node.volumes().roll_back(name, snapshot, call.client_context()));
+  co_return describe_volume(call.api.node.volumes(), name);
 }
 
-Task<Response> accept_loss_of_volume(const Call& call) {
+JsonTask accept_loss_of_volume(const Call& call) {
   const std::string& name = call.name;
   const auto before = block::find_volume(call.api.node.volumes().catalog(), name);
   const bool had_no_loss = before && !call.api.node.volumes().may_have_lost(*before);
   json answer = json::object();
   if (before && !had_no_loss) add_shared_losses(answer, call.api.node.volumes(), before->id);
-  const auto done = co_await call.api.node.volumes().accept_loss(name, call.client_context());
-  if (!done) co_return error_response(done.error());
-  const auto volume = block::find_volume(call.api.node.volumes().catalog(), name);
-  if (!volume) co_return error_response(volume.error());
-  answer.update(record_json(*volume, call.api.node.volumes()));
+  CO_TRY(co_await call.api.node.volumes().accept_loss(name, call.client_context()));
+  CO_TRY(const auto volume, block::find_volume(call.api.node.volumes().catalog(), name));
+  answer.update(record_json(volume, call.api.node.volumes()));
   if (had_no_loss) answer["had_no_loss"] = true;
   // Corrupt pages are only reported. Zeroing one could undo a host's concurrent write, or destroy an intact copy on a
   // device that is away.
   auto suspects = co_await call.api.node.corrupt_chunks();
-  const auto ranges =
-      co_await call.api.node.volumes().find_corrupt(std::move(suspects), volume->id, call.client_context());
-  if (!ranges) co_return error_response(ranges.error());
-  add_corrupt_ranges(answer, *ranges);
-  co_return json_response(answer);
+  CO_TRY(const auto ranges,
+         co_await call.api.node.volumes().find_corrupt(std::move(suspects), volume.id, call.client_context()));
+  add_corrupt_ranges(answer, ranges);
+  co_return answer;
 }
 
-Task<Response> list_snapshots(const Call& call) {
-  auto page = Page::parse(call.request, {"label", "volume"}, Page::OtherQuery::check);
-  if (!page) co_return error_response(page.error());
+JsonTask list_snapshots(const Call& call) {
+  CO_TRY(auto page, Page::parse(call.request, {"label", "volume"}, Page::OtherQuery::check));
   const block::Catalog& catalog = call.api.node.volumes().catalog();
-  const auto only = volume_filter(call.request, *page, catalog);
-  if (!only) co_return error_response(only.error());
+  CO_TRY(const auto only, volume_filter(call.request, page, catalog));
   json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
-    if (only->value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
+    if (only.value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     for (const auto* snapshot : catalog.snapshots_of(volume.id)) {
       // A space sorts before all characters of a name, and '@' does not.
-      if (page->has_labels(snapshot->labels) && page->take(name + "@" + snapshot->name, name + " " + snapshot->name))
+      if (page.has_labels(snapshot->labels) && page.take(name + "@" + snapshot->name, name + " " + snapshot->name))
         list.push_back(record_json(name, *snapshot));
     }
   }
-  co_return json_response(page->answer("snapshots", std::move(list)));
+  co_return page.answer("snapshots", std::move(list));
 }
 
-Task<Response> create_snapshots(const Call& call) {
-  const auto wanted = parse_new_snapshots(call.request);
-  if (!wanted) co_return error_response(wanted.error());
-  block::VolumeManager::NewSnapshot snapshot(wanted->name);
-  snapshot.labels = wanted->labels;
-  const auto created = co_await call.api.node.volumes().snapshot(wanted->volumes, snapshot, call.client_context());
+JsonTask create_snapshots(const Call& call) {
+  CO_TRY(const auto wanted, parse_new_snapshots(call.request));
+  block::VolumeManager::NewSnapshot snapshot(wanted.name);
+  snapshot.labels = wanted.labels;
+  const auto created = co_await call.api.node.volumes().snapshot(wanted.volumes, snapshot, call.client_context());
   const block::Catalog& catalog = call.api.node.volumes().catalog();
-  const bool is_repeated =
-      created.code() == Errc::already_exists && wanted->idempotent && has_snapshots(catalog, *wanted);
-  if (!created && !is_repeated) co_return error_response(created.error());
+  call.found_existing = created.code() == Errc::already_exists && wanted.idempotent && has_snapshots(catalog, wanted);
+  if (!created && !call.found_existing) co_return created.error();
   json list = json::array();
-  for (const std::string& volume : wanted->volumes) {
+  for (const std::string& volume : wanted.volumes) {
     // One may have been removed since.
-    if (const auto found = find_snapshot(catalog, {volume, wanted->name}))
+    if (const auto found = find_snapshot(catalog, {volume, wanted.name}))
       list.push_back(record_json(volume_name(catalog, volume), *found));
   }
-  co_return json_response({{"snapshots", std::move(list)}}, is_repeated ? 200 : 201);
+  co_return json{{"snapshots", std::move(list)}};
 }
 
 JsonTask show_snapshot(const Call& call) {
@@ -466,13 +440,11 @@ JsonTask update_snapshot(const Call& call) {
   co_return co_await show_snapshot(call);
 }
 
-Task<Response> delete_snapshot(const Call& call) {
-  auto name = parse_snapshot(call.name);
-  if (!name) co_return error_response(name.error());
-  const auto removed = co_await call.api.node.volumes().remove_snapshot(
-      std::move(name->volume), std::move(name->snapshot), call.client_context());
-  if (!removed) co_return error_response(removed.error());
-  co_return json_response({{"deleted", call.name}});
+JsonTask delete_snapshot(const Call& call) {
+  CO_TRY(auto name, parse_snapshot(call.name));
+  CO_TRY(co_await call.api.node.volumes().remove_snapshot(std::move(name.volume), std::move(name.snapshot),
+                                                          call.client_context()));
+  co_return json{{"deleted", call.name}};
 }
 
 }  // namespace
@@ -500,7 +472,7 @@ void add_corrupt_ranges(json& answer, const std::vector<block::CorruptRange>& ra
 std::vector<Route> volume_routes() {
   return {
       {"GET", "/v1/volumes", kAllRoles, &list_volumes, Input::page, Trait::volumes},
-      {"POST", "/v1/volumes", kProvisioners, &create_volume, Input::body, Trait::volumes},
+      {"POST", "/v1/volumes", kProvisioners, {&create_volume, 201}, Input::body, Trait::volumes},
       {"GET", "/v1/volumes/{}", kAllRoles, &show_volume, Input::none, Trait::volumes},
       {"DELETE", "/v1/volumes/{}", kProvisioners, &delete_volume, Input::query, Trait::volumes},
       {"POST", "/v1/volumes/{}/resize", kProvisioners, &resize_volume, Input::body, Trait::volumes},
@@ -509,7 +481,7 @@ std::vector<Route> volume_routes() {
       {"POST", "/v1/volumes/{}/rollback", kProvisioners, &roll_back_volume, Input::body, Trait::volumes},
       {"POST", "/v1/volumes/{}/accept-loss", kAdministrators, &accept_loss_of_volume, Input::none, Trait::volumes},
       {"GET", "/v1/snapshots", kAllRoles, &list_snapshots, Input::page, Trait::volumes},
-      {"POST", "/v1/snapshots", kProvisioners, &create_snapshots, Input::body, Trait::volumes},
+      {"POST", "/v1/snapshots", kProvisioners, {&create_snapshots, 201}, Input::body, Trait::volumes},
       {"GET", "/v1/snapshots/{}", kAllRoles, &show_snapshot, Input::none, Trait::volumes},
       {"DELETE", "/v1/snapshots/{}", kProvisioners, &delete_snapshot, Input::none, Trait::volumes},
       {"POST", "/v1/snapshots/{}/update", kProvisioners, &update_snapshot, Input::body, Trait::volumes},
