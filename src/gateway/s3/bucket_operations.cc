@@ -80,16 +80,15 @@ Answer list_buckets(Call& call) {
                    .prefix = std::string(parameter(call.query, "prefix"))};
   const std::string_view after = parameter(call.query, "continuation-token");
   CO_TRY(const size_t limit, parse_count(call.query, "max-buckets", SIZE_MAX));
-  auto all = co_await call.store().list_buckets(call.context());
-  if (!all) co_return to_s3_error(all.error());
+  CO_TRY(auto all, co_await call.store().list_buckets(call.context()));
   const std::string& region = call.environment.settings.region;
   // As in AWS, only a request with one of the newer parameters is told regions.
   for (const std::string_view name : {"bucket-region", "continuation-token", "max-buckets", "prefix"}) {
     if (has_parameter(call.query, name)) view.region = region;
   }
   if (const std::string_view wanted = parameter(call.query, "bucket-region"); !wanted.empty() && wanted != region)
-    all->clear();
-  for (object::BucketInfo& bucket : *all) {
+    all.clear();
+  for (object::BucketInfo& bucket : all) {
     if (bucket.name <= after || !bucket.name.starts_with(view.prefix) || !is_listed(call, bucket)) continue;
     if (view.buckets.size() == limit) {
       if (limit > 0) view.next_token = view.buckets.back().name;
@@ -134,8 +133,7 @@ Answer create_bucket(Call& call) {
 }
 
 Answer head_bucket(Call& call) {
-  auto bucket = co_await call.store().head_bucket(call.bucket, call.context());
-  if (!bucket) co_return to_s3_error(bucket.error());
+  CO_TRY(co_await call.store().head_bucket(call.bucket, call.context()));
   call.response.set_header("x-amz-bucket-region", call.environment.settings.region);
   co_return co_await send_nothing(call, 200);
 }
@@ -153,11 +151,10 @@ Answer delete_bucket(Call& call) {
 
 Answer list_objects(Call& call) {
   CO_TRY(auto view, parse_list(call.query, call.bucket, call.bucket_state->info.user));
-  auto result = co_await call.store().list(call.bucket, view.query, call.context());
-  if (!result) co_return to_s3_error(result.error());
-  if (view.fetch_owner) view.names = co_await names_of_owners(call, *result);
-  if (result->truncated) view.next_token = make_token(*result);
-  co_return co_await send_xml(call, render_list(view, *result));
+  CO_TRY(auto result, co_await call.store().list(call.bucket, view.query, call.context()));
+  if (view.fetch_owner) view.names = co_await names_of_owners(call, result);
+  if (result.truncated) view.next_token = make_token(result);
+  co_return co_await send_xml(call, render_list(view, result));
 }
 
 Answer list_versions(Call& call) {
@@ -168,20 +165,18 @@ Answer list_versions(Call& call) {
   CO_TRY(view.query.after_version, parse_version_id(parameter(call.query, "version-id-marker")));
   if (view.query.after_version && view.marker.empty())
     co_return S3Error(Code::InvalidArgument, "A version-id-marker needs a key-marker.");
-  auto result = co_await call.store().list_versions(call.bucket, view.query, call.context());
-  if (!result) co_return to_s3_error(result.error());
-  view.names = co_await names_of_owners(call, *result);
-  co_return co_await send_xml(call, render_versions(view, *result));
+  CO_TRY(auto result, co_await call.store().list_versions(call.bucket, view.query, call.context()));
+  view.names = co_await names_of_owners(call, result);
+  co_return co_await send_xml(call, render_versions(view, result));
 }
 
 Answer list_uploads(Call& call) {
   CO_TRY(auto view, parse_uploads(call.query, call.bucket, call.bucket_state->info.user));
-  auto uploads = co_await call.store().list_uploads(call.bucket, view.query, call.context());
-  if (!uploads) co_return to_s3_error(uploads.error());
+  CO_TRY(const auto uploads, co_await call.store().list_uploads(call.bucket, view.query, call.context()));
   std::set<std::string> users{view.owner};
-  for (const object::UploadInfo& upload : uploads->uploads) users.insert(upload.owner);
+  for (const object::UploadInfo& upload : uploads.uploads) users.insert(upload.owner);
   view.names = co_await display_names(call, std::move(users));
-  co_return co_await send_xml(call, render_uploads(view, *uploads));
+  co_return co_await send_xml(call, render_uploads(view, uploads));
 }
 
 }  // namespace cairn::s3

@@ -135,9 +135,6 @@ S3Error lookup_error(Call& call, const Error& error);
 // x-amz-version-id, if the bucket has versions.
 void set_version_header(Call& call, object::VersionId version);
 
-// What an error of the layers below means to an S3 client.
-S3Error to_s3_error(const Error& error);
-
 Answer send_xml(Call& call, std::string body, int status = 200);
 Answer send_nothing(Call& call, int status = 204);
 

@@ -75,15 +75,14 @@ Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
   }
   CO_TRY(auto source, parse_copy_source(call.headers().value("x-amz-copy-source")));
   CO_TRY(check_key(source.key));
-  const auto bucket =
-      co_await call.store().find_bucket(source.bucket.substr(0, kMaxKeyBytes), call.requester.context());
-  if (!bucket) co_return to_s3_error(bucket.error());
-  CO_TRY(check_bucket_owner(call, **bucket, "x-amz-source-expected-bucket-owner"));
+  CO_TRY(const auto bucket,
+         co_await call.store().find_bucket(source.bucket.substr(0, kMaxKeyBytes), call.requester.context()));
+  CO_TRY(check_bucket_owner(call, *bucket, "x-amz-source-expected-bucket-owner"));
   CO_TRY(const auto key, customer_key_of(call.headers(), true));
   SourceChooser chooser(call.headers(), with_range);
   objects::Entity entity{.is_copy_source = true};
   call.other_version = source.version;
-  auto reader = co_await objects::open_entity(call.requester, *bucket, {source.key, source.version}, kFollowAsS3,
+  auto reader = co_await objects::open_entity(call.requester, bucket, {source.key, source.version}, kFollowAsS3,
                                               &chooser, entity);
   call.other_version.reset();
   if (chooser.refusal()) co_return *chooser.refusal();
@@ -151,15 +150,14 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
   work->commit.etag = copied->etag;
   work->commit.checksum = copied->checksum;
   work->commit.version = &work->expected.version;
-  const auto info = co_await work->writer.commit(std::move(work->commit));
-  if (!info) co_return to_s3_error(info.error());
+  CO_TRY(const auto info, co_await work->writer.commit(std::move(work->commit)));
   if (!work->is_part) {
-    CO_TRY(work->expected.confirm(work->call, *info));
+    CO_TRY(work->expected.confirm(work->call, info));
   } else if (!work->call.response.started()) {
-    describe_encryption(work->call, info->encryption);
+    describe_encryption(work->call, info.encryption);
   }
-  co_return render_copy(work->is_part ? "CopyPartResult" : "CopyObjectResult", info->etag, info->modified_unix_ns,
-                        info->checksum);
+  co_return render_copy(work->is_part ? "CopyPartResult" : "CopyObjectResult", info.etag, info.modified_unix_ns,
+                        info.checksum);
 }
 
 }  // namespace

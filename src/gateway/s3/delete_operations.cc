@@ -39,10 +39,9 @@ Task<S3Result<object::Removed>> remove_as_requester(Call& call, object::ObjectNa
     if (*name.version != object::kNullVersion) co_return object::Removed{.version = name.version};
     name.version.reset();
   }
-  const auto removed =
-      co_await call.store().remove(call.bucket, std::move(name), std::move(conditions), call.context());
-  if (!removed) co_return to_s3_error(removed.error());
-  co_return *removed;
+  CO_TRY(auto removed,
+         co_await call.store().remove(call.bucket, std::move(name), std::move(conditions), call.context()));
+  co_return removed;
 }
 
 Task<S3Result<object::Removed>> remove_item(Call& call, const DeleteBody::Item& item) {

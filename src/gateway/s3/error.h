@@ -41,6 +41,9 @@ class [[nodiscard]] S3Error {
   std::string message_;
 };
 
+// What an error of the layers below means to an S3 client.
+S3Error to_s3_error(const Error& error);
+
 // Like cairn::Result, for functions whose errors are answers to an S3 client. TRY and CO_TRY work with it.
 template <typename T>
 class [[nodiscard]] S3Result : public std::expected<T, S3Error> {
@@ -50,6 +53,8 @@ class [[nodiscard]] S3Result : public std::expected<T, S3Error> {
   S3Result(S3Error error) : std::expected<T, S3Error>(std::unexpected(std::move(error))) {}
   // NOLINTNEXTLINE(google-explicit-constructor)
   S3Result(Code code) : S3Result(S3Error(code)) {}
+  // NOLINTNEXTLINE(google-explicit-constructor): lets TRY pass on the error of a cairn::Result
+  S3Result(const Error& error) : S3Result(to_s3_error(error)) {}
 };
 
 }  // namespace cairn::s3

@@ -28,9 +28,7 @@ Trace trace_of(const http::Request& request, std::string_view request_id) {
 }
 
 Answer load_bucket(Call& call) {
-  auto bucket = co_await call.store().find_bucket(call.bucket.substr(0, kMaxKeyBytes), call.context());
-  if (!bucket) co_return to_s3_error(bucket.error());
-  call.bucket_state = *std::move(bucket);
+  CO_TRY(call.bucket_state, co_await call.store().find_bucket(call.bucket.substr(0, kMaxKeyBytes), call.context()));
   co_return S3Result<void>();
 }
 

@@ -251,15 +251,14 @@ Answer create_upload(Call& call) {
                       "The x-amz-checksum-type header can only be used with the "
                       "x-amz-checksum-algorithm header.");
   }
-  const auto id = co_await call.store().create_upload(call.bucket, call.key, options, call.context());
-  if (!id) co_return to_s3_error(id.error());
+  CO_TRY(const auto id, co_await call.store().create_upload(call.bucket, call.key, options, call.context()));
   describe_encryption(call, encryption_to_expect(call, options.encrypt));
   describe_abort(call, call.now_unix_ns());
   if (!options.checksum_algorithm.empty()) {
     call.response.set_header("x-amz-checksum-algorithm", options.checksum_algorithm);
     call.response.set_header("x-amz-checksum-type", options.checksum_type);
   }
-  co_return co_await send_xml(call, render_initiate_upload(call.bucket, call.key, *id));
+  co_return co_await send_xml(call, render_initiate_upload(call.bucket, call.key, id));
 }
 
 Answer complete_upload(Call& call) {
@@ -277,29 +276,25 @@ Answer complete_upload(Call& call) {
 Answer abort_upload(Call& call) {
   CO_TRY(check_key(call.key));
   CO_TRY(check_unsupported_headers(call.headers()));
-  auto aborted = co_await call.store().abort_upload(call.bucket, call.key, upload_id_of(call), call.context());
-  if (!aborted) co_return to_s3_error(aborted.error());
+  CO_TRY(co_await call.store().abort_upload(call.bucket, call.key, upload_id_of(call), call.context()));
   co_return co_await send_nothing(call);
 }
 
 Answer list_parts(Call& call) {
   CO_TRY(check_key(call.key));
   CO_TRY(auto view, parse_parts(call.query, call.bucket, call.key, {}));
-  auto options = co_await call.store().head_upload(call.bucket, call.key, view.upload_id, call.context());
-  if (!options) co_return to_s3_error(options.error());
-  view.owner = owner_of(*call.bucket_state, options->attributes.owner);
+  CO_TRY(auto options, co_await call.store().head_upload(call.bucket, call.key, view.upload_id, call.context()));
+  view.owner = owner_of(*call.bucket_state, options.attributes.owner);
   view.names = co_await display_names(call, {view.owner});
-  view.checksum_algorithm = options->checksum_algorithm;
-  view.checksum_type = options->checksum_type;
-  view.storage_class = options->attributes.storage_class;
+  view.checksum_algorithm = options.checksum_algorithm;
+  view.checksum_type = options.checksum_type;
+  view.storage_class = options.attributes.storage_class;
   object::ObjectStore::PartList parts;
   if (view.max_parts > 0) {
-    auto page = co_await call.store().list_parts(call.bucket, call.key, view.upload_id, view.after, view.max_parts,
-                                                 call.context());
-    if (!page) co_return to_s3_error(page.error());
-    parts = *std::move(page);
+    CO_TRY(parts, co_await call.store().list_parts(call.bucket, call.key, view.upload_id, view.after, view.max_parts,
+                                                   call.context()));
   }
-  describe_abort(call, options->initiated_unix_ns);
+  describe_abort(call, options.initiated_unix_ns);
   co_return co_await send_xml(call, render_parts(view, parts));
 }
 

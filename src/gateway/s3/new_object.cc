@@ -143,12 +143,6 @@ S3Result<void> authorize_upload(Call& call, const object::ObjectStore::UploadOpt
   return allowed;
 }
 
-Answer check_room(Call& call, uint64_t size) {
-  const auto room = co_await call.store().check_quota(call.bucket, call.key, size, call.context());
-  if (!room) co_return to_s3_error(room.error());
-  co_return S3Result<void>();
-}
-
 }  // namespace
 
 S3Result<std::string> read_storage_class(Call& call, std::string_view name) {
@@ -200,32 +194,29 @@ Task<S3Result<std::unique_ptr<object::Writer>>> open_writer(Call& call, object::
                                                             object::Writer::Contents contents) {
   const uint64_t size = contents.size.value_or(0);
   // A short body costs less than looking twice. Its commit checks the quotas anyway.
-  if (size > mem::kClassBytes[2]) CO_TRY(co_await check_room(call, size));
-  auto writer = co_await call.store().put(call.bucket, call.key, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
+  if (size > mem::kClassBytes[2])
+    CO_TRY(co_await call.store().check_quota(call.bucket, call.key, size, call.context()));
+  CO_TRY(auto writer, co_await call.store().put(call.bucket, call.key, stream_context(call)));
   if (encryption.mode != object::EncryptionMode::none) {
-    const auto keyed = co_await (*writer)->encrypt(std::move(encryption));
-    if (!keyed) co_return to_s3_error(keyed.error());
+    CO_TRY(co_await writer->encrypt(std::move(encryption)));
   }
-  if (const auto placed = co_await (*writer)->expect(std::move(contents)); !placed)
-    co_return to_s3_error(placed.error());
-  co_return *std::move(writer);
+  CO_TRY(co_await writer->expect(std::move(contents)));
+  co_return writer;
 }
 
 Task<S3Result<std::unique_ptr<object::Writer>>> open_part_writer(Call& call, object::Encryption encryption,
                                                                  uint32_t number, uint64_t size) {
   CO_TRY(const auto key, customer_key_of(call.headers()));
   CO_TRY(unlock(encryption, key, nullptr));
-  auto writer = co_await call.store().put_part(call.bucket, call.key, std::string(parameter(call.query, "uploadId")),
-                                               number, stream_context(call));
-  if (!writer) co_return to_s3_error(writer.error());
-  if (const auto room = co_await (*writer)->check_quota(size); !room) co_return to_s3_error(room.error());
+  CO_TRY(auto writer,
+         co_await call.store().put_part(call.bucket, call.key, std::string(parameter(call.query, "uploadId")), number,
+                                        stream_context(call)));
+  CO_TRY(co_await writer->check_quota(size));
   if (key) {
-    const auto keyed = co_await (*writer)->encrypt({object::EncryptionMode::customer, *key});
-    if (!keyed) co_return to_s3_error(keyed.error());
+    CO_TRY(co_await writer->encrypt({object::EncryptionMode::customer, *key}));
   }
-  if (const auto placed = co_await (*writer)->expect({.size = size}); !placed) co_return to_s3_error(placed.error());
-  co_return *std::move(writer);
+  CO_TRY(co_await writer->expect({.size = size}));
+  co_return writer;
 }
 
 std::map<std::string, std::string> policy_headers_of(const http::Headers& headers) {
@@ -291,9 +282,7 @@ object::Encryption encryption_to_expect(const Call& call, const object::Encrypti
 
 Answer ExpectedObject::reserve_version(Call& call) {
   if (call.config().versioning != object::Versioning::enabled) co_return S3Result<void>();
-  const auto reserved = co_await call.store().reserve_version(call.bucket, call.key, call.context());
-  if (!reserved) co_return to_s3_error(reserved.error());
-  version.id = *reserved;
+  CO_TRY(version.id, co_await call.store().reserve_version(call.bucket, call.key, call.context()));
   co_return S3Result<void>();
 }
 

@@ -50,11 +50,10 @@ Task<S3Result<object::ObjectInfo>> store_payload(Call& call, Payload& payload, o
   }
   commit.etag = hex_of(payload.md5());
   commit.checksum = payload.checksum();
-  auto info = co_await writer.commit(std::move(commit));
-  if (!info) co_return to_s3_error(info.error());
-  set_result_headers(call, *info);
-  describe_encryption(call, info->encryption);
-  co_return *std::move(info);
+  CO_TRY(auto info, co_await writer.commit(std::move(commit)));
+  set_result_headers(call, info);
+  describe_encryption(call, info.encryption);
+  co_return info;
 }
 
 Answer put_object(Call& call) {

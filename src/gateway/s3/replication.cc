@@ -42,9 +42,8 @@ S3Result<void> read_replica_header(const Call& call, access::Action action, obje
   // Or the holder of a presigned URL could add it, and backdate an object or pin it as current.
   if (std::ranges::count(call.authorization.signed_headers, object::kReplicaHeader) == 0)
     return S3Error(Code::AccessDenied, "The header x-cairn-replica must be signed.");
-  Result<object::ImportedVersion> version = object::parse_replica_header(*header);
-  if (!version) return to_s3_error(version.error());
-  conditions.imported = std::make_shared<object::ImportedVersion>(*std::move(version));
+  TRY(auto version, object::parse_replica_header(*header));
+  conditions.imported = std::make_shared<object::ImportedVersion>(std::move(version));
   return {};
 }
 

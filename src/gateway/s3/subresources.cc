@@ -74,10 +74,9 @@ EditTask set_policy(Call& call, std::string body) {
   if (http::equals_ignoring_case(call.headers().value("x-amz-confirm-remove-self-bucket-access"), "true")) {
     co_return S3Error(Code::NotImplemented, "A bucket's owner always keeps the right to change its policy.");
   }
-  const auto warnings = co_await object::policy_warnings(call.store(), body, call.bucket, call.context());
-  if (!warnings) co_return to_s3_error(warnings.error());
+  CO_TRY(const auto warnings, co_await object::policy_warnings(call.store(), body, call.bucket, call.context()));
   // S3's response has no place for them, and few clients show headers.
-  for (const std::string& warning : *warnings) {
+  for (const std::string& warning : warnings) {
     call.response.set_header("x-cairn-warning", warning);
     LOG(warn, "s3: the policy sent for bucket {}: {}", call.bucket, warning);
   }

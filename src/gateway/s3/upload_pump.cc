@@ -66,7 +66,7 @@ Task<S3Result<void>> UploadPump::receive_into_heap() {
     size_t size = heap_.size();
     heap_.resize(kWriteUnit);
     const std::span<std::byte> bytes = std::as_writable_bytes(std::span(heap_));
-    if (!ended_) CO_TRY(co_await pause_writer());
+    if (!ended_) CO_TRY(co_await writer_.pause());
     while (!ended_ && size < kWriteUnit) {
       CO_TRY(const bool more, co_await payload_.wait());
       ended_ = !more;
@@ -76,11 +76,10 @@ Task<S3Result<void>> UploadPump::receive_into_heap() {
       size += received;
     }
     if (size == 0) break;
-    auto unit = co_await request_.pool().alloc_chain(size, mem::Purpose::client, request_.cancel());
-    if (!unit) co_return to_s3_error(unit.error());
-    mem::copy_payload(request_.pool().copied(), *unit, bytes.first(size));
+    CO_TRY(auto unit, co_await request_.pool().alloc_chain(size, mem::Purpose::client, request_.cancel()));
+    mem::copy_payload(request_.pool().copied(), unit, bytes.first(size));
     heap_.clear();
-    CO_TRY(co_await write(*std::move(unit)));
+    CO_TRY(co_await write(std::move(unit)));
   } while (!ended_ && written_bytes_ % kPiece != 0);
   co_return S3Result<void>();
 }
@@ -121,9 +120,10 @@ Task<S3Result<void>> UploadPump::release_arena() {
   mem::BufChain units = piece_.split_front(piece_.size() / kWriteUnit * kWriteUnit);
   heap_ = object::pack_small_data(request_.pool(), std::exchange(piece_, {}));
   // First, or the write might open a stripe whose parity must then be saved.
-  CO_TRY(co_await pause_writer());
+  CO_TRY(co_await writer_.pause());
   CO_TRY(co_await write(std::move(units)));
-  co_return co_await pause_writer();
+  CO_TRY(co_await writer_.pause());
+  co_return S3Result<void>();
 }
 
 Task<void> UploadPump::hash_block() {
@@ -141,14 +141,7 @@ Task<void> UploadPump::close_block() {
 Task<S3Result<void>> UploadPump::write(mem::BufChain data) {
   if (data.empty()) co_return S3Result<void>();
   written_bytes_ += data.size();
-  const Result<void> written = co_await writer_.write(std::move(data));
-  if (!written) co_return to_s3_error(written.error());
-  co_return S3Result<void>();
-}
-
-Task<S3Result<void>> UploadPump::pause_writer() {
-  const Result<void> paused = co_await writer_.pause();
-  if (!paused) co_return to_s3_error(paused.error());
+  CO_TRY(co_await writer_.write(std::move(data)));
   co_return S3Result<void>();
 }
 

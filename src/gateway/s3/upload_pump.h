@@ -37,7 +37,6 @@ class UploadPump {
   Task<void> hash_block();
   Task<void> close_block();
   Task<S3Result<void>> write(mem::BufChain data);
-  Task<S3Result<void>> pause_writer();
 
   Payload& payload_;
   object::Writer& writer_;

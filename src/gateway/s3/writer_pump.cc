@@ -25,16 +25,14 @@ Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reade
     if (checksum) checksum->update(bytes);
   };
   for (bool ended = false; !ended;) {
-    if (auto turn = co_await aligner.wait_for_turn(request.cancel()); !turn) co_return to_s3_error(turn.error());
-    auto piece = co_await reader.next();
-    if (!piece) co_return to_s3_error(piece.error());
-    ended = piece->empty();
-    piece->for_each(hash);
-    auto out = co_await (ended ? aligner.finish(request.cancel()) : aligner.push(*std::move(piece), request.cancel()));
-    if (!out) co_return to_s3_error(out.error());
-    if (out->empty()) continue;
-    const auto written = co_await writer.write(*std::move(out));
-    if (!written) co_return to_s3_error(written.error());
+    CO_TRY(co_await aligner.wait_for_turn(request.cancel()));
+    CO_TRY(auto piece, co_await reader.next());
+    ended = piece.empty();
+    piece.for_each(hash);
+    CO_TRY(auto out,
+           co_await (ended ? aligner.finish(request.cancel()) : aligner.push(std::move(piece), request.cancel())));
+    if (out.empty()) continue;
+    CO_TRY(co_await writer.write(std::move(out)));
   }
   const std::string raw = md5.finish();
   Copied copied{to_hex(std::as_bytes(std::span(raw))), std::nullopt};

@@ -32,13 +32,12 @@ struct ContainerRow {
 };
 
 Task<Outcome<std::vector<ContainerRow>>> containers_of(Call& call) {
-  const auto buckets = co_await call.store().list_buckets(call.requester.context());
-  if (!buckets) co_return call.failure(buckets.error());
+  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.requester.context()));
   std::vector<ContainerRow> rows;
   // Their containers are listed as empty, so that the containers of other pools can still be found.
   std::set<std::string> unavailable_pools;
   const bool has_pools = call.store().pools().size() > 1;
-  for (const object::BucketInfo& bucket : *buckets) {
+  for (const object::BucketInfo& bucket : buckets) {
     if (bucket.user != call.account) continue;
     object::CallContext context = call.requester.context();
     if (has_pools) context.deadline = call.environment.loop.now() + client::Outages::kProbeTimeout;

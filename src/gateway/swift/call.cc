@@ -34,8 +34,11 @@ bool Call::has_parameter(std::string_view name) const { return s3::has_parameter
 Failure Call::denied() const { return {requester.principal().is_anonymous() || link_expires_s ? 401 : 403}; }
 
 Failure Call::failure(const Error& error) const {
+  return error.reason() == Reason::access_denied ? denied() : failure_of(error);
+}
+
+Failure failure_of(const Error& error) {
   if (error.code() == Errc::not_found && error.reason() != Reason::no_encryption_key) return {404};
-  if (error.reason() == Reason::access_denied) return denied();
   if (error.code() == Errc::unauthenticated) return {401};
   if (error.code() == Errc::already_exists) return {412};
   if (error.code() == Errc::condition_failed) return {409, error.message()};

@@ -28,12 +28,17 @@ struct Failure {
   std::string status_line() const;  // "404 Not Found"
 };
 
+// What an error of the object store means to a Swift client. For a refusal of access, see Call::failure().
+Failure failure_of(const Error& error);
+
 template <typename T>
 class [[nodiscard]] Outcome : public std::expected<T, Failure> {
  public:
   using std::expected<T, Failure>::expected;
   // NOLINTNEXTLINE(google-explicit-constructor): `return Failure{...}` must read like that
   Outcome(Failure failure) : std::expected<T, Failure>(std::unexpected(std::move(failure))) {}
+  // NOLINTNEXTLINE(google-explicit-constructor): lets TRY pass on the error of a cairn::Result
+  Outcome(const Error& error) : Outcome(failure_of(error)) {}
 };
 using Answer = Task<Outcome<void>>;
 

@@ -171,19 +171,18 @@ Task<Outcome<std::vector<ListingEntry>>> list_path(Call& call, object::ListQuery
   std::vector<ListingEntry> entries;
   const object::CallContext context = call.requester.context(call.bucket.get());
   for (bool more = true; more && entries.size() < query.max_keys;) {
-    auto page = co_await call.store().list(call.bucket->info.name, query, context);
-    if (!page) co_return call.failure(page.error());
-    for (std::string& prefix : page->common_prefixes) {
+    CO_TRY(auto page, co_await call.store().list(call.bucket->info.name, query, context));
+    for (std::string& prefix : page.common_prefixes) {
       auto folder = co_await call.store().head(call.bucket->info.name, std::move(prefix), context);
       if (!folder && folder.code() != Errc::not_found) co_return call.failure(folder.error());
-      if (folder) page->objects.push_back(*std::move(folder));
+      if (folder) page.objects.push_back(*std::move(folder));
     }
-    for (object::ObjectInfo& info : page->objects) {
+    for (object::ObjectInfo& info : page.objects) {
       if (info.key != query.prefix) entries.push_back(entry_of(call, std::move(info), false));
     }
-    more = page->truncated;
-    (query.reverse ? query.end_before : query.start_after) = page->next;
-    query.start_after_is_prefix = !query.reverse && page->next_is_prefix;
+    more = page.truncated;
+    (query.reverse ? query.end_before : query.start_after) = page.next;
+    query.start_after_is_prefix = !query.reverse && page.next_is_prefix;
   }
   co_return entries;
 }
@@ -197,11 +196,10 @@ Task<Outcome<std::vector<ListingEntry>>> list_container(Call& call, ListingReque
     CO_TRY(entries, co_await list_path(call, query));
   } else {
     const object::CallContext context = call.requester.context(call.bucket.get());
-    auto page = co_await (versions ? call.store().list_versions(call.bucket->info.name, query, context)
-                                   : call.store().list(call.bucket->info.name, query, context));
-    if (!page) co_return call.failure(page.error());
-    for (object::ObjectInfo& info : page->objects) entries.push_back(entry_of(call, std::move(info), versions));
-    for (std::string& prefix : page->common_prefixes) entries.push_back({std::move(prefix)});
+    CO_TRY(auto page, co_await (versions ? call.store().list_versions(call.bucket->info.name, query, context)
+                                         : call.store().list(call.bucket->info.name, query, context)));
+    for (object::ObjectInfo& info : page.objects) entries.push_back(entry_of(call, std::move(info), versions));
+    for (std::string& prefix : page.common_prefixes) entries.push_back({std::move(prefix)});
   }
   // A multimap keeps the versions of one name in their order.
   const auto comes_first = [&](const std::string& a, const std::string& b) { return query.reverse ? a > b : a < b; };
@@ -230,10 +228,9 @@ Answer get_container(Call& call) {
     CO_TRY(entries, co_await list_container(call, request, versions));
   }
   const object::Bucket& bucket = *call.bucket;
-  const auto usage = co_await call.store().usage(bucket.info.name, call.requester.context(&bucket));
-  if (!usage) co_return call.failure(usage.error());
-  call.response.set_header("X-Container-Object-Count", std::to_string(usage->objects));
-  call.response.set_header("X-Container-Bytes-Used", std::to_string(usage->version_bytes));
+  CO_TRY(const auto usage, co_await call.store().usage(bucket.info.name, call.requester.context(&bucket)));
+  call.response.set_header("X-Container-Object-Count", std::to_string(usage.objects));
+  call.response.set_header("X-Container-Bytes-Used", std::to_string(usage.version_bytes));
   call.response.set_header("X-Timestamp", format_timestamp(bucket.info.created_unix_ns));
   if (!bucket.config.container_headers.contains(kLastModified))
     call.response.set_header("Last-Modified", last_modified_of(bucket));

@@ -50,10 +50,9 @@ Task<Result<identity::ProviderPtr>> provider_of_session(Call& call, const Sessio
 }
 
 Task<S3Result<Credentials>> find_provider_credentials(Call& call, SessionGrant session, std::string_view token) {
-  const auto found = co_await provider_of_session(call, session);
-  if (!found) co_return to_s3_error(found.error());
-  if (!*found || (*found)->disabled) co_return Code::InvalidToken;
-  const identity::Provider& provider = **found;
+  CO_TRY(const auto found, co_await provider_of_session(call, session));
+  if (!found || found->disabled) co_return Code::InvalidToken;
+  const identity::Provider& provider = *found;
   TemporaryCredentials expected = issue_credentials(session, provider.signing_key);
   static_assert(identity::kRetiredKeySeconds >= kLongestSessionSeconds);
   for (const identity::Provider::RetiredKey& retired : provider.retired_keys) {
@@ -76,9 +75,8 @@ Task<Result<access::Principal>> principal_of_signer(Call& call, const Credential
 // A key that may do nothing but assume a role must still get the role's rights, so its Allow statements don't count.
 S3Result<void> keep_key_denials(access::Principal& role, const object::ObjectStore::AccessKey& key) {
   if (!key.parsed_policy || std::ranges::all_of(key.parsed_policy->statements(), &access::Statement::allows)) return {};
-  auto denials = access::only_denials_of(key.policy);
-  if (!denials) return to_s3_error(denials.error());
-  role.key_policy = std::make_shared<access::Policy>(*std::move(denials));
+  TRY(auto denials, access::only_denials_of(key.policy));
+  role.key_policy = std::make_shared<access::Policy>(std::move(denials));
   return {};
 }
 

@@ -83,13 +83,12 @@ S3Result<Acl> canned_acl(std::string_view name, const std::string& owner, const 
 }
 
 Task<S3Result<std::string>> user_by_email(Call& call, std::string email) {
-  const auto users = co_await call.store().directory().users_mentioning(email, call.context());
-  if (!users) co_return to_s3_error(users.error());
+  CO_TRY(const auto users, co_await call.store().directory().users_mentioning(email, call.context()));
   const auto has_it = [&](const object::User& user) {
     return !email.empty() && http::equals_ignoring_case(user.email, email);
   };
-  if (std::ranges::count_if(*users, has_it) != 1) co_return Code::UnresolvableGrantByEmailAddress;
-  co_return std::ranges::find_if(*users, has_it)->name;
+  if (std::ranges::count_if(users, has_it) != 1) co_return Code::UnresolvableGrantByEmailAddress;
+  co_return std::ranges::find_if(users, has_it)->name;
 }
 
 Task<S3Result<Acl>> resolve_grants(Call& call, Grants grants) {

@@ -124,10 +124,9 @@ class Archive {
     const object::CallContext context = setter_.context(archive_.get());
     for (object::ListQuery query{.prefix = prefix_, .max_keys = 1, .end_before = std::move(before), .reverse = true};
          ;) {
-      const auto page = co_await call_.store().list(archive_->info.name, query, context);
-      if (!page) co_return call_.failure(page.error());
-      if (page->objects.empty()) co_return std::optional<object::ObjectInfo>();
-      query.end_before = page->objects.front().key;
+      CO_TRY(const auto page, co_await call_.store().list(archive_->info.name, query, context));
+      if (page.objects.empty()) co_return std::optional<object::ObjectInfo>();
+      query.end_before = page.objects.front().key;
       auto found = co_await call_.store().head(archive_->info.name, query.end_before, context);
       if (found) co_return std::optional(*std::move(found));
       if (found.code() != Errc::not_found) co_return call_.failure(found.error());

@@ -171,14 +171,13 @@ class LargeObjectRemoval {
     CO_TRY(const object::BucketPtr bucket,
            co_await find_container(call_, call_.account, segment.container, access::Action::delete_object));
     if (!call_.requester.may(access::Action::delete_object, *bucket, segment.key)) co_return call_.denied();
-    const auto found =
-        co_await call_.store().head(bucket->info.name, segment.key, call_.requester.context(bucket.get()));
-    if (!found) co_return call_.failure(found.error());
-    if (has_replaced(*found, segment)) co_return Failure{404};
+    CO_TRY(const auto found,
+           co_await call_.store().head(bucket->info.name, segment.key, call_.requester.context(bucket.get())));
+    if (has_replaced(found, segment)) co_return Failure{404};
     CO_TRY(co_await check_history_location(call_, bucket));
     Step step{segment.path(), bucket, segment.key};
-    require_unchanged(&*found, step.conditions);
-    if (segment.is_manifest && found->attributes.link.kind == object::Link::Kind::static_segments)
+    require_unchanged(&found, step.conditions);
+    if (segment.is_manifest && found.attributes.link.kind == object::Link::Kind::static_segments)
       CO_TRY(co_await plan_manifest(step, depth + 1));
     steps_.push_back(std::move(step));
     co_return Outcome<void>();
@@ -252,8 +251,7 @@ Task<Outcome<object::ObjectInfo>> write_manifest(Call& call, NewObject object, s
   if (const std::string expected = std::exchange(object.commit.etag, {}); !expected.empty() && expected != etag) {
     co_return Failure{422, "The ETag is not the MD5 of the segments' ETags."};
   }
-  const auto readable = co_await call.store().check_segments(std::move(stored), call.requester.context());
-  if (!readable) co_return call.failure(readable.error());
+  CO_TRY(co_await call.store().check_segments(std::move(stored), call.requester.context()));
   object.commit.attributes.link = {.kind = object::Link::Kind::static_segments, .etag = etag, .size = size};
   co_return co_await write_text(call, std::move(object), objects::encode_manifest(segments));
 }

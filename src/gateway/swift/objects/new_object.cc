@@ -35,18 +35,14 @@ Task<Outcome<WriterPtr>> begin_write(Call& call, const NewObject& object, std::o
     co_return Failure{412, "Invalid UTF8 or contains NULL"};
   if (size > kMaxFileBytes) co_return Failure{413, "Your request is too large: upload it in segments."};
   if (size > object::kSmallObjectBytes) {
-    const auto room = co_await call.store().check_quota(bucket.info.name, object.key, size, requester.context(&bucket));
-    if (!room) co_return call.failure(room.error());
+    CO_TRY(co_await call.store().check_quota(bucket.info.name, object.key, size, requester.context(&bucket)));
   }
-  auto writer = co_await call.store().put(bucket.info.name, object.key, requester.context(&bucket));
-  if (!writer) co_return call.failure(writer.error());
+  CO_TRY(auto writer, co_await call.store().put(bucket.info.name, object.key, requester.context(&bucket)));
   if (object.encryption.mode != object::EncryptionMode::none) {
-    if (const auto keyed = co_await (*writer)->encrypt(object.encryption); !keyed)
-      co_return call.failure(keyed.error());
+    CO_TRY(co_await writer->encrypt(object.encryption));
   }
-  const auto placed = co_await (*writer)->expect({known_size, object.commit.attributes.storage_class});
-  if (!placed) co_return call.failure(placed.error());
-  co_return *std::move(writer);
+  CO_TRY(co_await writer->expect({known_size, object.commit.attributes.storage_class}));
+  co_return writer;
 }
 
 Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, object::Writer& writer, std::string etag) {
@@ -61,9 +57,8 @@ Task<Outcome<object::ObjectInfo>> finish_write(Call& call, NewObject object, obj
     CO_TRY(co_await archive_current(call, object.bucket, object.key, commit.conditions));
   }
   commit.conditions.keeps_noncurrent = true;
-  auto info = co_await writer.commit(std::move(commit));
-  if (!info) co_return call.failure(info.error());
-  co_return *std::move(info);
+  CO_TRY(auto info, co_await writer.commit(std::move(commit)));
+  co_return info;
 }
 
 }  // namespace

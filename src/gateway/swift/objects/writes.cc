@@ -169,15 +169,14 @@ Task<Outcome<object::Removed>> remove_object(Call& call, object::BucketPtr bucke
     if (restored) co_return object::Removed{.existed = true};
   }
   conditions.keeps_noncurrent = true;
-  const auto removed = co_await call.store().remove(bucket->info.name, std::move(name), std::move(conditions),
-                                                    call.requester.context(bucket.get()));
-  if (!removed) co_return call.failure(removed.error());
+  CO_TRY(const auto removed, co_await call.store().remove(bucket->info.name, std::move(name), std::move(conditions),
+                                                          call.requester.context(bucket.get())));
   // Not for each object of a request that deletes many.
-  if (removed->version && !call.has_parameter("bulk-delete") && !call.has_parameter("multipart-manifest")) {
-    call.response.set_header("X-Object-Version-Id", object::format_version(*removed->version));
+  if (removed.version && !call.has_parameter("bulk-delete") && !call.has_parameter("multipart-manifest")) {
+    call.response.set_header("X-Object-Version-Id", object::format_version(*removed.version));
   }
-  if (!removed->existed) co_return Failure{404};
-  co_return *removed;
+  if (!removed.existed) co_return Failure{404};
+  co_return removed;
 }
 
 Answer remove_by_path(Call& call, std::string container, std::string key) {
