@@ -1,15 +1,13 @@
 #include "gateway/objects/manifest.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
-#include <array>
 #include <span>
 
 #include "access/strict_json.h"
 #include "base/base64.h"
 #include "base/decimal.h"
-#include "base/hex.h"
+#include "base/digest.h"
 
 namespace cairn::objects {
 namespace {
@@ -63,7 +61,7 @@ std::string encode_manifest(const std::vector<Segment>& segments) {
   json list = json::array();
   for (const Segment& segment : segments) {
     if (segment.container.empty()) {
-      list.push_back({{"data", to_base64(std::as_bytes(std::span(segment.data)))}});
+      list.push_back({{"data", to_base64(segment.data)}});
       continue;
     }
     json item = {{"name", segment.path()},
@@ -92,9 +90,9 @@ Result<std::vector<Segment>> decode_manifest(std::string_view text) {
 }
 
 std::string md5_hex(std::string_view bytes) {
-  std::array<unsigned char, 16> digest{};
-  ASSERT(EVP_Digest(bytes.begin(), bytes.size(), digest.data(), nullptr, EVP_md5(), nullptr) == 1);
-  return to_hex(std::as_bytes(std::span(digest)));
+  Digest md5(DigestKind::md5);
+  md5.update(bytes);
+  return hex_of(md5.finish());
 }
 
 std::string etag_of_segments(const std::vector<Segment>& segments) {

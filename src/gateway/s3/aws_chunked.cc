@@ -107,8 +107,7 @@ S3Result<void> AwsChunkedDecoder::data(std::span<const std::byte> bytes) {
 
 S3Result<void> AwsChunkedDecoder::on_chunk_end() {
   if (!options_.signer) return {};
-  const std::string hash = hash_.finish();
-  const std::string expected = options_.signer->sign_chunk(to_hex(std::as_bytes(std::span(hash))));
+  const std::string expected = options_.signer->sign_chunk(hex_of(hash_.finish()));
   if (!equal_secret(expected, chunk_signature_)) {
     return S3Error(Code::SignatureDoesNotMatch, "The signature of a chunk of the body does not match.");
   }

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/s3/digest.h"
+#include "base/digest.h"
 #include "gateway/s3/error.h"
 #include "gateway/s3/sigv4.h"
 

@@ -2,14 +2,14 @@
 
 #include <isa-l/crc.h>
 
-#include <algorithm>
 #include <array>
 
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/crc32c.h"
+#include "base/digest.h"
+#include "gateway/http/headers.h"
 #include "gateway/s3/crc64nvme.h"
-#include "gateway/s3/digest.h"
 
 namespace cairn::s3 {
 namespace {
@@ -22,11 +22,10 @@ constexpr std::array kChecksums = {
     ChecksumInfo{ChecksumKind::sha256, "SHA256", "x-amz-checksum-sha256", 32, false, true},
 };
 
-template <typename Int>
-std::string big_endian(Int value) {
-  std::string raw(sizeof value, '\0');
-  for (size_t i = raw.size(); i > 0; --i, value = static_cast<Int>(value >> 8)) raw[i - 1] = static_cast<char>(value);
-  return raw;
+std::string crc_text(ChecksumKind kind, uint64_t crc) {
+  std::string raw(checksum_info(kind).bytes, '\0');
+  for (size_t i = raw.size(); i > 0; --i, crc >>= 8) raw[i - 1] = static_cast<char>(crc);
+  return to_base64(raw);
 }
 
 uint64_t from_big_endian(std::string_view raw) {
@@ -34,36 +33,6 @@ uint64_t from_big_endian(std::string_view raw) {
   for (const char c : raw) value = value << 8 | static_cast<unsigned char>(c);
   return value;
 }
-
-std::string base64_of(std::string_view raw) { return to_base64(std::as_bytes(std::span(raw))); }
-
-uint32_t crc32(std::span<const std::byte> bytes, uint32_t previous) {
-  // isa-l takes the length as 64 bits here and does the inversion at both ends itself.
-  return crc32_gzip_refl(previous, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
-}
-
-template <typename Int, Int (*Update)(std::span<const std::byte>, Int)>
-class CrcStream final : public ChecksumStream {
- public:
-  void update(std::span<const std::byte> bytes) override { value_ = Update(bytes, value_); }
-  std::string finish() override { return base64_of(big_endian(value_)); }
-
- private:
-  Int value_ = 0;
-};
-
-uint32_t crc32c_update(std::span<const std::byte> bytes, uint32_t previous) { return crc32c(bytes, previous); }
-uint64_t crc64nvme_update(std::span<const std::byte> bytes, uint64_t previous) { return crc64nvme(bytes, previous); }
-
-class DigestStream final : public ChecksumStream {
- public:
-  explicit DigestStream(DigestKind kind) : digest_(kind) {}
-  void update(std::span<const std::byte> bytes) override { digest_.update(bytes); }
-  std::string finish() override { return base64_of(digest_.finish()); }
-
- private:
-  Digest digest_;
-};
 
 // Polynomials modulo a CRC's generator, reflected: the highest bit of the width is x^0.
 class Field {
@@ -106,10 +75,6 @@ Field field_of(ChecksumKind kind) {
   }
 }
 
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, [](char x, char y) { return (x | 0x20) == (y | 0x20); });
-}
-
 }  // namespace
 
 std::span<const ChecksumInfo> all_checksums() { return kChecksums; }
@@ -118,7 +83,7 @@ const ChecksumInfo& checksum_info(ChecksumKind kind) { return kChecksums[static_
 
 std::optional<ChecksumKind> checksum_by_name(std::string_view name) {
   for (const auto& info : kChecksums) {
-    if (equal_ignoring_case(info.name, name)) return info.kind;
+    if (http::equals_ignoring_case(info.name, name)) return info.kind;
   }
   return std::nullopt;
 }
@@ -135,42 +100,42 @@ bool is_checksum_value(ChecksumKind kind, std::string_view base64) {
   return raw && raw->size() == checksum_info(kind).bytes;
 }
 
-std::unique_ptr<ChecksumStream> ChecksumStream::create(ChecksumKind kind) {
-  switch (kind) {
-    case ChecksumKind::crc32:
-      return std::make_unique<CrcStream<uint32_t, crc32>>();
-    case ChecksumKind::crc32c:
-      return std::make_unique<CrcStream<uint32_t, crc32c_update>>();
-    case ChecksumKind::crc64nvme:
-      return std::make_unique<CrcStream<uint64_t, crc64nvme_update>>();
-    case ChecksumKind::sha1:
-      return std::make_unique<DigestStream>(DigestKind::sha1);
-    case ChecksumKind::sha256:
-      return std::make_unique<DigestStream>(DigestKind::sha256);
-  }
-  return nullptr;
+ChecksumStream::ChecksumStream(ChecksumKind kind) : kind_(kind) {
+  if (!checksum_info(kind).combines)
+    digest_.emplace(kind == ChecksumKind::sha1 ? DigestKind::sha1 : DigestKind::sha256);
 }
 
+void ChecksumStream::update(std::span<const std::byte> bytes) {
+  if (digest_) return digest_->update(bytes);
+  const auto narrow = static_cast<uint32_t>(crc_);
+  if (kind_ == ChecksumKind::crc64nvme) crc_ = crc64nvme(bytes, crc_);
+  if (kind_ == ChecksumKind::crc32c) crc_ = crc32c(bytes, narrow);
+  // isa-l takes the length as 64 bits here and does the inversion at both ends itself.
+  if (kind_ == ChecksumKind::crc32)
+    crc_ = crc32_gzip_refl(narrow, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
+}
+
+std::string ChecksumStream::finish() { return digest_ ? to_base64(digest_->finish()) : crc_text(kind_, crc_); }
+
 std::optional<std::string> combine_full_object(ChecksumKind kind, std::span<const PartChecksum> parts) {
-  const ChecksumInfo& info = checksum_info(kind);
-  ASSERT(info.combines);
+  ASSERT(checksum_info(kind).combines);
   const Field field = field_of(kind);
   uint64_t whole = 0;
   for (const auto& part : parts) {
     if (!is_checksum_value(kind, part.base64)) return std::nullopt;
     whole = field.multiply(whole, field.shift_by(part.size)) ^ from_big_endian(*from_base64(part.base64));
   }
-  return base64_of(info.bytes == 4 ? big_endian(static_cast<uint32_t>(whole)) : big_endian(whole));
+  return crc_text(kind, whole);
 }
 
 std::optional<std::string> combine_composite(ChecksumKind kind, std::span<const PartChecksum> parts) {
-  const auto stream = ChecksumStream::create(kind);
+  ChecksumStream stream(kind);
   for (const auto& part : parts) {
     if (!is_checksum_value(kind, part.base64)) return std::nullopt;
     const std::string raw = *from_base64(part.base64);
-    stream->update(std::as_bytes(std::span(raw)));
+    stream.update(std::as_bytes(std::span(raw)));
   }
-  return stream->finish() + "-" + std::to_string(parts.size());
+  return stream.finish() + "-" + std::to_string(parts.size());
 }
 
 }  // namespace cairn::s3

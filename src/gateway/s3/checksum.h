@@ -3,12 +3,13 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "base/digest.h"
 
 namespace cairn::s3 {
 
@@ -33,12 +34,16 @@ bool is_checksum_value(ChecksumKind kind, std::string_view base64);
 
 class ChecksumStream {
  public:
-  virtual ~ChecksumStream() = default;
-  virtual void update(std::span<const std::byte> bytes) = 0;
-  // Base64 of the big-endian value, as the header carries it. Call once.
-  virtual std::string finish() = 0;
+  explicit ChecksumStream(ChecksumKind kind);
 
-  static std::unique_ptr<ChecksumStream> create(ChecksumKind kind);
+  void update(std::span<const std::byte> bytes);
+  // Base64 of the big-endian value, as the header carries it. Call once.
+  std::string finish();
+
+ private:
+  ChecksumKind kind_;
+  uint64_t crc_ = 0;
+  std::optional<Digest> digest_;  // in place of the CRC
 };
 
 struct PartChecksum {

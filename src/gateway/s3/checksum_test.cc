@@ -13,9 +13,9 @@ namespace {
 std::span<const std::byte> bytes_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 
 std::string of(ChecksumKind kind, std::string_view text) {
-  const auto stream = ChecksumStream::create(kind);
-  stream->update(bytes_of(text));
-  return stream->finish();
+  ChecksumStream stream(kind);
+  stream.update(bytes_of(text));
+  return stream.finish();
 }
 
 std::string hex_of_base64(std::string_view base64) {
@@ -57,9 +57,9 @@ TEST(Checksum, Crc64NvmeFoldsLikeTheTable) {
 TEST(Checksum, PiecesAddUp) {
   const std::string text = "The quick brown fox jumps over the lazy dog";
   for (const auto& info : all_checksums()) {
-    const auto stream = ChecksumStream::create(info.kind);
-    for (const char& c : text) stream->update(std::as_bytes(std::span(&c, 1)));
-    EXPECT_EQ(stream->finish(), of(info.kind, text)) << info.name;
+    ChecksumStream stream(info.kind);
+    for (const char& c : text) stream.update(std::as_bytes(std::span(&c, 1)));
+    EXPECT_EQ(stream.finish(), of(info.kind, text)) << info.name;
   }
 }
 

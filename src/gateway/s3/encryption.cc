@@ -1,8 +1,8 @@
 #include "gateway/s3/encryption.h"
 
 #include "base/base64.h"
+#include "base/digest.h"
 #include "gateway/http/scheme.h"
-#include "gateway/s3/digest.h"
 #include "object/cipher.h"
 #include "reactor/address.h"
 

@@ -151,7 +151,7 @@ std::string make_token(const object::ListResult& result) {
   const uint32_t crc = crc32c(std::as_bytes(std::span(result.next)));
   for (unsigned shift = 0; shift < 32; shift += 8) raw.push_back(static_cast<char>(crc >> shift));
   raw += result.next;
-  return to_base64(std::as_bytes(std::span(raw)));
+  return to_base64(raw);
 }
 
 }  // namespace cairn::s3

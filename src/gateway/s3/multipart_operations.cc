@@ -215,8 +215,7 @@ std::optional<std::string> multipart_etag(const std::vector<std::string>& part_e
     if (!from_hex(etag, raw)) return std::nullopt;
     md5.update(raw);
   }
-  const std::string raw = md5.finish();
-  return fmt::format("{}-{}", to_hex(std::as_bytes(std::span(raw))), part_etags.size());
+  return fmt::format("{}-{}", hex_of(md5.finish()), part_etags.size());
 }
 
 Answer create_upload(Call& call) {

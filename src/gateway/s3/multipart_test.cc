@@ -2,9 +2,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "base/digest.h"
 #include "base/hex.h"
 #include "base/units.h"
-#include "gateway/s3/digest.h"
 #include "gateway/s3/multipart_operations.h"
 #include "gateway/s3/testing/gateway_rig.h"
 

@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/digest.h"
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "gateway/s3/digest.h"
 
 namespace cairn::s3 {
 namespace {
@@ -182,7 +182,7 @@ S3Result<void> Payload::choose_checks(const http::Headers& headers) {
   }
   if (wants_.etag || expected_md5_) md5_digest_.emplace();
   if (expected_sha256_) sha256_digest_.emplace(DigestKind::sha256);
-  if (kind_) checksum_stream_ = ChecksumStream::create(*kind_);
+  if (kind_) checksum_stream_.emplace(*kind_);
   return {};
 }
 

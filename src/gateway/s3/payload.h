@@ -13,10 +13,10 @@
 #include <optional>
 #include <string>
 
+#include "base/digest.h"
 #include "gateway/s3/aws_chunked_source.h"
 #include "gateway/s3/call.h"
 #include "gateway/s3/checksum.h"
-#include "gateway/s3/digest.h"
 #include "gateway/s3/md5/md5_stream.h"
 
 namespace cairn::s3 {
@@ -89,7 +89,7 @@ class Payload {
 
   std::optional<Md5Stream> md5_digest_;
   std::optional<Digest> sha256_digest_;
-  std::unique_ptr<ChecksumStream> checksum_stream_;
+  std::optional<ChecksumStream> checksum_stream_;
   std::string md5_;
   std::optional<object::Checksum> checksum_;
 };

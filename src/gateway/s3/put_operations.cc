@@ -1,9 +1,9 @@
 #include "gateway/s3/put_operations.h"
 
+#include "base/digest.h"
 #include "base/hex.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/conditions.h"
-#include "gateway/s3/digest.h"
 #include "gateway/s3/encryption.h"
 #include "gateway/s3/names.h"
 #include "gateway/s3/new_object.h"

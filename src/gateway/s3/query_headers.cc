@@ -16,7 +16,7 @@ constexpr std::array<std::string_view, 8> kSignatureParameters = {
 // The JavaScript SDK computes a checksum when it presigns an upload, at which time there is no body.
 bool is_checksum_of_nothing(const std::pair<std::string, std::string>& parameter) {
   const auto kind = checksum_by_header(http::to_lower(parameter.first));
-  return kind && ChecksumStream::create(*kind)->finish() == parameter.second;
+  return kind && ChecksumStream(*kind).finish() == parameter.second;
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reade
                                    std::optional<ChecksumKind> kind) {
   ChainAligner aligner(request.pool(), request.hold_limits().copy_turns());
   Digest md5(DigestKind::md5);
-  const auto checksum = kind ? ChecksumStream::create(*kind) : nullptr;
+  std::optional<ChecksumStream> checksum(kind);
   uint64_t size = 0;
   const auto hash = [&](std::span<const std::byte> bytes) {
     size += bytes.size();
@@ -34,8 +34,7 @@ Task<S3Result<Copied>> pump_object(http::Request& request, object::Reader& reade
     if (out.empty()) continue;
     CO_TRY(co_await writer.write(std::move(out)));
   }
-  const std::string raw = md5.finish();
-  Copied copied{to_hex(std::as_bytes(std::span(raw))), std::nullopt};
+  Copied copied{hex_of(md5.finish()), std::nullopt};
   // The copy may replace its source, and its new ETag would hide that it was read wrongly.
   const object::ObjectInfo& source = reader.info();
   const bool has_md5 =

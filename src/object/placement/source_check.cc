@@ -1,14 +1,10 @@
 #include "object/placement/source_check.h"
 
-#include <openssl/evp.h>
-
-#include <array>
 #include <span>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
-#include "base/hex.h"
 #include "client/pagers.h"
 #include "erasure/scrub/mismatch_keys.h"
 
@@ -19,12 +15,10 @@ constexpr size_t kSourceDigestBytes = 16;
 
 }  // namespace
 
-SourceCheck::SourceCheck() : md5_(EVP_MD_CTX_new(), &EVP_MD_CTX_free) { ASSERT(md5_ != nullptr); }
-
 void SourceCheck::begin_run(const DataRef& run, std::string etag) {
   ASSERT(etag_.empty());
   if (!run.striping) return;
-  if (etag.size() == 2 * kSourceDigestBytes && EVP_DigestInit_ex(md5_.get(), EVP_md5(), nullptr) == 1) {
+  if (etag.size() == 2 * kSourceDigestBytes) {
     etag_ = std::move(etag);
   } else {
     unconfirmed_.insert(run.id);
@@ -33,15 +27,12 @@ void SourceCheck::begin_run(const DataRef& run, std::string etag) {
 
 void SourceCheck::add(const mem::BufChain& bytes) {
   if (etag_.empty()) return;
-  bytes.for_each(
-      [this](std::span<const std::byte> slice) { EVP_DigestUpdate(md5_.get(), slice.data(), slice.size()); });
+  bytes.for_each([this](std::span<const std::byte> slice) { md5_.update(slice); });
 }
 
 Result<void> SourceCheck::end_run() {
   if (etag_.empty()) return {};
-  std::array<unsigned char, kSourceDigestBytes> digest{};
-  EVP_DigestFinal_ex(md5_.get(), digest.data(), nullptr);
-  if (to_hex(std::as_bytes(std::span(digest))) == std::exchange(etag_, {})) return {};
+  if (hex_of(md5_.finish()) == std::exchange(etag_, {})) return {};
   return Error(Errc::corrupt, "its data does not match its ETag; upload it again");
 }
 

@@ -4,22 +4,18 @@
 // deletion would make a wrong reading permanent. Replicated data is not checked.
 #pragma once
 
-#include <memory>
 #include <set>
 #include <string>
 
+#include "base/digest.h"
 #include "mem/buf_chain.h"
 #include "object/core.h"
 #include "object/records/data_id.h"
-
-struct evp_md_ctx_st;
 
 namespace cairn::object {
 
 class SourceCheck {
  public:
-  SourceCheck();
-
   // For each run of the object, in turn. `etag` is empty if it is not about the stored bytes.
   void begin_run(const DataRef& run, std::string etag);
   // False: the run has no MD5 to compare, so end_run() confirms nothing.
@@ -31,7 +27,7 @@ class SourceCheck {
   Task<Result<void>> finish(const Base* base, CallContext context);
 
  private:
-  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> md5_;
+  Digest md5_{DigestKind::md5};
   std::string etag_;  // empty unless the current run is hashed
   std::set<DataId> unconfirmed_;
 };

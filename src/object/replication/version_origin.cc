@@ -128,7 +128,7 @@ std::string VersionOrigin::to_header() const {
   message.set_details(details);
   message.set_cluster_crc32c(cluster_crc);
   const std::string bytes = seal(RecordType::version_origin, message);
-  return to_base64(std::as_bytes(std::span(bytes)));
+  return to_base64(bytes);
 }
 
 std::string VersionOrigin::details_key() const {

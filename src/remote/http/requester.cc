@@ -1,16 +1,14 @@
 #include "remote/http/requester.h"
 
-#include <openssl/evp.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <bit>
 
-#include <fmt/format.h>
-
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/crc32c.h"
-#include "base/hex.h"
+#include "base/digest.h"
 #include "base/printable.h"
 #include "remote/http/responses.h"
 #include "remote/http/text.h"
@@ -27,16 +25,10 @@ constexpr size_t kInlineHashBytes = 4 * kKiB;
 constexpr const char* kCrcHeader = "x-amz-checksum-crc32c";
 constexpr const char* kPayloadHashHeader = "x-amz-content-sha256";
 
-template <size_t Size>
-std::array<std::byte, Size> digest_of(const Body& body, const EVP_MD* algorithm) {
-  const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(EVP_MD_CTX_new(), &EVP_MD_CTX_free);
-  ASSERT(context != nullptr && EVP_DigestInit_ex(context.get(), algorithm, nullptr) == 1);
-  for (const std::string_view piece : body.pieces()) {
-    ASSERT(EVP_DigestUpdate(context.get(), piece.data(), piece.size()) == 1);
-  }
-  std::array<std::byte, Size> digest{};
-  ASSERT(EVP_DigestFinal_ex(context.get(), reinterpret_cast<unsigned char*>(digest.data()), nullptr) == 1);
-  return digest;
+std::string digest_of(const Body& body, DigestKind kind) {
+  Digest digest(kind);
+  for (const std::string_view piece : body.pieces()) digest.update(piece);
+  return digest.finish();
 }
 
 std::string crc_of(const Body& body) {
@@ -160,8 +152,9 @@ Task<Result<HttpRequest>> Requester::prepare(const S3Request& request, Checksums
   const bool is_small = http.body.size() <= kInlineHashBytes;
   // The signature covers a large body through its checksum header, so that the body is hashed only once.
   const auto hash = [&] {
-    http.headers[kPayloadHashHeader] = is_small ? to_hex(digest_of<32>(http.body, EVP_sha256())) : "UNSIGNED-PAYLOAD";
-    if (checksums.md5 && http.has_body()) http.headers["content-md5"] = to_base64(digest_of<16>(http.body, EVP_md5()));
+    http.headers[kPayloadHashHeader] = is_small ? hex_of(digest_of(http.body, DigestKind::sha256)) : "UNSIGNED-PAYLOAD";
+    if (checksums.md5 && http.has_body())
+      http.headers["content-md5"] = to_base64(digest_of(http.body, DigestKind::md5));
     if (checksums.crc) http.headers[kCrcHeader] = crc_of(http.body);
   };
   if (is_small) {

@@ -94,7 +94,7 @@ TemporaryCredentials issue_credentials(const SessionGrant& grant, std::string_vi
     return to_hex(hmac_sha256(std::as_bytes(std::span(parent_secret)), fmt::format("{}\n{}", purpose, claims)));
   };
   const std::string token = sign("cairn session token") + "\n" + claims;
-  return {.secret = sign("cairn session secret").substr(0, 40), .token = to_base64(std::as_bytes(std::span(token)))};
+  return {.secret = sign("cairn session secret").substr(0, 40), .token = to_base64(token)};
 }
 
 std::optional<SessionGrant> parse_session_token(std::string_view token) {

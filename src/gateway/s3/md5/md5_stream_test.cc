@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/digest.h"
 #include "base/rng.h"
-#include "gateway/s3/digest.h"
 #include "reactor/testing/test_loop.h"
 
 namespace cairn::s3 {

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "base/base64.h"
+#include "base/digest.h"
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "gateway/s3/digest.h"
 
 namespace cairn::s3::testing {
 
@@ -170,13 +170,13 @@ std::string md5_base64(const std::string& text) {
   Digest digest(DigestKind::md5);
   digest.update(std::as_bytes(std::span(text)));
   const std::string raw = digest.finish();
-  return to_base64(std::as_bytes(std::span(raw)));
+  return to_base64(raw);
 }
 
 std::string checksum_base64(ChecksumKind kind, const std::string& text) {
-  const auto stream = ChecksumStream::create(kind);
-  stream->update(std::as_bytes(std::span(text)));
-  return stream->finish();
+  ChecksumStream stream(kind);
+  stream.update(std::as_bytes(std::span(text)));
+  return stream.finish();
 }
 
 }  // namespace cairn::s3::testing

@@ -214,7 +214,7 @@ std::string render_raw_manifest(const std::vector<Segment>& segments) {
   json list = json::array();
   for (const Segment& segment : segments) {
     if (segment.container.empty()) {
-      list.push_back({{"data", to_base64(std::as_bytes(std::span(segment.data)))}});
+      list.push_back({{"data", to_base64(segment.data)}});
       continue;
     }
     list.push_back({{"path", segment.path()}, {"etag", segment.etag}, {"size_bytes", segment.size}});

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/digest.h"
 #include "base/utf8.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/payload.h"
@@ -92,7 +93,7 @@ Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, htt
   CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size));
   const auto payload = s3::Payload::of_source(call.request, call.environment.md5_batch, source, size, max_bytes);
   if (const auto pumped = co_await s3::pump_payload(*payload, *writer); !pumped) co_return failure_of(pumped.error());
-  co_return co_await finish_write(call, std::move(object), *writer, s3::hex_of(payload->md5()));
+  co_return co_await finish_write(call, std::move(object), *writer, hex_of(payload->md5()));
 }
 
 Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size) {

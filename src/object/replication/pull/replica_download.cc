@@ -1,16 +1,14 @@
 #include "object/replication/pull/replica_download.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <ranges>
 #include <span>
 #include <utility>
 
-#include "base/hex.h"
+#include "base/digest.h"
 #include "base/printable.h"
 #include "mem/copy.h"
 #include "object/replication/remote_reads.h"
@@ -21,24 +19,6 @@ namespace {
 constexpr size_t kPulledPieceBytes = size_t{256} << 10;
 // Among an upload's policy headers: a pull has created it.
 constexpr const char* kPullUploadHeader = "x-cairn-pull";
-
-class PulledMd5 {
- public:
-  using Value = std::array<std::byte, 16>;
-  PulledMd5() {
-    const bool started = state_ != nullptr && EVP_DigestInit_ex(state_.get(), EVP_md5(), nullptr) == 1;
-    ASSERT(started);
-  }
-  void add(std::span<const std::byte> bytes) { EVP_DigestUpdate(state_.get(), bytes.data(), bytes.size()); }
-  Value finish() {
-    Value value{};
-    EVP_DigestFinal_ex(state_.get(), reinterpret_cast<unsigned char*>(value.data()), nullptr);
-    return value;
-  }
-
- private:
-  std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> state_{EVP_MD_CTX_new(), &EVP_MD_CTX_free};
-};
 
 class ReplicaDownload {
  public:
@@ -234,16 +214,16 @@ class ReplicaDownload {
     co_return Result<void>();
   }
 
-  Task<Result<PulledMd5::Value>> copy_to(Writer* writer, uint64_t size) {
+  Task<Result<std::string>> copy_to(Writer* writer, uint64_t size) {
     Core& core = context_.core;
     CO_TRY(co_await writer->expect({size, details_.attributes.storage_class}));
-    PulledMd5 md5;
+    Digest md5(DigestKind::md5);
     for (const uint64_t end = position_ + size; position_ < end;) {
       const size_t length = std::min<uint64_t>(end - position_, kPulledPieceBytes);
       if (position_ + length > window_offset_ + window_.body.size()) CO_TRY(co_await fetch());
       CO_TRY(mem::BufChain piece, co_await core.pool.alloc_chain(length, mem::Purpose::client, link_.call.cancel));
       const auto bytes = std::as_bytes(std::span(window_.body)).subspan(position_ - window_offset_, length);
-      md5.add(bytes);
+      md5.update(bytes);
       mem::copy_payload(core.pool.copied(), piece, bytes);
       position_ += length;
       CO_TRY(co_await writer->write(std::move(piece)));
@@ -264,8 +244,8 @@ class ReplicaDownload {
     call.chooses_encryption = encryption_.mode != EncryptionMode::none;
     CO_TRY(const auto writer, co_await store_.put(link_.name(), key_, call));
     if (call.chooses_encryption) CO_TRY(co_await writer->encrypt(encryption_));
-    CO_TRY(const PulledMd5::Value md5, co_await copy_to(writer.get(), entry_.size));
-    CO_TRY(verify(to_hex(md5)));
+    CO_TRY(const std::string md5, co_await copy_to(writer.get(), entry_.size));
+    CO_TRY(verify(hex_of(md5)));
     Writer::Commit commit{version_.etag, details_.attributes, details_.checksum, conditions()};
     CO_TRY(co_await writer->commit(std::move(commit)));
     co_return Result<void>();
@@ -274,16 +254,16 @@ class ReplicaDownload {
   Task<Result<void>> store_parts(std::string upload) {
     ObjectStore::Completion completion{
         .etag = version_.etag, .checksum = details_.checksum, .conditions = conditions()};
-    PulledMd5 of_parts;
+    Digest of_parts(DigestKind::md5);
     for (const uint64_t size : details_.part_sizes) {
       const auto number = static_cast<uint32_t>(completion.parts.size() + 1);
       CO_TRY(const auto writer, co_await store_.put_part(link_.name(), key_, upload, number, link_.call));
-      CO_TRY(const PulledMd5::Value md5, co_await copy_to(writer.get(), size));
-      CO_TRY(co_await writer->commit({.etag = to_hex(md5)}));
-      of_parts.add(md5);
-      completion.parts.push_back({.number = number, .etag = to_hex(md5)});
+      CO_TRY(const std::string md5, co_await copy_to(writer.get(), size));
+      CO_TRY(co_await writer->commit({.etag = hex_of(md5)}));
+      of_parts.update(md5);
+      completion.parts.push_back({.number = number, .etag = hex_of(md5)});
     }
-    CO_TRY(verify(fmt::format("{}-{}", to_hex(of_parts.finish()), completion.parts.size())));
+    CO_TRY(verify(fmt::format("{}-{}", hex_of(of_parts.finish()), completion.parts.size())));
     CO_TRY(co_await store_.complete_upload(link_.name(), key_, upload, std::move(completion), link_.call));
     co_return Result<void>();
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -9,27 +10,26 @@
 
 #include "base/hex.h"
 
-namespace cairn::s3 {
+struct evp_md_ctx_st;
 
-enum class DigestKind { md5, sha1, sha256 };
+namespace cairn {
+
+enum class DigestKind : uint8_t { md5, sha1, sha256 };
 
 class Digest {
  public:
   explicit Digest(DigestKind kind);
-  Digest(Digest&&) noexcept;
-  Digest& operator=(Digest&&) noexcept;
-  ~Digest();
 
   void update(std::span<const std::byte> bytes);
-  // The raw digest of everything so far; the object starts anew.
+  void update(std::string_view text) { update(std::as_bytes(std::span(text))); }
+  // The raw digest of everything so far. The object starts anew.
   std::string finish();
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
-// A digest as it stands in an ETag or a signature.
+// A raw digest as it appears in an ETag or a signature.
 inline std::string hex_of(std::string_view raw) { return to_hex(std::as_bytes(std::span(raw))); }
 
-}  // namespace cairn::s3
+}  // namespace cairn
