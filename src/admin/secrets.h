@@ -17,7 +17,4 @@ std::string random_access_key(Rng& rng);
 std::string random_secret_key(Rng& rng);
 std::string random_token(Rng& rng);
 
-// Takes the same time wherever the first difference is.
-bool equal_in_constant_time(std::string_view a, std::string_view b);
-
 }  // namespace cairn::admin

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "admin/secrets.h"
+#include "base/sha256.h"
 #include "base/typed_text.h"
 #include "file/codec.h"
 
@@ -98,8 +98,7 @@ Task<Result<bool>> Authenticator::has_valid_creator(TokenRecord token, TokenStor
 }
 
 bool Authenticator::is_admin_token(std::string_view token) const {
-  return !token.empty() &&
-         (equal_in_constant_time(token, admin_token_) || equal_in_constant_time(token, other_admin_token_));
+  return !token.empty() && (equal_secret(token, admin_token_) || equal_secret(token, other_admin_token_));
 }
 
 std::string Authenticator::delegate(const Principal& principal) const {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "admin/secrets.h"
+#include "base/sha256.h"
 
 namespace cairn::admin {
 
@@ -26,13 +27,13 @@ std::shared_ptr<ConsoleSession> Sessions::add(List& list, Login login, Duration 
 }
 
 std::shared_ptr<ConsoleSession> Sessions::find_in(const List& list, std::string_view id) const {
-  const auto found = std::ranges::find_if(list, [id](const auto& one) { return equal_in_constant_time(one->id, id); });
+  const auto found = std::ranges::find_if(list, [id](const auto& one) { return equal_secret(one->id, id); });
   return found == list.end() || (*found)->ends <= clock_.now() ? nullptr : *found;
 }
 
 std::shared_ptr<ConsoleSession> Sessions::find(std::string_view id, std::string_view csrf_token) const {
   auto session = find_in(sessions_, id);
-  return session != nullptr && equal_in_constant_time(session->csrf_token, csrf_token) ? session : nullptr;
+  return session != nullptr && equal_secret(session->csrf_token, csrf_token) ? session : nullptr;
 }
 
 std::optional<Login> Sessions::redeem(std::string_view code) {

@@ -56,6 +56,19 @@ Result<std::string> text_member(const nlohmann::json& body, const char* name, si
   return text;
 }
 
+Result<std::optional<std::string>> optional_text_member(const nlohmann::json& body, const char* name, size_t limit) {
+  TRY(std::string text, text_member(body, name, limit));
+  return has_member(body, name) ? std::optional(std::move(text)) : std::nullopt;
+}
+
+Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name) {
+  if (!has_member(body, name)) return std::vector<std::string>();
+  const nlohmann::json& list = body[name];
+  if (!list.is_array() || !std::ranges::all_of(list, [](const nlohmann::json& item) { return item.is_string(); }))
+    return Error(Errc::invalid_argument, fmt::format("'{}' must be a list of names", name));
+  return list.get<std::vector<std::string>>();
+}
+
 Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uint64_t missing) {
   const auto found = body.find(name);
   if (found == body.end() || found->is_null()) return missing;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "admin/message.h"
 
@@ -20,6 +21,9 @@ Result<nlohmann::json> parse_body(const Request& request, std::initializer_list<
 bool has_member(const nlohmann::json& body, const char* name);
 // A text member: empty when missing; invalid_argument when it isn't a text or longer than `limit` bytes.
 Result<std::string> text_member(const nlohmann::json& body, const char* name, size_t limit);
+Result<std::optional<std::string>> optional_text_member(const nlohmann::json& body, const char* name, size_t limit);
+// A list of texts; empty when missing.
+Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name);
 // A whole number from 0, also in the form 1.0 or 1e6, or `missing`.
 Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uint64_t missing);
 // The same, or a text such as "500MB".

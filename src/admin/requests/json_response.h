@@ -3,12 +3,22 @@
 
 #include <nlohmann/json.hpp>
 
+#include <cstdint>
+#include <string>
 #include "admin/message.h"
 #include "reactor/task.h"
 
 namespace cairn::admin {
 
 using JsonTask = Task<Result<nlohmann::json>>;
+
+// Null for "" and 0.
+inline nlohmann::json nullable_text(const std::string& text) {
+  return text.empty() ? nlohmann::json() : nlohmann::json(text);
+}
+inline nlohmann::json nullable_time(int64_t unix_ns) {
+  return unix_ns == 0 ? nlohmann::json() : nlohmann::json(unix_ns);
+}
 
 inline Response json_response(const nlohmann::json& body, int status = 200) {
   // Bytes that aren't UTF-8 (a key's note from an older release, say) must not end the process.

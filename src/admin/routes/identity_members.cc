@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "admin/requests/input.h"
+#include "admin/routes/object_members.h"
 
 namespace cairn::admin {
 namespace {
@@ -21,12 +22,10 @@ Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call) {
   return call.api.objects.directory().catalog().read(call.client_context());
 }
 
-Result<std::vector<std::string>> name_list_member(const json& body, const char* name) {
-  if (!has_member(body, name)) return std::vector<std::string>();
-  const json& list = body[name];
-  if (!list.is_array() || !std::ranges::all_of(list, [](const json& item) { return item.is_string(); }))
-    return Error(Errc::invalid_argument, fmt::format("'{}' must be a list of names", name));
-  return list.get<std::vector<std::string>>();
+Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name) {
+  auto user = co_await call.api.objects.directory().find_user(name, call.within());
+  if (!user) co_return naming("user", name, user.error());
+  co_return user;
 }
 
 Result<void> check_has_local_members(const identity::Group& group) {

@@ -14,8 +14,8 @@ namespace cairn::admin {
 
 Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call);
 
-// A list of texts; empty when missing.
-Result<std::vector<std::string>> name_list_member(const nlohmann::json& body, const char* name);
+// Errors: not_found, in words that name the user.
+Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name);
 // Errors: invalid_argument, if an identity provider decides who its members are.
 Result<void> check_has_local_members(const identity::Group& group);
 // The name of the provider that has made this outside id, or null.

@@ -9,6 +9,7 @@
 #include "admin/routes/object_members.h"
 #include "admin/routes/users/user_routes.h"
 #include "admin/secrets.h"
+#include "base/sha256.h"
 #include "base/time.h"
 #include "identity/key_uses.h"
 #include "object/directory.h"
@@ -133,7 +134,7 @@ Task<Result<object::ObjectStore::AccessKey>> find_same_key(const Call& call, obj
     return one.expires_unix_ns == 0 ? 0 : one.expires_unix_ns - one.created_unix_ns;
   };
   if (lifetime(stored) != lifetime(key)) co_return Errc::not_found;
-  if (!equal_in_constant_time(stored.secret_key, key.secret_key)) co_return Errc::not_found;
+  if (!equal_secret(stored.secret_key, key.secret_key)) co_return Errc::not_found;
   co_return stored;
 }
 

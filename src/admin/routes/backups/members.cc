@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "admin/requests/input.h"
+#include "admin/requests/json_response.h"
 #include "admin/requests/labels.h"
 
 namespace cairn::admin {
@@ -74,10 +75,6 @@ Result<void> revise_selection(backup::Selection& selection, const json& body) {
   }
   return revise_flag(selection.all, body, "all");
 }
-
-json nullable_text(const std::string& text) { return text.empty() ? json() : json(text); }
-
-json nullable_time(int64_t unix_ns) { return unix_ns == 0 ? json() : json(unix_ns); }
 
 json backup_job_json(const backup::Job& job) {
   json items = json::array();

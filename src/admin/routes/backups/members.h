@@ -24,9 +24,6 @@ Result<void> revise_flag(bool& value, const nlohmann::json& body, const char* na
 Result<void> revise_list(std::vector<std::string>& values, const nlohmann::json& body, const char* name, size_t limit);
 Result<void> revise_selection(backup::Selection& selection, const nlohmann::json& body);
 
-// Null for "" and 0.
-nlohmann::json nullable_text(const std::string& text);
-nlohmann::json nullable_time(int64_t unix_ns);
 nlohmann::json backup_job_json(const backup::Job& job);
 
 }  // namespace cairn::admin

@@ -136,8 +136,7 @@ JsonTask set_attached(const Call& call, bool attached) {
   }
   CO_TRY(const identity::CatalogPtr current, co_await read_identity_catalog(call));
   if (!holder.is_group) {
-    if (const auto found = co_await directory.find_user(holder.name, call.within()); !found)
-      co_return naming("user", holder.name, found.error());
+    CO_TRY(co_await find_named_user(call, holder.name));
     const auto edit = [&](object::User& user) {
       return change_attachment(user.policies, *current, call.name, attached);
     };

@@ -101,12 +101,6 @@ json warnings_for(const cluster::PoolSummary& pool, const std::vector<cluster::P
   return warnings;
 }
 
-Result<std::optional<std::string>> label_member(const json& body, const char* name) {
-  if (!has_member(body, name)) return std::optional<std::string>();
-  TRY(std::string label, text_member(body, name, kMaxNameBytes));
-  return std::optional(std::move(label));
-}
-
 // "4+2", perhaps with spaces.
 Result<control::ErasureCode> parse_code(std::string text) {
   std::erase(text, ' ');
@@ -120,10 +114,8 @@ Result<control::ErasureCode> parse_code(std::string text) {
       fmt::format("'{}' is not an erasure code; give data and parity fragments, such as 4+2", printable(text)));
 }
 
-Result<std::vector<std::string>> storage_classes_member(const json& list) {
-  if (!list.is_array() || !std::ranges::all_of(list, [](const json& name) { return name.is_string(); }))
-    return Error(Errc::invalid_argument, "'storage_classes' must be a list of names");
-  std::vector<std::string> classes = list;
+Result<std::vector<std::string>> storage_classes_member(const json& body) {
+  TRY(auto classes, name_list_member(body, "storage_classes"));
   std::ranges::sort(classes);
   classes.erase(std::ranges::unique(classes).begin(), classes.end());
   return classes;
@@ -143,11 +135,11 @@ Result<cluster::PoolRule> rule_members(const json& body) {
     TRY(rule.fragments_per_domain, number_member(body, "fragments_per_domain", 0));
   }
   if (has_member(body, "storage_classes")) {
-    TRY(rule.storage_classes, storage_classes_member(body["storage_classes"]));
+    TRY(rule.storage_classes, storage_classes_member(body));
   }
   TRY(rule.for_new_buckets, optional_flag_member(body, "default_for_buckets"));
-  TRY(rule.device_class, label_member(body, "class"));
-  TRY(const std::optional<std::string> domain, label_member(body, "failure_domain"));
+  TRY(rule.device_class, optional_text_member(body, "class", kMaxNameBytes));
+  TRY(const std::optional<std::string> domain, optional_text_member(body, "failure_domain", kMaxNameBytes));
   for (const FailureDomain known :
        {FailureDomain::device, FailureDomain::node, FailureDomain::rack, FailureDomain::zone}) {
     if (domain == name_of(known)) rule.domain = known;
@@ -323,8 +315,8 @@ JsonTask update_node(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"rack", "zone"}));
   if (body.empty()) co_return Error(Errc::invalid_argument, "give 'rack', 'zone' or both; an empty text removes one");
   cluster::NodeLabels labels;
-  CO_TRY(labels.rack, label_member(body, "rack"));
-  CO_TRY(labels.zone, label_member(body, "zone"));
+  CO_TRY(labels.rack, optional_text_member(body, "rack", kMaxNameBytes));
+  CO_TRY(labels.zone, optional_text_member(body, "zone", kMaxNameBytes));
   CO_TRY(co_await call.api.node.cluster().reconfigure(
       [&](const cluster::Survey& survey) { return cluster::label_node(survey, call.name, labels); }));
   const cluster::Survey survey = co_await call.api.node.cluster().survey();

@@ -107,9 +107,7 @@ JsonTask recover_cluster(const Call& call) {
   cluster::RecoveryOptions options;
   CO_TRY(options.keep, text_member(body, "keep", kMaxNameBytes));
   CO_TRY(options.discard_diverged, flag_member(body, "discard_diverged"));
-  if (has_member(body, "confirm")) {
-    CO_TRY(options.confirmed, text_member(body, "confirm", kMaxNameBytes));
-  }
+  CO_TRY(options.confirmed, optional_text_member(body, "confirm", kMaxNameBytes));
   CO_TRY(const cluster::Recovery recovery, co_await call.api.node.cluster().recover(options));
   json nodes = json::array();
   for (const Id128& node : recovery.plan.lost_nodes) nodes.push_back(node_address_json(*recovery.map.find_node(node)));

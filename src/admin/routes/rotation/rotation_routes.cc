@@ -153,13 +153,7 @@ Result<KeyRotator::Options> parse_rotation_options(const Request& request) {
   if (options.revoke_s3 && options.keep_s3)
     return Error(Errc::invalid_argument, "give only one of 'revoke_s3' and 'keep_s3'");
   TRY(options.force, flag_member(body, "force"));
-  if (has_member(body, "without")) {
-    const json& list = body.at("without");
-    if (!list.is_array() || !std::all_of(list.begin(), list.end(), [](const json& one) { return one.is_string(); })) {
-      return Error(Errc::invalid_argument, "'without' must be a list of names, ids or addresses of nodes");
-    }
-    options.without = list.get<std::vector<std::string>>();
-  }
+  TRY(options.without, name_list_member(body, "without"));
   return options;
 }
 

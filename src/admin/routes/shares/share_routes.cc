@@ -151,20 +151,12 @@ JsonTask set_group_role(const Call& call, std::string name, std::optional<smb::R
   co_return co_await share_with_status(call, co_await ShareStore(call).change(edit), call.name);
 }
 
-Task<Result<object::UserPtr>> find_share_user(const Call& call, std::string name) {
-  auto user = co_await call.api.objects.directory().find_user(name, call.within());
-  if (!user) co_return naming("user", name, user.error());
-  co_return user;
-}
-
 Task<Result<std::vector<object::UserPtr>>> users_member(const Call& call, const json& body) {
-  const json names = body.value("users", json::array());
-  if (!names.is_array() || !std::ranges::all_of(names, [](const json& name) { return name.is_string(); }))
-    co_return Error(Errc::invalid_argument, "'users' must be a list of names");
+  CO_TRY(const auto names, name_list_member(body, "users"));
   std::vector<object::UserPtr> users;
-  for (const json& name : names) {
-    CO_TRY(object::check_directory_name("a user", name.get<std::string>()));
-    CO_TRY(users.emplace_back(), co_await find_share_user(call, name.get<std::string>()));
+  for (const std::string& name : names) {
+    CO_TRY(object::check_directory_name("a user", name));
+    CO_TRY(users.emplace_back(), co_await find_named_user(call, name));
   }
   co_return users;
 }
@@ -258,7 +250,7 @@ JsonTask allow_share_user(const Call& call) {
     co_return Error(Errc::invalid_argument, "the access must be 'read-only', 'read-write' or 'admin'");
   const auto role = static_cast<smb::Role>(named - kRoleNames.begin());
   if (grantee.is_group) co_return co_await set_group_role(call, grantee.name, role);
-  CO_TRY(const object::UserPtr user, co_await find_share_user(call, grantee.name));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, grantee.name));
   const auto edit = [&](smb::Shares& all) { return grant_role(all, call.name, *user, role); };
   co_return co_await share_with_status(call, co_await ShareStore(call).change(edit), call.name);
 }
@@ -291,13 +283,13 @@ JsonTask set_user_password(const Call& call) {
   if (has_member(body, "uid")) {
     CO_TRY(change.uid, number_member(body, "uid", 0));
   }
-  CO_TRY(change.user, co_await find_share_user(call, call.name));
+  CO_TRY(change.user, co_await find_named_user(call, call.name));
   co_return co_await store_password(call, std::move(change));
 }
 
 // The account stays, since files have its uid.
 JsonTask delete_user_password(const Call& call) {
-  CO_TRY(const object::UserPtr user, co_await find_share_user(call, call.name));
+  CO_TRY(const object::UserPtr user, co_await find_named_user(call, call.name));
   CO_TRY(check_has_local_password(*user));
   const bool has_login = !user->login_secret.empty();
   if (has_login) {

@@ -26,13 +26,11 @@ constexpr uint64_t kSecondsPerDay = uint64_t{24} * 3600;
 constexpr uint64_t kDefaultValidSeconds = 90 * kSecondsPerDay;
 constexpr uint64_t kMaxValidSeconds = 3650 * kSecondsPerDay;
 
-json text_or_null(const std::string& text) { return text.empty() ? json() : json(text); }
-
 json principal_json(const Principal& principal) {
-  return {{"name", text_or_null(principal.name)},
+  return {{"name", nullable_text(principal.name)},
           {"role", role_name(principal.role)},
-          {"scope", text_or_null(principal.scope)},
-          {"expires_unix_ns", principal.expires_unix_ns == 0 ? json() : json(principal.expires_unix_ns)}};
+          {"scope", nullable_text(principal.scope)},
+          {"expires_unix_ns", nullable_time(principal.expires_unix_ns)}};
 }
 
 struct NewToken {
@@ -77,7 +75,7 @@ TokenStore tokens_of(const Call& call) { return {call.api.client, call.within().
 json token_json(const Call& call, const TokenRecord& token) {
   json answer = principal_json(token.principal);
   answer["created_unix_ns"] = token.created_unix_ns;
-  answer["created_by"] = text_or_null(token.created_by);
+  answer["created_by"] = nullable_text(token.created_by);
   answer["expired"] = call.api.wall_clock.unix_ns() >= token.principal.expires_unix_ns;
   return answer;
 }

@@ -135,8 +135,7 @@ JsonTask change_members(const Call& call) {
       co_return Error(Errc::invalid_argument, "the built-in administrator has no groups");
     if (std::ranges::count(names, name) > 1)
       co_return Error(Errc::invalid_argument, fmt::format("user '{}' is named twice", name));
-    if (const auto user = co_await call.api.objects.directory().find_user(name, call.within()); !user)
-      co_return naming("user", name, user.error());
+    CO_TRY(co_await find_named_user(call, name));
   }
   const auto edit = [&](object::User& user) {
     if (user.groups.size() >= identity::kMaxGroupsOfUser)

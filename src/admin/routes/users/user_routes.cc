@@ -99,12 +99,6 @@ Task<json> user_with_usage(object::ObjectStore& store, const User& user, const s
   co_return answer;
 }
 
-Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name) {
-  auto user = co_await call.api.objects.directory().find_user(name, call.within());
-  if (!user) co_return naming("user", name, user.error());
-  co_return user;
-}
-
 // Both go into S3's XML, which can't carry control characters.
 struct Contact {
   std::optional<std::string> display_name;
@@ -117,12 +111,9 @@ struct Contact {
 };
 
 Result<std::optional<std::string>> printable_member(const json& body, const char* name, size_t limit) {
-  if (!has_member(body, name)) return std::optional<std::string>();
-  TRY(std::string text, text_member(body, name, limit));
-  if (printable(text) != text) {
-    return Error(Errc::invalid_argument, fmt::format("'{}' must not contain control characters", name));
-  }
-  return std::optional(std::move(text));
+  TRY(auto text, optional_text_member(body, name, limit));
+  if (!text || printable(*text) == *text) return text;
+  return Error(Errc::invalid_argument, fmt::format("'{}' must not contain control characters", name));
 }
 
 Task<Result<Contact>> contact_of(const Call& call, const json& body, std::string name) {

@@ -167,12 +167,7 @@ Result<NewSnapshots> parse_new_snapshots(const Request& request) {
   TRY(wanted.labels, revise_labels({}, body));
   TRY(wanted.idempotent, flag_member(body, "idempotent"));
   TRY(wanted.name, text_member(body, "name", kMaxNameBytes));
-  const json volumes = body.value("volumes", json::array());
-  const auto is_text = [](const json& name) { return name.is_string(); };
-  if (!volumes.is_array() || !std::ranges::all_of(volumes, is_text)) {
-    return Error(Errc::invalid_argument, "'volumes' must be a list of names");
-  }
-  wanted.volumes = volumes.get<std::vector<std::string>>();
+  TRY(wanted.volumes, name_list_member(body, "volumes"));
   return wanted;
 }
 
@@ -231,12 +226,6 @@ bool has_snapshots(const block::Catalog& catalog, const NewSnapshots& wanted) {
     times.insert(found->created_unix_ns);
   }
   return times.size() == 1;
-}
-
-Result<json> parse_label_update(const Request& request) {
-  TRY(json body, parse_body(request, {"labels"}));
-  if (body.empty()) return Error(Errc::invalid_argument, "give 'labels'");
-  return body;
 }
 
 // Sizes that can't be right are left for the manager to refuse.
@@ -433,7 +422,8 @@ JsonTask show_snapshot(const Call& call) {
 }
 
 JsonTask update_snapshot(const Call& call) {
-  CO_TRY(const json body, parse_label_update(call.request));
+  CO_TRY(const json body, parse_body(call.request, {"labels"}));
+  if (body.empty()) co_return Error(Errc::invalid_argument, "give 'labels'");
   CO_TRY(const SnapshotName name, parse_snapshot(call.name));
   const auto revise = [&body](ResourceLabels labels) { return revise_labels(std::move(labels), body); };
   CO_TRY(co_await call.api.node.volumes().label_snapshot(name.volume, name.snapshot, revise, call.client_context()));
