@@ -22,10 +22,10 @@ class KeyRotator {
   };
   struct Progress {
     cluster::RotationPhase phase = cluster::RotationPhase::prepared;  // which all nodes have completed
-    bool is_cluster = false;
-    std::string admin_token{};            // the new one
-    std::vector<std::string> left_out{};  // the names of the nodes in `without`
-    bool revoke_s3 = false;               // this call has asked for it, or an earlier one whose work is not concluded
+    std::vector<std::string> secrets{};                               // that the rotation replaces, for people
+    std::string admin_token{};                                        // the new one
+    std::vector<std::string> left_out{};                              // the names of the nodes in `without`
+    bool revoke_s3 = false;  // this call has asked for it, or an earlier one whose work is not concluded
   };
 
   virtual std::string first_access_key() const = 0;

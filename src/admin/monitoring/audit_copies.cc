@@ -31,8 +31,6 @@ kv::ScanOptions audit_scan_from(int64_t unix_ns) {
 
 }  // namespace
 
-bool AuditCopies::is_enabled() const { return client_.map().is_cluster(); }
-
 Task<Result<void>> AuditCopies::store(std::vector<AuditCopy> copies, client::CallContext context) {
   ASSERT(!copies.empty() && copies.size() <= kMaxBatch);
   kv::Batch batch;

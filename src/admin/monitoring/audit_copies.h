@@ -1,5 +1,7 @@
 // AuditCopies: the cluster's latest audit entries in the system group, where they outlast their node.
 //
+// Only a cluster keeps them: a single node's copies would be lost with it.
+//
 // An entry's key is its time and its node, so storing it again changes nothing, and any node can erase the oldest.
 #pragma once
 
@@ -29,8 +31,6 @@ class AuditCopies {
 
   explicit AuditCopies(client::Client& client, size_t kept = kKept) : client_(client), kept_(kept) {}
 
-  // In a cluster. A single node's copies would be lost with it.
-  bool is_enabled() const;
   // At most kMaxBatch, and one call at a time. Can be repeated after an error.
   Task<Result<void>> store(std::vector<AuditCopy> copies, client::CallContext context);
   // Newest first.

@@ -17,7 +17,7 @@ constexpr Duration kLastAuditCopyTimeout = milliseconds(200);
 }  // namespace
 
 void AuditCopier::add(const std::vector<log::AuditEntry>& entries) {
-  if (entries.empty() || scope_.token().cancelled() || !copies_.is_enabled()) return;
+  if (entries.empty() || scope_.token().cancelled() || !client_.map().is_cluster()) return;
   const control::NodeEntry* const own = client_.map().find_node(node_);
   if (own == nullptr) return;
   for (const log::AuditEntry& entry : entries) {

@@ -63,7 +63,9 @@ Task<Result<admin::KeyRotator::Progress>> RotationCoordinator::advance(Options o
   if (!node_.serving.load()) co_return Error(Errc::unavailable, "the node is starting or stopping");
   CO_TRY(co_await advancing_.take(1, stopping_));
   const Turn turn(advancing_);
-  Progress progress{.is_cluster = map().is_cluster()};
+  Progress progress{.secrets = {"the cluster key", "the admin token"}};
+  if (map().is_cluster())
+    progress.secrets.insert(progress.secrets.end(), {"all join tokens", "etcd's certificate authority"});
   Nodes nodes = map().nodes;
   for (const std::string& name : options.without) {
     CO_TRY(const control::NodeEntry absent, cluster::find_node(map(), name));

@@ -81,7 +81,7 @@ JsonTask list_audit_entries(const Call& call) {
       co_await call.api.fan_out.ask_each_node(call.request, kPeerAudit, file::encode(search));
   Result<std::vector<AuditCopy>> copies = std::vector<AuditCopy>();
   const client::CallContext context{.deadline = call.api.clock.now() + kAuditCopiesTimeout, .cancel = call.cancel};
-  if (AuditCopies(call.api.client).is_enabled()) copies = co_await AuditCopies(call.api.client).find(search, context);
+  if (call.api.client.map().is_cluster()) copies = co_await AuditCopies(call.api.client).find(search, context);
   json page = merge_audit_page(nodes, copies.value_or(std::vector<AuditCopy>()), cursor, limit);
   page["warnings"] = json::array();
   if (!copies) page["warnings"].push_back("the entries of removed nodes can't be read: " + copies.error().to_string());

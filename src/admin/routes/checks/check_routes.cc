@@ -38,7 +38,8 @@ json lost_files_json(const file::LostFileReport& report) {
 // Also those that are only on a missing device, and whose keys can still be read.
 Task<Result<std::set<engine::GroupId>>> groups_without_chunks(NodeView& node, std::set<engine::GroupId> unavailable) {
   CO_TRY(const NodeStatus status, co_await node.status());
-  if (status.cluster.is_cluster) co_return unavailable;
+  // The status has only this node's replicas.
+  if (status.cluster.nodes.size() > 1) co_return unavailable;
   std::set<engine::GroupId> missing;
   std::set<engine::GroupId> present;
   for (const GroupStatus& group : status.groups) {

@@ -256,7 +256,8 @@ JsonTask status_json(NodeView& node) {
   CO_TRY(const auto status, co_await node.status());
   json answer = to_json(status);
   answer["smb"] = smb_status_json(node);
-  if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status.cluster.is_cluster) {
+  // With redundancy, the status already lists all problems of the health report.
+  if (const json problem = answer["smb"]["problem"]; problem.is_string() && !status.cluster.is_redundant) {
     answer["problems"].push_back("SMB: " + problem.get<std::string>());
     answer["health"] = "degraded";
   }

@@ -174,9 +174,7 @@ JsonTask rotate_keys(const Call& call) {
   if (has_admin_token && progress.phase >= cluster::RotationPhase::added) answer["admin_token"] = progress.admin_token;
   if (progress.phase != cluster::RotationPhase::finished) co_return answer;
 
-  std::vector<std::string> replaced{"the cluster key", "the admin token"};
-  if (progress.is_cluster) replaced.insert(replaced.end(), {"all join tokens", "etcd's certificate authority"});
-  answer["replaced"] = replaced;
+  answer["replaced"] = progress.secrets;
   answer["failed"] = json::array();
   const int64_t now_unix_ns = call.api.wall_clock.unix_ns();
   const bool revokes = progress.revoke_s3;
