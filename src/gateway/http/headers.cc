@@ -1,5 +1,7 @@
 #include "gateway/http/headers.h"
 
+#include <algorithm>
+
 namespace cairn::http {
 namespace {
 
@@ -27,11 +29,19 @@ std::string_view trim(std::string_view text) noexcept {
   return text;
 }
 
+std::string_view unquote(std::string_view tag) noexcept {
+  return tag.size() >= 2 && tag.front() == '"' && tag.back() == '"' ? tag.substr(1, tag.size() - 2) : tag;
+}
+
+std::string_view take_item(std::string_view& list, char separator) noexcept {
+  const std::string_view item = list.substr(0, list.find(separator));
+  list.remove_prefix(std::min(list.size(), item.size() + 1));
+  return item;
+}
+
 bool list_has_token(std::string_view value, std::string_view token) noexcept {
   while (!value.empty()) {
-    const size_t comma = value.find(',');
-    if (equals_ignoring_case(trim(value.substr(0, comma)), token)) return true;
-    value = comma == std::string_view::npos ? std::string_view() : value.substr(comma + 1);
+    if (equals_ignoring_case(trim(take_item(value)), token)) return true;
   }
   return false;
 }

@@ -15,6 +15,10 @@ bool equals_ignoring_case(std::string_view a, std::string_view b) noexcept;
 std::string_view trim(std::string_view text) noexcept;
 // Of ASCII letters only, whatever the locale.
 std::string to_lower(std::string_view text);
+// An entity tag without its quotes. Clients send bare ones too.
+std::string_view unquote(std::string_view tag) noexcept;
+// Removes the first item and its separator from `list`, and returns that item.
+std::string_view take_item(std::string_view& list, char separator = ',') noexcept;
 // Whether the comma-separated list `value` holds `token`, in any case.
 bool list_has_token(std::string_view value, std::string_view token) noexcept;
 

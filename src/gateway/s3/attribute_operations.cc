@@ -1,8 +1,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
+#include <span>
 
+#include "base/decimal.h"
 #include "gateway/http/date.h"
 #include "gateway/s3/get_operations.h"
 #include "gateway/s3/list_parameters.h"
@@ -22,13 +23,11 @@ S3Result<std::vector<std::string_view>> wanted_attributes(const http::Headers& h
     if (field.name != "x-amz-object-attributes") continue;
     std::string_view list = field.value;
     while (!list.empty()) {
-      const size_t comma = list.find(',');
-      const std::string_view name = http::trim(list.substr(0, comma));
+      const std::string_view name = http::trim(http::take_item(list));
       if (std::ranges::find(kKnown, name) == std::end(kKnown)) {
         return S3Error(Code::InvalidArgument, "Invalid attribute name specified.");
       }
       wanted.push_back(name);
-      list = comma == std::string_view::npos ? std::string_view() : list.substr(comma + 1);
     }
   }
   if (wanted.empty()) {
@@ -47,12 +46,9 @@ S3Result<PartsPage> page_of(const http::Headers& headers) {
   const auto number = [&](std::string_view name, uint32_t absent) -> S3Result<uint32_t> {
     const auto text = headers.get(name);
     if (!text) return absent;
-    uint32_t value = 0;
-    const auto [end, problem] = std::from_chars(text->data(), text->data() + text->size(), value);
-    if (problem != std::errc() || end != text->data() + text->size()) {
-      return S3Error(Code::InvalidArgument, fmt::format("The header {} must be a number.", name));
-    }
-    return value;
+    const auto value = parse_decimal<uint32_t>(*text);
+    if (!value) return S3Error(Code::InvalidArgument, fmt::format("The header {} must be a number.", name));
+    return *value;
   };
   PartsPage page;
   TRY(page.after, number("x-amz-part-number-marker", 0));
@@ -61,36 +57,24 @@ S3Result<PartsPage> page_of(const http::Headers& headers) {
   return page;
 }
 
-void write_checksum_attribute(XmlWriter& xml, const object::Checksum& checksum) {
-  xml.element("Checksum" + checksum.algorithm, checksum.value);
-}
-
 void write_parts(XmlWriter& xml, const object::ObjectInfo& info, const PartsPage& page) {
   xml.open("ObjectParts");
   xml.element("PartsCount", static_cast<uint64_t>(info.parts.size()));
   // S3 lists the parts themselves only when they have checksums of their own.
-  const bool listed = !info.parts.empty() && info.parts.front().checksum.has_value();
-  std::vector<const object::PartInfo*> shown;
-  bool truncated = false;
-  for (const object::PartInfo& part : info.parts) {
-    if (!listed || part.number <= page.after) continue;
-    if (shown.size() == page.limit) {
-      truncated = true;
-      break;
-    }
-    shown.push_back(&part);
-  }
-  if (listed) {
-    xml.element("PartNumberMarker", uint64_t{page.after});
-    if (truncated && !shown.empty()) xml.element("NextPartNumberMarker", uint64_t{shown.back()->number});
-    xml.element("MaxParts", uint64_t{page.limit});
-    xml.element("IsTruncated", truncated);
-  }
-  for (const object::PartInfo* part : shown) {
+  if (!info.parts.front().checksum) return xml.close();
+  const std::span rest(std::ranges::upper_bound(info.parts, page.after, {}, &object::PartInfo::number),
+                       info.parts.end());
+  const std::span shown = rest.first(std::min<size_t>(rest.size(), page.limit));
+  const bool truncated = shown.size() < rest.size();
+  xml.element("PartNumberMarker", uint64_t{page.after});
+  if (truncated && !shown.empty()) xml.element("NextPartNumberMarker", uint64_t{shown.back().number});
+  xml.element("MaxParts", uint64_t{page.limit});
+  xml.element("IsTruncated", truncated);
+  for (const object::PartInfo& part : shown) {
     xml.open("Part");
-    xml.element("PartNumber", uint64_t{part->number});
-    xml.element("Size", part->size);
-    if (part->checksum) write_checksum_attribute(xml, *part->checksum);
+    xml.element("PartNumber", uint64_t{part.number});
+    xml.element("Size", part.size);
+    if (part.checksum) xml.element("Checksum" + part.checksum->algorithm, part.checksum->value);
     xml.close();
   }
   xml.close();
@@ -114,8 +98,7 @@ Answer get_attributes(Call& call) {
   if (wants("ETag")) xml.element("ETag", etag_of(*info));  // without quotes, unlike everywhere else
   if (wants("Checksum") && info->checksum) {
     xml.open("Checksum");
-    write_checksum_attribute(xml, *info->checksum);
-    xml.element("ChecksumType", info->checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
+    write_checksum(xml, info->checksum);
     xml.close();
   }
   if (wants("ObjectParts") && !info->parts.empty()) write_parts(xml, *info, page);

@@ -16,10 +16,8 @@ constexpr std::array<std::string_view, 6> kKept = {"cache-control",    "content-
 std::string without_aws_chunked(std::string_view list) {
   std::string out;
   while (!list.empty()) {
-    const size_t comma = list.find(',');
-    const std::string_view written = list.substr(0, comma);
+    const std::string_view written = http::take_item(list);
     const std::string_view item = http::trim(written);
-    list = comma == std::string_view::npos ? std::string_view() : list.substr(comma + 1);
     if (item.empty() || http::equals_ignoring_case(item, "aws-chunked")) continue;
     if (!out.empty()) out += ",";
     out += written;

@@ -13,19 +13,12 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::array<std::string_view, 5> kPayloads = {
+constexpr std::array<std::string_view, 4> kPayloads = {
     "UNSIGNED-PAYLOAD",
     "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
     "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
     "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER",
-    "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
 };
-
-bool is_payload_hash(std::string_view text) {
-  if (std::ranges::find(kPayloads, text) != kPayloads.end()) return true;
-  return text.size() == 64 &&
-         std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
-}
 
 }  // namespace
 
@@ -63,7 +56,7 @@ Answer Authenticator::authenticate(Call& call, const std::string* sts_body) {
     CO_TRY(verify(call.signing_key, *authorization, request, call.environment.settings.public_hosts));
   }
   CO_TRY(co_await sign_in(call, std::move(credentials)));
-  if (!is_payload_hash(authorization->payload_hash)) {
+  if (std::ranges::count(kPayloads, authorization->payload_hash) == 0 && !is_hex_digest(authorization->payload_hash)) {
     co_return S3Error(
         Code::InvalidArgument,
         "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, "

@@ -10,22 +10,14 @@
 namespace cairn::s3 {
 namespace {
 
-std::string_view unquote(std::string_view tag) {
-  tag = http::trim(tag);
-  if (tag.size() >= 2 && tag.front() == '"' && tag.back() == '"') return tag.substr(1, tag.size() - 2);
-  return tag;  // clients send bare ETags, too
-}
-
 // `list`: "*" or ETags. Weak comparison ignores W/, which strong comparison never matches.
 bool matches(std::string_view list, std::string_view etag, bool weak) {
   if (http::trim(list) == "*") return true;
   while (!list.empty()) {
-    const size_t comma = list.find(',');
-    std::string_view item = http::trim(list.substr(0, comma));
-    list = comma == std::string_view::npos ? std::string_view() : list.substr(comma + 1);
+    std::string_view item = http::trim(http::take_item(list));
     const bool is_weak = item.starts_with("W/");
     if (is_weak) item.remove_prefix(2);
-    if ((weak || !is_weak) && unquote(item) == etag) return true;
+    if ((weak || !is_weak) && http::unquote(http::trim(item)) == etag) return true;
   }
   return false;
 }
@@ -68,7 +60,7 @@ S3Result<object::WriteConditions> write_conditions(const http::Headers& headers)
   const auto none = headers.get("if-none-match");
   const auto match = headers.get("if-match");
   if (none && match) return S3Error(Code::InvalidRequest, "If-Match and If-None-Match can't be used together.");
-  if (match) conditions.if_match = std::string(unquote(*match));
+  if (match) conditions.if_match = std::string(http::unquote(http::trim(*match)));
   if (!none) return conditions;
   if (http::trim(*none).empty()) return S3Error(Code::InvalidArgument, "If-None-Match must be * or a list of ETags.");
   conditions.if_none_match_any = http::trim(*none) == "*";
@@ -103,7 +95,7 @@ bool range_applies(const http::Headers& headers, std::string_view etag, int64_t 
   const auto condition = headers.get("if-range");
   if (!condition) return true;
   if (const auto since = http::parse_http_date(*condition)) return modified_unix_ns / 1'000'000'000 == *since;
-  return !condition->starts_with("W/") && unquote(*condition) == etag;
+  return !condition->starts_with("W/") && http::unquote(http::trim(*condition)) == etag;
 }
 
 }  // namespace cairn::s3

@@ -52,20 +52,15 @@ Task<S3Result<object::Removed>> remove_item(Call& call, const DeleteBody::Item& 
   co_return co_await remove_as_requester(call, {item.key, version}, std::move(conditions));
 }
 
-Task<void> delete_one(Batch& batch, size_t index) {
-  const DeleteBody::Item& item = batch.items[index];
-  DeleteOutcome& outcome = batch.outcomes[index];
-  outcome.key = item.key;
-  outcome.version_id = item.version_id.value_or("");
-  const auto removed = co_await remove_item(batch.call, item);
-  if (!removed) outcome.error = removed.error();
-  if (removed && removed->delete_marker) outcome.marker = removed->version;
-}
-
 Task<void> delete_next(Batch* batch) {
   while (batch->next < batch->items.size()) {
-    const size_t index = batch->next++;
-    co_await delete_one(*batch, index);
+    const DeleteBody::Item& item = batch->items[batch->next];
+    DeleteOutcome& outcome = batch->outcomes[batch->next++];
+    outcome.key = item.key;
+    outcome.version_id = item.version_id.value_or("");
+    const auto removed = co_await remove_item(batch->call, item);
+    if (!removed) outcome.error = removed.error();
+    if (removed && removed->delete_marker) outcome.marker = removed->version;
   }
 }
 

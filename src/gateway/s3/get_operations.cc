@@ -6,8 +6,8 @@
 #include "gateway/objects/download.h"
 #include "gateway/s3/config/documents.h"
 #include "gateway/s3/encryption.h"
+#include "gateway/s3/list_parameters.h"
 #include "gateway/s3/new_object.h"
-#include "gateway/s3/part_number.h"
 #include "gateway/s3/replication.h"
 #include "gateway/s3/selection.h"
 

@@ -1,10 +1,12 @@
 #include "gateway/s3/list_parameters.h"
 
-#include <charconv>
+#include <algorithm>
 
 #include "base/base64.h"
 #include "base/crc32c.h"
+#include "base/decimal.h"
 #include "gateway/s3/names.h"
+#include "gateway/s3/xml_request.h"
 
 namespace cairn::s3 {
 namespace {
@@ -44,22 +46,25 @@ std::string_view parameter(const QueryParameters& parameters, std::string_view n
 }
 
 bool has_parameter(const QueryParameters& parameters, std::string_view name) {
-  for (const auto& [key, value] : parameters) {
-    if (key == name) return true;
-  }
-  return false;
+  return std::ranges::any_of(parameters, [name](const auto& parameter) { return parameter.first == name; });
 }
 
 S3Result<size_t> parse_count(const QueryParameters& parameters, std::string_view name, size_t absent) {
   const std::string_view text = parameter(parameters, name);
   if (text.empty()) return absent;
-  int32_t value = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (problem != std::errc() || end != text.data() + text.size() || value < 0) {
+  const int32_t value = parse_decimal<int32_t>(text).value_or(-1);
+  if (value < 0) {
     return S3Error(Code::InvalidArgument,
                    "Argument " + std::string(name) + " must be an integer between 0 and 2147483647");
   }
   return std::min(static_cast<size_t>(value), kMaxListKeys);
+}
+
+S3Result<std::optional<uint32_t>> part_number_of(const QueryParameters& query) {
+  if (!has_parameter(query, "partNumber")) return std::optional<uint32_t>();
+  const auto number = parse_decimal<uint32_t>(parameter(query, "partNumber"));
+  if (number >= 1U && number <= kMaxPartNumber) return number;
+  return S3Error(Code::InvalidArgument, "Part number must be an integer between 1 and 10000, inclusive");
 }
 
 S3Result<bool> parse_encoding(const QueryParameters& parameters) {
@@ -135,12 +140,10 @@ S3Result<PartsView> parse_parts(const QueryParameters& parameters, std::string b
   TRY(view.max_parts, parse_count(parameters, "max-parts"));
   TRY(view.url_encoding, parse_encoding(parameters));
   const std::string_view after = parameter(parameters, "part-number-marker");
-  if (!after.empty()) {
-    const auto [end, problem] = std::from_chars(after.data(), after.data() + after.size(), view.after);
-    if (problem != std::errc() || end != after.data() + after.size()) {
-      return S3Error(Code::InvalidArgument, "Argument part-number-marker must be an integer between 0 and 2147483647");
-    }
-  }
+  const auto number = after.empty() ? 0U : parse_decimal<uint32_t>(after);
+  if (!number)
+    return S3Error(Code::InvalidArgument, "Argument part-number-marker must be an integer between 0 and 2147483647");
+  view.after = *number;
   return view;
 }
 

@@ -20,6 +20,8 @@ bool has_parameter(const QueryParameters& parameters, std::string_view name);
 // max-keys and the like: `absent` when missing or empty, at most 1,000 is served; InvalidArgument for what isn't a
 // number from 0 to 2^31-1.
 S3Result<size_t> parse_count(const QueryParameters& parameters, std::string_view name, size_t absent = kMaxListKeys);
+// The partNumber of UploadPart, GetObject and HeadObject: 1 to 10,000, or none if it is absent; else InvalidArgument.
+S3Result<std::optional<uint32_t>> part_number_of(const QueryParameters& query);
 // encoding-type: "url" or nothing; else InvalidArgument.
 S3Result<bool> parse_encoding(const QueryParameters& parameters);
 

@@ -181,11 +181,6 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
   co_return completion;
 }
 
-S3Error completion_error(const Error& error) {
-  if (error.code() == Errc::invalid_argument) return S3Error(Code::InvalidPart);
-  return to_s3_error(error);
-}
-
 struct Completing {
   Call& call;
   std::string upload_id;
@@ -200,10 +195,10 @@ Task<S3Result<std::string>> run_completion(Completing* work) {
   work->completion.version = &work->expected.version;
   const auto info = co_await call.store().complete_upload(call.bucket, call.key, work->upload_id,
                                                           std::move(work->completion), call.context());
-  if (!info) co_return completion_error(info.error());
+  if (!info) co_return info.code() == Errc::invalid_argument ? S3Error(Code::InvalidPart) : to_s3_error(info.error());
   CO_TRY(work->expected.confirm(call, *info));
   const std::string location = http::origin_of(call.request).append(call.request.path());
-  co_return render_complete_upload(location, call.bucket, call.key, info->etag, info->checksum, true);
+  co_return render_complete_upload(location, call.bucket, call.key, info->etag, info->checksum);
 }
 
 }  // namespace

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/decimal.h"
 #include "base/digest.h"
 #include "base/hex.h"
 #include "base/sha256.h"
@@ -33,23 +33,12 @@ bool is_sha256_hex(std::string_view text) {
   return from_hex(text, raw);
 }
 
-std::optional<uint64_t> decimal(std::string_view text) {
-  uint64_t value = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (problem != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  return value;
-}
-
 std::vector<std::string> announced_trailers(const http::Headers& headers) {
   std::vector<std::string> names;
   std::string_view list = headers.value("x-amz-trailer");
   while (!list.empty()) {
-    const size_t comma = list.find(',');
-    std::string name(http::trim(list.substr(0, comma)));
-    std::ranges::transform(name, name.begin(),
-                           [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
+    std::string name = http::to_lower(http::trim(http::take_item(list)));
     if (!name.empty()) names.push_back(std::move(name));
-    list = comma == std::string_view::npos ? std::string_view() : list.substr(comma + 1);
   }
   return names;
 }
@@ -83,7 +72,7 @@ S3Result<void> Payload::choose_coding(const Call& call) {
   if (streaming == kStreaming.end() && hash.starts_with("STREAMING-")) {
     return S3Error(Code::NotImplemented, "x-amz-content-sha256: " + hash + " is not supported.");
   }
-  const auto decoded = decimal(headers.value("x-amz-decoded-content-length"));
+  const auto decoded = parse_decimal(headers.value("x-amz-decoded-content-length"));
   if (!coded) {
     // A body in HTTP chunks is as long as the decoded length says, if anything says it.
     const auto sent = request_.content_length();
@@ -96,13 +85,11 @@ S3Result<void> Payload::choose_coding(const Call& call) {
           Code::InvalidRequest,
           "x-amz-trailer or x-amz-decoded-content-length is present, but the body is not declared as aws-chunked.");
     }
-    if (hash != kUnsigned) {
-      if (!is_sha256_hex(hash)) {
-        return S3Error(Code::InvalidArgument,
-                       "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-... or a valid sha256 value.");
-      }
-      expected_sha256_ = hash;
-    }
+    if (hash == kUnsigned) return {};
+    if (!is_sha256_hex(hash))
+      return S3Error(Code::InvalidArgument,
+                     "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-... or a valid sha256 value.");
+    expected_sha256_ = hash;
     return {};
   }
   if (!decoded) {
@@ -240,10 +227,8 @@ Task<void> Payload::hash(std::span<const std::byte> bytes) {
 Task<S3Result<std::string>> Payload::read_text(size_t limit) {
   if (size_ > limit) co_return Code::MaxMessageLengthExceeded;
   const auto text = co_await http::read_text(source(), limit);
-  if (!text) {
-    if (text.error().code() == Errc::too_large) co_return Code::MaxMessageLengthExceeded;
-    co_return from_source(text.error());
-  }
+  if (text.code() == Errc::too_large) co_return Code::MaxMessageLengthExceeded;
+  if (!text) co_return from_source(text.error());
   received_ += text->size();
   update_checks(std::as_bytes(std::span(*text)));
   if (md5_digest_) md5_digest_->update(std::as_bytes(std::span(*text)));

@@ -129,15 +129,12 @@ Answer answer_form(Call& call, const FormFields& fields, const object::ObjectInf
   call.response.set_header("Location", location);
   const std::string_view status = form_field(fields, "success_action_status");
   if (status != "201") co_return co_await send_nothing(call, status == "200" ? 200 : 204);
-  std::string body(kXmlDeclaration);
-  body += "<PostResponse>";
-  for (const auto& [name, text] :
-       {std::pair{"Location", location}, {"Bucket", call.bucket}, {"Key", call.key}, {"ETag", etag}}) {
-    body += fmt::format("<{}>", name);
-    append_xml_text(body, text);
-    body += fmt::format("</{}>", name);
-  }
-  co_return co_await send_xml(call, body + "</PostResponse>", 201);
+  XmlWriter xml("PostResponse", XmlWriter::Namespace::none);
+  xml.element("Location", location);
+  xml.element("Bucket", call.bucket);
+  xml.element("Key", call.key);
+  xml.element("ETag", etag);
+  co_return co_await send_xml(call, std::move(xml).finish(), 201);
 }
 
 Answer store_form(Call& call, http::FormData& form, const FormFields& fields, SizeLimits limits) {

@@ -1,7 +1,9 @@
 #include "gateway/s3/range.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/decimal.h"
+#include "gateway/http/headers.h"
 
 namespace cairn::s3 {
 namespace {
@@ -16,20 +18,12 @@ struct Spec {
 // None unless the text is all digits. Numbers beyond 64 bits are as good as the largest.
 std::optional<uint64_t> number(std::string_view text) {
   if (text.empty() || !std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; })) return std::nullopt;
-  uint64_t value = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return problem == std::errc() ? value : UINT64_MAX;
-}
-
-std::string_view trim_spaces(std::string_view text) {
-  while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-  while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-  return text;
+  return parse_decimal(text).value_or(UINT64_MAX);
 }
 
 // "5-9", "5-" or "-5"; none for anything else, "-" and "9-5" included.
 std::optional<Spec> parse_spec(std::string_view text) {
-  text = trim_spaces(text);
+  text = http::trim(text);
   const size_t dash = text.find('-');
   if (dash == std::string_view::npos) return std::nullopt;
   const std::string_view left = text.substr(0, dash);

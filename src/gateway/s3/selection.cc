@@ -116,15 +116,14 @@ S3Result<void> Selection::select_part(const object::ObjectInfo& info) {
   return S3Error(Code::InvalidRange, "The requested partnumber is not satisfiable");
 }
 
-void Selection::identify(http::ResponseWriter& response, const object::ObjectInfo& info) {
-  response.set_header("ETag", "\"" + etag_of(info) + "\"");
-  response.set_header("Last-Modified", http::format_http_date(info.modified_unix_ns / 1'000'000'000));
+void Selection::identify(http::ResponseWriter& response) const {
+  response.set_header("ETag", "\"" + etag_ + "\"");
+  response.set_header("Last-Modified", http::format_http_date(modified_unix_ns_ / 1'000'000'000));
 }
 
 void Selection::describe_not_modified(http::ResponseWriter& response, const QueryParameters& query) const {
   response.set_status(304);
-  response.set_header("ETag", "\"" + etag_ + "\"");
-  response.set_header("Last-Modified", http::format_http_date(modified_unix_ns_ / 1'000'000'000));
+  identify(response);
   // A cache renews its copy with these, so they are those of the 200 (RFC 9110 section 15.4.5).
   for (const Override& entry : kOverrides) {
     if (entry.header != "cache-control" && entry.header != "expires") continue;
@@ -153,7 +152,7 @@ void Selection::describe_checksum(http::ResponseWriter& response, const object::
 void Selection::describe(http::ResponseWriter& response, const object::ObjectInfo& info,
                          const QueryParameters& query) const {
   response.set_status(partial_ ? 206 : 200);
-  identify(response, info);
+  identify(response);
   response.set_header("Accept-Ranges", "bytes");
   set_attributes(response, info.attributes, query);
   if (partial_) {

@@ -39,12 +39,8 @@ class Selection final : public object::RangeChooser {
 
   // After choose(): of the object that was judged.
   uint64_t length() const { return range_.length; }
-  bool partial() const { return partial_; }
-  bool whole() const { return !partial_; }
   // Status and the headers that describe the selection: Content-Range, ETag, ...
   void describe(http::ResponseWriter& response, const object::ObjectInfo& info, const QueryParameters& query) const;
-  // Of 304 and 412, too.
-  static void identify(http::ResponseWriter& response, const object::ObjectInfo& info);
   // Status and headers of a 304.
   void describe_not_modified(http::ResponseWriter& response, const QueryParameters& query) const;
   // "bytes */10", of 416.
@@ -54,6 +50,7 @@ class Selection final : public object::RangeChooser {
  private:
   S3Result<void> select(const object::ObjectInfo& info);
   S3Result<void> select_part(const object::ObjectInfo& info);
+  void identify(http::ResponseWriter& response) const;
   void describe_checksum(http::ResponseWriter& response, const object::ObjectInfo& info) const;
 
   const http::Headers& headers_;

@@ -1,21 +1,23 @@
 #include "gateway/s3/sigv4.h"
 
-#include <algorithm>
-#include <charconv>
-
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
+#include <iterator>
+
+#include "base/decimal.h"
 #include "base/hex.h"
 #include "gateway/http/date.h"
+#include "gateway/http/headers.h"
 #include "gateway/s3/auth/sigv2.h"
+#include "gateway/s3/list_parameters.h"
 #include "gateway/s3/uri.h"
 
 namespace cairn::s3 {
 namespace {
 
 constexpr std::string_view kAlgorithm = remote::kSignatureAlgorithm;
-
-std::string hex(std::span<const std::byte> bytes) { return to_hex(bytes); }
 
 bool all_digits(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; });
@@ -32,12 +34,6 @@ std::vector<std::string> split(std::string_view text, char separator) {
   }
 }
 
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
 bool parse_signed_headers(std::string_view text, Authorization& out) {
   out.signed_headers = split(text, ';');
   return std::ranges::all_of(out.signed_headers,
@@ -46,11 +42,6 @@ bool parse_signed_headers(std::string_view text, Authorization& out) {
                                       std::ranges::none_of(name, [](char c) { return c >= 'A' && c <= 'Z'; });
                              }) &&
          std::ranges::is_sorted(out.signed_headers);
-}
-
-bool is_signature(std::string_view text) {
-  return text.size() == 64 &&
-         std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
 S3Error malformed_authorization(std::string_view what) {
@@ -81,7 +72,7 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
   bool headers = false;
   bool signature = false;
   for (const std::string& item : split(value, ',')) {
-    const std::string_view part = trim(item);
+    const std::string_view part = http::trim(item);
     const size_t equals = part.find('=');
     if (equals == std::string_view::npos)
       return malformed_authorization("expected Credential=, SignedHeaders= and Signature=");
@@ -92,7 +83,7 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
     } else if (name == "SignedHeaders") {
       headers = parse_signed_headers(content, out);
     } else if (name == "Signature") {
-      signature = is_signature(content);
+      signature = is_hex_digest(content);
       out.signature = content;
     }
   }
@@ -109,38 +100,32 @@ S3Result<Authorization> parse_header(const AuthRequest& request, std::string_vie
 }
 
 S3Result<Authorization> parse_presigned(const AuthRequest& request, const QueryParameters& parameters) {
-  const auto get = [&](std::string_view name) -> const std::string* {
-    for (const auto& [key, value] : parameters) {
-      if (key == name) return &value;
-    }
-    return nullptr;
-  };
+  const auto get = [&](std::string_view name) { return parameter(parameters, name); };
   Authorization out;
   out.presigned = true;
   for (const char* name : {"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders",
                            "X-Amz-Signature"}) {
-    if (get(name) == nullptr) {
+    if (!has_parameter(parameters, name)) {
       return bad_query(
           "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, "
           "X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.");
     }
   }
-  if (*get("X-Amz-Algorithm") != kAlgorithm) return bad_query("X-Amz-Algorithm only supports \"AWS4-HMAC-SHA256\"");
-  if (!parse_credential(*get("X-Amz-Credential"), out)) {
+  if (get("X-Amz-Algorithm") != kAlgorithm) return bad_query("X-Amz-Algorithm only supports \"AWS4-HMAC-SHA256\"");
+  if (!parse_credential(get("X-Amz-Credential"), out)) {
     return bad_query("X-Amz-Credential must read ACCESS_KEY/YYYYMMDD/REGION/s3/aws4_request");
   }
-  if (!parse_signed_headers(*get("X-Amz-SignedHeaders"), out)) {
+  if (!parse_signed_headers(get("X-Amz-SignedHeaders"), out)) {
     return bad_query("X-Amz-SignedHeaders must be a sorted list of lower-case names");
   }
-  const auto at = http::parse_basic_iso8601(*get("X-Amz-Date"));
+  const auto at = http::parse_basic_iso8601(get("X-Amz-Date"));
   if (!at) return bad_query("X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"");
-  out.timestamp = *get("X-Amz-Date");
+  out.timestamp = get("X-Amz-Date");
   out.signed_at_unix_s = *at;
   if (!out.timestamp.starts_with(out.date)) return bad_query("X-Amz-Credential's date differs from X-Amz-Date");
 
-  const std::string& expires = *get("X-Amz-Expires");
-  const auto [end, problem] = std::from_chars(expires.data(), expires.data() + expires.size(), out.expires_s);
-  if (problem != std::errc() || end != expires.data() + expires.size() || out.expires_s < 1) {
+  out.expires_s = parse_decimal<int64_t>(get("X-Amz-Expires")).value_or(0);
+  if (out.expires_s < 1) {
     return bad_query("X-Amz-Expires should be a number of seconds from 1 to 604800");
   }
   if (out.expires_s > kMaxExpirySeconds) {
@@ -148,11 +133,11 @@ S3Result<Authorization> parse_presigned(const AuthRequest& request, const QueryP
         "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be "
         "less than 604800 seconds");
   }
-  out.signature = *get("X-Amz-Signature");
-  if (!is_signature(out.signature)) return S3Error(Code::SignatureDoesNotMatch);
-  const std::string* hash = get("X-Amz-Content-Sha256");
-  const auto header_hash = request.header("x-amz-content-sha256");
-  out.payload_hash = hash != nullptr ? *hash : header_hash ? std::string(*header_hash) : "UNSIGNED-PAYLOAD";
+  out.signature = get("X-Amz-Signature");
+  if (!is_hex_digest(out.signature)) return S3Error(Code::SignatureDoesNotMatch);
+  out.payload_hash = has_parameter(parameters, "X-Amz-Content-Sha256")
+                         ? get("X-Amz-Content-Sha256")
+                         : request.header("x-amz-content-sha256").value_or("UNSIGNED-PAYLOAD");
   return out;
 }
 
@@ -189,10 +174,7 @@ std::string canonical_request(const Authorization& authorization, const AuthRequ
     out.append("\n");
   }
   out.append("\n");
-  for (size_t i = 0; i < authorization.signed_headers.size(); ++i) {
-    if (i > 0) out.push_back(';');
-    out.append(authorization.signed_headers[i]);
-  }
+  fmt::format_to(std::back_inserter(out), "{}", fmt::join(authorization.signed_headers, ";"));
   out.append("\n").append(authorization.payload_hash);
   return out;
 }
@@ -227,6 +209,11 @@ S3Result<void> check_signed_headers(const Authorization& authorization, const Au
 
 }  // namespace
 
+bool is_hex_digest(std::string_view text) {
+  return text.size() == 64 &&
+         std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
 // "access/20130524/us-east-1/s3/aws4_request"; the access key may itself hold slashes.
 bool parse_credential(std::string_view text, Authorization& out) {
   std::vector<std::string> parts = split(text, '/');
@@ -259,9 +246,7 @@ S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& re
   std::optional<QueryParameters> storage;
   const QueryParameters* const parameters = request.parameters(storage);
   if (parameters == nullptr) return S3Error(Code::InvalidURI, "The query string is not well-formed.");
-  const bool presigned = std::ranges::any_of(*parameters, [](const auto& parameter) {
-    return parameter.first == "X-Amz-Algorithm" || parameter.first == "X-Amz-Signature";
-  });
+  const bool presigned = has_parameter(*parameters, "X-Amz-Algorithm") || has_parameter(*parameters, "X-Amz-Signature");
   const auto header = request.header("authorization");
   if (header && presigned) {
     return S3Error(Code::InvalidArgument,
@@ -272,8 +257,7 @@ S3Result<std::optional<Authorization>> parse_authorization(const AuthRequest& re
     TRY(auto authorization, parse_presigned(request, *parameters));
     return std::optional(std::move(authorization));
   }
-  const auto is_version_2 = [](const auto& parameter) { return parameter.first == "AWSAccessKeyId"; };
-  if (header ? header->starts_with("AWS ") : std::ranges::any_of(*parameters, is_version_2)) {
+  if (header ? header->starts_with("AWS ") : has_parameter(*parameters, "AWSAccessKeyId")) {
     TRY(auto authorization, parse_version_2(request, *parameters));
     return std::optional(std::move(authorization));
   }
@@ -317,17 +301,17 @@ S3Result<void> verify(const Sha256& key, const Authorization& authorization, con
 
 std::string ChunkSigner::sign(std::string_view algorithm, std::string_view hashes) {
   previous_ =
-      hex(hmac_sha256(key_, fmt::format("{}\n{}\n{}\n{}\n{}", algorithm, timestamp_, scope_, previous_, hashes)));
+      to_hex(hmac_sha256(key_, fmt::format("{}\n{}\n{}\n{}\n{}", algorithm, timestamp_, scope_, previous_, hashes)));
   return previous_;
 }
 
 std::string ChunkSigner::sign_chunk(std::string_view data_sha256_hex) {
-  static const std::string empty = hex(sha256(""));
+  static const std::string empty = to_hex(sha256(""));
   return sign("AWS4-HMAC-SHA256-PAYLOAD", fmt::format("{}\n{}", empty, data_sha256_hex));
 }
 
 std::string ChunkSigner::sign_trailer(std::string_view lines) {
-  return sign("AWS4-HMAC-SHA256-TRAILER", hex(sha256(lines)));
+  return sign("AWS4-HMAC-SHA256-TRAILER", to_hex(sha256(lines)));
 }
 
 }  // namespace cairn::s3

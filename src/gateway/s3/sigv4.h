@@ -55,6 +55,9 @@ struct Authorization {
   std::string scope() const;
 };
 
+// 64 lower-case digits: a signature, or the hash of a payload.
+bool is_hex_digest(std::string_view text);
+
 // "ACCESS_KEY/YYYYMMDD/REGION/s3/aws4_request", or the same for the service "sts". False: it is malformed.
 bool parse_credential(std::string_view text, Authorization& out);
 

@@ -1,14 +1,14 @@
 #include "gateway/s3/uri.h"
 
+#include "gateway/http/headers.h"
+
 namespace cairn::s3 {
 
 std::optional<QueryParameters> parse_query(std::string_view query) {
   QueryParameters parameters;
   if (!query.empty()) parameters.reserve(8);  // enough for a presigned URL
   while (!query.empty()) {
-    const size_t end = query.find('&');
-    const std::string_view item = query.substr(0, end);
-    query = end == std::string_view::npos ? std::string_view() : query.substr(end + 1);
+    const std::string_view item = http::take_item(query, '&');
     if (item.empty()) continue;
     const size_t equals = item.find('=');
     auto name = uri_decode(item.substr(0, equals), true);

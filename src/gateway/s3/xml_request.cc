@@ -1,10 +1,13 @@
 #include "gateway/s3/xml_request.h"
 
-#include <algorithm>
-#include <charconv>
 #include <pugixml.hpp>
 
+#include <algorithm>
+#include <charconv>
+
+#include "base/decimal.h"
 #include "base/utf8.h"
+#include "gateway/http/headers.h"
 #include "gateway/s3/config/documents.h"
 
 namespace cairn::s3 {
@@ -103,11 +106,6 @@ S3Result<std::string> text_of(const pugi::xml_node& node) {
   return text;
 }
 
-std::string without_quotes(std::string_view etag) {
-  if (etag.size() >= 2 && etag.front() == '"' && etag.back() == '"') etag = etag.substr(1, etag.size() - 2);
-  return std::string(etag);
-}
-
 S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
   DeleteBody::Item item;
   bool has_key = false;
@@ -122,7 +120,7 @@ S3Result<DeleteBody::Item> parse_item(const pugi::xml_node& object) {
     } else if (name == "VersionId") {
       item.version_id = std::move(text);
     } else if (name == "ETag") {
-      item.etag = without_quotes(text);
+      item.etag = http::unquote(text);
     } else if (name == "Size" && !item.size) {
       item.size = std::move(text);
     } else if (name == "LastModifiedTime" && !item.modified) {
@@ -142,14 +140,14 @@ S3Result<CompletedPart> parse_part(const pugi::xml_node& node) {
     const std::string_view name = local_name(child);
     TRY(auto text, text_of(child));
     if (name == "PartNumber") {
-      const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), part.number);
-      if (problem != std::errc() || end != text.data() + text.size())
-        return malformed_xml("<PartNumber> is not a number");
+      const auto number = parse_decimal<uint32_t>(text);
+      if (!number) return malformed_xml("<PartNumber> is not a number");
+      part.number = *number;
       if (part.number < 1 || part.number > kMaxPartNumber) {
         return S3Error(Code::InvalidArgument, "Part number must be an integer between 1 and 10000, inclusive");
       }
     } else if (name == "ETag") {
-      part.etag = without_quotes(text);
+      part.etag = http::unquote(text);
     } else if (name.starts_with("Checksum")) {
       if (const auto kind = checksum_by_name(name.substr(8))) part.checksum.emplace(*kind, std::move(text));
     }

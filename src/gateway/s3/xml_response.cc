@@ -16,20 +16,11 @@ std::string format_last_modified(int64_t unix_ns) { return http::format_iso8601_
 std::string quoted(std::string_view etag) { return fmt::format("\"{}\"", etag); }
 
 // Keys and what is derived from them, in the encoding that the client asked for.
-class NameEncoder {
- public:
-  explicit NameEncoder(bool url) : url_(url) {}
-  std::string operator()(std::string_view name) const { return url_ ? uri_encode(name, true) : std::string(name); }
+struct NameEncoder {
+  bool is_url;
 
- private:
-  bool url_;
+  std::string operator()(std::string_view name) const { return is_url ? uri_encode(name, true) : std::string(name); }
 };
-
-void write_checksum(XmlWriter& xml, const std::optional<object::Checksum>& checksum) {
-  if (!checksum) return;
-  xml.element("Checksum" + checksum->algorithm, checksum->value);
-  xml.element("ChecksumType", checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
-}
 
 void write_object(XmlWriter& xml, const ListView& view, const object::ObjectInfo& info, const NameEncoder& name,
                   bool as_version) {
@@ -64,22 +55,24 @@ void write_prefixes(XmlWriter& xml, const std::vector<std::string>& prefixes, co
   }
 }
 
-void write_position_v1(XmlWriter& xml, const ListView& view, const object::ListResult& result,
-                       const NameEncoder& name) {
-  xml.element("Marker", name(view.marker));
-  // Clients without a delimiter go on from the last key; with one, the last entry may be a prefix.
-  if (result.truncated) xml.element("NextMarker", name(result.next));
-}
-
-void write_position_v2(XmlWriter& xml, const ListView& view, const object::ListResult& result,
-                       const NameEncoder& name) {
-  xml.element("KeyCount", static_cast<uint64_t>(result.objects.size() + result.common_prefixes.size()));
-  if (!view.continuation_token.empty()) xml.element("ContinuationToken", view.continuation_token);
-  if (!view.start_after.empty()) xml.element("StartAfter", name(view.start_after));
-  if (result.truncated) xml.element("NextContinuationToken", view.next_token);
+std::string finish_listing(XmlWriter xml, const ListView& view, const object::ListResult& result, bool as_versions) {
+  const NameEncoder name{view.url_encoding};
+  xml.element("MaxKeys", static_cast<uint64_t>(view.query.max_keys));
+  if (!view.query.delimiter.empty()) xml.element("Delimiter", name(view.query.delimiter));
+  xml.element("IsTruncated", result.truncated);
+  for (const auto& info : result.objects) write_object(xml, view, info, name, as_versions);
+  write_prefixes(xml, result.common_prefixes, name);
+  if (view.url_encoding) xml.element("EncodingType", "url");
+  return std::move(xml).finish();
 }
 
 }  // namespace
+
+void write_checksum(XmlWriter& xml, const std::optional<object::Checksum>& checksum) {
+  if (!checksum) return;
+  xml.element("Checksum" + checksum->algorithm, checksum->value);
+  xml.element("ChecksumType", checksum->full_object ? "FULL_OBJECT" : "COMPOSITE");
+}
 
 void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner, const DisplayNames& names) {
   const auto name = names.find(owner);
@@ -91,21 +84,13 @@ void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner, c
 
 std::string render_error(const S3Error& error, std::string_view resource, std::string_view request_id,
                          std::string_view host_id) {
-  // Errors have no namespace.
-  std::string out(kXmlDeclaration);
-  const auto add = [&](std::string_view name, std::string_view text) {
-    out.append("<").append(name).append(">");
-    append_xml_text(out, text);
-    out.append("</").append(name).append(">");
-  };
-  out.append("<Error>");
-  add("Code", error.name());
-  add("Message", error.message());
-  add("Resource", resource);
-  add("RequestId", request_id);
-  add("HostId", host_id);
-  out.append("</Error>");
-  return out;
+  XmlWriter xml("Error", XmlWriter::Namespace::none);
+  xml.element("Code", error.name());
+  xml.element("Message", error.message());
+  xml.element("Resource", resource);
+  xml.element("RequestId", request_id);
+  xml.element("HostId", host_id);
+  return std::move(xml).finish();
 }
 
 std::string render_buckets(const BucketsView& view) {
@@ -126,34 +111,31 @@ std::string render_buckets(const BucketsView& view) {
 
 std::string render_location(std::string_view region) {
   // us-east-1 is told as an empty constraint, which is what clients of that region expect.
-  std::string out(kXmlDeclaration);
-  out.append("<LocationConstraint xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
-  if (region != "us-east-1") append_xml_text(out, region);
-  out.append("</LocationConstraint>");
-  return out;
+  XmlWriter xml("LocationConstraint");
+  if (region != "us-east-1") xml.raw(xml_text(region));
+  return std::move(xml).finish();
 }
 
 std::string render_list(const ListView& view, const object::ListResult& result) {
-  const NameEncoder name(view.url_encoding);
+  const NameEncoder name{view.url_encoding};
   XmlWriter xml("ListBucketResult");
   xml.element("Name", view.bucket);
   xml.element("Prefix", name(view.query.prefix));
   if (view.version == 1) {
-    write_position_v1(xml, view, result, name);
+    xml.element("Marker", name(view.marker));
+    // Clients without a delimiter go on from the last key; with one, the last entry may be a prefix.
+    if (result.truncated) xml.element("NextMarker", name(result.next));
   } else {
-    write_position_v2(xml, view, result, name);
+    xml.element("KeyCount", static_cast<uint64_t>(result.objects.size() + result.common_prefixes.size()));
+    if (!view.continuation_token.empty()) xml.element("ContinuationToken", view.continuation_token);
+    if (!view.start_after.empty()) xml.element("StartAfter", name(view.start_after));
+    if (result.truncated) xml.element("NextContinuationToken", view.next_token);
   }
-  xml.element("MaxKeys", static_cast<uint64_t>(view.query.max_keys));
-  if (!view.query.delimiter.empty()) xml.element("Delimiter", name(view.query.delimiter));
-  xml.element("IsTruncated", result.truncated);
-  for (const auto& info : result.objects) write_object(xml, view, info, name, false);
-  write_prefixes(xml, result.common_prefixes, name);
-  if (view.url_encoding) xml.element("EncodingType", "url");
-  return std::move(xml).finish();
+  return finish_listing(std::move(xml), view, result, /*as_versions=*/false);
 }
 
 std::string render_versions(const ListView& view, const object::ListResult& result) {
-  const NameEncoder name(view.url_encoding);
+  const NameEncoder name{view.url_encoding};
   XmlWriter xml("ListVersionsResult");
   xml.element("Name", view.bucket);
   xml.element("Prefix", name(view.query.prefix));
@@ -163,13 +145,7 @@ std::string render_versions(const ListView& view, const object::ListResult& resu
     xml.element("NextKeyMarker", name(result.next));
     xml.element("NextVersionIdMarker", object::format_version(result.next_version));
   }
-  xml.element("MaxKeys", static_cast<uint64_t>(view.query.max_keys));
-  if (!view.query.delimiter.empty()) xml.element("Delimiter", name(view.query.delimiter));
-  xml.element("IsTruncated", result.truncated);
-  for (const auto& info : result.objects) write_object(xml, view, info, name, true);
-  write_prefixes(xml, result.common_prefixes, name);
-  if (view.url_encoding) xml.element("EncodingType", "url");
-  return std::move(xml).finish();
+  return finish_listing(std::move(xml), view, result, /*as_versions=*/true);
 }
 
 std::string render_initiate_upload(std::string_view bucket, std::string_view key, std::string_view upload_id) {
@@ -181,16 +157,14 @@ std::string render_initiate_upload(std::string_view bucket, std::string_view key
 }
 
 std::string render_complete_upload(std::string_view location, std::string_view bucket, std::string_view key,
-                                   std::string_view etag, const std::optional<object::Checksum>& checksum,
-                                   bool declaration) {
+                                   std::string_view etag, const std::optional<object::Checksum>& checksum) {
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.element("Location", location);
   xml.element("Bucket", bucket);
   xml.element("Key", key);
   xml.element("ETag", s3::quoted(etag));
   write_checksum(xml, checksum);
-  std::string out = std::move(xml).finish();
-  return declaration ? out : out.substr(kXmlDeclaration.size());
+  return std::move(xml).finish();
 }
 
 std::string render_copy(std::string_view root, std::string_view etag, int64_t modified_unix_ns,
@@ -203,7 +177,7 @@ std::string render_copy(std::string_view root, std::string_view etag, int64_t mo
 }
 
 std::string render_parts(const PartsView& view, const object::ObjectStore::PartList& parts) {
-  const NameEncoder name(view.url_encoding);
+  const NameEncoder name{view.url_encoding};
   XmlWriter xml("ListPartsResult");
   xml.element("Bucket", view.bucket);
   xml.element("Key", name(view.key));
@@ -231,7 +205,7 @@ std::string render_parts(const PartsView& view, const object::ObjectStore::PartL
 }
 
 std::string render_uploads(const UploadsView& view, const object::ObjectStore::UploadList& uploads) {
-  const NameEncoder name(view.url_encoding);
+  const NameEncoder name{view.url_encoding};
   XmlWriter xml("ListMultipartUploadsResult");
   xml.element("Bucket", view.bucket);
   xml.element("KeyMarker", name(view.query.key_marker));

@@ -21,6 +21,7 @@ using DisplayNames = std::map<std::string, std::string, std::less<>>;
 class XmlWriter;
 // <ID> and <DisplayName>, within <tag> unless that is empty.
 void write_owner(XmlWriter& xml, std::string_view tag, std::string_view owner, const DisplayNames& names);
+void write_checksum(XmlWriter& xml, const std::optional<object::Checksum>& checksum);
 
 struct BucketsView {
   std::string owner{};
@@ -51,11 +52,8 @@ std::string render_list(const ListView& view, const object::ListResult& result);
 std::string render_versions(const ListView& view, const object::ListResult& result);
 
 std::string render_initiate_upload(std::string_view bucket, std::string_view key, std::string_view upload_id);
-// Without the XML declaration when `declaration` is false: it was sent ahead, with blanks, to keep the connection
-// alive.
 std::string render_complete_upload(std::string_view location, std::string_view bucket, std::string_view key,
-                                   std::string_view etag, const std::optional<object::Checksum>& checksum,
-                                   bool declaration);
+                                   std::string_view etag, const std::optional<object::Checksum>& checksum);
 // `root`: "CopyObjectResult" or "CopyPartResult".
 std::string render_copy(std::string_view root, std::string_view etag, int64_t modified_unix_ns,
                         const std::optional<object::Checksum>& checksum);

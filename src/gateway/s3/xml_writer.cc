@@ -46,8 +46,15 @@ void append_xml_text(std::string& out, std::string_view text) {
   }
 }
 
-XmlWriter::XmlWriter(std::string_view root) : out_("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n") {
-  out_.append("<").append(root).append(" xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+std::string xml_text(std::string_view text) {
+  std::string out;
+  append_xml_text(out, text);
+  return out;
+}
+
+XmlWriter::XmlWriter(std::string_view root, Namespace space) : out_("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n") {
+  out_.append("<").append(root).append(space == Namespace::s3 ? " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">"
+                                                              : ">");
   open_.emplace_back(root);
 }
 

@@ -10,8 +10,10 @@ namespace cairn::s3 {
 
 class XmlWriter {
  public:
-  // Starts the document with its root element in S3's namespace.
-  explicit XmlWriter(std::string_view root);
+  enum class Namespace : uint8_t { s3, none };
+
+  // Starts the document with its root element.
+  explicit XmlWriter(std::string_view root, Namespace space = Namespace::s3);
 
   void open(std::string_view name);
   void close();
@@ -35,5 +37,6 @@ class XmlWriter {
 
 // Appends `text` with &, <, >, quotes and carriage returns escaped, and with what XML can't carry replaced.
 void append_xml_text(std::string& out, std::string_view text);
+std::string xml_text(std::string_view text);
 
 }  // namespace cairn::s3

@@ -30,12 +30,6 @@ Outcome<std::string_view> listing_type(const Call& call, bool only_json) {
   return *type;
 }
 
-std::string xml_text_of(std::string_view text) {
-  std::string out;
-  s3::append_xml_text(out, text);
-  return out;
-}
-
 std::string render_json_listing(const std::vector<ListingEntry>& entries) {
   std::string out = "[";
   for (const ListingEntry& entry : entries) {
@@ -52,16 +46,16 @@ std::string render_json_listing(const std::vector<ListingEntry>& entries) {
 
 std::string render_xml_listing(std::string_view kind, std::string_view name, const std::vector<ListingEntry>& entries) {
   const std::string_view item = kind == "account" ? "container" : "object";
-  std::string out = fmt::format("{}<{} name=\"{}\">", s3::kXmlDeclaration, kind, xml_text_of(name));
+  std::string out = fmt::format("{}<{} name=\"{}\">", s3::kXmlDeclaration, kind, s3::xml_text(name));
   const auto to = std::back_inserter(out);
   for (const ListingEntry& entry : entries) {
     if (entry.fields.empty()) {
-      fmt::format_to(to, R"(<subdir name="{0}"><name>{0}</name></subdir>)", xml_text_of(entry.name));
+      fmt::format_to(to, R"(<subdir name="{0}"><name>{0}</name></subdir>)", s3::xml_text(entry.name));
       continue;
     }
-    fmt::format_to(to, "<{}><name>{}</name>", item, xml_text_of(entry.name));
+    fmt::format_to(to, "<{}><name>{}</name>", item, s3::xml_text(entry.name));
     for (const auto& field : entry.fields) {
-      if (field.in_xml) fmt::format_to(to, "<{0}>{1}</{0}>", field.name, xml_text_of(field.value));
+      if (field.in_xml) fmt::format_to(to, "<{0}>{1}</{0}>", field.name, s3::xml_text(field.value));
     }
     fmt::format_to(to, "</{}>", item);
   }

@@ -19,21 +19,15 @@ std::string web_setting(const Call& call, std::string_view name) {
       value_of(call.bucket->config.container_headers, fmt::format("x-container-meta-web-{}", name).c_str()));
 }
 
-std::string html_text(std::string_view text) {
-  std::string out;
-  s3::append_xml_text(out, text);
-  return out;
-}
-
 std::string render_web_listing(const Call& call, const std::vector<ListingEntry>& entries) {
-  const std::string title = "Listing of " + html_text(call.path);
+  const std::string title = "Listing of " + s3::xml_text(call.path);
   std::string page = fmt::format("<!DOCTYPE html>\n<html>\n<head>\n<title>{}</title>\n", title);
   if (std::string css = web_setting(call, "listings-css"); !css.empty()) {
     if (!css.starts_with('/') && !css.starts_with("http://") && !css.starts_with("https://")) {
       css = s3::uri_encode(css, true);
       for (auto depth = std::ranges::count(call.object, '/'); depth > 0; --depth) css.insert(0, "../");
     }
-    page += fmt::format("<link rel=\"stylesheet\" type=\"text/css\" href=\"{}\" />\n", html_text(css));
+    page += fmt::format("<link rel=\"stylesheet\" type=\"text/css\" href=\"{}\" />\n", s3::xml_text(css));
   }
   page += fmt::format(
       "</head>\n<body>\n<h1 id=\"title\">{}</h1>\n<table "
@@ -48,7 +42,7 @@ std::string render_web_listing(const Call& call, const std::vector<ListingEntry>
       return found == entry.fields.end() ? std::string() : found->value;
     };
     page += fmt::format("<tr><td><a href=\"{}\">{}</a></td><td>{}</td><td>{}</td></tr>\n", s3::uri_encode(name, true),
-                        html_text(name), field("bytes"), field("last_modified").substr(0, 19));
+                        s3::xml_text(name), field("bytes"), field("last_modified").substr(0, 19));
   }
   return page + "</table>\n</body>\n</html>\n";
 }

@@ -41,12 +41,6 @@ S3Result<SessionGrant> read_session_request(const Call& call) {
   return grant;
 }
 
-std::string escaped_xml(std::string_view text) {
-  std::string out;
-  append_xml_text(out, text);
-  return out;
-}
-
 std::string render_credentials(const Call& call, const SessionGrant& grant, std::string_view key,
                                std::string_view more) {
   const TemporaryCredentials credentials = issue_credentials(grant, key);
@@ -58,7 +52,7 @@ std::string render_credentials(const Call& call, const SessionGrant& grant, std:
       "<ResponseMetadata><RequestId>{7}</RequestId></ResponseMetadata></{8}Response>",
       kStsNamespace, grant.access_key, credentials.secret, credentials.token,
       http::format_iso8601_ms(grant.expires_unix_s * 1'000'000'000), grant.user,
-      escaped_xml(parameter(call.query, "RoleSessionName")), call.request_id, parameter(call.query, "Action"), more);
+      xml_text(parameter(call.query, "RoleSessionName")), call.request_id, parameter(call.query, "Action"), more);
 }
 
 }  // namespace
@@ -127,8 +121,7 @@ std::string render_sts_error(const S3Error& error, std::string_view request_id) 
   return fmt::format(
       "<ErrorResponse xmlns=\"{}\"><Error><Type>{}</Type><Code>{}</Code><Message>{}</Message></Error>"
       "<RequestId>{}</RequestId></ErrorResponse>",
-      kStsNamespace, error.status() < 500 ? "Sender" : "Receiver", error.name(), escaped_xml(error.message()),
-      request_id);
+      kStsNamespace, error.status() < 500 ? "Sender" : "Receiver", error.name(), xml_text(error.message()), request_id);
 }
 
 }  // namespace cairn::s3

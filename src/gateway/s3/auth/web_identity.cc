@@ -1,5 +1,7 @@
 #include "gateway/s3/auth/web_identity.h"
 
+#include <fmt/format.h>
+
 #include <string>
 #include <utility>
 
@@ -33,13 +35,10 @@ Task<Result<oidc::Admission>> admit_web_identity(Call& call, const oidc::Token& 
 }
 
 std::string web_identity_xml(const oidc::Token& token, std::string_view audience) {
-  std::string xml = "<SubjectFromWebIdentityToken>";
-  append_xml_text(xml, token.subject);
-  xml += "</SubjectFromWebIdentityToken><Provider>";
-  append_xml_text(xml, token.issuer);
-  xml += "</Provider><Audience>";
-  append_xml_text(xml, audience);
-  return xml + "</Audience>";
+  return fmt::format(
+      "<SubjectFromWebIdentityToken>{}</SubjectFromWebIdentityToken><Provider>{}</Provider>"
+      "<Audience>{}</Audience>",
+      xml_text(token.subject), xml_text(token.issuer), xml_text(audience));
 }
 
 }  // namespace

@@ -56,8 +56,7 @@ S3Result<Grants> grants_of_headers(const http::Headers& headers) {
       return S3Error(Code::InvalidArgument, fmt::format("The header {} names no permission.", name));
     for (const auto item : std::views::split(value, ',')) {
       const std::string_view entry(item);
-      std::string_view who = http::trim(entry.substr(entry.find('=') + 1));
-      if (who.size() >= 2 && who.starts_with('"') && who.ends_with('"')) who = who.substr(1, who.size() - 2);
+      const std::string_view who = http::unquote(http::trim(entry.substr(entry.find('=') + 1)));
       TRY(grants.emplace_back(),
           requested_grant(http::to_lower(http::trim(entry.substr(0, entry.find('=')))), who, known->permission));
     }

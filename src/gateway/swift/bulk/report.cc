@@ -22,9 +22,7 @@ std::string render_xml_report(std::string_view root, const Summary& summary,
   for (const auto& [name, value] : summary.items()) {
     std::string tag = http::to_lower(name);
     std::ranges::replace(tag, ' ', '_');
-    out += fmt::format("<{}>", tag);
-    s3::append_xml_text(out, text_of_member(value));
-    out += fmt::format("</{}>\n", tag);
+    out += fmt::format("<{0}>{1}</{0}>\n", tag, s3::xml_text(text_of_member(value)));
   }
   out += "<errors>\n";
   for (const auto& [path, status] : errors)

@@ -89,9 +89,4 @@ std::string guess_content_type(std::string_view name) {
 
 std::string decoded_header(std::string_view value) { return s3::uri_decode(value, false).value_or(std::string(value)); }
 
-std::string without_quotes(std::string_view etag) {
-  return std::string(etag.size() >= 2 && etag.starts_with('"') && etag.ends_with('"') ? etag.substr(1, etag.size() - 2)
-                                                                                      : etag);
-}
-
 }  // namespace cairn::swift

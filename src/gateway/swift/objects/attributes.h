@@ -16,6 +16,5 @@ Outcome<void> read_attributes(const Call& call, const http::Headers& headers, ob
 std::string guess_content_type(std::string_view name);
 // A header's value with its percent-encoding undone, if it has a valid one.
 std::string decoded_header(std::string_view value);
-std::string without_quotes(std::string_view etag);
 
 }  // namespace cairn::swift

@@ -105,9 +105,10 @@ Answer copy_object(Call& call) {
 
   CO_TRY(object::BucketPtr to_bucket,
          co_await find_container(call, to.account, to.container, access::Action::put_object));
-  NewObject object{std::move(to_bucket),
-                   to.key,
-                   {.etag = without_quotes(call.headers().value("etag")), .event = object::EventKind::copy}};
+  NewObject object{
+      std::move(to_bucket),
+      to.key,
+      {.etag = std::string(http::unquote(call.headers().value("etag"))), .event = object::EventKind::copy}};
   object.commit.conditions.if_none_match_any = call.headers().value("if-none-match") == "*";
   objects::guard_self_copy(source.path, object.bucket->info.name, object.key, object.commit.conditions);
   object::Attributes& attributes = object.commit.attributes;

@@ -49,7 +49,7 @@ Outcome<AskedSegment> read_asked_segment(const json& item) {
   auto path = objects::split_object_path(text("path"));
   if (!path) return Failure{400, "path does not refer to an object. Path must be of the form /container/object."};
   std::tie(asked.segment.container, asked.segment.key) = *std::move(path);
-  asked.segment.etag = without_quotes(text("etag"));
+  asked.segment.etag = std::string(http::unquote(text("etag")));
   asked.range = text("range");
   if (const json size = item.value("size_bytes", json()); !size.is_null()) {
     asked.size = parse_decimal(size.is_string() ? text("size_bytes") : size.dump());

@@ -25,7 +25,7 @@ Outcome<Link> symlink_of_headers(const Call& call) {
   if (!path) return Failure{412, "X-Symlink-Target header must be of the form <container name>/<object name>"};
   Link link{.kind = Link::Kind::symlink,
             .target = path->first + "/" + path->second,
-            .etag = without_quotes(call.headers().value("x-symlink-target-etag"))};
+            .etag = std::string(http::unquote(call.headers().value("x-symlink-target-etag")))};
   if (const auto account = call.headers().get("x-symlink-target-account")) {
     const auto user = user_of_account(decoded_header(*account));
     if (!user || user->empty() || user->contains('/'))
@@ -113,7 +113,7 @@ Answer put_object(Call& call) {
   if (call.request.head().framing == http::RequestHead::Framing::none && !call.headers().has("content-length")) {
     co_return Failure{411, "Missing Content-Length header."};
   }
-  NewObject object{call.bucket, call.object, {.etag = without_quotes(call.headers().value("etag"))}};
+  NewObject object{call.bucket, call.object, {.etag = std::string(http::unquote(call.headers().value("etag")))}};
   CO_TRY(object.commit.conditions, conditions_of_write(call.headers()));
   CO_TRY(read_attributes(call, call.headers(), object.commit.attributes));
   CO_TRY(const object::ObjectInfo info, co_await write_body(call, std::move(object)));
