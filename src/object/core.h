@@ -54,6 +54,8 @@ struct Base {
     if (cancel.cancelled()) co_return Error(cancel.reason());
     co_return Result<void>{};
   }
+  // The epoch with which any group last lost data; 0 if none has.
+  uint64_t latest_loss() const;
   // The next multiple of `period`. Periodic work that sleeps until then wakes an idle reactor once for all of it.
   Time next_tick(Duration period) const { return Time{(loop.now().ns / period.ns + 1) * period.ns}; }
 };

@@ -123,7 +123,6 @@ class Directory {
   Task<Result<User>> store_edit(std::string name, std::function<Result<void>(User&)> edit, CallContext context);
   // Null: there is no such record. Valid until the next suspension.
   Task<Result<Cached*>> read(std::string key, CallContext context);
-  Task<Result<std::vector<std::string>>> read_all(std::string_view prefix, CallContext context);
   // False: the record isn't `before` any more. The caller waits for the caches.
   Task<Result<bool>> swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
                           CallContext context);

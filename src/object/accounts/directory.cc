@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "client/pagers.h"
 #include "control/cluster_map.h"
 #include "object/commits/commit.h"
 #include "object/keys.h"
@@ -203,15 +202,6 @@ Task<Result<Directory::Cached*>> Directory::read(std::string key, CallContext co
   co_return &entry;
 }
 
-Task<Result<std::vector<std::string>>> Directory::read_all(std::string_view prefix, CallContext context) {
-  std::vector<std::string> values;
-  for (client::KeyPager pages(core_.client, core_.client.system_group(), keys::starting_with(prefix)); pages.more();) {
-    CO_TRY(auto items, co_await pages.next(core_.call(context)));
-    for (kv::KeyValue& item : items) values.push_back(std::move(item.value));
-  }
-  co_return values;
-}
-
 Task<Result<bool>> Directory::swap(std::string key, std::optional<std::string> before, std::optional<std::string> after,
                                    CallContext context) {
   Commit commit;
@@ -295,10 +285,10 @@ bool Directory::is_active(const User& user) const {
 }
 
 Task<Result<std::vector<User>>> Directory::list_users(CallContext context) {
-  CO_TRY(const auto values, co_await read_all(keys::kUsers, context));
+  CO_TRY(const auto items, co_await identity::scan_records(core_.client, keys::kUsers, core_.call(context)));
   std::vector<User> users;
-  for (const std::string& bytes : values) {
-    CO_TRY(users.emplace_back(), decode_user(bytes));
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(users.emplace_back(), decode_user(item.value));
     if (users.size() % kUsersPerTurn == 0) co_await core_.loop.yield();
   }
   if (std::ranges::count(users, access::kAdministrator, &User::name) == 0) users.push_back(*decode_user(""));
@@ -377,10 +367,10 @@ Task<Result<Secret>> Directory::find_webhook(std::string name, CallContext conte
 }
 
 Task<Result<std::vector<Secret>>> Directory::list_webhooks(CallContext context) {
-  CO_TRY(const auto values, co_await read_all(keys::kWebhooks, context));
+  CO_TRY(const auto items, co_await identity::scan_records(core_.client, keys::kWebhooks, core_.call(context)));
   std::vector<Secret> secrets;
-  for (const std::string& bytes : values) {
-    CO_TRY(secrets.emplace_back(), decode_secret(bytes));
+  for (const kv::KeyValue& item : items) {
+    CO_TRY(secrets.emplace_back(), decode_secret(item.value));
   }
   co_return secrets;
 }

@@ -181,10 +181,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
                                        keys::kReplicaAudits, keys::kLostReplicas})
       decide.erase(keys::space_prefix(tag, ref.id));
     freeze.end_with(decide);
-    GarbageRecord garbage;
-    garbage.bucket = ref.id;
-    garbage.bucket_uploads = true;
-    garbage.next_range = frozen->second_range;
+    const GarbageRecord garbage{.bucket = ref.id, .bucket_uploads = true, .next_range = frozen->second_range};
     decide.put(keys::garbage(core_.wall.unix_ns(), ref.id), garbage.encode());
     CO_TRY(const auto blocked,
            co_await decide.run_repeatable(core_, ref.group, mem::Purpose::internal, context.deadline));

@@ -259,10 +259,7 @@ Task<Result<void>> Reaper::abort_uploads(Id128 bucket) {
     for (const kv::KeyValue& item : items) {
       const auto upload = keys::parse_upload(item.key);
       if (!upload) co_return Error(Errc::corrupt, "an upload record with a malformed key");
-      GarbageRecord garbage;
-      garbage.bucket = bucket;
-      garbage.upload = upload->upload;
-      garbage.upload_data = true;
+      const GarbageRecord garbage{.bucket = bucket, .upload = upload->upload, .upload_data = true};
       // In one batch: a part that is committed later finds no upload.
       batch.mutations.push_back({item.key, std::nullopt});
       batch.mutations.push_back({keys::garbage(base_.wall.unix_ns(), upload->upload), garbage.encode()});

@@ -48,15 +48,8 @@ Task<Result<bool>> last_search_found_lost(const Base& base) {
   co_return searched.value_or("").contains(kFoundLost);
 }
 
-uint64_t latest_loss(const client::Client& client) {
-  uint64_t latest = 0;
-  for (engine::GroupId group; group.value < client.group_count(); ++group)
-    latest = std::max(latest, client::last_loss(client, group));
-  return latest;
-}
-
 // Otherwise only corruption loses data, and the devices report that themselves.
-bool health_needs_marks(const client::Client& client) { return uses_erasure_code(client) || latest_loss(client) > 0; }
+bool health_needs_marks(const Base& base) { return uses_erasure_code(base.client) || base.latest_loss() > 0; }
 
 // Changes with the set of disputed stripes. Every reactor knows them, so only the one that searches counts them.
 uint64_t digest_of_disputes(const Base& base) {
@@ -83,7 +76,7 @@ std::string names_of_lost(const LostReport& report) {
 }  // namespace
 
 Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext context) {
-  const uint64_t loss = latest_loss(base.client);
+  const uint64_t loss = base.latest_loss();
   // The map does not record corruption, which only a store with a fragment client can list.
   if (loss == 0 && base.stripes == nullptr) co_return false;
   context.deadline = std::min(context.deadline, base.loop.now() + kLossWatchInterval);
@@ -130,14 +123,14 @@ std::optional<Alarm> LossWatch::alarm() const {
             found.has_coded ? "if a removed disk is still readable: cairn device salvage PATH; otherwise " : "")};
   }
   if (!base_.client.is_near(base_.client.system_group())) return std::nullopt;
-  if (!state_.marks && health_needs_marks(base_.client)) {
+  if (!state_.marks && health_needs_marks(base_)) {
     return Alarm{.code = health_code::kObjectsUnchecked,
                  .what = "it has not read the result of the last search for lost objects and files yet",
                  .danger = "lost data would not be reported",
                  .cure = "repair the nodes and devices listed here, and wait: cairn health --wait 1h"};
   }
   const std::string searched = state_.marks.value_or(Marks()).searched.value_or("");
-  const bool has_new_loss = latest_loss(base_.client) > client::loss_in_mark(searched);
+  const bool has_new_loss = base_.latest_loss() > client::loss_in_mark(searched);
   const bool lacks_names = searched.contains(kFoundCoded) || (searched.contains(kFoundLost) && other_alarms().empty());
   if (!has_new_loss && !lacks_names) return std::nullopt;
   return Alarm{.code = health_code::kObjectsUnchecked,
@@ -149,8 +142,7 @@ std::optional<Alarm> LossWatch::alarm() const {
 }
 
 Task<void> LossWatch::refresh() {
-  if (state_.marks || !base_.client.is_near(base_.client.system_group()) || !health_needs_marks(base_.client))
-    co_return;
+  if (state_.marks || !base_.client.is_near(base_.client.system_group()) || !health_needs_marks(base_)) co_return;
   marks_read_.reset();
   wake_.set();
   Deadline soon(base_.loop, base_.loop.now() + kLossLeaderPoll, base_.background.token());
@@ -239,7 +231,7 @@ Task<Result<void>> LossWatch::lead() {
   if (began < state_.earliest_search) co_return Result<void>();
   const bool has_lost =
       state_.found.lost > 0 || !other_alarms().empty() || marks.searched.value_or("").contains(kFoundLost);
-  bool is_due = marks.suspected || latest_loss(base_.client) > client::loss_in_mark(marks.searched) ||
+  bool is_due = marks.suspected || base_.latest_loss() > client::loss_in_mark(marks.searched) ||
                 (has_lost && began >= state_.routine_search);
   // Older releases search only for objects.
   is_due |= file_search_ && marks.searched && !marks.searched->contains(kCoveredFiles);
@@ -280,7 +272,7 @@ Task<Result<LossWatch::Findings>> LossWatch::search_others() {
 }
 
 Task<Result<void>> LossWatch::search(Marks marks) {
-  const uint64_t loss = latest_loss(base_.client);
+  const uint64_t loss = base_.latest_loss();
   LostObjects finder(base_, {.cancel = base_.background.token()});
   CO_TRY(state_.found, co_await finder.find_permanent());
   LostReport& found = state_.found;

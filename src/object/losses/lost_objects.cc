@@ -243,15 +243,13 @@ Task<Result<void>> LostObjects::look_at_upload(engine::GroupId group, std::strin
     CO_TRY(const auto items, co_await pages.next(context_));
     for (const kv::KeyValue& item : items) {
       CO_TRY(const auto part, PartRecord::decode(item.value));
-      ObjectRecord as_object;
-      as_object.data = part.data;
       LostReport::Name name{.bucket = "",
                             .key = upload->key,
                             .upload = upload->upload.to_string(),
                             .group = group,
                             .stored_key = item.key};
       const uint64_t before = report_.lost;
-      CO_TRY(co_await report_if_lost(std::move(name), item.value, std::move(as_object)));
+      CO_TRY(co_await report_if_lost(std::move(name), item.value, ObjectRecord{.data = part.data}));
       if (report_.lost > before || known_.contains(part.data.id)) co_return Result<void>{};
     }
   }

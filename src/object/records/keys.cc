@@ -24,13 +24,10 @@ void append_escaped(std::string& out, std::string_view key) {
   }
 }
 
-void append_id(std::string& out, const Id128& id) {
-  out.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
-}
-
 template <typename Int>
-void append_big_endian(std::string& out, Int value) {
+std::string numbered(std::string out, Int value) {
   for (size_t i = sizeof value; i > 0; --i) out += static_cast<char>(value >> (8 * (i - 1)) & 0xff);
+  return out;
 }
 
 uint32_t parse_big_endian(std::string_view bytes) {
@@ -39,10 +36,10 @@ uint32_t parse_big_endian(std::string_view bytes) {
   return value;
 }
 
-std::string tagged(std::string_view tag, const Id128& id) {
-  std::string out(tag);
-  append_id(out, id);
+std::string tagged(std::string out, const Id128& id) {
+  out.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
   return out;
+}
 }
 
 Id128 id_at(std::string_view stored, size_t offset) {
@@ -79,78 +76,42 @@ bool has_escaped_keys(std::string_view space) {
 std::string bucket_entry(std::string_view name) { return std::string(kBuckets).append(name); }
 std::string access_key(std::string_view id) { return std::string(kAccessKeys).append(id); }
 
-std::string settled(uint32_t session) {
-  std::string out(kSessionCounter);
-  append_big_endian(out, session);
-  return out;
-}
+std::string settled(uint32_t session) { return numbered(std::string(kSessionCounter), session); }
 
-std::string session(uint32_t number) {
-  std::string out(kSessions);
-  append_big_endian(out, number);
-  return out;
-}
+std::string session(uint32_t number) { return numbered(std::string(kSessions), number); }
 
 std::optional<uint32_t> session_of(std::string_view key) {
   if (key.size() != kTag + 4 || !key.starts_with(kSessions)) return std::nullopt;
   return parse_big_endian(key.substr(kTag));
 }
 
-std::string bucket_state(Id128 bucket) { return tagged(kBucketStates, bucket); }
+std::string bucket_state(Id128 bucket) { return tagged(std::string(kBucketStates), bucket); }
 std::string frozen(Id128 id) { return tagged("z/", id); }
 
-std::string fence(uint32_t session) {
-  std::string out = "f/";
-  append_big_endian(out, session);
-  return out;
-}
+std::string fence(uint32_t session) { return numbered("f/", session); }
 
-std::string commit_slot(uint32_t session, uint32_t slot) {
-  std::string out = fence(session);
-  append_big_endian(out, slot);
-  return out;
-}
+std::string commit_slot(uint32_t session, uint32_t slot) { return numbered(fence(session), slot); }
 
-std::string object(Id128 bucket, std::string_view key) { return tagged(kObjects, bucket).append(key); }
-std::string small_data(Id128 bucket, DataId data) { return tagged(kSmallData, bucket).append(data.view()); }
-std::string table(Id128 bucket, DataId data) { return tagged(kTables, bucket).append(data.view()); }
-
-std::string upload_prefix(Id128 bucket, std::string_view key_prefix) {
-  std::string out = tagged("u/", bucket);
-  append_escaped(out, key_prefix);
-  return out;
+std::string object(Id128 bucket, std::string_view key) { return tagged(std::string(kObjects), bucket).append(key); }
+std::string small_data(Id128 bucket, DataId data) {
+  return tagged(std::string(kSmallData), bucket).append(data.view());
 }
+std::string table(Id128 bucket, DataId data) { return tagged(std::string(kTables), bucket).append(data.view()); }
 
-std::string upload_key_prefix(Id128 bucket, std::string_view key) {
-  std::string out = upload_prefix(bucket, key);
-  out += kZero;
-  out += kEnd;
-  return out;
-}
+std::string upload_prefix(Id128 bucket, std::string_view key_prefix) { return bound(kUploads, bucket, key_prefix); }
+
+std::string upload_key_prefix(Id128 bucket, std::string_view key) { return upload_prefix(bucket, key) + kZero + kEnd; }
 
 std::string upload(Id128 bucket, std::string_view key, Id128 upload) {
-  std::string out = upload_key_prefix(bucket, key);
-  append_id(out, upload);
-  return out;
+  return tagged(upload_key_prefix(bucket, key), upload);
 }
 
-std::string part_prefix(Id128 bucket, Id128 upload) {
-  std::string out = tagged(kParts, bucket);
-  append_id(out, upload);
-  return out;
-}
+std::string part_prefix(Id128 bucket, Id128 upload) { return tagged(tagged(std::string(kParts), bucket), upload); }
 
-std::string part(Id128 bucket, Id128 upload, uint32_t number) {
-  std::string out = part_prefix(bucket, upload);
-  append_big_endian(out, number);
-  return out;
-}
+std::string part(Id128 bucket, Id128 upload, uint32_t number) { return numbered(part_prefix(bucket, upload), number); }
 
 std::string garbage(int64_t unix_ns, Id128 unique) {
-  std::string out(kGarbage);
-  append_big_endian(out, static_cast<uint64_t>(std::max<int64_t>(unix_ns, 0)));
-  append_id(out, unique);
-  return out;
+  return tagged(numbered(std::string(kGarbage), static_cast<uint64_t>(std::max<int64_t>(unix_ns, 0))), unique);
 }
 
 std::string_view key_of_object(std::string_view stored) {
@@ -168,20 +129,14 @@ std::string usage_prefix(Id128 bucket) { return tagged("n/", bucket); }
 std::string usage(Id128 bucket, Id128 unique) { return tagged(usage_prefix(bucket), unique); }
 std::string history(Id128 bucket, std::string_view key) { return tagged("h/", bucket).append(key); }
 
-std::string version_prefix(Id128 bucket, std::string_view key_prefix) {
-  std::string out = tagged(kVersions, bucket);
-  append_escaped(out, key_prefix);
-  return out;
-}
+std::string version_prefix(Id128 bucket, std::string_view key_prefix) { return bound(kVersions, bucket, key_prefix); }
 
 std::string version_key_prefix(Id128 bucket, std::string_view key) {
   return version_prefix(bucket, key) + kZero + kEnd;
 }
 
 std::string version(Id128 bucket, std::string_view key, uint64_t sequence) {
-  std::string out = version_key_prefix(bucket, key);
-  append_big_endian(out, ~sequence);
-  return out;
+  return numbered(version_key_prefix(bucket, key), ~sequence);
 }
 
 std::optional<std::string> key_of_version(std::string_view stored) {
@@ -189,9 +144,7 @@ std::optional<std::string> key_of_version(std::string_view stored) {
 }
 
 std::string expiry(int64_t unix_s, Id128 bucket, std::string_view key) {
-  std::string out(kExpiries);
-  append_big_endian(out, static_cast<uint64_t>(unix_s));
-  return tagged(out, bucket).append(key);
+  return tagged(numbered(std::string(kExpiries), static_cast<uint64_t>(unix_s)), bucket).append(key);
 }
 
 std::optional<ExpiryKey> parse_expiry(std::string_view stored) {
@@ -203,17 +156,13 @@ std::optional<ExpiryKey> parse_expiry(std::string_view stored) {
 std::string event_prefix(std::string_view webhook) { return std::string(kEvents).append(webhook) + kZero; }
 
 std::string event(std::string_view webhook, int64_t unix_ns, Id128 unique) {
-  std::string out = event_prefix(webhook);
-  append_big_endian(out, static_cast<uint64_t>(unix_ns));
-  return tagged(out, unique);
+  return tagged(numbered(event_prefix(webhook), static_cast<uint64_t>(unix_ns)), unique);
 }
 
 std::string_view webhook_of_event(std::string_view stored) { return stored.substr(kTag, stored.find(kZero) - kTag); }
 
 std::string replication_mark(std::string_view tag, Id128 bucket, std::string_view key, uint64_t sequence) {
-  std::string out = bound(tag, bucket, key) + kZero + kEnd;
-  append_big_endian(out, sequence);
-  return out;
+  return numbered(bound(tag, bucket, key) + kZero + kEnd, sequence);
 }
 
 uint64_t sequence_of_mark(std::string_view stored) {
@@ -221,13 +170,13 @@ uint64_t sequence_of_mark(std::string_view stored) {
   return uint64_t{parse_big_endian(stored.substr(0, 4))} << 32 | parse_big_endian(stored.substr(4));
 }
 
-std::string split_request(Id128 range) { return tagged(kSplitRequests, range); }
-std::string space_prefix(std::string_view tag, Id128 bucket) { return tagged(tag, bucket); }
+std::string split_request(Id128 range) { return tagged(std::string(kSplitRequests), range); }
+std::string space_prefix(std::string_view tag, Id128 bucket) { return tagged(std::string(tag), bucket); }
 Id128 bucket_of(std::string_view stored) { return id_at(stored, kTag); }
 void set_bucket(std::string& stored, Id128 bucket) { stored.replace(kTag, kId, tagged("", bucket)); }
 
 std::string bound(std::string_view tag, Id128 bucket, std::string_view key) {
-  std::string out = tagged(tag, bucket);
+  std::string out = tagged(std::string(tag), bucket);
   has_escaped_keys(tag) ? append_escaped(out, key) : void(out.append(key));
   return out;
 }

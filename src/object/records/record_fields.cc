@@ -79,6 +79,16 @@ Quota get_quota(const proto::Quota& in) {
   return quota;
 }
 
+void set_checksum(proto::Checksum& out, const Checksum& checksum) {
+  out.set_algorithm(checksum.algorithm);
+  out.set_value(checksum.value);
+  out.set_full_object(checksum.full_object);
+}
+
+Checksum get_checksum(const proto::Checksum& in) {
+  return {.algorithm = in.algorithm(), .value = in.value(), .full_object = in.full_object()};
+}
+
 void set_encryption(proto::Encryption& out, const Encryption& encryption) {
   out.set_mode(std::to_underlying(encryption.mode));
   out.set_key_name(encryption.key_name);

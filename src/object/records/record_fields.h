@@ -9,6 +9,7 @@
 #include "control/sealed_message.h"
 #include "object/header_setter.h"
 #include "object/object_attributes.h"
+#include "object/object_store.h"
 #include "object/records/records.pb.h"
 
 namespace cairn::object {
@@ -78,6 +79,8 @@ Result<access::Acl> get_acl(const proto::Acl& in);
 void set_quota(proto::Quota& out, const Quota& quota);
 Quota get_quota(const proto::Quota& in);
 
+void set_checksum(proto::Checksum& out, const Checksum& checksum);
+Checksum get_checksum(const proto::Checksum& in);
 void set_encryption(proto::Encryption& out, const Encryption& encryption);
 Result<Encryption> get_encryption(const proto::Encryption& in);
 

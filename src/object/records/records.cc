@@ -63,16 +63,6 @@ Result<DataRef> get_data(const proto::Data& in, std::string_view what) {
   return data;
 }
 
-void set_checksum(proto::Checksum& out, const Checksum& checksum) {
-  out.set_algorithm(checksum.algorithm);
-  out.set_value(checksum.value);
-  out.set_full_object(checksum.full_object);
-}
-
-Checksum get_checksum(const proto::Checksum& in) {
-  return {.algorithm = in.algorithm(), .value = in.value(), .full_object = in.full_object()};
-}
-
 bool is_md5_hex(std::string_view etag) {
   return etag.size() == 2 * kMd5Bytes &&
          std::ranges::all_of(etag, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });

@@ -7,20 +7,9 @@
 
 #include "base/crc32c.h"
 #include "base/reason.h"
-#include "client/losses.h"
 #include "remote/registry.h"
 
 namespace cairn::object {
-
-ReplicationMetrics::ReplicationMetrics(Registry& registry)
-    : sent(registry.counter("object_replication_sent_total", "Versions and delete markers sent to remotes")),
-      sent_bytes(registry.counter("object_replication_sent_bytes_total", "Bytes of those versions")),
-      errors(registry.counter("object_replication_errors_total", "Attempts to replicate a version that failed")),
-      pulled(registry.counter("object_replication_pulled_total", "Versions pulled from remotes")),
-      pulled_bytes(registry.counter("object_replication_pulled_bytes_total", "Bytes of those versions")),
-      pending(registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets")),
-      failed(registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets")),
-      lag_seconds(registry.gauge("object_replication_lag_seconds", "How long the oldest pending version has waited")) {}
 
 uint32_t ReplicationContext::cluster_crc() const {
   const Id128 id = core.client.map().cluster;
@@ -28,19 +17,15 @@ uint32_t ReplicationContext::cluster_crc() const {
 }
 
 uint64_t ReplicationContext::last_loss() const {
-  if (last_loss_at_epoch && last_loss_at_epoch->second == core.client.epoch()) return last_loss_at_epoch->first;
-  uint64_t last = 0;
-  for (engine::GroupId group; group.value < core.client.group_count(); ++group)
-    last = std::max(last, client::last_loss(core.client, group));
-  last_loss_at_epoch = {last, core.client.epoch()};
-  return last;
+  if (!last_loss_at_epoch || last_loss_at_epoch->second != core.client.epoch())
+    last_loss_at_epoch = {core.latest_loss(), core.client.epoch()};
+  return last_loss_at_epoch->first;
 }
 
 Task<Result<ReplicationLink>> ReplicationContext::connect(BucketPtr bucket, std::string remote_name,
                                                           CallContext context) const {
   if (options.remotes == nullptr) co_return Error(Errc::unavailable, "this node can't reach remotes yet; try again");
-  remote::Registry registry(core.client);
-  const Result<remote::Remote> found = co_await registry.get(remote_name, core.call(context));
+  const Result<remote::Remote> found = co_await remotes.get(remote_name, core.call(context));
   if (found.code() == Errc::not_found)
     co_return Error(Errc::invalid_argument,
                     fmt::format("there is no remote '{}'; register it with 'cairn remote create'", remote_name));

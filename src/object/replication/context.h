@@ -12,21 +12,23 @@
 #include "object/replication/options.h"
 #include "reactor/backoff.h"
 #include "reactor/sync.h"
+#include "remote/registry.h"
 #include "remote/s3_client.h"
 
 namespace cairn::object {
 
 struct ReplicationMetrics {
-  explicit ReplicationMetrics(Registry& registry);
+  Registry& registry;
 
-  Counter& sent;
-  Counter& sent_bytes;
-  Counter& errors;
-  Counter& pulled;
-  Counter& pulled_bytes;
-  Gauge& pending;
-  Gauge& failed;
-  Gauge& lag_seconds;
+  Counter& sent = registry.counter("object_replication_sent_total", "Versions and delete markers sent to remotes");
+  Counter& sent_bytes = registry.counter("object_replication_sent_bytes_total", "Bytes of those versions");
+  Counter& errors = registry.counter("object_replication_errors_total", "Attempts to replicate a version that failed");
+  Counter& pulled = registry.counter("object_replication_pulled_total", "Versions pulled from remotes");
+  Counter& pulled_bytes = registry.counter("object_replication_pulled_bytes_total", "Bytes of those versions");
+  Gauge& pending = registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets");
+  Gauge& failed = registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets");
+  Gauge& lag_seconds =
+      registry.gauge("object_replication_lag_seconds", "How long the oldest pending version has waited");
 };
 
 // A bucket, and a client of the remote that it sends to or pulls from.
@@ -54,6 +56,7 @@ struct ReplicationContext {
   Objects& objects;
   ReplicationMetrics metrics;
   ReplicationOptions options{};
+  mutable remote::Registry remotes{core.client};
   Semaphore key_slots{core.loop, kKeysInFlight};  // for the senders and pulls of all buckets
   Semaphore buffer_bytes{core.loop, 0};
   std::map<std::string, Semaphore> remote_buffer_bytes{};                     // by remote

@@ -38,8 +38,9 @@ std::vector<std::string> remotes_ahead_after(const std::optional<ReplicationJob>
 }
 
 // The new number outdates the links of senders and pulls, since the remote's URL can then change.
-void clear_rules(ReplicationConfig& config) {
+Result<void> clear_rules(ReplicationConfig& config) {
   config = {.allowed_remote = config.allowed_remote, .scan = config.scan + (config.rules.empty() ? 0 : 1)};
+  return {};
 }
 
 Result<void> require_rules(const ReplicationConfig& config) {
@@ -112,8 +113,7 @@ Task<Result<void>> ReplicationService::require_not_ahead(Id128 bucket, std::stri
   CO_TRY(const auto pull, co_await last_pull(bucket, context));
   const std::vector<std::string> ahead = remotes_ahead_after(pull);
   if (ahead.empty()) co_return Result<void>();
-  remote::Registry registry(core_.client);
-  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  CO_TRY(const auto remotes, co_await context_.remotes.list(core_.call(context)));
   if (std::ranges::count(ahead, path_of_remote(remotes, remote)) > 0) {
     co_return Error(
         Errc::condition_failed,
@@ -132,8 +132,7 @@ Task<Result<void>> ReplicationService::change(std::string bucket, std::function<
 }
 
 Task<Result<std::string>> ReplicationService::place_of(std::string remote, CallContext context) {
-  remote::Registry registry(core_.client);
-  const auto found = co_await registry.get(std::move(remote), core_.call(context));
+  const auto found = co_await context_.remotes.get(std::move(remote), core_.call(context));
   if (!found && found.code() != Errc::not_found) co_return found.error();
   co_return found ? found->id.to_string() + found->settings.url : "";
 }
@@ -163,8 +162,7 @@ Task<Result<void>> ReplicationService::reserve(std::string bucket, std::string r
 
 // The keys of two buckets would mix, and a pull would hand the objects of one to the owner of the other.
 Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std::string remote, CallContext context) {
-  remote::Registry registry(core_.client);
-  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  CO_TRY(const auto remotes, co_await context_.remotes.list(core_.call(context)));
   const std::string wanted = path_of_remote(remotes, remote);
   const auto replicas = std::ranges::find_if(remotes, [&](const auto& each) { return each.settings.name == remote; });
   for (const remote::Remote& other : remotes) {
@@ -192,8 +190,7 @@ Task<Result<void>> ReplicationService::require_unshared(std::string bucket, std:
 Task<Result<bool>> ReplicationService::has_pulled(BucketPtr bucket, std::string remote, CallContext context) {
   CO_TRY(const auto pull, co_await pull_of(bucket->info.name, context));
   CO_TRY(const auto job, co_await last_pull(bucket->id, context));
-  remote::Registry registry(core_.client);
-  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  CO_TRY(const auto remotes, co_await context_.remotes.list(core_.call(context)));
   // The remote's URL may have changed since.
   co_return pull && pull->remote == remote&& job && job->remote_path == path_of_remote(remotes, remote);
 }
@@ -244,15 +241,13 @@ Task<Result<void>> ReplicationService::allow(std::string bucket, std::string rem
                                "remove them with 'cairn replication disable'",
                                config.remote));
     config.allowed_remote = remote;
-    if (config.remote != remote) clear_rules(config);
-    return {};
+    return config.remote != remote ? clear_rules(config) : Result<void>();
   };
   co_return co_await change(std::move(bucket), edit, context);
 }
 
 Task<Result<std::string>> ReplicationService::choose_remote(BucketPtr bucket, const Rules* rules, CallContext context) {
-  remote::Registry registry(core_.client);
-  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  CO_TRY(const auto remotes, co_await context_.remotes.list(core_.call(context)));
   const std::string& allowed = bucket->config.replication.allowed_remote;
   std::vector<std::string> by_bucket;
   for (const remote::Remote& each : remotes) {
@@ -275,22 +270,18 @@ Task<Result<std::string>> ReplicationService::choose_remote(BucketPtr bucket, co
 
 Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules, CallContext context) {
   if (rules.rules.empty()) {
-    const auto clear = [](ReplicationConfig& config) {
-      clear_rules(config);
-      return Result<void>();
-    };
-    co_return co_await change(std::move(bucket), clear, context);
+    co_return co_await change(std::move(bucket), &clear_rules, context);
   }
   CO_TRY(const BucketPtr found, co_await context_.store.find_bucket(bucket, context));
   CO_TRY(const std::string remote, co_await choose_remote(found, &rules, context));
-  if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled))
-    CO_TRY(co_await require_not_ahead(found->id, remote, context));
+  const bool enables = std::ranges::any_of(rules.rules, &ReplicationRule::enabled);
+  if (enables) CO_TRY(co_await require_not_ahead(found->id, remote, context));
   CO_TRY(const std::string place, co_await place_of(remote, context));
   // Rules can be changed while their remote is down.
   if (found->config.replication.remote != remote) CO_TRY(co_await check_remote(found, remote, context));
   if (rules.by_administrator && found->config.replication.allowed_remote != remote) {
     CO_TRY(co_await reserve(bucket, remote, place, context));
-  } else if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled)) {
+  } else if (enables) {
     // A restore, or a reservation that was interrupted, allows a remote without this check.
     const Result<void> unshared = co_await require_unshared(bucket, remote, context);
     if (unshared.code() == Errc::condition_failed && !rules.by_administrator) co_return remote_not_allowed(bucket);
@@ -298,9 +289,8 @@ Task<Result<void>> ReplicationService::configure(std::string bucket, Rules rules
   }
   const ReplicationConfig& before = found->config.replication;
   // A restore leaves disabled rules.
-  if (std::ranges::any_of(rules.rules, &ReplicationRule::enabled) &&
-      (rules.by_administrator || before.remote != remote ||
-       std::ranges::none_of(before.rules, &ReplicationRule::enabled)))
+  if (enables && (rules.by_administrator || before.remote != remote ||
+                  std::ranges::none_of(before.rules, &ReplicationRule::enabled)))
     CO_TRY(co_await claim_remote(found, remote, context));
   CO_TRY(const auto scan, co_await read_job(keys::kReplicationScans, found->id, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
@@ -346,8 +336,7 @@ Task<Result<void>> ReplicationService::start_pull(std::string bucket, std::strin
   CO_TRY(const Buckets::Ref ref, co_await context_.buckets.resolve(bucket, context));
   CO_TRY(const ListResult first, co_await context_.store.list_versions(bucket, {.max_keys = 1}, context));
   CO_TRY(const auto last, co_await last_pull(ref.id, context));
-  remote::Registry registry(core_.client);
-  CO_TRY(const auto remotes, co_await registry.list(core_.call(context)));
+  CO_TRY(const auto remotes, co_await context_.remotes.list(core_.call(context)));
   const std::optional<PullLimits> reached = dates_reached(last);
   if (reached && reached->reaches_beyond(limits))
     co_return Error(Errc::condition_failed,

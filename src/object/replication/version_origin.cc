@@ -34,11 +34,7 @@ std::string encode_details(const ObjectInfo& info, bool with_retention) {
   proto::VersionDetails message;
   set_attributes(*message.mutable_attributes(), attributes);
   message.set_modified_unix_ns(info.modified_unix_ns);
-  if (info.checksum) {
-    message.mutable_checksum()->set_algorithm(info.checksum->algorithm);
-    message.mutable_checksum()->set_value(info.checksum->value);
-    message.mutable_checksum()->set_full_object(info.checksum->full_object);
-  }
+  if (info.checksum) set_checksum(*message.mutable_checksum(), *info.checksum);
   for (const PartInfo& part : info.parts) {
     if (const int last = message.part_sizes_size() - 1; last >= 0 && message.part_sizes(last) == part.size) {
       message.set_part_counts(last, message.part_counts(last) + 1);
@@ -144,7 +140,7 @@ Result<VersionDetails> VersionOrigin::parse_details() const {
   VersionDetails out;
   TRY(out.attributes, get_attributes(in.attributes()));
   out.has_retention = std::exchange(out.attributes.legal_hold, std::nullopt).has_value();
-  if (in.has_checksum()) out.checksum = {in.checksum().algorithm(), in.checksum().value(), in.checksum().full_object()};
+  if (in.has_checksum()) out.checksum = get_checksum(in.checksum());
   uint64_t total = 0;
   for (int i = 0; i < in.part_sizes_size(); ++i) {
     if (out.part_sizes.size() + in.part_counts(i) > remote::S3Client::kMaxParts || in.part_sizes(i) > size)

@@ -128,7 +128,6 @@ Task<Result<void>> ReplicationWorker::run_job(engine::GroupId group, std::string
 }
 
 Task<void> ReplicationWorker::watch() {
-  remote::Registry registry(core_.client);
   Time next_report;
   bool has_reported_as_leader = false;
   while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll), context_.call().cancel)) {
@@ -139,7 +138,7 @@ Task<void> ReplicationWorker::watch() {
     Result<std::vector<ReplicationStatus>> statuses;
     if (is_leader) {
       // A cluster without remotes is spared the reading of all its buckets.
-      const auto remotes = co_await registry.list(core_.background_call());
+      const auto remotes = co_await context_.remotes.list(core_.background_call());
       if (!remotes) continue;
       if (!remotes->empty()) statuses = co_await replication_.statuses(context_.call());
     }
@@ -151,11 +150,10 @@ Task<void> ReplicationWorker::watch() {
 
 // A task of its own, so that an unreachable remote delays no report.
 Task<void> ReplicationWorker::audit_remotes() {
-  remote::Registry registry(core_.client);
   while (co_await core_.loop.sleep_until(core_.next_tick(context_.options.poll * kPollsPerAudit),
                                          context_.call().cancel)) {
     if (!leads(core_.client.system_group())) continue;
-    const auto remotes = co_await registry.list(core_.background_call());
+    const auto remotes = co_await context_.remotes.list(core_.background_call());
     if (!remotes || remotes->empty()) continue;
     const auto buckets = co_await context_.store.list_buckets(context_.call());
     if (!buckets) continue;

@@ -2,7 +2,16 @@
 
 #include <algorithm>
 
+#include "client/losses.h"
+
 namespace cairn::object {
+
+uint64_t Base::latest_loss() const {
+  uint64_t latest = 0;
+  for (engine::GroupId group; group.value < client.group_count(); ++group)
+    latest = std::max(latest, client::last_loss(client, group));
+  return latest;
+}
 
 Task<Result<void>> Core::pause(uint32_t attempt, CancelToken cancel) const {
   // The first collision is nearly always over by now.

@@ -19,8 +19,7 @@ struct WatchedPull {
   Scope scope{context.core.loop};
 
   Task<std::optional<remote::Settings>> read_settings(client::CallContext call) const {
-    remote::Registry registry(context.core.client);
-    const Result<remote::Remote> found = co_await registry.get(remote, call);
+    const Result<remote::Remote> found = co_await context.remotes.get(remote, call);
     co_return found ? std::optional(found->settings) : std::nullopt;
   }
 
