@@ -90,7 +90,7 @@ Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, b
     if (!sources) continue;
     std::set<std::string> failing;
     for (const Federation::Source& source : *sources) {
-      if (cancel.reason() != Errc::ok) co_return;
+      if (cancel.cancelled()) continue;
       std::optional<Alarm> alarm = co_await check_provider(source, fetches_keys);
       if (!alarm) continue;
       const std::string key = "oidc/" + source.provider->name;
@@ -98,7 +98,7 @@ Task<void> watch_providers(Federation* federation, Loop* loop, Alarms* alarms, b
       failing.insert(key);
     }
     for (const std::string& key : raised) {
-      if (!failing.contains(key)) alarms->clear(key);
+      if (!failing.contains(key) && !cancel.cancelled()) alarms->clear(key);
     }
     raised = std::move(failing);
   }

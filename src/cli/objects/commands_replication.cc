@@ -2,10 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
-#include <thread>
 
+#include "base/blocking_backoff.h"
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
@@ -18,7 +17,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr auto kReplicationPause = std::chrono::milliseconds(500);
+constexpr Duration kReplicationPause = milliseconds(500);
 // A failover or a restart interrupts the status, and not the work.
 constexpr int kToleratedStatusErrors = 60;
 
@@ -110,6 +109,7 @@ AdminClient::Answer follow_replication(Session& session, const std::string& path
   const system::ProgressLine progress(!session.json);
   std::string last_obstacle;
   uint64_t most_pending = 1;
+  BlockingBackoff backoff({kReplicationPause}, BlockingBackoff::kForever);
   for (int errors = 0;;) {
     const json& pull = part_of(status, "pull");
     const uint64_t pending = number_of(status, "pending");
@@ -126,7 +126,7 @@ AdminClient::Answer follow_replication(Session& session, const std::string& path
     progress.show(
         pulls ? replication_pull_text(pull)
               : fmt::format("{}  {}", bar(most_pending - pending, most_pending, 20), replication_backlog_text(status)));
-    std::this_thread::sleep_for(kReplicationPause);
+    backoff.wait();
     AdminClient::Answer next = session.client.get(path);
     errors = next ? 0 : errors + 1;
     if (!next && (errors > kToleratedStatusErrors || next.error().exit == Exit::not_found)) return next;

@@ -13,6 +13,7 @@
 #include "object/keys.h"
 #include "object/placement/groups.h"
 #include "object/small_data.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -120,6 +121,7 @@ Task<Result<void>> IndexSplitter::drop_if_abandoned(StoredRange target) {
 
 Task<void> IndexSplitter::run(Id128 id) {
   const engine::GroupId group = core_.client.group_of_key(id);
+  Backoff backoff(core_.loop, {kSplitRetryPause}, Time::never(), context().cancel);
   for (uint32_t failures = 0; core_.client.is_near(group) && !context().cancel.cancelled();) {
     failing_ += failures > 0 ? 1 : 0;
     const Result<bool> more = co_await advance(id);
@@ -130,7 +132,7 @@ Task<void> IndexSplitter::run(Id128 id) {
       LOG(warn, "group {}: can't split a bucket's index; retrying later: {}", group.value, more.error().to_string());
       break;
     }
-    if (!more) (void)co_await core_.loop.sleep(kSplitRetryPause, context().cancel);
+    if (!more) (void)co_await backoff.wait();
   }
   running_.erase(id);
   while (!waiting_.empty() && running_.size() - failing_ < kSplitsAtATime && !context().cancel.cancelled()) {

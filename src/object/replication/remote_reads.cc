@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "reactor/backoff.h"
+
 namespace cairn::object {
 namespace {
 
@@ -64,6 +66,7 @@ Task<Result<remote::ObjectInfo>> head_remote_version(const ReplicationLink* link
 
 Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, const ReplicationLink* link,
                                                   std::string key, remote::GetOptions range) {
+  Backoff backoff(context->core.loop, {context->options.poll / 4}, Time::never(), link->call.cancel);
   for (int attempt = 1;; ++attempt) {
     Result<remote::GetResult> got = co_await link->client->get(key, range, link->call.cancel);
     if (got.code() != Errc::unavailable) co_return got;
@@ -71,7 +74,7 @@ Task<Result<remote::GetResult>> read_remote_range(ReplicationContext* context, c
     if (described.code() == Errc::corrupt) co_return described.error();
     if (!described) co_return got;
     if (attempt == kAttemptsToConfirmDamage) co_return undeliverable("data", got.error());
-    CO_TRY(co_await context->core.loop.sleep(context->options.poll / 4, link->call.cancel));
+    CO_TRY(co_await backoff.wait());
   }
 }
 

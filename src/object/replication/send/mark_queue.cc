@@ -41,21 +41,16 @@ Task<Result<void>> MarkQueue::run() {
 
 Task<Result<void>> MarkQueue::run_passes() {
   Loop& loop = context_.core.loop;
-  if (!prefix_.starts_with(keys::kPendingMarks)) {
-    // Most of these marks are not due, so a pass is repeated only for what it had to leave.
-    for (bool again = true; again && leads_();) {
-      CO_TRY(const bool was_due, co_await pass());
-      co_await senders_.join();
-      again = was_due && prefix_.starts_with(keys::kFailedMarks);
-      if (again) CO_TRY(co_await loop.sleep(context_.options.poll, context_.call().cancel));
-    }
-    co_return Result<void>();
-  }
-  // It stays for a while, because one write is mostly followed by others.
-  for (Time until = loop.now() + context_.options.poll; leads_() && loop.now() < until;) {
+  const Duration poll = context_.options.poll;
+  const bool is_pending = prefix_.starts_with(keys::kPendingMarks);
+  Backoff pause(loop, {is_pending ? kBusyMarkPoll : poll}, Time::never(), context_.call().cancel);
+  // For pending marks it stays for a while, because one write is mostly followed by others.
+  for (Time until = loop.now() + poll; leads_() && (!is_pending || loop.now() < until);) {
     CO_TRY(const bool was_due, co_await pass());
-    if (was_due) until = loop.now() + context_.options.poll;
-    CO_TRY(co_await loop.sleep(kBusyMarkPoll, context_.call().cancel));
+    // Most other marks are not due, so their pass is repeated only for what it had to leave.
+    if (!is_pending && (!was_due || prefix_.starts_with(keys::kRecheckMarks))) break;
+    if (was_due) until = loop.now() + poll;
+    CO_TRY(co_await pause.wait());
   }
   co_return Result<void>();
 }
