@@ -1,14 +1,11 @@
 #include "cli/admin_client.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 
-#include <memory>
-
-#include "base/assert.h"
 #include "base/blocking_backoff.h"
 #include "cli/certificate_pin.h"
 #include "cli/http_client.h"
+#include "system/uri.h"
 #include "upgrade/old_admin_texts.h"
 
 namespace cairn::cli {
@@ -31,9 +28,8 @@ Exit exit_of(long status) {
 // A node loads a renewed certificate within a second or two, and until then has another one than its file.
 std::expected<HttpResponse, Failure> send_pinned(HttpRequest request, const std::string& certificate) {
   for (BlockingBackoff backoff({milliseconds(250)}, seconds(3));;) {
-    const auto pin = pin_of_certificate(certificate);
-    if (!pin) return std::unexpected(pin.error());
-    request.pin = *pin;
+    TRY(const auto pin, pin_of_certificate(certificate));
+    request.pin = pin;
     auto response = send(request);
     if (response || response.error().code != kUntrusted) return response;
     if (!backoff.wait()) {
@@ -85,27 +81,24 @@ AdminClient::Answer AdminClient::post(std::string_view path, const nlohmann::jso
 }
 
 AdminClient::Answer AdminClient::call(std::string_view method, std::string_view path, std::string body) const {
-  const auto target = locate_();
-  if (!target) return std::unexpected(target.error());
-  const auto response = send_to(*target, {.method = std::string(method),
-                                          .url = target->endpoint + std::string(path),
-                                          .bearer_token = target->token,
-                                          .json_body = std::move(body),
-                                          .user = target->user,
-                                          .timeout = timeout_,
-                                          .idempotency_key = additions_.idempotency_key,
-                                          .node_users = target->node_users});
-  if (!response) return std::unexpected(response.error());
-  if (response->status == 400 && target->endpoint.starts_with("http://") &&
-      response->body.starts_with("this port requires TLS")) {
-    return std::unexpected(
-        Failure{Exit::usage, "protocol_error",
-                fmt::format("the node requires TLS: use the endpoint https://{}", target->endpoint.substr(7))});
+  TRY(const auto target, locate_());
+  TRY(const auto response, send_to(target, {.method = std::string(method),
+                                            .url = target.endpoint + std::string(path),
+                                            .bearer_token = target.token,
+                                            .json_body = std::move(body),
+                                            .user = target.user,
+                                            .timeout = timeout_,
+                                            .idempotency_key = additions_.idempotency_key,
+                                            .node_users = target.node_users}));
+  if (response.status == 400 && target.endpoint.starts_with("http://") &&
+      response.body.starts_with("this port requires TLS")) {
+    return Failure{Exit::usage, "protocol_error",
+                   fmt::format("the node requires TLS: use the endpoint https://{}", target.endpoint.substr(7))};
   }
-  auto answer = interpret(response->status, response->body);
+  auto answer = interpret(response.status, response.body);
   // The node says best what is wrong with a named token, and why it responds with 403.
-  if (!answer && response->status == 401 && path != kLoginPath && !target->token.starts_with("cairn_")) {
-    answer.error().message = target->token.empty()
+  if (!answer && response.status == 401 && path != kLoginPath && !target.token.starts_with("cairn_")) {
+    answer.error().message = target.token.empty()
                                  ? "no admin token: set CAIRN_TOKEN, or name the node's data directory with --data"
                                  : "the node refused the admin token: does CAIRN_TOKEN or --data belong to this node?";
   }
@@ -122,8 +115,8 @@ AdminClient::Answer interpret(long status, const std::string& body) {
   auto document = nlohmann::json::parse(body, nullptr, false);
   if (status >= 200 && status < 300) {
     if (document.is_object()) return document;
-    return std::unexpected(Failure{Exit::error, "protocol_error",
-                                   "the response is not from Cairn's admin API; is this the admin endpoint?"});
+    return Failure{Exit::error, "protocol_error",
+                   "the response is not from Cairn's admin API; is this the admin endpoint?"};
   }
   Failure failure{exit_of(status), "unknown", fmt::format("the server responded with HTTP status {}", status)};
   const auto error = document.is_object() ? document.find("error") : document.end();
@@ -132,21 +125,14 @@ AdminClient::Answer interpret(long status, const std::string& body) {
     failure.exit = Exit::error;
     failure.code = "protocol_error";
     failure.message += "; is this the admin endpoint?";
-    return std::unexpected(failure);
+    return failure;
   }
   if (const auto code = error->find("code"); code != error->end() && code->is_string()) failure.code = *code;
   if (const auto text = error->find("message"); text != error->end() && text->is_string()) failure.message = *text;
   failure.reason = reason_in(*error, failure.message);
-  return std::unexpected(failure);
+  return failure;
 }
 
-std::string percent_encode(std::string_view text) {
-  // With a length of 0, libcurl would look for a terminating zero.
-  if (text.empty()) return "";
-  const std::unique_ptr<char, decltype(&::curl_free)> encoded(
-      ::curl_easy_escape(nullptr, text.data(), static_cast<int>(text.size())), &::curl_free);
-  ASSERT(encoded != nullptr);
-  return encoded.get();
-}
+std::string percent_encode(std::string_view text) { return system::uri_encode(text, false); }
 
 }  // namespace cairn::cli

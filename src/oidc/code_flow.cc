@@ -8,14 +8,14 @@
 #include "base/base64.h"
 #include "base/log.h"
 #include "base/sha256.h"
-#include "remote/uri.h"
+#include "system/uri.h"
 
 namespace cairn::oidc {
 namespace {
 
 using nlohmann::json;
 
-std::string form_value(std::string_view text) { return remote::uri_encode(text, false); }
+std::string form_value(std::string_view text) { return system::uri_encode(text, false); }
 std::string hash_of(const std::string& text) { return to_base64url(sha256(text)); }
 std::string nonce_of(const std::string& verifier) { return hash_of("nonce " + verifier); }
 

@@ -1,12 +1,12 @@
 #include "remote/signature.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 
-#include <fmt/format.h>
-
 #include "base/hex.h"
-#include "remote/uri.h"
+#include "system/uri.h"
 
 namespace cairn::remote {
 
@@ -25,7 +25,7 @@ void append_canonical_query(std::string& out, const Query& query, bool presigned
   pairs.reserve(query.size());
   for (const auto& [name, value] : query) {
     if (presigned && name == "X-Amz-Signature") continue;
-    pairs.emplace_back(uri_encode(name, false), uri_encode(value, false));
+    pairs.emplace_back(system::uri_encode(name, false), system::uri_encode(value, false));
   }
   if (!std::ranges::is_sorted(pairs)) std::ranges::sort(pairs);
   for (const auto& [name, value] : pairs) out.append(name).append("=").append(value).append("&");

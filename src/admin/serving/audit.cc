@@ -1,12 +1,13 @@
 #include "admin/serving/audit.h"
-#include "remote/uri.h"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 #include <string_view>
+
+#include "system/uri.h"
 
 namespace cairn::admin {
 namespace {
@@ -55,7 +56,7 @@ std::string sender_of(const Request& request) {
 }  // namespace
 
 std::string as_typed(std::string_view encoded) {
-  return remote::uri_decode(encoded, false).value_or(std::string(encoded));
+  return system::uri_decode(encoded, false).value_or(std::string(encoded));
 }
 
 std::string describe_change(const Request& request, const Response& response) {

@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
-#include "remote/uri.h"
+#include "system/uri.h"
 
 namespace cairn::s3 {
 
-using remote::uri_decode;
-using remote::uri_encode;
+using system::uri_decode;
+using system::uri_encode;
 
 // Decoded names and values in the order they came; a parameter without "=" has an empty value.
 using QueryParameters = std::vector<std::pair<std::string, std::string>>;

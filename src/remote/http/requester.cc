@@ -12,7 +12,7 @@
 #include "base/printable.h"
 #include "remote/http/responses.h"
 #include "remote/http/text.h"
-#include "remote/uri.h"
+#include "system/uri.h"
 
 namespace cairn::remote {
 namespace {
@@ -167,7 +167,7 @@ Task<Result<HttpRequest>> Requester::prepare(const S3Request& request, Checksums
 
 void Requester::sign(const S3Request& request, const std::string& region, HttpRequest& http) const {
   std::string host = location_.host;
-  std::string path = "/" + uri_encode(path_of(request), true);
+  std::string path = "/" + system::uri_encode(path_of(request), true);
   if (context_.traits.needs_virtual_host) {
     host = lower_case(location_.bucket) + "." + host;
     path = request.key ? path.substr(1 + location_.bucket.size()) : "/";

@@ -1,19 +1,18 @@
 #include "remote/http/responses.h"
 
 #include <curl/curl.h>
+#include <fmt/format.h>
+#include <pugixml.hpp>
 
 #include <algorithm>
 #include <tuple>
 #include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-#include <pugixml.hpp>
-
 #include "base/decimal.h"
 #include "base/iso8601.h"
 #include "remote/http/text.h"
-#include "remote/uri.h"
+#include "system/uri.h"
 
 namespace cairn::remote {
 namespace {
@@ -54,7 +53,7 @@ struct KeyDecoder {
   std::string_view prefix;
 
   Result<std::string> decode(std::string_view text) const {
-    auto key = is_encoded ? uri_decode(text, true) : std::string(text);
+    auto key = is_encoded ? system::uri_decode(text, true) : std::string(text);
     if (!key) return invalid_response("has a key with an invalid encoding");
     return *std::move(key);
   }

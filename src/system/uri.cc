@@ -1,10 +1,10 @@
-#include "remote/uri.h"
+#include "system/uri.h"
 
 #include <algorithm>
 
 #include "base/hex.h"
 
-namespace cairn::remote {
+namespace cairn::system {
 namespace {
 
 bool unreserved(unsigned char c) {
@@ -50,4 +50,4 @@ std::optional<std::string> uri_decode(std::string_view text, bool plus_is_space)
   return out;
 }
 
-}  // namespace cairn::remote
+}  // namespace cairn::system
