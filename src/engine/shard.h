@@ -298,7 +298,7 @@ class Shard {
   virtual void allow_map_deltas(bool /*has_planted_bug*/) {}
   // Gives the shard a stored chunk index and a write limit in the background, if it lacks them.
   virtual void start_conversions() {}
-  // Maps may store the fingerprints of cluster format 5 from now on (maps/fingerprints.h).
+  // Writes get the fingerprints of cluster format 5 from now on (maps/fingerprints.h).
   virtual void allow_fingerprints() {}
   // Writes small writes home and the changed maps to the store, then frees journal and units. Runs by itself when the
   // journal fills, when free units run low, by time, and at close().

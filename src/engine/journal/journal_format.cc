@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "engine/maps/fingerprints.h"
 #include "engine/sealed_block.h"
 
 namespace cairn::engine {
@@ -13,6 +14,7 @@ bool is_kind(uint8_t kind) {
 }
 
 uint16_t version_of(const Record& record) {
+  if (!record.fingerprints.empty()) return 4;
   const bool replicated = record.kind == EntryKind::noop && !record.body.empty();
   if (record.kind == EntryKind::group_state || replicated) return 3;
   return record.kind <= EntryKind::kv_batch ? 1 : 2;
@@ -111,7 +113,8 @@ Result<Record> parse_record(std::span<const std::byte> bytes) {
   const auto disk = load<RecordOnDisk>(bytes);
   TRY(const uint32_t pages, check_fields(disk));
   const uint64_t expected = sizeof(RecordOnDisk) + (uint64_t{disk.unit_count} + pages) * sizeof(Le32) + disk.body_bytes;
-  if (disk.record_bytes != expected || expected != bytes.size()) return Errc::corrupt;
+  const bool has_fingerprints = bytes.size() == expected + pages * sizeof(Le32);
+  if (disk.record_bytes != bytes.size() || (bytes.size() != expected && !has_fingerprints)) return Errc::corrupt;
 
   Record record;
   record.group = GroupId(disk.group);
@@ -129,6 +132,7 @@ Result<Record> parse_record(std::span<const std::byte> bytes) {
   for (uint32_t i = 0; i < disk.unit_count; ++i) record.units.emplace_back(words.next());
   record.page_crcs.reserve(pages);
   for (uint32_t i = 0; i < pages; ++i) record.page_crcs.push_back(words.next());
+  for (uint32_t i = 0; i < pages && has_fingerprints; ++i) record.fingerprints.push_back(words.next());
   const auto body = bytes.last(disk.body_bytes);
   if (!is_of_chunk(record.kind)) record.body.assign(reinterpret_cast<const char*>(body.data()), body.size());
   if (record.kind == EntryKind::chunk_clone) TRY(parse_clone(body, record));
@@ -146,6 +150,10 @@ uint32_t Record::chunk_page(uint32_t of_write) const {
   }
   ASSERT(extents.empty());
   return offset / kPageBytes + of_write;
+}
+
+bool Record::has_page(uint32_t of_write, std::span<const std::byte> bytes) const {
+  return crc32c(bytes) == page_crcs[of_write] && matches_fingerprint(bytes, fingerprint(of_write));
 }
 
 uint32_t Record::reach() const {
@@ -196,8 +204,8 @@ uint32_t body_bytes(const Record& record) {
 }
 
 uint32_t encoded_bytes(const Record& record) {
-  return static_cast<uint32_t>(sizeof(RecordOnDisk) + (record.units.size() + record.page_crcs.size()) * sizeof(Le32) +
-                               body_bytes(record));
+  const size_t words = record.units.size() + record.page_crcs.size() + record.fingerprints.size();
+  return static_cast<uint32_t>(sizeof(RecordOnDisk) + words * sizeof(Le32) + body_bytes(record));
 }
 
 BatchEncoder::BatchEncoder(Pieces pieces) : pieces_(std::move(pieces)) {
@@ -227,6 +235,7 @@ void BatchEncoder::add(const Record& record) {
   ASSERT(record.units.size() == record.plan.unit_count);
   const bool writes = record.kind == EntryKind::chunk_write || record.kind == EntryKind::chunk_scatter;
   ASSERT(record.page_crcs.size() == (writes ? pages_of(record.length) : 0));
+  ASSERT(record.fingerprints.empty() || record.fingerprints.size() == record.page_crcs.size());
   version_ = std::max(version_, version_of(record));
   RecordOnDisk disk{};
   disk.record_bytes = encoded_bytes(record);
@@ -248,6 +257,7 @@ void BatchEncoder::add(const Record& record) {
   static_assert(sizeof(Unit) == sizeof(Le32));
   put(std::as_bytes(std::span(record.units)));
   put(std::as_bytes(std::span(record.page_crcs.data(), record.page_crcs.size())));
+  put(std::as_bytes(std::span(record.fingerprints.data(), record.fingerprints.size())));
   put(std::as_bytes(std::span(record.body)));
   if (record.kind == EntryKind::chunk_clone) {
     const CloneBodyOnDisk clone{.source = record.source, .source_offset = record.source_offset, .reserved = {}};

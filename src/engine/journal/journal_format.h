@@ -29,9 +29,9 @@ namespace cairn::engine {
 struct BatchHeaderOnDisk {
   static constexpr std::array<char, 4> kMagic = {'C', 'J', 'B', '1'};
   // A batch has the lowest version that knows all its kinds of entries: 1 up to kv_batch, 2 up to chunk_scatter, 3 for
-  // what several replicas need. So a release that is older opens the journal as long as it would understand it, and
-  // refuses it otherwise.
-  static constexpr uint16_t kVersion = 3;
+  // what several replicas need, 4 for fingerprints. So a release that is older opens the journal as long as it would
+  // understand it, and refuses it otherwise.
+  static constexpr uint16_t kVersion = 4;
 
   // Magic, version, CRC and meta_bytes stay where they are in all versions.
   std::array<char, 4> magic;
@@ -50,7 +50,8 @@ static_assert(sizeof(BatchHeaderOnDisk) == 64);
 static_assert(offsetof(BatchHeaderOnDisk, crc) == 8 && offsetof(BatchHeaderOnDisk, lsn) == 24);
 
 // Followed by Le32 units[unit_count], Le32 page_crcs[pages of length], body[body_bytes]. The body is what the entry has
-// as its own, a CloneBodyOnDisk, or an ExtentOnDisk for each extent of a chunk_scatter.
+// as its own, a CloneBodyOnDisk, or an ExtentOnDisk for each extent of a chunk_scatter. From cluster format 5 on,
+// Le32 fingerprints[pages of length] follow the CRCs, which record_bytes shows.
 //
 // The indexes of a group ascend, unless a new leader has replaced its last entries: then the first one of a later term
 // has the index of the first that counts no more, and all from there on are gone.
@@ -88,7 +89,7 @@ static_assert(sizeof(ExtentOnDisk) == 8);
 
 inline constexpr uint32_t kMaxBodyBytes = 1 << 20;
 inline constexpr uint32_t kMaxRecordBytes =
-    sizeof(RecordOnDisk) + (kUnitsPerChunk + kPagesPerChunk) * sizeof(Le32) + kMaxBodyBytes;
+    sizeof(RecordOnDisk) + (kUnitsPerChunk + 2 * kPagesPerChunk) * sizeof(Le32) + kMaxBodyBytes;
 // A batch is closed when the next record would take it beyond kBatchGoalBytes, so one record of the largest kind still
 // fits into kMaxBatchBytes.
 inline constexpr uint32_t kBatchGoalBytes = 1 << 20;
@@ -116,9 +117,18 @@ struct Record {
   ChunkId source{};         // chunk_clone
   uint32_t source_offset = 0;
   std::vector<Extent> extents{};  // chunk_scatter; offset is the first one's, length the sum
-  // See PayloadDigest. They are zero before cluster format 4.
+  // See PayloadDigest. They are zero except in cluster format 4.
   uint32_t inline_digest = 0;
   uint32_t units_digest = 0;
+  PageCrcs fingerprints{};  // beside page_crcs; empty before cluster format 5
+
+  uint32_t fingerprint(uint32_t of_write) const { return fingerprints.empty() ? 0 : fingerprints[of_write]; }
+  // Which page of the write the inline page `number` is.
+  uint32_t inline_page(uint32_t number) const {
+    return number < plan.head_pages ? number : number + plan.unit_count * kPagesPerUnit;
+  }
+  // Whether `bytes` are that page of the write.
+  bool has_page(uint32_t of_write, std::span<const std::byte> bytes) const;
 
   // Where a page of the write goes: its number in the chunk.
   uint32_t chunk_page(uint32_t of_write) const;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
 #include "engine/journal/journal_format.h"
 #include "engine/maps/chunk_pin.h"
@@ -23,9 +22,6 @@ struct PendingEntry {
   // was loaded from a checkpoint that was cut off).
   bool covered = false;
   uint32_t corrupt_pages = 0;  // after a replay: a bit for each inline page
-  // Once the payload has left memory: of each inline page, zero for a corrupt one. Those of the direct pages follow,
-  // except after a replay.
-  std::vector<uint32_t> fingerprints{};
   // Its chunks' slots must be there when it is applied.
   ChunkPins pins{};
 

@@ -105,15 +105,15 @@ void append_slot(std::string& value, size_t index, const UnitSlot& slot, Unit un
     append(value, Le32(slot.fingerprints[std::countr_zero(left)]));
 }
 
-std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask wanted, bool with_fingerprints) {
+std::string encode_after(std::string_view header, const Chunk& chunk, SlotMask wanted) {
   if (chunk.slots.size() < kUnitsPerChunk) wanted &= (SlotMask{1} << chunk.slots.size()) - 1;
   SlotMask mapped = 0;
   for (; wanted != 0; wanted &= wanted - 1) {
     const int index = std::countr_zero(wanted);
     mapped |= SlotMask{chunk.slots[index].mapped()} << index;
   }
-  const auto fingerprinted = [with_fingerprints](const UnitSlot& slot) {
-    return static_cast<uint16_t>(with_fingerprints ? slot.fingerprints.pages() & slot.present : 0);
+  const auto fingerprinted = [](const UnitSlot& slot) {
+    return static_cast<uint16_t>(slot.fingerprints.pages() & slot.present);
   };
   size_t pages = 0;
   size_t fingerprints = 0;
@@ -226,9 +226,7 @@ Result<void> decode_into(Chunk& chunk, std::string_view value, SlotMask replaced
 
 }  // namespace
 
-std::string encode_chunk(const Chunk& chunk, bool with_fingerprints) {
-  return encode_after({}, chunk, kAllSlots, with_fingerprints);
-}
+std::string encode_chunk(const Chunk& chunk) { return encode_after({}, chunk, kAllSlots); }
 
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   Chunk chunk;
@@ -236,13 +234,12 @@ Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count) {
   return chunk;
 }
 
-std::string encode_delta(const Chunk& chunk, SlotMask slots, bool with_fingerprints) {
+std::string encode_delta(const Chunk& chunk, SlotMask slots) {
   static_assert(offsetof(ChunkDeltaOnDisk, crc) == kCrcOffset);
   ChunkDeltaOnDisk disk{};
   disk.version = ChunkDeltaOnDisk::kVersion;
   disk.slots = slots;
-  std::string value =
-      encode_after({reinterpret_cast<const char*>(&disk), sizeof disk}, chunk, slots, with_fingerprints);
+  std::string value = encode_after({reinterpret_cast<const char*>(&disk), sizeof disk}, chunk, slots);
   seal(value);
   return value;
 }

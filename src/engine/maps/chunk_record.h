@@ -146,12 +146,11 @@ std::optional<ChunkId> parse_chunk_key(std::string_view key);
 std::optional<ChunkId> parse_delta_key(std::string_view key);
 std::optional<GroupId> parse_mark_key(KeySpace space, std::string_view key);
 
-// Fingerprints need cluster format 5.
-std::string encode_chunk(const Chunk& chunk, bool with_fingerprints = false);
+std::string encode_chunk(const Chunk& chunk);
 // Errors (all decoders): corrupt, unsupported (a newer version).
 Result<Chunk> decode_chunk(std::string_view value, uint32_t unit_count);
 
-std::string encode_delta(const Chunk& chunk, SlotMask slots, bool with_fingerprints);
+std::string encode_delta(const Chunk& chunk, SlotMask slots);
 Result<SlotMask> slots_of_delta(std::string_view value);
 Result<void> apply_delta(Chunk& chunk, std::string_view value, uint32_t unit_count);
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
-#include "engine/maps/chunk_record.h"
+#include "engine/maps/fingerprints.h"
 #include "engine/repair_source.h"
 #include "engine/testing/rig.h"
 
@@ -32,8 +32,13 @@ class DroppedWriteTest : public testing::Test {
   // Closes the shard, puts `older` wherever `newer` is, and opens it again.
   void revert(const std::vector<std::byte>& newer, const std::vector<std::byte>& older) {
     rig.close();
+    open_with(newer, older);
+  }
+
+  void open_with(const std::vector<std::byte>& newer, const std::vector<std::byte>& older) {
     while (const auto found = std::ranges::search(*rig.contents, newer)) std::ranges::copy(older, found.begin());
     rig.open();
+    rig.shard->allow_fingerprints();
   }
 
   const ChunkId chunk = test::chunk_id(1);
@@ -98,6 +103,22 @@ TEST_F(DroppedWriteTest, IsFoundAfterAReplayAndInAClone) {
   EXPECT_EQ(rig.read(test::chunk_id(2)).code(), Errc::corrupt);
 }
 
+TEST_F(DroppedWriteTest, IsFoundInAReplayedWrite) {
+  // One page goes into the journal, and sixteen into a unit.
+  for (const size_t pages : {1, 16}) {
+    const ChunkId id = test::chunk_id(pages);
+    ASSERT_TRUE(rig.write(id, 0, sealed_pages(pages, pages)));
+    ASSERT_TRUE(rig.checkpoint());
+    ASSERT_TRUE(rig.write(id, 0, sealed_pages(pages + 1, pages)));
+    ASSERT_TRUE(rig.write(test::chunk_id(99), 0, sealed_pages(99)));  // It shows that the write was durable.
+    rig.crash();
+    open_with(sealed_pages(pages + 1, pages), sealed_pages(pages, pages));
+    EXPECT_EQ(rig.read(id).code(), Errc::corrupt) << pages;
+    ASSERT_TRUE(rig.checkpoint());
+    EXPECT_EQ(rig.read(id).code(), Errc::corrupt) << pages;
+  }
+}
+
 TEST_F(DroppedWriteTest, IsFoundByAScrub) {
   for (uint64_t version = 1; version <= 2; ++version) ASSERT_TRUE(rig.write(chunk, 0, sealed_pages(version)));
   ASSERT_TRUE(rig.checkpoint());
@@ -131,12 +152,21 @@ TEST_F(DroppedWriteTest, IsNotRepairedFromAStaleReplica) {
 }
 
 TEST(Fingerprints, AreStoredOnlyWhenAllowed) {
-  Chunk chunk{.size = kPageBytes, .slots = {}};
-  chunk.slot(0) = {.unit = Unit(1), .present = 1};
-  const std::string plain = encode_chunk(chunk);
-  chunk.slot(0).fingerprints.set(0, 7);
-  EXPECT_EQ(encode_chunk(chunk), plain);
-  EXPECT_EQ(decode_chunk(encode_chunk(chunk, true), 2).value().slots[0].fingerprints[0], 7U);
+  test::Rig rig;
+  rig.start();
+  const std::vector<std::byte> page = test::pattern(kPageBytes, 1);
+  const uint32_t fingerprint = fingerprint_of(page);
+  const auto is_on_device = [&] {
+    return !std::ranges::search(*rig.contents, std::as_bytes(std::span(&fingerprint, 1))).empty();
+  };
+  // With a second page, the record's digest is not this page's fingerprint.
+  std::vector<std::byte> pages = page;
+  pages.resize(size_t{2} * kPageBytes, std::byte{1});
+  for (int round = 0; round < 2; ++round) ASSERT_TRUE(rig.write(test::chunk_id(1), 0, pages));
+  EXPECT_FALSE(is_on_device());
+  rig.shard->allow_fingerprints();
+  ASSERT_TRUE(rig.write(test::chunk_id(1), 0, pages));
+  EXPECT_TRUE(is_on_device());
 }
 
 }  // namespace

@@ -120,10 +120,9 @@ MapImage::Encoded MapImage::encode(const Change& change) {
   const SlotMask slots = change.slots | (has_planted_bug_ ? 0 : chunk.delta_slots);
   const bool as_delta = writes_deltas_ && is_worth_a_delta(chunk, slots);
   chunk.delta_slots = as_delta ? slots : 0;  // If the write fails, abort() has the whole map written.
-  return {
-      .update = is_remapped ? MapUpdate::of(change.id, chunk, as_delta)
-                            : MapUpdate::without_units(change.id, chunk, as_delta),
-      .value = as_delta ? encode_delta(chunk, slots, stores_fingerprints_) : encode_chunk(chunk, stores_fingerprints_)};
+  return {.update = is_remapped ? MapUpdate::of(change.id, chunk, as_delta)
+                                : MapUpdate::without_units(change.id, chunk, as_delta),
+          .value = as_delta ? encode_delta(chunk, slots) : encode_chunk(chunk)};
 }
 
 void MapImage::take(Change& change, Part& out) {

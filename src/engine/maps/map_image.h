@@ -31,9 +31,6 @@ class MapImage {
  public:
   explicit MapImage(ChunkMap& chunks) : chunks_(chunks) {}
 
-  // Until then, fingerprints last only while their map is in memory.
-  void allow_fingerprints() { stores_fingerprints_ = true; }
-
   // Before each change of a chunk, its creation and removal included. Its slots are loaded.
   void before_change(ChunkId id, SlotMask slots = kAllSlots);
   // The same for a change after which the chunk references the same units. It reads none of the other slots.
@@ -118,7 +115,6 @@ class MapImage {
   void drop_image();
 
   ChunkMap& chunks_;
-  bool stores_fingerprints_ = false;
   uint32_t generation_ = 1;
   std::vector<Change> changed_;  // this generation
   Clones clones_;                // this generation

@@ -17,7 +17,7 @@ class Planner {
   void add_zero(uint32_t chunk_page, uint32_t pages);
   void add_memory(uint32_t chunk_page, HomePage home, mem::Buf memory, const uint32_t* crcs);
   void add_device(const UnitSlot& slot, HomePage home, uint32_t chunk_page, uint32_t from, uint32_t to);
-  void add_journal(uint32_t chunk_page, const DirtyPage& page);
+  void add_journal(uint32_t chunk_page, const DirtyPage& page, uint32_t fingerprint);
   bool add_cached(const UnitSlot& slot, HomePage home, uint32_t chunk_page, uint32_t count);
   void add_page(const Chunk& chunk, const UnitSlot& slot, uint32_t chunk_page);
 
@@ -72,11 +72,15 @@ void Planner::add_device(const UnitSlot& slot, HomePage home, uint32_t chunk_pag
                           .crc_at = crc_at});
 }
 
-void Planner::add_journal(uint32_t chunk_page, const DirtyPage& page) {
+void Planner::add_journal(uint32_t chunk_page, const DirtyPage& page, uint32_t fingerprint) {
   state_.metrics.cache_misses.add();
   plan_.device_bytes += kPageBytes;
   const auto crc_at = static_cast<uint32_t>(plan_.crcs.size());
   plan_.crcs.push_back(page.crc);
+  if (fingerprint != 0) {
+    plan_.fingerprints.resize(crc_at);
+    plan_.fingerprints.push_back(fingerprint);
+  }
   plan_.pieces.push_back({.source = ReadPiece::Source::journal,
                           .first_page = chunk_page,
                           .pages = 1,
@@ -113,7 +117,7 @@ void Planner::add_page(const Chunk& chunk, const UnitSlot& slot, uint32_t chunk_
   } else if (dirty->buf) {
     add_memory(chunk_page, home, dirty->buf, &dirty->crc);
   } else {
-    add_journal(chunk_page, *dirty);
+    add_journal(chunk_page, *dirty, slot.fingerprints[of_unit]);
   }
 }
 

@@ -26,7 +26,7 @@ struct ReadPlan {
   boost::container::small_vector<ReadPiece, 2> pieces;  // in order, without gaps
   boost::container::small_vector<uint32_t, 16> crcs;
   boost::container::small_vector<uint32_t, 16> memory_crcs;
-  std::vector<uint32_t> fingerprints;  // beside `crcs`, as far as device pieces have any
+  std::vector<uint32_t> fingerprints;  // beside `crcs`, as far as the pages have any
   uint64_t device_bytes = 0;           // of memory that has to be read into
   // When the plan was made:
   Index last_change{};

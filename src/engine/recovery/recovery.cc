@@ -195,7 +195,6 @@ bool Recovery::add_entry(ReplayedEntry replayed) {
   pending.durable = true;
   pending.covered = covered;
   pending.corrupt_pages = replayed.rotten_pages;
-  pending.fingerprints = std::move(replayed.fingerprints);
   if (!covered) {
     pending.reserved_units = home_units(record);
     state_.space.reserve_again(pending.reserved_units);

@@ -6,10 +6,8 @@
 #include <bit>
 #include <map>
 
-#include "base/crc32c.h"
 #include "engine/journal/payload_digest.h"
 #include "engine/journal/ring_reader.h"
-#include "engine/maps/fingerprints.h"
 
 namespace cairn::engine {
 namespace {
@@ -168,24 +166,18 @@ Task<Result<void>> Replayer::add_batch(const BatchHeader& header, std::vector<Re
     for (uint32_t i = 0; i < plan.inline_pages(); ++i, at = at + kPageBytes) {
       if (!wanted) continue;
       CO_TRY(co_await ring_.load(at));
-      const uint32_t page = i < plan.head_pages ? i : i + plan.unit_count * kPagesPerUnit;
       const auto bytes = ring_.page(at);
       digest.add(bytes);
-      entry.fingerprints.push_back(0);
       if (bytes.empty()) {
         // Not rotten: whoever needs the page will try again.
         batch.inline_payload = Payload::unreadable;
-      } else if (crc32c(bytes) != entry.record.page_crcs[page]) {
+      } else if (!entry.record.has_page(entry.record.inline_page(i), bytes)) {
         entry.rotten_pages |= uint32_t{1} << i;
         if (batch.inline_payload == Payload::whole) batch.inline_payload = Payload::bad;
-      } else {
-        entry.fingerprints.back() = fingerprint_of(bytes);
       }
     }
-    if (wanted && batch.inline_payload == Payload::whole && !digest.matches(entry.record.inline_digest)) {
+    if (wanted && batch.inline_payload == Payload::whole && !digest.matches(entry.record.inline_digest))
       batch.inline_payload = Payload::bad;
-      std::ranges::fill(entry.fingerprints, 0);  // Some page is not the one that was written.
-    }
     if (wanted) batch.entries.push_back(std::move(entry));
   }
   batches_.push_back(std::move(batch));
@@ -230,7 +222,7 @@ Task<Result<Replayer::Payload>> Replayer::check_units(const Record& record) {
     if (!co_await read_patiently(device_, layout_.unit_offset(record.units[i]), buf)) co_return Payload::unreadable;
     for (uint32_t page = 0; page < in_unit; ++page) {
       const auto bytes = buf.bytes().subspan(size_t{page} * kPageBytes, kPageBytes);
-      if (crc32c(bytes) != record.page_crcs[first_page + i * kPagesPerUnit + page]) co_return Payload::bad;
+      if (!record.has_page(first_page + i * kPagesPerUnit + page, bytes)) co_return Payload::bad;
     }
     digest.add(buf.bytes());
   }

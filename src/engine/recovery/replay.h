@@ -40,8 +40,7 @@ struct ReplayedEntry {
   Record record;
   Lsn batch{};
   Lsn inline_lsn{};
-  uint32_t rotten_pages = 0;             // a bit per inline page
-  std::vector<uint32_t> fingerprints{};  // of the inline pages; zero for one that is corrupt or unreadable
+  uint32_t rotten_pages = 0;  // a bit per inline page
 };
 
 struct Replay {

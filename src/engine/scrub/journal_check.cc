@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "base/crc32c.h"
 #include "engine/journal/superblock.h"
 
 namespace cairn::engine {
@@ -59,9 +58,8 @@ Task<Result<std::optional<Lsn>>> JournalCheck::check_batch(Lsn lsn, RingReader* 
   for (const Record& record : *records) {
     for (uint32_t i = 0; i < record.plan.inline_pages(); ++i, at = at + kPageBytes) {
       CO_TRY(co_await ring->load(at));
-      const uint32_t page = i < record.plan.head_pages ? i : i + record.plan.unit_count * kPagesPerUnit;
       const auto bytes = ring->page(at);
-      if (bytes.empty() || crc32c(bytes) != record.page_crcs[page]) co_return std::optional<Lsn>();
+      if (bytes.empty() || !record.has_page(record.inline_page(i), bytes)) co_return std::optional<Lsn>();
     }
   }
   co_return std::optional(header->end());

@@ -1,5 +1,4 @@
 // What a shard does by itself: checkpoints when something calls for one, memory given back, closing.
-#include "engine/maps/fingerprints.h"
 #include "engine/shard/shard_impl.h"
 #include "reactor/deadline.h"
 
@@ -49,16 +48,6 @@ bool ShardImpl::reclaim(size_t bytes) noexcept {
   return state_.budget.evict_cached(bytes) || state_.dirty.shed(bytes) > 0 || shed_pending(bytes);
 }
 
-// Keeps the fingerprints of its pages, from `first` on, since applying the entry may need them.
-static void give_up_payload(PendingEntry& entry, mem::BufChain& payload, size_t first) {
-  payload.for_each([&](std::span<const std::byte> bytes) {
-    entry.fingerprints.resize(entry.record.page_crcs.size());
-    for (; !bytes.empty(); bytes = bytes.subspan(kPageBytes))
-      entry.fingerprints[first++] = fingerprint_of(bytes.first(kPageBytes));
-  });
-  payload.clear();
-}
-
 // What is durable can be read back when it is applied. A group that is behind with that, for want of a majority or
 // because its store fails, must not keep all memory from those who read.
 bool ShardImpl::shed_pending(size_t bytes) noexcept {
@@ -68,8 +57,8 @@ bool ShardImpl::shed_pending(size_t bytes) noexcept {
       if (freed >= bytes) return true;
       if (!entry.durable) break;
       freed += entry.inline_payload.size() + entry.direct_payload.size();
-      give_up_payload(entry, entry.inline_payload, 0);
-      give_up_payload(entry, entry.direct_payload, entry.record.plan.inline_pages());
+      entry.inline_payload.clear();
+      entry.direct_payload.clear();
     }
   }
   return freed > 0;

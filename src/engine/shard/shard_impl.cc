@@ -11,6 +11,7 @@
 #include "engine/entry_rules.h"
 #include "engine/journal/payload_digest.h"
 #include "engine/maps/chunk_record.h"
+#include "engine/maps/fingerprints.h"
 #include "engine/overload.h"
 #include "engine/recovery.h"
 #include "engine/shard_format.h"
@@ -38,6 +39,26 @@ uint32_t digest_of_payload(PayloadDigest digest, const mem::BufChain& pages) {
   if (pages.empty()) return 0;
   pages.for_each([&digest](std::span<const std::byte> bytes) { digest.add(bytes); });
   return digest.value();
+}
+
+// What tells the payload from older pages with the same CRCs.
+void take_samples(PendingEntry& pending, bool with_fingerprints) {
+  Record& record = pending.record;
+  if (!with_fingerprints) {
+    record.inline_digest = digest_of_payload(PayloadDigest::for_inline_pages(), pending.inline_payload);
+    record.units_digest = digest_of_payload(PayloadDigest::for_units(), pending.direct_payload);
+    return;
+  }
+  const auto add = [&record](std::span<const std::byte> bytes) {
+    for (; !bytes.empty(); bytes = bytes.subspan(kPageBytes))
+      record.fingerprints.push_back(fingerprint_of(bytes.first(kPageBytes)));
+  };
+  record.fingerprints.reserve(record.page_crcs.size());
+  pending.inline_payload.for_each(add);
+  pending.direct_payload.for_each(add);
+  // The inline pages of the tail come last.
+  const auto tail = record.fingerprints.begin() + record.plan.head_pages;
+  std::rotate(tail, tail + record.plan.tail_pages, record.fingerprints.end());
 }
 
 }  // namespace
@@ -271,8 +292,7 @@ Task<Result<void>> ShardImpl::append(Entry entry, Permit permit) {
     }
     // The device is at work while those that didn't come with the payload are computed.
     pending.record.page_crcs = page_crcs(entry.payload);
-    pending.record.inline_digest = digest_of_payload(PayloadDigest::for_inline_pages(), pending.inline_payload);
-    pending.record.units_digest = digest_of_payload(PayloadDigest::for_units(), pending.direct_payload);
+    take_samples(pending, takes_fingerprints_);
     entry.payload.clear();
   } else {
     ASSERT(need.units == 0);

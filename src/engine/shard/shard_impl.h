@@ -105,7 +105,7 @@ class ShardImpl final : public Shard,
   const std::set<GroupId>& split_children() const override { return state_.splits.children(); }
   void allow_map_deltas(bool has_planted_bug) override { state_.image.allow_deltas(has_planted_bug); }
   void start_conversions() override;
-  void allow_fingerprints() override { state_.image.allow_fingerprints(); }
+  void allow_fingerprints() override { takes_fingerprints_ = true; }
   Task<Result<void>> checkpoint() override;
   Task<void> close() override;
 
@@ -190,6 +190,7 @@ class ShardImpl final : public Shard,
   uint64_t appending_ = 0;
   Event appended_;  // set while nothing is being appended
   bool closing_ = false;
+  bool takes_fingerprints_ = false;
   Scope scope_;
   BudgetShare share_{state_, journal_, *this};
 };

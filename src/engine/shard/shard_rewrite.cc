@@ -6,7 +6,6 @@
 #include <deque>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "engine/device/device_group.h"
 #include "engine/shard/shard_impl.h"
 
@@ -17,14 +16,11 @@ namespace {
 constexpr size_t kMaxRewrittenSlices = 900;
 
 bool has_intact_pages(const PendingEntry& entry) {
-  const WritePlan& plan = entry.record.plan;
   uint32_t at = 0;
   bool intact = true;
   entry.inline_payload.for_each([&](std::span<const std::byte> bytes) {
-    for (; !bytes.empty(); bytes = bytes.subspan(kPageBytes), ++at) {
-      const uint32_t page = at < plan.head_pages ? at : at + plan.unit_count * kPagesPerUnit;
-      intact &= crc32c(bytes.first(kPageBytes)) == entry.record.page_crcs[page];
-    }
+    for (; !bytes.empty(); bytes = bytes.subspan(kPageBytes), ++at)
+      intact &= entry.record.has_page(entry.record.inline_page(at), bytes.first(kPageBytes));
   });
   return intact;
 }

@@ -23,11 +23,11 @@ Need Admission::need_of(const Entry& entry) {
     const WritePlan plan = plan_write(entry.offset, entry.length, false);
     need.units = plan.unit_count + inline_units(plan, entry.offset, entry.length);
     inline_bytes = uint64_t{plan.inline_pages()} * kPageBytes;
-    record_bytes += (pages_of(entry.length) + plan.unit_count + 1) * sizeof(Le32);
+    record_bytes += (2 * pages_of(entry.length) + plan.unit_count + 1) * sizeof(Le32);
   } else if (entry.kind == EntryKind::chunk_scatter) {
     need.units = slots_of(entry.extents);
     inline_bytes = uint64_t{pages_of(entry.length)} * kPageBytes;
-    record_bytes += pages_of(entry.length) * sizeof(Le32) + entry.extents.size() * sizeof(ExtentOnDisk);
+    record_bytes += 2 * sizeof(Le32) * pages_of(entry.length) + entry.extents.size() * sizeof(ExtentOnDisk);
   } else if (entry.kind == EntryKind::chunk_clone) {
     record_bytes += sizeof(CloneBodyOnDisk);
   }

@@ -19,12 +19,6 @@ SlotMask slots_changed_by(const Record& record) {
   return (kAllSlots << first) & (kAllSlots >> (kUnitsPerChunk - 1 - last));
 }
 
-// `page` counts within `payload`, and `kept` within the entry's fingerprints.
-uint32_t fingerprint_in(const mem::BufChain& payload, uint32_t page, const PendingEntry& entry, size_t kept) {
-  if (payload.empty()) return kept < entry.fingerprints.size() ? entry.fingerprints[kept] : 0;
-  return fingerprint_of(payload.slice(size_t{page} * kPageBytes, kPageBytes).slices().front().bytes());
-}
-
 // The pages of `old` that `crcs` would not tell from those that replace them.
 uint16_t pages_with_same_crc(const UnitSlot* old, std::span<const uint32_t> crcs) {
   uint16_t same = 0;
@@ -130,7 +124,8 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     const UnitSlot* old = chunk.find_slot(first_unit + i);
     if (old != nullptr && old->mapped() && state_.space.is_shared(old->unit)) state_.fragmented.on_redirect();
     // The new unit may be the one that an earlier version was in.
-    const uint16_t same = pages_with_same_crc(old, {record.page_crcs.data() + page, pages});
+    const uint16_t same =
+        record.fingerprints.empty() ? 0 : pages_with_same_crc(old, {record.page_crcs.data() + page, pages});
     units_.clear(chunk, first_unit + i, entry.batch);
     UnitSlot& slot = chunk.slot(first_unit + i);
     slot.unit = record.units[i];
@@ -141,8 +136,7 @@ void Applier::write_units(PendingEntry& entry, Chunk& chunk) {
     std::copy_n(record.page_crcs.begin() + page, pages, slot.crc.begin());  // cairn-allow(memcpy): checksums
     for (uint32_t left = same; left != 0; left &= left - 1) {
       const uint32_t of_unit = std::countr_zero(left);
-      const uint32_t direct = i * kPagesPerUnit + of_unit;
-      slot.fingerprints.set(of_unit, fingerprint_in(entry.direct_payload, direct, entry, plan.inline_pages() + direct));
+      slot.fingerprints.set(of_unit, record.fingerprints[page + of_unit]);
       chunk.slots.change().has_fingerprints = true;
     }
     page += pages;
@@ -191,8 +185,7 @@ void Applier::write_inline(PendingEntry& entry, Chunk& chunk) {
   const mem::BufChain payload = std::exchange(entry.inline_payload, {});
   const bool keep = !payload.empty() && !state_.context.pool.has_waiters();
   for (uint32_t i = 0; i < plan.inline_pages(); ++i) {
-    const uint32_t of_write =
-        i < plan.head_pages ? i : i + static_cast<uint32_t>(record.page_crcs.size()) - plan.inline_pages();
+    const uint32_t of_write = record.inline_page(i);
     const uint32_t of_chunk = record.chunk_page(of_write);
     const uint32_t of_unit = of_chunk % kPagesPerUnit;
     const auto bit = static_cast<uint16_t>(1u << of_unit);
@@ -201,18 +194,18 @@ void Applier::write_inline(PendingEntry& entry, Chunk& chunk) {
     UnitSlot& slot = chunk.slot(of_chunk / kPagesPerUnit);
     slot.present |= bit;
     slot.lost = static_cast<uint16_t>(slot.lost & ~bit);
-    uint32_t fingerprint = 0;
-    if (slot.crc[of_unit] == record.page_crcs[of_write]) {
-      fingerprint = fingerprint_in(payload, i, entry, i);
-      chunk.slots.change().has_fingerprints = true;
-    }
+    // A corrupt page of the journal may be an older one with the same CRC.
+    const bool is_corrupt = entry.corrupt_pages != 0 && (entry.corrupt_pages >> i & 1) != 0;
+    const bool is_ambiguous = is_corrupt || slot.crc[of_unit] == record.page_crcs[of_write];
+    const uint32_t fingerprint = is_ambiguous ? record.fingerprint(of_write) : 0;
+    if (fingerprint != 0) chunk.slots.change().has_fingerprints = true;
     slot.fingerprints.set(of_unit, fingerprint);
     slot.crc[of_unit] = record.page_crcs[of_write];
     DirtyPage page{.lsn = entry.inline_lsn + uint64_t{i} * kPageBytes, .crc = record.page_crcs[of_write], .buf = {}};
     // A rotten one keeps its checksum, which no bytes on the device match now: so it is found, and can be repaired.
     if (keep) page.buf = own_page(payload.slice(size_t{i} * kPageBytes, kPageBytes).slices().front());
     state_.dirty.put(home, std::move(page));
-    if (entry.corrupt_pages != 0 && (entry.corrupt_pages >> i & 1) != 0) {
+    if (is_corrupt) {
       (void)state_.damaged.add(record.chunk, of_chunk, home, record.page_crcs[of_write]);
       state_.metrics.damaged_pages.set(static_cast<int64_t>(state_.damaged.pages()));
     }

@@ -164,7 +164,7 @@ class Shard:
         meta = self.read(at, meta_bytes)
         if crc != without_field(meta, 8):
             return None
-        assert version in (1, 2, 3), "a newer release wrote this"
+        assert version in (1, 2, 3, 4), "a newer release wrote this"
         records, record_at, inline_at = [], 64, at + meta_bytes
         for _ in range(count):
             record = self._record(meta, record_at)
@@ -181,8 +181,8 @@ class Shard:
          _) = struct.unpack_from("<IBBBBIIQQ16sIIII", meta, at)
         pages = pages_of(length) if KINDS[kind] in ("write", "scatter") else 0
         words = struct.unpack_from(f"<{units + pages}I", meta, at + 64)
-        body_at = at + 64 + 4 * len(words)
-        assert body_at + body_bytes == at + size
+        body_at = at + size - body_bytes
+        assert body_at - (at + 64 + 4 * len(words)) in (0, 4 * pages)  # the fingerprints
         return Record(KINDS[kind], group, term, index, chunk, offset, length, head, tail, words[:units], words[units:],
                       meta[body_at:body_at + body_bytes])
 
