@@ -26,6 +26,7 @@
 #include "kv/scan_cursor.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
+#include "replica/groups/clone_gate.h"
 #include "replica/groups/lease_table.h"
 #include "replica/latency_probe.h"
 #include "replica/log/log.h"
@@ -216,10 +217,7 @@ class Group final : private StateMachine {
   void give_up_waiting() {
     if (kv_ != nullptr) kv_->give_up_waiting();
   }
-  // No clone is made for this time, at most; returns when those under way are, or after a moment.
-  Task<void> hold_clones(Duration time);
-  // They may be made again. Whether none was made since hold_clones().
-  bool release_clones();
+  CloneGate& clones() { return clones_; }
   // An entry without an effect: the first one of a copy.
   Task<Result<void>> note_copy(CancelToken cancel);
   // This replica's shard has the state of another one, brought by another Group.
@@ -278,8 +276,6 @@ class Group final : private StateMachine {
    private:
     Group& group_;
   };
-
-  class Cloning;
 
   Group(Context context, engine::GroupId id);
   Task<Result<void>> recover();
@@ -360,9 +356,7 @@ class Group final : private StateMachine {
   size_t under_way_ = 0;
   Event idle_;
 
-  Time clones_held_until_{};
-  size_t cloning_ = 0;
-  Event clones_changed_;
+  CloneGate clones_;
   uint32_t last_hash_ = UINT32_MAX;
   bool split_pending_ = false;
   bool frozen_ = false;

@@ -309,9 +309,9 @@ CopyService::Reply<methods::CopyHold> CopyService::hold(srpc::CallContext& conte
   if (request.meta.milliseconds == 0) {
     // A new leader makes those of the one before it.
     const bool none = group->raft()->last_clone() <= raft::Index(request.meta.since);
-    reply.meta.held = group->release_clones() && none ? 1 : 0;
+    reply.meta.held = group->clones().release() && none ? 1 : 0;
   } else {
-    co_await group->hold_clones(milliseconds(std::min<uint32_t>(request.meta.milliseconds, 30'000)));
+    co_await group->clones().hold(milliseconds(std::min<uint32_t>(request.meta.milliseconds, 30'000)));
     CO_TRY(group, leading(request.meta.group, request.meta.term, seen));
     reply.meta.held = 1;
     group->raft()->limit_writes(UINT64_MAX, std::min(kLastStepBytes, context.pool.total_bytes() / 8));

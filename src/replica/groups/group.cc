@@ -35,7 +35,7 @@ Group::Group(Context context, engine::GroupId id)
       latches_(context.loop),
       edits_(context.loop, kEditsAtOnce),
       idle_(context.loop),
-      clones_changed_(context.loop),
+      clones_(context.loop),
       settled_(context.loop) {
   idle_.set();
   settled_.set();

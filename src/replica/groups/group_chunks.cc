@@ -7,7 +7,6 @@
 #include "engine/geometry.h"
 #include "engine/overload.h"
 #include "mem/compare.h"
-#include "reactor/deadline.h"
 #include "reactor/renewed_deadline.h"
 #include "replica/group.h"
 #include "replica/groups/page_fit.h"
@@ -92,48 +91,6 @@ Task<Result<void>> Group::chunk_delete(ChunkId chunk, WriteContext write) {
   return change(chunk_entry(EntryKind::chunk_delete, chunk), write);
 }
 
-// One that is being made. None is while somebody copies the last of the state.
-class Group::Cloning {
- public:
-  explicit Cloning(Group& group) : group_(group) {}
-  Cloning(const Cloning&) = delete;
-  Cloning& operator=(const Cloning&) = delete;
-  ~Cloning() {
-    if (begun_ && --group_.cloning_ == 0) group_.clones_changed_.set();
-  }
-  Task<Result<void>> begin(CancelToken cancel) {
-    Loop& loop = group_.context_.loop;
-    while (loop.now() < group_.clones_held_until_) {
-      Deadline deadline(loop, group_.clones_held_until_, cancel);
-      group_.clones_changed_.reset();
-      (void)co_await group_.clones_changed_.wait(deadline.token());
-      if (cancel.cancelled()) co_return Error(cancel.reason());
-    }
-    begun_ = true;
-    ++group_.cloning_;
-    co_return Result<void>{};
-  }
-
- private:
-  Group& group_;
-  bool begun_ = false;
-};
-
-Task<void> Group::hold_clones(Duration time) {
-  clones_held_until_ = context_.loop.now() + time;
-  Deadline patience(context_.loop, context_.loop.now() + seconds(1));
-  while (cloning_ > 0 && !patience.token().cancelled()) {
-    clones_changed_.reset();
-    (void)co_await clones_changed_.wait(patience.token());
-  }
-}
-
-bool Group::release_clones() {
-  const bool held = context_.loop.now() < std::exchange(clones_held_until_, Time{});
-  clones_changed_.set();
-  return held;
-}
-
 Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo where, WriteContext write) {
   if (where == CloneTo::any && source.is_zero()) {
     // To the engine, the clone of a chunk that doesn't exist is empty. No chunk has this id.
@@ -143,7 +100,7 @@ Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo whe
   }
   if (where == CloneTo::any) co_return co_await chunk_clone_range(source, {}, chunk, 0, write);
   const UnderWay under_way(*this);
-  Cloning cloning(*this);
+  CloneGate::Pass cloning(clones_);
   CO_TRY(co_await cloning.begin(write.cancel));
   CO_TRY(begin_write(&write));
   // Alone: what somebody writes to the new chunk after this one was found absent must not be replaced.
@@ -161,7 +118,7 @@ Task<Result<void>> Group::chunk_clone(ChunkId source, ChunkId chunk, CloneTo whe
 Task<Result<void>> Group::chunk_clone_range(ChunkId source, Extent range, ChunkId chunk, uint32_t offset,
                                             WriteContext write) {
   const UnderWay under_way(*this);
-  Cloning cloning(*this);
+  CloneGate::Pass cloning(clones_);
   CO_TRY(co_await cloning.begin(write.cancel));
   CO_TRY(begin_write(&write));
   CO_TRY(co_await before_read(write.cancel));  // not_found is a read
