@@ -10,6 +10,7 @@
 #include "base/mismatch.h"
 #include "base/reason.h"
 #include "kv/prefix_store.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::kv {
@@ -131,18 +132,15 @@ Task<Result<void>> KvMachine::apply(uint64_t index, std::string body, std::vecto
 }
 
 Task<Result<void>> KvMachine::write_waiting(const std::vector<Mutation>& mutations, CancelToken cancel) {
-  for (Duration pause{};; pause = std::clamp(pause * 2, kFirstPause, kLongestPause)) {
+  Backoff backoff(loop_, {kFirstPause, kLongestPause}, Time::never(), cancel);
+  for (bool is_first = true;; is_first = false) {
     Result<void> written = store_.write(mutations);
     const bool behind = written.code() == Errc::busy;
     if (behind) written = co_await store_.flush();
     const bool full = written.code() == Errc::no_space && waits_for_room_;
     no_room_ = full ? std::optional(written.error()) : std::nullopt;
-    if (full) {
-      pause = kLongestPause;
-    } else if (!behind || !written) {
-      co_return written;
-    }
-    if (pause.ns > 0) CO_TRY(co_await loop_.sleep(pause, cancel));
+    if (!full && (!behind || !written)) co_return written;
+    if (full || !is_first) CO_TRY(co_await backoff.wait());
     if (cancel.cancelled()) co_return Error(cancel.reason());
   }
 }

@@ -161,8 +161,9 @@ Task<void> LogWriter::write_states() {
     entry.group = group_;
     entry.kind = engine::EntryKind::group_state;
     entry.body = states_.back();
-    auto permit = co_await shard_.admit(entry, mem::Purpose::internal, scope_.token());
-    if (permit.code() == Errc::busy && co_await loop_.sleep(kTryAgain, scope_.token())) continue;
+    const auto admit = [&] { return shard_.admit(entry, mem::Purpose::internal, scope_.token()); };
+    const auto is_busy = [this](Errc code) { return code == Errc::busy && !failed_; };
+    auto permit = co_await retry(loop_, {kTryAgain}, Time::never(), scope_.token(), admit, is_busy);
     if (!permit) {
       fail(permit.error());
       break;
