@@ -10,7 +10,7 @@ if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX})
   set(CMAKE_CXX_COMPILER clang++-${clang_version})
 endif()
 
-project(cairn VERSION 0.1.0 LANGUAGES C CXX)
+project(cairn VERSION 0.5.0 LANGUAGES C CXX)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(compiler)
 include(dependencies)

@@ -64,7 +64,8 @@ install(EXPORT srpc NAMESPACE srpc:: FILE srpc-targets.cmake DESTINATION "${srpc
 set(made "${PROJECT_BINARY_DIR}/package")
 configure_package_config_file(cmake/srpc-config.cmake.in "${made}/srpc-config.cmake"
   INSTALL_DESTINATION "${srpc_package_folder}")
-write_basic_package_version_file("${made}/srpc-config-version.cmake" COMPATIBILITY SameMinorVersion)
+# Programs that ask for an earlier release, as the examples do, still build.
+write_basic_package_version_file("${made}/srpc-config-version.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${made}/srpc-config.cmake" "${made}/srpc-config-version.cmake" DESTINATION "${srpc_package_folder}"
   COMPONENT srpc)
 

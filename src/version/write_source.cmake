@@ -1,4 +1,4 @@
-# cmake -DROOT=source_tree -DRELEASE=0.1.0 -DOUTPUT=file -P write_source.cmake
+# cmake -DROOT=source_tree -DRELEASE=0.5.0 -DOUTPUT=file -P write_source.cmake
 #
 # Writes the definition of build_version(). An OUTPUT that is already correct keeps its time.
 cmake_minimum_required(VERSION 3.25)
