@@ -16,11 +16,11 @@ namespace cairn::cli {
 
 std::expected<std::string, Failure> pin_of_certificate(const std::string& path) {
   const auto failure = [&](std::string_view why) {
-    return std::unexpected(Failure{
+    return Failure{
         Exit::error, "io_error",
         fmt::format("can't read the node's certificate {} ({}); run cairn as a user who can, or give --ca-file and an "
                     "--endpoint with the certificate's host name",
-                    path, why)});
+                    path, why)};
   };
   std::FILE* const file = std::fopen(path.c_str(), "re");
   if (file == nullptr) return failure(std::strerror(errno));

@@ -26,7 +26,7 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
 std::expected<std::string, Failure> show(
     const Session& session, const AdminClient::Answer& answer,
     const std::function<std::string(const nlohmann::json&, const Style&)>& render) {
-  if (!answer) return std::unexpected(answer.error());
+  if (!answer) return answer.error();
   return session.json ? answer->dump(2) + "\n" : render(with_printable_texts(*answer), session.style);
 }
 
@@ -80,7 +80,7 @@ std::string volume_path(std::string_view name) { return "/v1/volumes/" + percent
 std::expected<uint64_t, Failure> size_of(std::string_view text) {
   const auto bytes = parse_size(text);
   if (bytes) return *bytes;
-  return std::unexpected(Failure{Exit::usage, "invalid_argument", bytes.error().message()});
+  return wrong_usage(bytes.error().message());
 }
 
 namespace {

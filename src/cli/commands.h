@@ -87,8 +87,7 @@ std::expected<uint64_t, Failure> size_of(std::string_view text);
 template <typename T>
 std::expected<T, Failure> option_value(std::string_view option, const Result<T>& parsed) {
   if (parsed) return *parsed;
-  return std::unexpected(
-      Failure{Exit::usage, "invalid_argument", std::string(option) + ": " + parsed.error().message()});
+  return wrong_usage(std::string(option) + ": " + parsed.error().message());
 }
 // The one device that a path, an id or the beginning of an id stands for.
 std::expected<nlohmann::json, Failure> find_device(const Session& session, const std::string& name,

@@ -17,7 +17,6 @@ namespace {
 
 using nlohmann::json;
 using Align = Table::Align;
-using Outcome = std::expected<std::string, Failure>;
 
 constexpr const char* kPath = "/v1/activity/volumes";
 
@@ -69,20 +68,19 @@ struct Watch {
   std::string interval = "1s";
 };
 
-Outcome watch(const Session& session, const Watch& wanted) {
+Printed watch(const Session& session, const Watch& wanted) {
   const std::string path =
       wanted.volume.empty() ? kPath : fmt::format("{}?volume={}", kPath, percent_encode(wanted.volume));
-  const auto interval = option_value("--interval", parse_duration(wanted.interval));
-  if (!interval) return std::unexpected(interval.error());
-  if (*interval < milliseconds(100) || *interval > seconds(3600)) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "--interval: it must be from 100ms to 1h"});
+  TRY(const auto interval, option_value("--interval", parse_duration(wanted.interval)));
+  if (interval < milliseconds(100) || interval > seconds(3600)) {
+    return wrong_usage("--interval: it must be from 100ms to 1h");
   }
   auto before = session.client.get(path);
   for (;;) {
-    if (!before) return std::unexpected(before.error());
-    std::this_thread::sleep_for(std::chrono::nanoseconds(interval->ns));
+    if (!before) return before.error();
+    std::this_thread::sleep_for(std::chrono::nanoseconds(interval.ns));
     auto after = session.client.get(path);
-    if (!after) return std::unexpected(after.error());
+    if (!after) return after.error();
     const json rates = rates_between(*before, *after);
     const std::string text =
         session.json ? rates.dump(wanted.forever ? -1 : 2) + "\n" : render_rates(rates, session.style);
@@ -104,7 +102,7 @@ struct Limits {
   bool none = false;
 };
 
-Outcome limit(const Session& session, const Limits& wanted) {
+Printed limit(const Session& session, const Limits& wanted) {
   json body = json::object();
   for (const auto& [option, member, text, parse] :
        {std::tuple("--iops", "iops", &wanted.iops, &parse_count),
@@ -112,15 +110,14 @@ Outcome limit(const Session& session, const Limits& wanted) {
         std::tuple("--bandwidth", "bytes_per_second", &wanted.bandwidth, &parse_rate),
         std::tuple("--burst-bandwidth", "burst_bytes_per_second", &wanted.burst_bandwidth, &parse_rate)}) {
     if (text->empty() && !wanted.none) continue;
-    const auto value = option_value(option, parse(wanted.none || *text == "none" ? "0" : *text));
-    if (!value) return std::unexpected(value.error());
-    body[member] = *value;
+    TRY(const auto value, option_value(option, parse(wanted.none || *text == "none" ? "0" : *text)));
+    body[member] = value;
   }
   if (body.empty()) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument",
-                                   fmt::format("no limit given. For example: cairn volume limit {} --iops 5000 "
-                                               "--bandwidth 200MiB; --none removes all limits",
-                                               wanted.volume)});
+    return wrong_usage(
+        fmt::format("no limit given. For example: cairn volume limit {} --iops 5000 "
+                    "--bandwidth 200MiB; --none removes all limits",
+                    wanted.volume));
   }
   const auto answer = session.client.post(volume_path(wanted.volume) + "/limit", body);
   return show(session, answer, [](const json& volume, const Style&) {

@@ -114,9 +114,9 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   auto* removal = add_named("remove", "remove an empty bucket");
   removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
   removal->callback([&chosen, name, lost] {
-    chosen = [name, lost](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [name, lost](Session& s) -> Printed {
       if (const std::string question = s.asks ? bucket_removal_question(s, *name, *lost) : ""; !question.empty()) {
-        if (const auto agreed = confirm(question); !agreed) return std::unexpected(agreed.error());
+        TRY(confirm(question));
       }
       return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
                   [](const json& answer, const Style&) {

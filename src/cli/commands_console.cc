@@ -26,13 +26,10 @@ std::string browser_url(const std::string& endpoint) {
 }
 
 std::expected<std::string, Failure> print_console_link(const Session& session) {
-  AdminClient::Answer link = session.client.post("/console/links", json::object());
-  if (!link && link.error().exit == Exit::not_found)
-    link.error().message = "this node runs a release without the console; upgrade it";
-  if (link) {
-    link = json{{"url", fmt::format("{}/#login={}", browser_url(session.client.endpoint()), text_of(*link, "code"))},
-                {"valid_seconds", number_of(*link, "valid_seconds")}};
-  }
+  TRY(const auto offer, session.client.post("/console/links", json::object()));
+  const json link = {
+      {"url", fmt::format("{}/#login={}", browser_url(session.client.endpoint()), text_of(offer, "code"))},
+      {"valid_seconds", number_of(offer, "valid_seconds")}};
   return show(session, link, [](const json& answer, const Style& /*style*/) {
     return fmt::format("{}\nThe link logs in once, within {} minutes.\n", text_of(answer, "url"),
                        number_of(answer, "valid_seconds") / 60);
@@ -43,9 +40,9 @@ std::expected<std::string, Failure> print_console_link(const Session& session) {
 std::expected<void, Failure> write_new_file(const std::string& path, std::string_view text) {
   const auto failure = [&path] {
     const int cause = errno;
-    return std::unexpected(Failure{cause == EEXIST ? Exit::conflict : Exit::error, "io_error",
-                                   fmt::format("can't write {}: {}; choose another file with --output", printable(path),
-                                               std::generic_category().message(cause))});
+    return Failure{cause == EEXIST ? Exit::conflict : Exit::error, "io_error",
+                   fmt::format("can't write {}: {}; choose another file with --output", printable(path),
+                               std::generic_category().message(cause))};
   };
   const Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (file.get() < 0) return failure();
@@ -74,17 +71,16 @@ std::string render_saved_bundle(const json& answer, const Style& style) {
 }
 
 std::expected<std::string, Failure> save_support_bundle(const Session& session, std::string path) {
-  const AdminClient::Answer bundle = session.client.get("/v1/support-bundle");
-  if (!bundle) return std::unexpected(bundle.error());
-  std::string text = bundle->dump(2) + "\n";
+  TRY(const auto bundle, session.client.get("/v1/support-bundle"));
+  std::string text = bundle.dump(2) + "\n";
   if (path == "-") return text;
-  const auto created = static_cast<std::time_t>(number_of(*bundle, "created_unix_ns") / 1'000'000'000);
+  const auto created = static_cast<std::time_t>(number_of(bundle, "created_unix_ns") / 1'000'000'000);
   if (path.empty()) path = fmt::format("cairn-support-{:%Y%m%d-%H%M%S}.json", fmt::gmtime(created));
-  if (auto written = write_new_file(path, text); !written) return std::unexpected(written.error());
+  TRY(write_new_file(path, text));
   const json saved = {{"file", path},
                       {"bytes", text.size()},
-                      {"nodes", list_of(*bundle, "nodes").size()},
-                      {"silent", list_of(*bundle, "silent")}};
+                      {"nodes", list_of(bundle, "nodes").size()},
+                      {"silent", list_of(bundle, "silent")}};
   return show(session, saved, &render_saved_bundle);
 }
 

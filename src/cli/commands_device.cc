@@ -25,7 +25,6 @@ namespace {
 
 using nlohmann::json;
 using Align = Table::Align;
-using Outcome = std::expected<std::string, Failure>;
 
 constexpr auto kLook = std::chrono::milliseconds(500);
 
@@ -86,26 +85,24 @@ Duration grace_for_drain_problem(const json& drain) { return is_set(drain, "awai
 
 // Until the device is empty. On a terminal with a bar, which goes to standard error, like everything that isn't the
 // answer.
-Outcome follow_drain(const Session& session, const std::string& id, const std::string& path, const std::string& node) {
+Printed follow_drain(const Session& session, const std::string& id, const std::string& path, const std::string& node) {
   const system::ProgressLine progress(!session.json);
   const SystemClock clock;
   Time blocked_since = Time::never();
   uint64_t first_left = 0;
   for (;;) {
-    const auto device = find_device(session, id, node);
-    if (!device) return std::unexpected(device.error());
-    const json drain = drain_of(*device);
+    TRY(const auto device, find_device(session, id, node));
+    const json drain = drain_of(device);
     first_left = std::max(first_left, number_of(drain, "left_bytes"));
-    progress.show(progress_line(*device, first_left));
-    if (number_of(*device, "groups") == 0) break;
-    if (text_of(*device, "state") == "active") {
-      return std::unexpected(Failure{Exit::error, "cancelled", fmt::format("draining {} was stopped", path)});
+    progress.show(progress_line(device, first_left));
+    if (number_of(device, "groups") == 0) break;
+    if (text_of(device, "state") == "active") {
+      return Failure{Exit::error, "cancelled", fmt::format("draining {} was stopped", path)};
     }
     const std::string problem = text_of(drain, "problem");
     blocked_since = problem.empty() ? Time::never() : std::min(blocked_since, clock.now());
     if (!problem.empty() && clock.now() >= blocked_since + grace_for_drain_problem(drain)) {
-      return std::unexpected(
-          Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)});
+      return Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)};
     }
     std::this_thread::sleep_for(kLook);
   }
@@ -113,15 +110,13 @@ Outcome follow_drain(const Session& session, const std::string& id, const std::s
   return fmt::format("{} is empty: cairn device remove {}\n", path, id.substr(0, 8));
 }
 
-Outcome drain(const Session& session, const DeviceName& name, bool stop, bool wait) {
-  const auto device = find_device(session, name.device, name.node);
-  if (!device) return std::unexpected(device.error());
-  const std::string id = text_of(*device, "id");
-  const std::string path = text_of(*device, "path");
-  const auto answer = session.client.post("/v1/devices/" + id + "/drain", {{"stop", stop}});
-  if (!answer) return std::unexpected(answer.error());
-  if (!stop && wait) return follow_drain(session, id, path, text_of(*device, "node"));
-  if (session.json) return answer->dump(2) + "\n";
+Printed drain(const Session& session, const DeviceName& name, bool stop, bool wait) {
+  TRY(const auto device, find_device(session, name.device, name.node));
+  const std::string id = text_of(device, "id");
+  const std::string path = text_of(device, "path");
+  TRY(const auto answer, session.client.post("/v1/devices/" + id + "/drain", {{"stop", stop}}));
+  if (!stop && wait) return follow_drain(session, id, path, text_of(device, "node"));
+  if (session.json) return answer.dump(2) + "\n";
   return stop ? fmt::format("{} is in use again\n", path)
               : fmt::format("{} is being drained: cairn device list --all shows the progress\n", path);
 }
@@ -158,14 +153,13 @@ std::string render_removed(const json& answer, const Style& style) {
   return out;
 }
 
-Outcome remove_device(const Session& session, const DeviceName& name, bool lost) {
-  const auto device = find_device(session, name.device, name.node);
-  if (!device) return std::unexpected(device.error());
-  const std::string path = "/v1/devices/" + text_of(*device, "id");
+Printed remove_device(const Session& session, const DeviceName& name, bool lost) {
+  TRY(const auto device, find_device(session, name.device, name.node));
+  const std::string path = "/v1/devices/" + text_of(device, "id");
   if (lost) {
-    if (const auto agreed = announce_losses(session, path); !agreed) return std::unexpected(agreed.error());
-  } else if (number_of(*device, "groups") > 0) {
-    if (const auto agreed = announce_last_copy(session, path); !agreed) return std::unexpected(agreed.error());
+    TRY(announce_losses(session, path));
+  } else if (number_of(device, "groups") > 0) {
+    TRY(announce_last_copy(session, path));
   }
   return show(session, session.client.remove(path + (lost ? "?lost=true" : "")), &render_removed);
 }
@@ -174,34 +168,32 @@ std::string device_path_on_node(const Session& session, const DeviceName& name) 
   return name.node.empty() ? path_on_node(session, name.device) : name.device;
 }
 
-Outcome add_device(const Session& session, const DeviceName& name, bool format) {
+Printed add_device(const Session& session, const DeviceName& name, bool format) {
   const std::string path = device_path_on_node(session, name);
   json body = {{"path", path}};
   if (format) {
-    if (const auto saved = salvage_before_format(session, name.node, path); !saved)
-      return std::unexpected(saved.error());
+    TRY(salvage_before_format(session, name.node, path));
     body["format"] = true;
   }
   const auto added = session.client.post(path_at(name.node, "/devices"), body);
   if (added || format || !added.error().is_because(Reason::former_device)) return show(session, added, &render_added);
   // Whoever adds a removed disk again expects its data back, and that destroys nothing.
   const auto salvaged = salvage_device(session, name.node, path);
-  if (!salvaged) return std::unexpected(salvaged.error().code == "unavailable" ? salvaged.error() : added.error());
+  if (!salvaged) return salvaged.error().code == "unavailable" ? salvaged.error() : added.error();
   if (!session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
   const std::string content = fmt::format("{} still has the replicas and fragments from before its removal", path);
   if (!session.asks) {
     Failure refusal = added.error();
     refusal.message = fmt::format("{}; to erase and add it, run this again with --format", content);
-    return std::unexpected(refusal);
+    return refusal;
   }
-  if (const auto agreed = confirm(content + ". Erase and add it?"); !agreed) return std::unexpected(agreed.error());
+  TRY(confirm(content + ". Erase and add it?"));
   return add_device(session, name, true);
 }
 
-Outcome check(Session& session, const DeviceName& name) {
-  const auto device = find_device(session, name.device, name.node);
-  if (!device) return std::unexpected(device.error());
-  const auto answer = session.client.post("/v1/devices/" + text_of(*device, "id") + "/check", json::object());
+Printed check(Session& session, const DeviceName& name) {
+  TRY(const auto device, find_device(session, name.device, name.node));
+  const auto answer = session.client.post("/v1/devices/" + text_of(device, "id") + "/check", json::object());
   if (answer && is_set(*answer, "faulty")) session.exit = Exit::error;
   return show(session, answer, &render_device_check);
 }
@@ -213,33 +205,26 @@ std::expected<json, Failure> find_device(const Session& session, const std::stri
   if (node.empty() && name.size() >= 4 && name.find_first_not_of("0123456789abcdef") == std::string::npos) {
     if (auto device = device_by_id(session, name); !device || !device->is_null()) return device;
   }
-  const auto answer = devices_of(session, node);
-  if (!answer) return std::unexpected(answer.error());
+  TRY(const auto answer, devices_of(session, node));
   const std::string path = node.empty() ? path_on_node(session, name) : name;
   const json* found = nullptr;
-  for (const auto& device : list_of(*answer, "devices")) {
+  for (const auto& device : list_of(answer, "devices")) {
     if (text_of(device, "path") == name || text_of(device, "path") == path) {
       // A new one may stand where a missing one was.
       if (found != nullptr) {
-        return std::unexpected(
-            Failure{Exit::usage, "invalid_argument",
-                    fmt::format("the path {} matches two devices: specify one by its id, {} ({}) or {} ({})", name,
-                                text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
-                                text_of(device, "id").substr(0, 8), text_of(device, "state"))});
+        return wrong_usage(fmt::format("the path {} matches two devices: specify one by its id, {} ({}) or {} ({})",
+                                       name, text_of(*found, "id").substr(0, 8), text_of(*found, "state"),
+                                       text_of(device, "id").substr(0, 8), text_of(device, "state")));
       }
       found = &device;
       continue;
     }
     if (name.size() < 4 || !text_of(device, "id").starts_with(name)) continue;
-    if (found != nullptr) {
-      return std::unexpected(
-          Failure{Exit::usage, "invalid_argument", fmt::format("several device ids begin with '{}'", name)});
-    }
+    if (found != nullptr) return wrong_usage(fmt::format("several device ids begin with '{}'", name));
     found = &device;
   }
   if (found != nullptr) return *found;
-  return std::unexpected(
-      Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list --all shows them", name)});
+  return Failure{Exit::not_found, "not_found", fmt::format("no device '{}': cairn device list --all shows them", name)};
 }
 
 std::string render_devices(const json& answer, const Style& style) {

@@ -21,7 +21,6 @@ namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-using Outcome = std::expected<std::string, Failure>;
 
 struct ImageOptions {
   std::string volume;
@@ -47,26 +46,23 @@ std::expected<void, Failure> copy_with_progress(const std::vector<std::string>& 
     progress.show(line);
   };
   auto done = copy_image(arguments, volume.secret, show);
-  if (!done && has_stop_signal()) return std::unexpected(Failure{Exit::error, "cancelled", "the copy was interrupted"});
+  if (!done && has_stop_signal()) return Failure{Exit::error, "cancelled", "the copy was interrupted"};
   return done;
 }
 
 std::expected<HostAndPort, Failure> find_iscsi(const Session& session) {
-  const auto status = session.client.get("/v1/status");
-  if (!status) return std::unexpected(status.error());
-  auto iscsi = find_service(*status, "iscsi", session.client.endpoint());
+  TRY(const auto status, session.client.get("/v1/status"));
+  auto iscsi = find_service(status, "iscsi", session.client.endpoint());
   if (iscsi) return *std::move(iscsi);
-  return std::unexpected(
-      Failure{Exit::error, "unavailable",
-              "images are copied over iSCSI, which this node doesn't serve: cairn status shows its services"});
+  return Failure{Exit::error, "unavailable",
+                 "images are copied over iSCSI, which this node doesn't serve: cairn status shows its services"};
 }
 
 std::expected<void, Failure> fill_new_volume(const Session& session, const std::string& volume, const DiskImage& image,
                                              const HostAndPort& iscsi) {
   ImageAccess access(session.client);
-  const auto disk = access.open_volume(volume, iscsi);
-  if (!disk) return std::unexpected(disk.error());
-  return copy_with_progress(import_arguments(image, *disk, true), *disk);
+  TRY(const auto disk, access.open_volume(volume, iscsi));
+  return copy_with_progress(import_arguments(image, disk, true), disk);
 }
 
 // Both return the volume.
@@ -84,31 +80,29 @@ AdminClient::Answer import_to_new(const Session& session, const ImageOptions& op
   // During a long copy, the name may have passed to another volume.
   const auto current = session.client.get(volume_path(name));
   if (current ? text_of(*current, "id") != text_of(*volume, "id") : current.error().exit == Exit::not_found)
-    return std::unexpected(filled.error());
+    return filled.error();
   if (!current || !session.client.remove(volume_path(name))) {
     filled.error().message += fmt::format("; an incomplete volume is left: cairn volume remove {}", name);
   }
-  return std::unexpected(filled.error());
+  return filled.error();
 }
 
 AdminClient::Answer import_over(const Session& session, const json& volume, const DiskImage& image,
                                 const HostAndPort& iscsi) {
   const std::string name = text_of(volume, "name");
   if (number_of(volume, "bytes") < image.bytes) {
-    return std::unexpected(Failure{Exit::error, "no_space",
-                                   fmt::format("the image {} is larger than the volume: cairn volume resize {} {}",
-                                               image.path, name, format_size_exact(image.bytes))});
+    return Failure{Exit::error, "no_space",
+                   fmt::format("the image {} is larger than the volume: cairn volume resize {} {}", image.path, name,
+                               format_size_exact(image.bytes))};
   }
-  const auto sure = confirm_if_in_use(session, {volume_path(name)}, fmt::format("Overwrite volume {}?", name));
-  if (!sure) return std::unexpected(sure.error());
+  TRY(confirm_if_in_use(session, {volume_path(name)}, fmt::format("Overwrite volume {}?", name)));
   defer_stop_signals();
   ImageAccess access(session.client);
-  const auto disk = access.open_volume(name, iscsi);
-  if (!disk) return std::unexpected(disk.error());
-  auto copied = copy_with_progress(import_arguments(image, *disk, false), *disk);
+  TRY(const auto disk, access.open_volume(name, iscsi));
+  auto copied = copy_with_progress(import_arguments(image, disk, false), disk);
   if (copied) return volume;
   copied.error().message += fmt::format("; {} may be partly overwritten", name);
-  return std::unexpected(copied.error());
+  return copied.error();
 }
 
 Failure exists_already(const std::string& what) {
@@ -116,68 +110,57 @@ Failure exists_already(const std::string& what) {
           fmt::format("{} already exists: choose another name, or pass --overwrite to replace its contents", what)};
 }
 
-Outcome import_image(const Session& session, const ImageOptions& options) {
-  const auto image =
-      inspect_image(options.file, options.format, options.backing_files ? OtherFiles::allowed : OtherFiles::refused);
-  if (!image) return std::unexpected(image.error());
-  const auto iscsi = find_iscsi(session);
-  if (!iscsi) return std::unexpected(iscsi.error());
+Printed import_image(const Session& session, const ImageOptions& options) {
+  TRY(const auto image,
+      inspect_image(options.file, options.format, options.backing_files ? OtherFiles::allowed : OtherFiles::refused));
+  TRY(const auto iscsi, find_iscsi(session));
   const auto old = session.client.get(volume_path(options.volume));
-  if (!old && old.error().exit != Exit::not_found) return std::unexpected(old.error());
-  if (old && !options.overwrite) return std::unexpected(exists_already(fmt::format("volume '{}'", options.volume)));
+  if (!old && old.error().exit != Exit::not_found) return old.error();
+  if (old && !options.overwrite) return exists_already(fmt::format("volume '{}'", options.volume));
   if (old && !options.pool.empty() && options.pool != text_of(*old, "pool")) {
-    return std::unexpected(Failure{Exit::conflict, "condition_failed",
-                                   fmt::format("volume '{}' is in pool '{}' and stays there: omit --pool, or import "
-                                               "into a new volume",
-                                               options.volume, text_of(*old, "pool"))});
+    return Failure{Exit::conflict, "condition_failed",
+                   fmt::format("volume '{}' is in pool '{}' and stays there: omit --pool, or import "
+                               "into a new volume",
+                               options.volume, text_of(*old, "pool"))};
   }
   if (old && !options.width.empty()) {
-    return std::unexpected(
-        Failure{Exit::conflict, "condition_failed",
-                fmt::format("volume '{}' exists and keeps its width: omit --width, and see cairn volume widen",
-                            options.volume)});
+    return Failure{Exit::conflict, "condition_failed",
+                   fmt::format("volume '{}' exists and keeps its width: omit --width, and see cairn volume widen",
+                               options.volume)};
   }
-  if (const auto sound = check_image(*image); !sound) return std::unexpected(sound.error());
-  const auto volume =
-      old ? import_over(session, *old, *image, *iscsi) : import_to_new(session, options, *image, *iscsi);
-  if (!volume) return std::unexpected(volume.error());
-  if (session.json) return volume->dump(2) + "\n";
-  if (const uint64_t rest = number_of(*volume, "bytes") - image->bytes; rest > 0) {
+  TRY(check_image(image));
+  TRY(const auto volume,
+      old ? import_over(session, *old, image, iscsi) : import_to_new(session, options, image, iscsi));
+  if (session.json) return volume.dump(2) + "\n";
+  if (const uint64_t rest = number_of(volume, "bytes") - image.bytes; rest > 0) {
     return fmt::format("imported {2} into the first {1} of volume {0}; the remaining {3} are unchanged\n",
-                       options.volume, format_size(image->bytes), printable(options.file), format_size(rest));
+                       options.volume, format_size(image.bytes), printable(options.file), format_size(rest));
   }
   return fmt::format("imported {1} into volume {0} ({2}, {3}); cairn volume show {0} shows how to connect\n",
-                     options.volume, printable(options.file), format_size(image->bytes), image->format);
+                     options.volume, printable(options.file), format_size(image.bytes), image.format);
 }
 
-Outcome export_image(const Session& session, const ImageOptions& options) {
+Printed export_image(const Session& session, const ImageOptions& options) {
   if (has_packed_name(options.file)) {
-    return std::unexpected(Failure{
-        Exit::usage, "invalid_argument",
-        fmt::format(
-            "export doesn't compress, as the name {} suggests: export to a .raw or .qcow2 file, and compress that",
-            options.file)});
+    return wrong_usage(fmt::format(
+        "export doesn't compress, as the name {} suggests: export to a .raw or .qcow2 file, and compress that",
+        options.file));
   }
-  const auto iscsi = find_iscsi(session);
-  if (!iscsi) return std::unexpected(iscsi.error());
-  const auto volume = session.client.get(volume_path(options.volume.substr(0, options.volume.find('@'))));
-  if (!volume) return std::unexpected(volume.error());
+  TRY(const auto iscsi, find_iscsi(session));
+  TRY(const auto volume, session.client.get(volume_path(options.volume.substr(0, options.volume.find('@')))));
   std::error_code ignored;  // what can't be looked at can't be written either
   const bool existed = std::filesystem::exists(std::filesystem::symlink_status(options.file, ignored));
-  if (existed && !options.overwrite) return std::unexpected(exists_already(fmt::format("file {}", options.file)));
+  if (existed && !options.overwrite) return exists_already(fmt::format("file {}", options.file));
   const std::string format = options.format.empty() ? format_of(options.file) : options.format;
-  if (const auto unused = check_not_in_use(options.file); !unused) return std::unexpected(unused.error());
+  TRY(check_not_in_use(options.file));
   defer_stop_signals();
   ExportFile file;
-  const auto path = file.begin(options.file, existed);
-  if (!path) return std::unexpected(path.error());
+  TRY(const auto path, file.begin(options.file, existed));
   ImageAccess access(session.client);
-  const auto disk = access.open_clone(options.volume, *iscsi);
-  if (!disk) return std::unexpected(disk.error());
-  const auto copied = copy_with_progress(export_arguments(*disk, *path, format), *disk);
-  const auto stored = copied ? file.commit() : std::unexpected(copied.error());
-  if (!stored) return std::unexpected(stored.error());
-  if (session.json) return volume->dump(2) + "\n";
+  TRY(const auto disk, access.open_clone(options.volume, iscsi));
+  const auto copied = copy_with_progress(export_arguments(disk, path, format), disk);
+  TRY(copied ? file.commit() : std::unexpected(copied.error()));
+  if (session.json) return volume.dump(2) + "\n";
   const bool needs_format = format == "raw" && !is_raw_by_name(options.file);
   return fmt::format("exported volume {1} to {0} ({2}){3}\n", printable(options.file), options.volume, format,
                      needs_format ? "; import it with --format raw" : "");

@@ -86,9 +86,9 @@ void add_key_commands(CLI::App& app, Action& chosen) {
                    "the key has none of the user's rights, only those that Swift ACLs grant to it");
   values->limits.add_options(*create);
   create->callback([&chosen, values] {
-    chosen = [values](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [values](Session& s) -> Printed {
       json body = values->user;
-      if (const auto added = values->limits.add_members(body); !added) return std::unexpected(added.error());
+      TRY(values->limits.add_members(body));
       if (values->restricted) body["restricted"] = true;
       if (!values->access_key.empty()) body["access_key"] = values->access_key;
       if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;

@@ -289,11 +289,10 @@ void add_node_commands(CLI::App& app, Action& chosen) {
   orphans->footer(
       "Reads all indexes. Without --delete nothing is changed, and the exit code is 1 if there are orphans.");
   orphans->callback([&chosen, deletes] {
-    chosen = [deletes](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [deletes](Session& s) -> Printed {
       const auto answer = s.client.post(*deletes ? "/v1/check/orphans/delete" : "/v1/check/orphans", json::object());
       auto text = show(s, answer, &render_orphans);
-      if (text && !*deletes && all_orphans(*answer) > 0)
-        return std::unexpected(Failure{Exit::error, "orphans", *text, true});
+      if (text && !*deletes && all_orphans(*answer) > 0) return Failure{Exit::error, "orphans", *text, true};
       return text;
     };
   });

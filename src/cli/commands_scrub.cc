@@ -77,12 +77,11 @@ AdminClient::Answer follow(Session& session, const std::string& node, AdminClien
                            return is_under_way(status);
                          });
   if (!answer) return answer;
-  const auto status = session.client.get(path_at(node, "/status"));
-  if (!status) return status;
+  TRY(const auto status, session.client.get(path_at(node, "/status")));
   // A shard that has failed, or whose device is missing, reads nothing.
   const auto works = [](const json& device) { return text_of(device, "health") == "ok"; };
   const bool finished = number_of(*answer, "passes") > passes && text_of(*answer, "parity_incomplete").empty() &&
-                        std::ranges::all_of(list_of(*status, "devices"), works);
+                        std::ranges::all_of(list_of(status, "devices"), works);
   // By now the node reports on the next background pass.
   answer->update({{"finished", finished}, {"seconds_left", 0}});
   if (finished) (*answer)["checked_bytes"] = number_of(*answer, "total_bytes");
@@ -120,10 +119,9 @@ std::string render_scrubs(const json& answer, const Style& style) {
 }
 
 std::expected<std::string, Failure> scrub_all(Session& session, const ScrubOptions& options) {
-  const auto nodes = session.client.get("/v1/nodes");
-  if (!nodes) return std::unexpected(nodes.error());
+  TRY(const auto nodes, session.client.get("/v1/nodes"));
   std::vector<std::pair<std::string, AdminClient::Answer>> begun;
-  for (const json& node : list_of(*nodes, "nodes")) {
+  for (const json& node : list_of(nodes, "nodes")) {
     begun.emplace_back(text_of(node, "name"), begin_scrub(session, options, text_of(node, "name")));
   }
   json results = json::array();
@@ -185,14 +183,13 @@ std::expected<void, Failure> scrub_before_last_copy(Session& session, const std:
                "All copies but one of pool '{}' will be deleted. A scrub verifies the data first; --yes skips it.\n",
                text_of(*found, "name"));
   }
-  if (const auto scrubbed = scrub_all(session, {}); !scrubbed) return std::unexpected(scrubbed.error());
+  TRY(scrub_all(session, {}));
   if (std::exchange(session.exit, Exit::ok) == Exit::ok) return {};
   const std::string finding = "data is corrupt or could not be read: see cairn check scrub --all --status";
   if (!session.asks) {
-    return std::unexpected(
-        Failure{.exit = Exit::error,
-                .code = "condition_failed",
-                .message = "some " + finding + "; --yes goes on, although the copy that stays may be corrupt"});
+    return Failure{.exit = Exit::error,
+                   .code = "condition_failed",
+                   .message = "some " + finding + "; --yes goes on, although the copy that stays may be corrupt"};
   }
   fmt::print(stderr, "Some {}\n", finding);
   return confirm("The copy that stays may be corrupt. Go on?");
@@ -210,15 +207,13 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
   scrub->add_flag("--status", options->status, "only show the progress and the corrupt pages");
   scrub->add_flag("--background", options->background, "start a pass and return at once")->excludes("--status");
   scrub->callback([&chosen, options] {
-    chosen = [options](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [options](Session& s) -> Printed {
       if (options->all) return scrub_all(s, *options);
       auto answer = begin_scrub(s, *options, options->node);
       if (!options->waits()) return show(s, answer, &render_scrub);
       answer = follow(s, options->node, std::move(answer));
       auto text = show(s, answer, &render_scrub);
-      if (text && !scrub_failure(*answer).empty()) {
-        return std::unexpected(Failure{Exit::error, scrub_failure(*answer), *text, true});
-      }
+      if (text && !scrub_failure(*answer).empty()) return Failure{Exit::error, scrub_failure(*answer), *text, true};
       return text;
     };
   });

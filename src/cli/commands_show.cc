@@ -58,16 +58,15 @@ constexpr std::array<Listed, 7> kListed = {{
 AdminClient::Answer find_listed(const Session& session, const Listed& listed, const std::string& plural,
                                 const std::string& name) {
   if (listed.is_named == nullptr) return find_device(session, name);
-  auto all =
-      session.client.get(listed.item != nullptr ? fmt::format("/v1/{}/{}", listed.noun, plural) : "/v1/" + plural);
-  if (!all) return all;
-  for (const json& item : list_of(*all, plural.c_str())) {
+  TRY(auto all,
+      session.client.get(listed.item != nullptr ? fmt::format("/v1/{}/{}", listed.noun, plural) : "/v1/" + plural));
+  for (const json& item : list_of(all, plural.c_str())) {
     if (listed.is_named(item, name)) return item;
   }
-  return std::unexpected(Failure{
+  return Failure{
       .exit = Exit::not_found,
       .code = "not_found",
-      .message = fmt::format("there is no {} '{}': cairn {} list shows them", item_name(listed), name, listed.noun)});
+      .message = fmt::format("there is no {} '{}': cairn {} list shows them", item_name(listed), name, listed.noun)};
 }
 
 std::expected<std::string, Failure> show_listed(const Session& session, const Listed& listed, const std::string& name) {

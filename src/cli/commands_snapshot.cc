@@ -16,7 +16,6 @@ namespace {
 
 using nlohmann::json;
 using Align = Table::Align;
-using Outcome = std::expected<std::string, Failure>;
 
 // "data,log@monday".
 struct Snapshots {
@@ -25,32 +24,29 @@ struct Snapshots {
 };
 
 std::expected<Snapshots, Failure> parse_snapshots(const std::string& text) {
-  const auto wrong = [](std::string why) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", std::move(why)});
-  };
   const size_t at = text.find('@');
   if (at == std::string::npos)
-    return wrong(fmt::format("'{0}' is not a snapshot name: use VOLUME@SNAPSHOT, for example {0}@monday", text));
+    return wrong_usage(fmt::format("'{0}' is not a snapshot name: use VOLUME@SNAPSHOT, for example {0}@monday", text));
   Snapshots named{.volumes = {}, .name = text.substr(at + 1)};
   for (size_t begin = 0; begin < at;) {
     const size_t end = std::min(text.find(',', begin), at);
     std::string volume = text.substr(begin, end - begin);
-    if (std::ranges::count(named.volumes, volume) > 0) return wrong(fmt::format("volume '{}' is named twice", volume));
+    if (std::ranges::count(named.volumes, volume) > 0)
+      return wrong_usage(fmt::format("volume '{}' is named twice", volume));
     if (!volume.empty()) named.volumes.push_back(std::move(volume));
     begin = end + 1;
   }
-  if (named.volumes.empty()) return wrong(fmt::format("'{}' has an empty volume name: use VOLUME@SNAPSHOT", text));
+  if (named.volumes.empty())
+    return wrong_usage(fmt::format("'{}' has an empty volume name: use VOLUME@SNAPSHOT", text));
   return named;
 }
 
 std::expected<void, Failure> check_all_exist(const Session& session, const Snapshots& named) {
   const auto is_it = [&named](const json& snapshot) { return text_of(snapshot, "name") == named.name; };
   for (const std::string& volume : named.volumes) {
-    const auto answer = session.client.get("/v1/snapshots?volume=" + percent_encode(volume));
-    if (!answer) return std::unexpected(answer.error());
-    if (std::ranges::any_of(list_of(*answer, "snapshots"), is_it)) continue;
-    return std::unexpected(
-        Failure{Exit::not_found, "not_found", fmt::format("volume '{}' has no snapshot '{}'", volume, named.name)});
+    TRY(const auto answer, session.client.get("/v1/snapshots?volume=" + percent_encode(volume)));
+    if (std::ranges::any_of(list_of(answer, "snapshots"), is_it)) continue;
+    return Failure{Exit::not_found, "not_found", fmt::format("volume '{}' has no snapshot '{}'", volume, named.name)};
   }
   return {};
 }
@@ -59,7 +55,7 @@ std::expected<void, Failure> check_all_exist(const Session& session, const Snaps
 // anything is changed, and any other failure says how far it has come.
 template <typename Call>
 AdminClient::Answer for_each_volume(const Session& session, const Snapshots& named, Call call) {
-  if (const auto exist = check_all_exist(session, named); !exist) return std::unexpected(exist.error());
+  TRY(check_all_exist(session, named));
   json answers = json::array();
   for (auto at = named.volumes.begin(); at != named.volumes.end(); ++at) {
     auto answer = call(*at);
@@ -74,44 +70,38 @@ AdminClient::Answer for_each_volume(const Session& session, const Snapshots& nam
   return answers;
 }
 
-Outcome create(const Session& session, const std::string& text) {
-  const auto named = parse_snapshots(text);
-  if (!named) return std::unexpected(named.error());
-  const json body = {{"volumes", named->volumes}, {"name", named->name}};
+Printed create(const Session& session, const std::string& text) {
+  TRY(const auto named, parse_snapshots(text));
+  const json body = {{"volumes", named.volumes}, {"name", named.name}};
   return show(session, session.client.post("/v1/snapshots", body), &render_snapshots);
 }
 
 // For one volume the API's answer as it is, for several a list of them.
 std::string as_json(const json& answers) { return (answers.size() == 1 ? answers.front() : answers).dump(2) + "\n"; }
 
-Outcome remove_snapshots(const Session& session, const std::string& text) {
-  const auto named = parse_snapshots(text);
-  if (!named) return std::unexpected(named.error());
-  const auto answers = for_each_volume(session, *named, [&](const std::string& volume) {
-    return session.client.remove("/v1/snapshots/" + percent_encode(volume + "@" + named->name));
-  });
-  if (!answers) return std::unexpected(answers.error());
-  if (session.json) return as_json(*answers);
+Printed remove_snapshots(const Session& session, const std::string& text) {
+  TRY(const auto named, parse_snapshots(text));
+  TRY(const auto answers, for_each_volume(session, named, [&](const std::string& volume) {
+        return session.client.remove("/v1/snapshots/" + percent_encode(volume + "@" + named.name));
+      }));
+  if (session.json) return as_json(answers);
   std::string out;
-  for (const json& answer : *answers) out += fmt::format("removed snapshot {}\n", text_of(answer, "deleted"));
+  for (const json& answer : answers) out += fmt::format("removed snapshot {}\n", text_of(answer, "deleted"));
   return out;
 }
 
-Outcome roll_back(const Session& session, const std::string& text) {
-  const auto named = parse_snapshots(text);
-  if (!named) return std::unexpected(named.error());
-  std::vector<std::string> paths(named->volumes.size());
-  std::ranges::transform(named->volumes, paths.begin(), &volume_path);
-  const auto sure = confirm_if_in_use(session, paths, fmt::format("Roll back to {}, and lose all later writes?", text));
-  if (!sure) return std::unexpected(sure.error());
-  const auto answers = for_each_volume(session, *named, [&](const std::string& volume) {
-    return session.client.post(volume_path(volume) + "/rollback", {{"snapshot", named->name}});
-  });
-  if (!answers) return std::unexpected(answers.error());
-  if (session.json) return as_json(*answers);
+Printed roll_back(const Session& session, const std::string& text) {
+  TRY(const auto named, parse_snapshots(text));
+  std::vector<std::string> paths(named.volumes.size());
+  std::ranges::transform(named.volumes, paths.begin(), &volume_path);
+  TRY(confirm_if_in_use(session, paths, fmt::format("Roll back to {}, and lose all later writes?", text)));
+  TRY(const auto answers, for_each_volume(session, named, [&](const std::string& volume) {
+        return session.client.post(volume_path(volume) + "/rollback", {{"snapshot", named.name}});
+      }));
+  if (session.json) return as_json(answers);
   std::string out;
-  for (const json& volume : *answers) {
-    out += fmt::format("rolled back volume {0} to snapshot {0}@{1} ({2})\n", text_of(volume, "name"), named->name,
+  for (const json& volume : answers) {
+    out += fmt::format("rolled back volume {0} to snapshot {0}@{1} ({2})\n", text_of(volume, "name"), named.name,
                        format_size(number_of(volume, "bytes")));
   }
   return out +

@@ -121,8 +121,7 @@ std::expected<std::string, Failure> admit_host(const Session& session, const Opt
 
 std::expected<std::string, Failure> detach_volume(const Session& session, const Options& options) {
   const std::string path = path_of(options.target);
-  const auto sure = confirm_if_in_use(session, {path}, fmt::format("Take volume {} away from them?", options.volume));
-  if (!sure) return std::unexpected(sure.error());
+  TRY(confirm_if_in_use(session, {path}, fmt::format("Take volume {} away from them?", options.volume)));
   return show(session, session.client.post(path + "/detach", {{"volume", options.volume}}), &render_target);
 }
 
@@ -235,10 +234,8 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   });
 
   add_named("remove", "remove a target; its volumes are kept")->callback([&chosen, options] {
-    chosen = [options](Session& s) -> std::expected<std::string, Failure> {
-      const auto sure =
-          confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target));
-      if (!sure) return std::unexpected(sure.error());
+    chosen = [options](Session& s) -> Printed {
+      TRY(confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target)));
       return show(s, s.client.remove(path_of(options->target)), [](const json& answer, const Style&) {
         return fmt::format("removed target {}\n", text_of(answer, "deleted"));
       });

@@ -18,7 +18,6 @@ namespace {
 
 using nlohmann::json;
 using Align = Table::Align;
-using Outcome = std::expected<std::string, Failure>;
 
 // "default (1), db (3)": targets, and the volume's number in each.
 std::string targets_of(const json& volume) {
@@ -30,12 +29,12 @@ std::string targets_of(const json& volume) {
 }
 
 // What is shown of a volume, and how to use it.
-Outcome show_with_connection(const Session& session, const AdminClient::Answer& volume) {
+Printed show_with_connection(const Session& session, const AdminClient::Answer& volume) {
   if (!volume || session.json) return show(session, volume, &render_volume);
   const auto status = session.client.get("/v1/status");
   // A provisioner may not read the status.
   if (!status && status.error().code == "permission_denied") return show(session, volume, &render_volume);
-  if (!status) return std::unexpected(status.error());
+  if (!status) return status.error();
   std::string out = render_volume(*volume, session.style) + how_to_connect(*volume, *status, session.client.endpoint());
   if (list_of(*volume, "targets").empty()) {
     out += fmt::format("\nThe volume is not attached to a target: cairn target attach TARGET {}\n",
@@ -104,12 +103,11 @@ struct NewVolume {
 
 // What to tell if a volume is made on this target; "" if it exists. Its name may be a slip of the finger, and the one
 // that was meant closed to most hosts.
-Outcome warning_of_new_target(const Session& session, const std::string& name) {
+Printed warning_of_new_target(const Session& session, const std::string& name) {
   if (name.empty() || session.json) return "";
-  const auto targets = session.client.get("/v1/targets");
-  if (!targets) return std::unexpected(targets.error());
+  TRY(const auto targets, session.client.get("/v1/targets"));
   const auto is_it = [&name](const json& target) { return text_of(target, "name") == name; };
-  if (std::ranges::any_of(list_of(*targets, "targets"), is_it)) return "";
+  if (std::ranges::any_of(list_of(targets, "targets"), is_it)) return "";
   return fmt::format(
       "\n"
       "{0}\n"
@@ -122,46 +120,38 @@ Outcome warning_of_new_target(const Session& session, const std::string& name) {
       name);
 }
 
-Outcome make_volume(const Session& session, const NewVolume& wanted) {
+Printed make_volume(const Session& session, const NewVolume& wanted) {
   if (wanted.size.empty() && wanted.source.empty()) {
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument",
-                fmt::format("the size is missing. For example: cairn volume create {} 10GiB", wanted.name)});
+    return wrong_usage(fmt::format("the size is missing. For example: cairn volume create {} 10GiB", wanted.name));
   }
   json body = {{"name", wanted.name}};
   if (!wanted.size.empty()) {
-    const auto bytes = size_of(wanted.size);
-    if (!bytes) return std::unexpected(bytes.error());
-    body["bytes"] = *bytes;
+    TRY(const auto bytes, size_of(wanted.size));
+    body["bytes"] = bytes;
   }
   if (!wanted.block.empty()) {
-    const auto bytes = option_value("--block", parse_size(wanted.block));
-    if (!bytes) return std::unexpected(bytes.error());
+    TRY(const auto bytes, option_value("--block", parse_size(wanted.block)));
     // No block has 4000 bytes, so "4KB" means 4096.
-    if (*bytes != 0) body["block_bytes"] = lower_case(wanted.block).contains("kb") ? *bytes / 1000 * kKiB : *bytes;
+    if (bytes != 0) body["block_bytes"] = lower_case(wanted.block).contains("kb") ? bytes / 1000 * kKiB : bytes;
   }
   if (!wanted.source.empty()) body[wanted.source.contains('@') ? "source" : "clone_of"] = wanted.source;
   if (!wanted.target.empty()) body["target"] = wanted.target;
   if (!wanted.pool.empty()) body["pool"] = wanted.pool;
   if (!wanted.width.empty()) body["width"] = wanted.width;
   if (wanted.no_target) body["target"] = nullptr;
-  const auto warning = warning_of_new_target(session, wanted.target);
-  if (!warning) return std::unexpected(warning.error());
+  TRY(const auto warning, warning_of_new_target(session, wanted.target));
   auto shown = show_with_connection(session, session.client.post("/v1/volumes", body));
-  if (shown) *shown += *warning;
+  if (shown) *shown += warning;
   return shown;
 }
 
-Outcome resize(const Session& session, const std::string& name, const std::string& size, bool shrink) {
-  const auto bytes = size_of(size);
-  if (!bytes) return std::unexpected(bytes.error());
+Printed resize(const Session& session, const std::string& name, const std::string& size, bool shrink) {
+  TRY(const auto bytes, size_of(size));
   if (shrink) {
-    const auto sure =
-        confirm_if_in_use(session, {volume_path(name)},
-                          fmt::format("Discard the data of volume {} beyond {}?", name, format_size(*bytes)));
-    if (!sure) return std::unexpected(sure.error());
+    TRY(confirm_if_in_use(session, {volume_path(name)},
+                          fmt::format("Discard the data of volume {} beyond {}?", name, format_size(bytes))));
   }
-  auto answer = session.client.post(volume_path(name) + "/resize", {{"bytes", *bytes}, {"shrink", shrink}});
+  auto answer = session.client.post(volume_path(name) + "/resize", {{"bytes", bytes}, {"shrink", shrink}});
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--shrink)";
   return show(session, answer, [](const json& volume, const Style&) {
     return fmt::format("resized volume {} to {}\n", text_of(volume, "name"), format_size(number_of(volume, "bytes"))) +
@@ -169,10 +159,8 @@ Outcome resize(const Session& session, const std::string& name, const std::strin
   });
 }
 
-Outcome remove_volume(const Session& session, const std::string& name, bool with_snapshots) {
-  const auto sure =
-      confirm_if_in_use(session, {volume_path(name)}, fmt::format("Remove volume {} and all its data?", name));
-  if (!sure) return std::unexpected(sure.error());
+Printed remove_volume(const Session& session, const std::string& name, bool with_snapshots) {
+  TRY(confirm_if_in_use(session, {volume_path(name)}, fmt::format("Remove volume {} and all its data?", name)));
   auto answer = session.client.remove(volume_path(name) + (with_snapshots ? "?snapshots=true" : ""));
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--snapshots)";
   return show(session, answer, [](const json& removed, const Style&) {
@@ -232,10 +220,9 @@ void add_widen(CLI::App& volume, Action& chosen) {
 // Names what else accept-loss changes. Asks only on a terminal, so that scripts go on.
 std::expected<void, Failure> confirm_shared_losses(const Session& session, const std::string& name) {
   if (session.json) return {};
-  const auto volume = session.client.get(volume_path(name));
-  if (!volume) return std::unexpected(volume.error());
+  TRY(const auto volume, session.client.get(volume_path(name)));
   std::string names;
-  for (const auto& other : list_of(*volume, "loss_shared_with")) {
+  for (const auto& other : list_of(volume, "loss_shared_with")) {
     if (other.is_string()) names += fmt::format("  {}\n", other.get<std::string>());
   }
   if (names.empty()) return {};
@@ -245,8 +232,8 @@ std::expected<void, Failure> confirm_shared_losses(const Session& session, const
   return confirm("Accept the loss for them too?");
 }
 
-Outcome accept_volume_loss(Session& session, const std::string& name) {
-  if (const auto agreed = confirm_shared_losses(session, name); !agreed) return std::unexpected(agreed.error());
+Printed accept_volume_loss(Session& session, const std::string& name) {
+  TRY(confirm_shared_losses(session, name));
   const auto volume = session.client.post(volume_path(name) + "/accept-loss", json::object());
   if (volume && volume->contains("corrupt_ranges")) session.exit = Exit::error;
   return show(session, volume, [](const json& answer, const Style&) {

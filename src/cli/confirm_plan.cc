@@ -16,7 +16,7 @@ std::optional<std::expected<std::string, Failure>> confirm_plan(Session& session
     (void)std::fflush(stdout);
   }
   if (session.asks) {
-    if (const auto agreed = confirm(question); !agreed) return std::unexpected(agreed.error());
+    TRY(confirm(question));
   } else if (!session.agreed) {
     session.exit = Exit::error;
     return session.json ? plan.dump(2) + "\n" : "Nothing was changed. Add --yes to confirm.\n";

@@ -39,51 +39,47 @@ std::expected<void, Failure> run(const std::vector<std::string>& arguments,
   if (!end) {
     Failure failure = end.error();
     if (failure.code == "not_found") failure.message += fmt::format(": {}", kPackages);
-    return std::unexpected(failure);
+    return failure;
   }
   if (end->exit_code == 0) return {};
   if (end->errors.find("Unknown driver 'iscsi'") != std::string::npos) {
-    return std::unexpected(
-        Failure{Exit::error, "not_found", fmt::format("qemu-img has no iSCSI driver: {}", kPackages)});
+    return Failure{Exit::error, "not_found", fmt::format("qemu-img has no iSCSI driver: {}", kPackages)};
   }
   std::string said = end->errors.substr(0, end->errors.find_last_not_of(" \r\n") + 1);
   // There may be a line for each request. The last one says what qemu-img gave up on.
   said.erase(0, said.rfind('\n') + 1);
   if (said.empty()) said = fmt::format("qemu-img exited with status {}", end->exit_code);
-  return std::unexpected(Failure{Exit::error, "io_error", std::move(said)});
+  return Failure{Exit::error, "io_error", std::move(said)};
 }
 
 }  // namespace
 
 std::expected<DiskImage, Failure> inspect_image(const std::string& path, const std::string& format,
                                                 OtherFiles other_files) {
-  const auto chosen = choose_import_format(path, format);
-  if (!chosen) return std::unexpected(chosen.error());
+  TRY(const auto chosen, choose_import_format(path, format));
   const auto needs = [&path](const std::string& what) {
-    return std::unexpected(Failure{
+    return Failure{
         Exit::error, "invalid_argument",
         fmt::format("{} takes a part of its disk from {}. If you trust the image, pass --allow-backing-files; if it is "
                     "a raw image, pass --format raw",
-                    path, what)});
+                    path, what)};
   };
-  if (*chosen != "raw" && is_differencing_vhd(path)) {
-    return std::unexpected(Failure{Exit::error, "invalid_argument",
-                                   fmt::format("{} is a differencing VHD, which holds only the changes to its parent: "
-                                               "merge them first (Merge-VHD, or VBoxManage clonemedium)",
-                                               path)});
+  if (chosen != "raw" && is_differencing_vhd(path)) {
+    return Failure{Exit::error, "invalid_argument",
+                   fmt::format("{} is a differencing VHD, which holds only the changes to its parent: "
+                               "merge them first (Merge-VHD, or VBoxManage clonemedium)",
+                               path)};
   }
   const bool stands_alone = other_files == OtherFiles::refused;
-  if (stands_alone && *chosen != "raw" && has_external_data_file(path)) return needs("an external data file");
+  if (stands_alone && chosen != "raw" && has_external_data_file(path)) return needs("an external data file");
   std::vector<std::string> arguments{"qemu-img", "info", "--output=json"};
-  if (!chosen->empty()) arguments.insert(arguments.end(), {"-f", *chosen});
+  if (!chosen.empty()) arguments.insert(arguments.end(), {"-f", chosen});
   arguments.push_back(plain_file(path));
   std::string text;
-  if (auto done = run(arguments, [&text](std::string_view piece) { text += piece; }); !done) {
-    return std::unexpected(std::move(done).error());
-  }
+  TRY(run(arguments, [&text](std::string_view piece) { text += piece; }));
   const auto info = nlohmann::json::parse(text, nullptr, false);
   if (!info.is_object() || number_of(info, "virtual-size") == 0) {
-    return std::unexpected(Failure{Exit::error, "invalid_argument", fmt::format("{} is not a disk image", path)});
+    return Failure{Exit::error, "invalid_argument", fmt::format("{} is not a disk image", path)};
   }
   if (const std::string other = find_other_file(info); stands_alone && !other.empty())
     return needs("the file " + other);
@@ -93,16 +89,15 @@ std::expected<DiskImage, Failure> inspect_image(const std::string& path, const s
 std::expected<void, Failure> check_image(const DiskImage& image) {
   constexpr int kOnlyLeaks = 3;  // space is wasted, no data harmed
   constexpr int kFormatHasNoCheck = 63;
-  const auto end =
-      run_program({"qemu-img", "check", "-f", image.format, plain_file(image.path)}, [](std::string_view) {});
-  if (!end) return std::unexpected(end.error());
-  if (end->exit_code == 0 || end->exit_code == kOnlyLeaks || end->exit_code == kFormatHasNoCheck) return {};
+  TRY(const auto end,
+      run_program({"qemu-img", "check", "-f", image.format, plain_file(image.path)}, [](std::string_view) {}));
+  if (end.exit_code == 0 || end.exit_code == kOnlyLeaks || end.exit_code == kFormatHasNoCheck) return {};
   // There may be a line for each cluster.
-  const std::string first = end->errors.substr(0, end->errors.find('\n'));
-  return std::unexpected(Failure{Exit::error, "corrupt",
-                                 fmt::format("{} is corrupt or incomplete according to qemu-img check{}: get a new "
-                                             "copy, or try qemu-img check -r all on a copy",
-                                             image.path, first.empty() ? "" : " (" + first + ")")});
+  const std::string first = end.errors.substr(0, end.errors.find('\n'));
+  return Failure{Exit::error, "corrupt",
+                 fmt::format("{} is corrupt or incomplete according to qemu-img check{}: get a new "
+                             "copy, or try qemu-img check -r all on a copy",
+                             image.path, first.empty() ? "" : " (" + first + ")")};
 }
 
 std::string format_of(std::string_view path) {
@@ -144,8 +139,7 @@ std::expected<void, Failure> copy_image(const std::vector<std::string>& argument
                                         const std::function<void(double)>& progress) {
   const Fd input(::memfd_create("secret", MFD_CLOEXEC));
   if (!input || ::write(input.get(), secret.data(), secret.size()) != std::ssize(secret))
-    return std::unexpected(
-        Failure{Exit::error, "unknown", fmt::format("can't run qemu-img: {}", std::strerror(errno))});
+    return Failure{Exit::error, "unknown", fmt::format("can't run qemu-img: {}", std::strerror(errno))};
   const auto follow = [&progress](std::string_view piece) {
     if (const auto percent = find_percent(piece)) progress(*percent);
   };

@@ -81,7 +81,7 @@ std::expected<HttpResponse, Failure> send(const HttpRequest& request) {
   if (!request.json_body.empty()) sent.headers.emplace_back("Content-Type: application/json");
   if (!request.json_body.empty() || request.method == "POST") sent.body = request.json_body;
   auto response = system::HttpClient().send(sent);
-  if (!response) return std::unexpected(failure_of(response.error(), request));
+  if (!response) return failure_of(response.error(), request);
   return *std::move(response);
 }
 

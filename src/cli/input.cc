@@ -16,7 +16,7 @@ namespace cairn::cli {
 std::expected<std::string, Failure> read_text(const std::string& path, size_t max_bytes) {
   const bool is_stdin = path == "-";
   const auto failure = [&](const char* code, std::string_view why) {
-    return std::unexpected(Failure{Exit::error, code, fmt::format("{}: {}", is_stdin ? "standard input" : path, why)});
+    return Failure{Exit::error, code, fmt::format("{}: {}", is_stdin ? "standard input" : path, why)};
   };
   std::FILE* const file = is_stdin ? stdin : std::fopen(path.c_str(), "re");
   if (file == nullptr) return failure("io_error", std::strerror(errno));
@@ -39,7 +39,7 @@ std::expected<void, Failure> confirm(std::string_view question) {
   std::getline(std::cin, line);
   const std::string reply = lower_case(trim_blanks(line));
   if (reply == "y" || reply == "yes") return {};
-  return std::unexpected(Failure{.exit = Exit::error, .code = "cancelled", .message = "nothing was changed"});
+  return Failure{.exit = Exit::error, .code = "cancelled", .message = "nothing was changed"};
 }
 
 }  // namespace cairn::cli

@@ -121,7 +121,7 @@ std::expected<Target, Failure> find_target(const TargetOptions& options) {
     if (target.endpoint.empty()) target.endpoint = endpoint_of_data_directory(directory);
     if (target.token.empty()) target.token = first_line(read_file(directory + "/admin_token"));
     const bool lacks_token = target.token.empty() && !options.data_directory.empty();
-    if (target.endpoint.empty() || lacks_token) return std::unexpected(why_no_node(directory));
+    if (target.endpoint.empty() || lacks_token) return why_no_node(directory);
     const std::string own = endpoint_of_data_directory(directory);
     const bool is_own = !own.empty() && (target.endpoint == own || target.endpoint == "https://" + own);
     if (is_own || !options.data_directory.empty()) target.certificate = certificate_of_data_directory(directory);

@@ -10,16 +10,14 @@ namespace cairn::cli {
 
 std::expected<void, Failure> ask_own_node(const Session& session, const Locate& locate, std::string& node,
                                           std::string& key_file) {
-  const auto status = session.client.get("/v1/status");
-  if (!status) return std::unexpected(status.error());
-  for (const nlohmann::json& gateway : list_of(*status, "gateways")) {
+  TRY(const auto status, session.client.get("/v1/status"));
+  for (const nlohmann::json& gateway : list_of(status, "gateways")) {
     if (text_of(gateway, "service") == "srpc") node = text_of(gateway, "address");
   }
   const std::string directory = locate().value_or(Target()).data_directory;
   if (key_file.empty() && !directory.empty()) key_file = directory + "/cluster_key";
   if (!key_file.empty()) return {};
-  return std::unexpected(
-      Failure{Exit::usage, "invalid_argument", "give --key-file with a key from 'cairn client-key create'"});
+  return wrong_usage("give --key-file with a key from 'cairn client-key create'");
 }
 
 Failure become(std::vector<std::string> words) {

@@ -1,11 +1,13 @@
 // How a command ends: its exit code, and for people a sentence.
 #pragma once
 
+#include <expected>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "base/reason.h"
+#include "base/status.h"
 
 namespace cairn::cli {
 
@@ -29,6 +31,17 @@ struct Failure {
   std::string cause{};    // of an unreachable node: the message without its advice on this program's options
 
   bool is_because(Reason why) const { return reason == reason_name(why); }
+
+  // So a function returns it as it would an Error, and TRY hands it on.
+  template <typename T>
+  operator std::expected<T, Failure>() const {  // NOLINT(google-explicit-constructor)
+    return std::expected<T, Failure>(std::unexpect, *this);
+  }
 };
+
+// What a command prints, or why it has failed.
+using Printed = std::expected<std::string, Failure>;
+
+inline Failure wrong_usage(std::string message) { return {Exit::usage, "invalid_argument", std::move(message)}; }
 
 }  // namespace cairn::cli

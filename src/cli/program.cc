@@ -48,10 +48,10 @@ std::expected<ProgramEnd, Failure> run_program(const std::vector<std::string>& a
                                                const std::function<void(std::string_view)>& output, int input) {
   Pipe out;
   Pipe err;
-  if (!out.read_end || !err.read_end) return std::unexpected(failure_to_run(errno, arguments.front()));
+  if (!out.read_end || !err.read_end) return failure_to_run(errno, arguments.front());
   const auto child =
       system::spawn(arguments, {.input = input, .output = out.write_end.get(), .errors = err.write_end.get()});
-  if (!child) return std::unexpected(failure_to_run(child.error(), arguments.front()));
+  if (!child) return failure_to_run(child.error(), arguments.front());
   set_child_to_stop(*child);
   out.write_end.reset();
   err.write_end.reset();

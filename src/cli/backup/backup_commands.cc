@@ -46,8 +46,7 @@ Printed restore_backup(Session& session, json body) {
 
 Printed remove_backup(Session& session, json body) {
   if (session.asks) {
-    const auto agreed = confirm(fmt::format("Remove backup {} for good?", text_of(body, "id")));
-    if (!agreed) return std::unexpected(agreed.error());
+    TRY(confirm(fmt::format("Remove backup {} for good?", text_of(body, "id"))));
   }
   return run_job_on(session, std::move(body), "backups", "id", "remove");
 }
@@ -57,8 +56,7 @@ Printed prune_backups(Session& session, json body) {
     const std::string warning = fmt::format("all backups of chain {} are deleted, even if another cluster needs them",
                                             text_of(body, "foreign_chain"));
     if (!session.asks) return wrong_usage(warning + "; add --yes to confirm");
-    if (const auto agreed = confirm(fmt::format("Warning: {}. Continue?", warning)); !agreed)
-      return std::unexpected(agreed.error());
+    TRY(confirm(fmt::format("Warning: {}. Continue?", warning)));
   }
   return run_job_on(session, std::move(body), "remotes", "remote", "prune");
 }

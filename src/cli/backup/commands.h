@@ -8,8 +8,6 @@
 
 namespace cairn::cli {
 
-using Printed = std::expected<std::string, Failure>;
-
 void add_remote_commands(CLI::App& app, Action& chosen);
 void add_schedule_commands(CLI::App& app, Action& chosen);
 void add_backup_commands(CLI::App& app, Action& chosen);

@@ -115,7 +115,7 @@ AdminClient::Answer run_job(const Session& session, const std::string& path, jso
 }
 
 Printed show_job(Session& session, const AdminClient::Answer& job) {
-  if (!job) return std::unexpected(job.error());
+  if (!job) return job.error();
   const std::string state = text_of(*job, "state");
   if (state == "failed" || state == "cancelled") session.exit = Exit::error;
   const json& error = part_of(*job, "error");

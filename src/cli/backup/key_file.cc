@@ -31,12 +31,10 @@ int store_backup_key(const Fd& file, const std::filesystem::path& path, const st
 }  // namespace
 
 std::expected<BackupKeyFile, Failure> read_or_create_key_file(const std::string& path) {
-  if (path.empty() || path == "-")
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "--key-file must name a file"});
+  if (path.empty() || path == "-") return wrong_usage("--key-file must name a file");
   if (::access(path.c_str(), F_OK) == 0) {
-    const auto text = read_text(path, kMaxBackupKeyFileBytes);
-    if (!text) return std::unexpected(text.error());
-    return BackupKeyFile{.key = *text};
+    TRY(const auto text, read_text(path, kMaxBackupKeyFileBytes));
+    return BackupKeyFile{.key = text};
   }
   std::array<std::byte, 32> bytes{};
   SystemRng().fill(bytes);
@@ -45,8 +43,7 @@ std::expected<BackupKeyFile, Failure> read_or_create_key_file(const std::string&
   const int error = file ? store_backup_key(file, path, key) : errno;
   if (error == 0) return BackupKeyFile{.key = key, .is_new = true};
   if (file) ::unlink(path.c_str());
-  return std::unexpected(
-      Failure{Exit::error, "io_error", fmt::format("can't write a new key to {}: {}", path, std::strerror(error))});
+  return Failure{Exit::error, "io_error", fmt::format("can't write a new key to {}: {}", path, std::strerror(error))};
 }
 
 }  // namespace cairn::cli

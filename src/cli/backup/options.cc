@@ -136,8 +136,4 @@ bool has_selection(const json& body) {
   return body.contains("volumes") || body.contains("file_systems") || body.contains("labels") || body.contains("all");
 }
 
-std::unexpected<Failure> wrong_usage(std::string message) {
-  return std::unexpected(Failure{Exit::usage, "invalid_argument", std::move(message)});
-}
-
 }  // namespace cairn::cli

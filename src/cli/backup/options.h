@@ -45,6 +45,5 @@ class BodyOptions {
 // Removes a member that is not for the node, and returns it as it was typed. Empty: it is missing.
 std::string take_member(nlohmann::json& body, const char* member);
 bool has_selection(const nlohmann::json& body);
-std::unexpected<Failure> wrong_usage(std::string message);
 
 }  // namespace cairn::cli

@@ -35,19 +35,17 @@ std::vector<std::string> offline_backup_words(const char* verb, const json& body
 
 AdminClient::Answer ask_offline(const char* verb, const json& body) {
   std::string output;
-  const auto ended = run_program(offline_backup_words(verb, body, /*prints_json=*/true),
-                                 [&output](std::string_view piece) { output += piece; });
-  if (!ended) return std::unexpected(ended.error());
-  if (ended->exit_code == 0) return interpret(200, output);
+  TRY(const auto ended, run_program(offline_backup_words(verb, body, /*prints_json=*/true),
+                                    [&output](std::string_view piece) { output += piece; }));
+  if (ended.exit_code == 0) return interpret(200, output);
   // Log lines may precede the error.
-  const std::string_view errors = trim_blanks(ended->errors);
+  const std::string_view errors = trim_blanks(ended.errors);
   const json report = json::parse(errors.substr(errors.rfind('\n') + 1), nullptr, false);
   const json& error = part_of(report, "error");
   if (error.empty())
-    return std::unexpected(Failure{Exit::error, "io_error",
-                                   fmt::format("cairnd backup ended with code {}: {}", ended->exit_code, errors)});
-  return std::unexpected(
-      Failure{static_cast<Exit>(ended->exit_code), text_of(error, "code"), error.value("message", "")});
+    return Failure{Exit::error, "io_error",
+                   fmt::format("cairnd backup ended with code {}: {}", ended.exit_code, errors)};
+  return Failure{static_cast<Exit>(ended.exit_code), text_of(error, "code"), error.value("message", "")};
 }
 
 // Takes the backup's id, if there is one, into the path, and the other members into the query.
@@ -65,10 +63,9 @@ AdminClient::Answer get_backup_pages(const Session& session, const std::string& 
   const std::string next_member = "next_" + parameter;
   auto all = session.client.get(path);
   while (all && !text_of(*all, next_member.c_str()).empty()) {
-    auto page = session.client.get(fmt::format("{}&{}={}", path, parameter, text_of(*all, next_member.c_str())));
-    if (!page) return page;
+    TRY(auto page, session.client.get(fmt::format("{}&{}={}", path, parameter, text_of(*all, next_member.c_str()))));
     all->erase(next_member);
-    for (const auto& [member, value] : page->items()) {
+    for (const auto& [member, value] : page.items()) {
       if (value.is_array()) {
         for (json& item : value) (*all)[member].push_back(std::move(item));
       } else {
@@ -168,7 +165,7 @@ Printed list_backup_files(Session& session, const json& body) {
 }
 
 Printed verify_backup(Session& session, json body) {
-  if (body.contains("url")) return std::unexpected(become(offline_backup_words("verify", body, session.json)));
+  if (body.contains("url")) return become(offline_backup_words("verify", body, session.json));
   const std::string id = take_member(body, "id");
   const auto job = run_job(session, fmt::format("/v1/backups/{}/verify", percent_encode(id)), body);
   if (!job || is_set(body, "no_wait")) return show_job(session, job);
@@ -176,8 +173,7 @@ Printed verify_backup(Session& session, json body) {
   const json& error = part_of(*job, "error");
   // An unreachable remote says nothing about the backup.
   if (!ok && text_of(error, "code") != "corrupt")
-    return std::unexpected(
-        Failure{Exit::error, text_or(error, "code", "cancelled"), error.value("message", "the job was cancelled")});
+    return Failure{Exit::error, text_or(error, "code", "cancelled"), error.value("message", "the job was cancelled")};
   json damage = json::array();
   for (const json& item : list_of(*job, "items")) {
     if (text_of(item, "state") == "failed") damage.push_back(item.value("message", json()));
@@ -188,7 +184,7 @@ Printed verify_backup(Session& session, json body) {
 }
 
 Printed extract_backup(Session& session, const json& body) {
-  return std::unexpected(become(offline_backup_words("extract", body, session.json)));
+  return become(offline_backup_words("extract", body, session.json));
 }
 
 CLI::Option* add_offline_options(const BodyOptions& options) {

@@ -65,9 +65,8 @@ std::string render_remote_check(const json& answer, const Style& style) {
 std::expected<void, Failure> read_remote_inputs(json& body) {
   if (body.contains("ca_file")) {
     const std::string path = take_member(body, "ca_file");
-    const Printed certificates = path.empty() ? Printed() : read_text(path, kMaxRemoteCaFileBytes);
-    if (!certificates) return std::unexpected(certificates.error());
-    body["ca_certificate"] = *certificates;
+    TRY(const auto certificates, path.empty() ? Printed() : read_text(path, kMaxRemoteCaFileBytes));
+    body["ca_certificate"] = certificates;
   }
   if (!body.contains("access_key")) return {};
   const auto secret = system::read_secret_key();
@@ -84,14 +83,13 @@ bool leaves_key_unused(const Failure& failure) {
 }
 
 Printed post_remote(const Session& session, const std::string& path, json body) {
-  if (const auto read = read_remote_inputs(body); !read) return std::unexpected(read.error());
+  TRY(read_remote_inputs(body));
   if (!body.contains("key_file")) return show(session, session.client.post(path, body), &render_remote);
   const std::string key_path = take_member(body, "key_file");
-  const auto file = read_or_create_key_file(key_path);
-  if (!file) return std::unexpected(file.error());
-  body["key"] = file->key;
+  TRY(const auto file, read_or_create_key_file(key_path));
+  body["key"] = file.key;
   // A saved key suggests a recovery, in which a mistyped prefix must not pass unnoticed.
-  const bool expects_repository = !file->is_new && body.contains("name");
+  const bool expects_repository = !file.is_new && body.contains("name");
   if (expects_repository) body["create"] = false;
   auto answer = session.client.post(path, body);
   if (expects_repository && !answer && answer.error().code == "not_found") {
@@ -102,14 +100,14 @@ Printed post_remote(const Session& session, const std::string& path, json body) 
                  "cairn: warning: this URL had no backups, so a new repository was started; if you expected some, "
                  "check the bucket and the prefix\n");
   }
-  if (!answer && file->is_new) {
+  if (!answer && file.is_new) {
     const bool removed = leaves_key_unused(answer.error()) && ::unlink(key_path.c_str()) == 0;
     answer.error().message += removed ? fmt::format(" ({} does not exist, so a new key was tried)", key_path)
                                       : fmt::format(" (keep the new key in {} for the next attempt)", key_path);
   }
   return show(session, answer, [&](const json& remote, const Style& style) {
     return fmt::format(
-        "{}\nThe {}key is in {}.\n{}\n", render_remote(remote, style), file->is_new ? "new " : "", printable(key_path),
+        "{}\nThe {}key is in {}.\n{}\n", render_remote(remote, style), file.is_new ? "new " : "", printable(key_path),
         style(Tone::warning, "Keep a copy away from this cluster: without it, no backup can be restored."));
   });
 }
@@ -126,9 +124,7 @@ Printed set_remote(Session& session, json body) {
 
 Printed remove_remote(Session& session, json body) {
   if (session.asks) {
-    const auto agreed =
-        confirm("The cluster forgets this remote's key. Its backups then need your key file. Remove it?");
-    if (!agreed) return std::unexpected(agreed.error());
+    TRY(confirm("The cluster forgets this remote's key. Its backups then need your key file. Remove it?"));
   }
   return show(session, session.client.remove(take_remote_path(body)), [](const json& answer, const Style&) {
     return fmt::format("deleted remote {}; the data in its bucket stays\n", text_of(answer, "deleted"));

@@ -19,7 +19,6 @@ namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-using Outcome = std::expected<std::string, Failure>;
 
 constexpr Duration kHealthPause = milliseconds(250);
 
@@ -69,36 +68,33 @@ std::string waiting_text(const json& health) {
   return fmt::format("{}  {}", bar(total - std::min(total, lacking), total, 30), copying_text(health));
 }
 
-Outcome check_health(Session& session, const std::string& wait_text) {
-  const auto wait = option_value("--wait", parse_duration(wait_text));
-  if (!wait) return std::unexpected(wait.error());
+Printed check_health(Session& session, const std::string& wait_text) {
+  TRY(const auto wait, option_value("--wait", parse_duration(wait_text)));
   const system::ProgressLine progress(!session.json);
-  for (BlockingBackoff backoff({kHealthPause}, *wait);;) {
+  for (BlockingBackoff backoff({kHealthPause}, wait);;) {
     const auto answer = session.client.get("/v1/health");
     // The node may be starting.
     const bool again = answer ? !is_set(*answer, "settled") : answer.error().exit == Exit::unreachable;
-    if (again && answer && *wait > Duration{}) progress.show(waiting_text(*answer));
+    if (again && answer && wait > Duration{}) progress.show(waiting_text(*answer));
     if (!again || !backoff.wait()) {
       if (answer && !is_set(*answer, "healthy")) session.exit = Exit::error;
       // Scripts rely on exit code 0 for a healthy cluster, settled or not.
-      if (answer && again && is_set(*answer, "healthy") && *wait > Duration{} && !session.json)
+      if (answer && again && is_set(*answer, "healthy") && wait > Duration{} && !session.json)
         fmt::print(stderr, "warning: --wait timed out: the cluster is healthy, but has not settled yet\n");
       return with_offsite_line(session, show(session, answer, &render_health));
     }
   }
 }
 
-Outcome new_token(const Session& session, const std::string& valid_text) {
-  const auto valid = option_value("--valid", parse_duration(valid_text));
-  if (!valid) return std::unexpected(valid.error());
-  const json body = {{"valid_seconds", (valid->ms() + 999) / 1000}};
+Printed new_token(const Session& session, const std::string& valid_text) {
+  TRY(const auto valid, option_value("--valid", parse_duration(valid_text)));
+  const json body = {{"valid_seconds", (valid.ms() + 999) / 1000}};
   return show(session, session.client.post("/v1/cluster/token", body), &render_token);
 }
 
-Outcome set_rebuild_rate(const Session& session, const std::string& text) {
-  const auto rate = option_value("rate", parse_rate(text == "auto" ? "0" : text));
-  if (!rate) return std::unexpected(rate.error());
-  return show(session, session.client.post("/v1/cluster/rebuild-rate", {{"bytes_per_second", *rate}}),
+Printed set_rebuild_rate(const Session& session, const std::string& text) {
+  TRY(const auto rate, option_value("rate", parse_rate(text == "auto" ? "0" : text)));
+  return show(session, session.client.post("/v1/cluster/rebuild-rate", {{"bytes_per_second", rate}}),
               [](const json& answer, const Style&) -> std::string {
                 const uint64_t limit = number_of(answer, "bytes_per_second");
                 if (limit == 0) return "rebuilds use the bandwidth that clients leave free\n";
@@ -113,16 +109,14 @@ std::string render_upgraded(const json& answer, const Style&) {
   return fmt::format("upgraded from format {} to {}; older releases can no longer be used here\n", before, format);
 }
 
-Outcome upgrade_format(const Session& session, bool force) {
+Printed upgrade_format(const Session& session, bool force) {
   if (session.asks) {
-    const auto health = session.client.get("/v1/health");
-    if (!health) return std::unexpected(health.error());
-    const json& format = part_of(*health, "format");
+    TRY(const auto health, session.client.get("/v1/health"));
+    const json& format = part_of(health, "format");
     if (number_of(format, "current") < number_of(format, "latest") && (force || is_set(format, "can_upgrade"))) {
-      const auto agreed = confirm(
+      TRY(confirm(
           fmt::format("There is no way back: older releases can't open the data afterwards. Upgrade to format {}?",
-                      number_of(format, "latest")));
-      if (!agreed) return std::unexpected(agreed.error());
+                      number_of(format, "latest"))));
     }
   }
   return show(session, session.client.post("/v1/cluster/upgrade", {{"force", force}}), &render_upgraded);
@@ -190,7 +184,7 @@ std::vector<std::string> init_warnings(const Session& session, uint64_t replicas
       number_of(*pool, "replicas"), replicas)};
 }
 
-Outcome init_cluster(const Session& session, uint64_t replicas, bool trusted_network) {
+Printed init_cluster(const Session& session, uint64_t replicas, bool trusted_network) {
   const std::vector<std::string> warnings = init_warnings(session, replicas);
   if (!session.json) {
     for (const std::string& warning : warnings) fmt::print(stderr, "{}\n", warning);
@@ -257,10 +251,9 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
                  "do not encrypt TCP between machines, which saves CPU time");
   init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
   init->callback([&chosen, given] {
-    chosen = [given](Session& s) -> Outcome {
+    chosen = [given](Session& s) -> Printed {
       if (given->replicas == 1) {
-        if (const auto verified = scrub_before_last_copy(s, "default"); !verified)
-          return std::unexpected(verified.error());
+        TRY(scrub_before_last_copy(s, "default"));
       }
       return init_cluster(s, given->replicas, given->trusted_network);
     };

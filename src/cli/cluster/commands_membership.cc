@@ -16,7 +16,6 @@ namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-using Outcome = std::expected<std::string, Failure>;
 
 constexpr Duration kDeparturePause = milliseconds(250);
 // An election, or a restart of the controller's node, takes less.
@@ -67,18 +66,18 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
     const auto health = session.client.get("/v1/health");
     // A node stops when it is removed.
     if (!health && removed && is_own && health.error().exit == Exit::unreachable) return {};
-    if (!health) return std::unexpected(health.error());
+    if (!health) return health.error();
     const auto& nodes = list_of(*health, "nodes");
     const auto node = std::find_if(nodes.begin(), nodes.end(), [&](auto& one) { return text_of(one, "id") == id; });
     if (node == nodes.end()) return {};
     const uint64_t left = number_of(*node, "replicas");
     if (left == 0 && !removed) return {};
-    if (!is_set(*node, "draining")) return std::unexpected(Failure{Exit::error, "cancelled", "the drain was stopped"});
+    if (!is_set(*node, "draining")) return Failure{Exit::error, "cancelled", "the drain was stopped"};
     const std::string obstacle = obstacle_of(*health, *node);
     blocked_since = obstacle.empty() ? Time::never() : std::min(blocked_since, clock.now());
     if (clock.now() >= blocked_since + kBlockedTime) {
-      return std::unexpected(Failure{Exit::error, "unavailable",
-                                     fmt::format("{} replicas are still waiting to move: {}", left, obstacle)});
+      return Failure{Exit::error, "unavailable",
+                     fmt::format("{} replicas are still waiting to move: {}", left, obstacle)};
     }
     first = std::max(first, left);
     std::string line = fmt::format("{}  {} replicas, {} left", bar(first - left, first, 30), left,
@@ -93,27 +92,23 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
   }
 }
 
-Outcome depart(const Session& session, const NodeArguments& given, bool removes) {
-  if (given.node.empty()) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node: cairn node list shows them"});
-  }
+Printed depart(const Session& session, const NodeArguments& given, bool removes) {
+  if (given.node.empty()) return wrong_usage("specify a node: cairn node list shows them");
   const std::string path = "/v1/nodes/" + percent_encode(given.node);
   std::string query;
   if (given.dead || given.lost) {
-    const auto agreed = announce_losses(session, path);
-    if (!agreed) return std::unexpected(agreed.error());
-    query = given.lost || *agreed ? "?lost=true" : "?dead=true";
+    TRY(const auto agreed, announce_losses(session, path));
+    query = given.lost || agreed ? "?lost=true" : "?dead=true";
   }
-  auto answer =
-      removes ? session.client.remove(path + query) : session.client.post(path + "/drain", {{"stop", given.stop}});
-  if (!answer) return std::unexpected(answer.error());
-  const std::string id = text_of(*answer, "id");
+  TRY(auto answer,
+      removes ? session.client.remove(path + query) : session.client.post(path + "/drain", {{"stop", given.stop}}));
+  const std::string id = text_of(answer, "id");
   const std::string name = id.substr(0, 8);
   std::string text = given.stop ? fmt::format("node {} accepts replicas again\n", name)
                                 : fmt::format("node {} is being drained: cairn node list shows the progress\n", name);
   if (!given.stop && !given.no_wait) {
-    if (const auto done = follow_departure(session, id, removes); !done) return std::unexpected(done.error());
-    (*answer)[removes ? "removed" : "drained"] = true;
+    TRY(follow_departure(session, id, removes));
+    answer[removes ? "removed" : "drained"] = true;
     text = !removes ? fmt::format("node {0} is empty: cairn node remove {0}\n", name)
            : given.dead || given.lost
                ? fmt::format("node {} was removed; cairn health shows the rebuild, and whether it needs another node\n",
@@ -127,48 +122,45 @@ Outcome depart(const Session& session, const NodeArguments& given, bool removes)
                   "the cluster's secrets: wipe that, and any device that the log does not report as erased.\n";
     text += "If you can't: cairn cluster rotate-keys --revoke-s3\n";
   }
-  if (const uint64_t lost = number_of(*answer, "lost_groups"); lost > 0) {
+  if (const uint64_t lost = number_of(answer, "lost_groups"); lost > 0) {
     text +=
         fmt::format("{} groups had no other replica and are empty now; cairn check lost names what is damaged\n", lost);
   }
-  return session.json ? answer->dump(2) + "\n" : text;
+  return session.json ? answer.dump(2) + "\n" : text;
 }
 
 // Until the node leads no group and is not the controller.
 std::expected<void, Failure> follow_handover(const Session& session, const std::string& id) {
   for (BlockingBackoff backoff({kDeparturePause}, kBlockedTime);;) {
-    const auto answer = session.client.get("/v1/nodes");
-    if (!answer) return std::unexpected(answer.error());
-    const auto& nodes = list_of(*answer, "nodes");
+    TRY(const auto answer, session.client.get("/v1/nodes"));
+    const auto& nodes = list_of(answer, "nodes");
     const auto node = std::find_if(nodes.begin(), nodes.end(), [&](auto& one) { return text_of(one, "id") == id; });
     if (node == nodes.end() || !is_set(*node, "maintenance"))
-      return std::unexpected(Failure{Exit::error, "cancelled", "the maintenance has already ended"});
+      return Failure{Exit::error, "cancelled", "the maintenance has already ended"};
     if (number_of(*node, "leaders") == 0 && !is_set(*node, "controller")) return {};
     if (backoff.wait()) continue;
-    return std::unexpected(Failure{
+    return Failure{
         Exit::error, "unavailable",
-        "the node is in maintenance, but has not handed over all leadership; see cairn health before you stop it"});
+        "the node is in maintenance, but has not handed over all leadership; see cairn health before you stop it"};
   }
 }
 
-Outcome maintain(const Session& session, const NodeArguments& given) {
+Printed maintain(const Session& session, const NodeArguments& given) {
   if (given.node.empty() || (given.length.empty() && !given.stop)) {
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "specify a node, and either --for TIME or --stop"});
+    return wrong_usage("specify a node, and either --for TIME or --stop");
   }
-  const auto length = option_value("--for", parse_duration(given.stop ? "0s" : given.length));
-  if (!length) return std::unexpected(length.error());
-  const json body = given.stop ? json{{"stop", true}} : json{{"seconds", (length->ms() + 999) / 1000}};
-  const auto answer = session.client.post("/v1/nodes/" + percent_encode(given.node) + "/maintenance", body);
-  if (!answer) return std::unexpected(answer.error());
-  const std::string id = text_of(*answer, "id");
+  TRY(const auto length, option_value("--for", parse_duration(given.stop ? "0s" : given.length)));
+  const json body = given.stop ? json{{"stop", true}} : json{{"seconds", (length.ms() + 999) / 1000}};
+  TRY(const auto answer, session.client.post("/v1/nodes/" + percent_encode(given.node) + "/maintenance", body));
+  const std::string id = text_of(answer, "id");
   if (!given.stop && !given.no_wait) {
-    if (const auto done = follow_handover(session, id); !done) return std::unexpected(done.error());
+    TRY(follow_handover(session, id));
   }
-  if (session.json) return answer->dump(2) + "\n";
+  if (session.json) return answer.dump(2) + "\n";
   if (given.stop) return fmt::format("the maintenance of node {} has ended\n", id.substr(0, 8));
   return fmt::format(
       "node {0} is in maintenance for {1}, and {2}\nwhen the work is done: cairn node maintenance {0} --stop\n",
-      id.substr(0, 8), format_duration(*length), given.no_wait ? "its leaders are moving away" : "can be stopped");
+      id.substr(0, 8), format_duration(length), given.no_wait ? "its leaders are moving away" : "can be stopped");
 }
 
 }  // namespace

@@ -127,9 +127,8 @@ std::string render_device_class(const json& device, const Style&) {
 // Posts the options to COLLECTION/NAME/update. `wanted` names them, for the case that none is given.
 AdminClient::Answer post_update(const Session& session, const std::string& collection, const PoolOptions& given,
                                 const char* wanted) {
-  if (given.name.empty()) return std::unexpected(Failure{Exit::usage, "invalid_argument", "the name is empty"});
-  if (given.body.empty())
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", fmt::format("give {}", wanted)});
+  if (given.name.empty()) return wrong_usage("the name is empty");
+  if (given.body.empty()) return wrong_usage(fmt::format("give {}", wanted));
   return session.client.post(fmt::format("/v1/{}/{}/update", collection, percent_encode(given.name)), given.body);
 }
 
@@ -185,10 +184,9 @@ void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& giv
   add_member_option(*device, "--class", given->body, "class", "a name for pools to select it by; '' removes it")
       ->type_name("CLASS");
   device->callback([&chosen, given] {
-    chosen = [given](Session& s) -> std::expected<std::string, Failure> {
-      const auto found = find_device(s, given->name);
-      if (!found) return std::unexpected(found.error());
-      return show(s, post_update(s, "devices", {text_of(*found, "id"), given->body}, "--class"), &render_device_class);
+    chosen = [given](Session& s) -> Printed {
+      TRY(const auto found, find_device(s, given->name));
+      return show(s, post_update(s, "devices", {text_of(found, "id"), given->body}, "--class"), &render_device_class);
     };
   });
 }
@@ -251,10 +249,9 @@ void add_pool_commands(CLI::App& app, Action& chosen) {
   add_rule_options(*set, *given);
   set->footer("A rule that can't be met is refused before anything moves.");
   set->callback([&chosen, given] {
-    chosen = [given](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [given](Session& s) -> Printed {
       if (number_of(given->body, "replicas") == 1) {
-        if (const auto verified = scrub_before_last_copy(s, given->name); !verified)
-          return std::unexpected(verified.error());
+        TRY(scrub_before_last_copy(s, given->name));
       }
       return show(s,
                   post_update(s, "pools", *given,

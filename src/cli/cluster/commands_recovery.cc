@@ -47,7 +47,7 @@ std::string render_recovered(const json& /*answer*/, const Style& /*style*/) {
 
 std::expected<std::string, Failure> recover_cluster(Session& session, json body) {
   const auto plan = session.client.post("/v1/cluster/recover", body);
-  if (!plan) return std::unexpected(plan.error());
+  if (!plan) return plan.error();
   if (!is_set(*plan, "needed")) {
     if (number_of(*plan, "electing_groups") + number_of(*plan, "diverged_groups") > 0) session.exit = Exit::error;
     return show(session, plan, &render_recovery_plan);

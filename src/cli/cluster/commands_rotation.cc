@@ -15,7 +15,6 @@ namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-using Outcome = std::expected<std::string, Failure>;
 
 struct RotationArguments {
   std::vector<std::string> without;
@@ -65,12 +64,11 @@ const char* rotation_work_after(const std::string& phase) {
   return "step 3 of 3: retiring the old secrets";
 }
 
-Outcome rotate_cluster_keys(Session& session, const RotationArguments& given) {
+Printed rotate_cluster_keys(Session& session, const RotationArguments& given) {
   if (session.asks) {
-    const auto agreed = confirm(fmt::format(
+    TRY(confirm(fmt::format(
         "Logins, join tokens, and copies of the admin token and cluster key will stop working.{} Continue?",
-        given.keep_s3 ? "" : " So will the first access key and temporary credentials from identity providers."));
-    if (!agreed) return std::unexpected(agreed.error());
+        given.keep_s3 ? "" : " So will the first access key and temporary credentials from identity providers.")));
   }
   const json body = {
       {"without", given.without}, {"force", given.force}, {"revoke_s3", given.revoke_s3}, {"keep_s3", given.keep_s3}};
@@ -80,7 +78,7 @@ Outcome rotate_cluster_keys(Session& session, const RotationArguments& given) {
   for (std::string phase;;) {
     progress.show(rotation_work_after(phase));
     auto answer = client.post("/v1/cluster/rotate-keys", body);
-    if (!answer) return std::unexpected(answer.error());
+    if (!answer) return answer.error();
     phase = text_of(*answer, "phase");
     if (!list_of(*answer, "failed").empty()) session.exit = Exit::error;
     has_begun_one = has_begun_one || phase == "prepared";

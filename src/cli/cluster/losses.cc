@@ -118,19 +118,18 @@ std::expected<void, Failure> announce_last_copy(const Session& session, const st
 }
 
 std::expected<bool, Failure> announce_losses(const Session& session, const std::string& path) {
-  const auto plan = session.client.get(path + "/losses");
-  if (!plan) return std::unexpected(plan.error());
-  if (list_of(*plan, "losses").empty()) {
-    if (const auto agreed = warn_of_unverified(session, *plan); !agreed) return std::unexpected(agreed.error());
+  TRY(const auto plan, session.client.get(path + "/losses"));
+  if (list_of(plan, "losses").empty()) {
+    TRY(warn_of_unverified(session, plan));
     return false;
   }
   if (session.json) {
     // Standard error has one JSON document on each line.
-    fmt::print(stderr, "{}\n", plan->dump());
+    fmt::print(stderr, "{}\n", plan.dump());
     return false;
   }
-  fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}", render_losses(*plan, session.style));
-  if (const auto agreed = confirm_giving_up(session); !agreed) return std::unexpected(agreed.error());
+  fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}", render_losses(plan, session.style));
+  TRY(confirm_giving_up(session));
   return session.asks;
 }
 

@@ -56,10 +56,9 @@ AdminClient::Answer devices_of(const Session& session, const std::string& node) 
 }
 
 AdminClient::Answer all_devices(const Session& session) {
-  auto nodes = session.client.get("/v1/nodes");
-  if (!nodes) return nodes;
+  TRY(auto nodes, session.client.get("/v1/nodes"));
   json all = json::array();
-  for (const json& node : list_of(*nodes, "nodes")) {
+  for (const json& node : list_of(nodes, "nodes")) {
     for (const json& device : devices_or_ids(session, node)) all.push_back(device);
   }
   return json{{"devices", std::move(all)}};
@@ -67,16 +66,12 @@ AdminClient::Answer all_devices(const Session& session) {
 
 AdminClient::Answer device_by_id(const Session& session, const std::string& prefix) {
   const auto matches = [&](const json& id) { return id.is_string() && id.get<std::string>().starts_with(prefix); };
-  auto nodes = session.client.get("/v1/nodes");
-  if (!nodes) return nodes;
+  TRY(auto nodes, session.client.get("/v1/nodes"));
   const json* owner = nullptr;
-  for (const json& node : list_of(*nodes, "nodes")) {
+  for (const json& node : list_of(nodes, "nodes")) {
     for (const json& id : list_of(node, "devices")) {
       if (!matches(id)) continue;
-      if (owner != nullptr) {
-        return std::unexpected(
-            Failure{Exit::usage, "invalid_argument", fmt::format("several device ids begin with '{}'", prefix)});
-      }
+      if (owner != nullptr) return wrong_usage(fmt::format("several device ids begin with '{}'", prefix));
       owner = &node;
     }
   }

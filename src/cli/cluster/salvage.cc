@@ -55,16 +55,15 @@ std::expected<json, Failure> salvage_device(const Session& session, const std::s
     return status;
   }
   if (is_own(*status) && reason_in(*status, problem) == reason_name(Reason::metadata_skipped)) {
-    return std::unexpected(Failure{
+    return Failure{
         Exit::error, "unavailable",
         fmt::format("took back {} of the {} fragments found on {}, which may have had more: {}. To see whether objects "
                     "are still lost: cairn check lost",
-                    number_of(*status, "restored"), number_of(*status, "fragments"), resolved, problem)});
+                    number_of(*status, "restored"), number_of(*status, "fragments"), resolved, problem)};
   }
-  return std::unexpected(
-      Failure{Exit::error, "unavailable",
-              fmt::format("not all fragments were taken back from {}: {}. See cairn health, and run this again", path,
-                          problem)});
+  return Failure{Exit::error, "unavailable",
+                 fmt::format("not all fragments were taken back from {}: {}. See cairn health, and run this again",
+                             path, problem)};
 }
 
 std::string render_salvage(const json& status, const Style& style) {
@@ -86,8 +85,7 @@ std::string render_salvage(const json& status, const Style& style) {
 
 std::expected<void, Failure> salvage_before_format(const Session& session, const std::string& node,
                                                    const std::string& path) {
-  const auto health = session.client.get("/v1/health");
-  if (!health) return std::unexpected(health.error());
+  TRY(const auto health, session.client.get("/v1/health"));
   const auto is_loss = [](const json& problem) {
     const std::string code = text_of(problem, "code");
     return code == health_code::kObjectsLost || code == health_code::kObjectsUnchecked ||
@@ -95,23 +93,21 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
            code == health_code::kParityMismatch;
   };
   const auto is_coded = [](const json& pool) { return !part_of(pool, "erasure").empty(); };
-  const bool has_coded_pool = std::ranges::any_of(list_of(*health, "pools"), is_coded);
+  const bool has_coded_pool = std::ranges::any_of(list_of(health, "pools"), is_coded);
   const auto may_need_it = [&](const json& problem) {
     return text_of(problem, "code") == health_code::kCorruption || (has_coded_pool && is_loss(problem));
   };
-  if (std::ranges::none_of(list_of(*health, "problems"), may_need_it)) return {};
+  if (std::ranges::none_of(list_of(health, "problems"), may_need_it)) return {};
   const auto salvaged = salvage_device(session, node, path);
   if (salvaged && !session.json) fmt::print(stderr, "{}", render_salvage(*salvaged, session.style));
   // It may leave before the next request, which would then erase it unread.
   if (!salvaged && salvaged.error().is_because(Reason::device_in_cluster)) {
-    return std::unexpected(
-        Failure{Exit::conflict, "already_exists",
-                fmt::format("{} still belongs to the cluster; add it without --format, or remove it first", path)});
+    return Failure{Exit::conflict, "already_exists",
+                   fmt::format("{} still belongs to the cluster; add it without --format, or remove it first", path)};
   }
   if (!session.agreed && salvaged && is_set(*salvaged, "parity_mismatch")) {
-    return std::unexpected(
-        Failure{Exit::error, "corrupt",
-                fmt::format("objects with a parity mismatch may need {}; to erase it anyway, add --yes", path)});
+    return Failure{Exit::error, "corrupt",
+                   fmt::format("objects with a parity mismatch may need {}; to erase it anyway, add --yes", path)};
   }
   if (session.agreed || (salvaged ? number_of(*salvaged, "unreadable") == 0 : means_no_fragments(salvaged.error())))
     return {};
@@ -119,7 +115,7 @@ std::expected<void, Failure> salvage_before_format(const Session& session, const
       salvaged ? Failure{Exit::error, "corrupt", fmt::format("some needed fragments on {} can't be read", path)}
                : salvaged.error();
   refusal.message += ". Lost objects may need this disk; to erase it anyway, add --yes";
-  return std::unexpected(refusal);
+  return refusal;
 }
 
 }  // namespace cairn::cli

@@ -35,10 +35,10 @@ std::string render_encrypted_device(const json& answer, const Style& style) {
 std::expected<std::string, Failure> encrypt_device(const Session& session, const LuksDevice::Options& options,
                                                    bool dry_run) {
   LuksDevice device(options);
-  if (const Result<void> checked = device.check(); !checked) return std::unexpected(luks_failure(checked.error()));
+  if (const Result<void> checked = device.check(); !checked) return luks_failure(checked.error());
   json answer = {{"device", options.device}, {"warnings", device.boot_warnings()}};
   if (!dry_run) {
-    if (const Result<void> created = device.create(); !created) return std::unexpected(luks_failure(created.error()));
+    if (const Result<void> created = device.create(); !created) return luks_failure(created.error());
     answer["path"] = device.path();
     answer["uuid"] = device.uuid();
     answer["recovery_key"] = device.recovery_key();
@@ -69,10 +69,9 @@ void add_device_encrypt_command(CLI::App& device, Action& chosen) {
       ->type_name("USER");
   command->add_flag("--dry-run", *dry_run, "only test the device and the Tang servers or the TPM");
   command->callback([&chosen, options, dry_run, program = device.get_parent()] {
-    chosen = [options, dry_run, program](Session& s) -> std::expected<std::string, Failure> {
+    chosen = [options, dry_run, program](Session& s) -> Printed {
       if (program->count("--endpoint") == 0) return encrypt_device(s, *options, *dry_run);
-      return std::unexpected(
-          Failure{Exit::usage, "invalid_argument", "run this on the machine that has the device, without --endpoint"});
+      return wrong_usage("run this on the machine that has the device, without --endpoint");
     };
   });
 }

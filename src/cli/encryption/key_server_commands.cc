@@ -41,15 +41,11 @@ std::string render_key_server(const json& answer, const Style& style) {
 
 std::expected<std::string, Failure> set_key_server(const Session& session, json body) {
   if (body.contains("ca_pem")) {
-    const auto pem = read_text(body["ca_pem"].get<std::string>(), kMaxKeyServerCaBytes);
-    if (!pem) return std::unexpected(pem.error());
-    body["ca_pem"] = *pem;
+    TRY(const auto pem, read_text(body["ca_pem"].get<std::string>(), kMaxKeyServerCaBytes));
+    body["ca_pem"] = pem;
   }
   const Result<std::string> secret = system::read_secret_key();
-  if (!secret || !is_utf8(*secret)) {
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument", "give the AppRole's secret id, or a token, on standard input"});
-  }
+  if (!secret || !is_utf8(*secret)) return wrong_usage("give the AppRole's secret id, or a token, on standard input");
   body["secret"] = *secret;
   return show(session, session.client.post("/v1/kms/server", body), &render_key_server);
 }

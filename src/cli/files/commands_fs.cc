@@ -138,20 +138,18 @@ std::expected<json, Failure> parse_file_limits(const json& typed) {
   json body = json::object();
   for (const auto& [member, text] : typed.items()) {
     const auto& value = text.get_ref<const std::string&>();
-    const auto limit =
-        member == "bytes" ? option_value("--size", parse_size(value)) : option_value("--files", parse_count(value));
-    if (!limit) return std::unexpected(limit.error());
-    body[member] = *limit;
+    TRY(const auto limit,
+        member == "bytes" ? option_value("--size", parse_size(value)) : option_value("--files", parse_count(value)));
+    body[member] = limit;
   }
   return body;
 }
 
 std::expected<std::string, Failure> create_file_system(const Session& session, const FileSystemOptions& options) {
-  auto body = parse_file_limits(options.limits);
-  if (!body) return std::unexpected(body.error());
-  (*body)["name"] = options.name;
-  if (!options.pool.empty()) (*body)["pool"] = options.pool;
-  return show(session, session.client.post("/v1/file-systems", *body), [&](const json& answer, const Style& style) {
+  TRY(auto body, parse_file_limits(options.limits));
+  body["name"] = options.name;
+  if (!options.pool.empty()) body["pool"] = options.pool;
+  return show(session, session.client.post("/v1/file-systems", body), [&](const json& answer, const Style& style) {
     return fmt::format("created file system {}\n{}", text_of(answer, "name"),
                        render_mount_commands(session, answer, style));
   });
@@ -159,15 +157,14 @@ std::expected<std::string, Failure> create_file_system(const Session& session, c
 
 std::expected<std::string, Failure> remove_file_system(const Session& session, const FileSystemOptions& options) {
   if (options.flag && session.asks) {
-    const auto agreed = confirm(fmt::format("Delete file system {} with all its files and snapshots?", options.name));
-    if (!agreed) return std::unexpected(agreed.error());
+    TRY(confirm(fmt::format("Delete file system {} with all its files and snapshots?", options.name)));
   } else if (options.flag && !session.agreed) {
     // One that doesn't respond serves no client.
     const json found = session.client.get(file_system_path(options.name)).value_or(json::object());
     if (const uint64_t clients = number_of(found, "sessions"); clients > 0) {
-      return std::unexpected(Failure{
+      return Failure{
           Exit::conflict, "busy",
-          fmt::format("{} clients use file system {}; unmount it, or add --yes to confirm", clients, options.name)});
+          fmt::format("{} clients use file system {}; unmount it, or add --yes to confirm", clients, options.name)};
     }
   }
   return show(session, session.client.remove(file_system_path(options.name) + (options.flag ? "?force=true" : "")),
@@ -178,10 +175,9 @@ std::expected<std::string, Failure> remove_file_system(const Session& session, c
 
 std::expected<std::string, Failure> change_file_quota(const Session& session, const FileSystemOptions& options) {
   const auto body = options.flag ? json{{"bytes", 0}, {"files", 0}} : parse_file_limits(options.limits);
-  if (!body) return std::unexpected(body.error());
+  if (!body) return body.error();
   if (body->empty()) {
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument", "give --size, --files or --none; 'cairn fs show' shows the quota"});
+    return wrong_usage("give --size, --files or --none; 'cairn fs show' shows the quota");
   }
   return show(session, session.client.post(file_system_path(options.name) + "/quota", *body),
               [](const json& answer, const Style&) {
@@ -192,8 +188,7 @@ std::expected<std::string, Failure> change_file_quota(const Session& session, co
 std::expected<std::string, Failure> change_file_snapshot(const Session& session, const std::string& both,
                                                          bool creates) {
   const size_t at = both.find('@');
-  if (at == std::string::npos)
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "name a snapshot as FILE_SYSTEM@SNAPSHOT"});
+  if (at == std::string::npos) return wrong_usage("name a snapshot as FILE_SYSTEM@SNAPSHOT");
   const std::string path = file_system_path(both.substr(0, at)) + "/snapshots";
   const std::string name = both.substr(at + 1);
   const auto answer = creates ? session.client.post(path, {{"name", name}})

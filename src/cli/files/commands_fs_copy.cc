@@ -17,12 +17,11 @@ std::expected<void, Failure> check_copy_source(const Session& session, const std
   const size_t at = source.find('@');
   if (at == 0 || at == std::string::npos)
     return wrong_usage("name the source as FILE_SYSTEM@SNAPSHOT; cairn fs snapshot create makes one");
-  const auto found = session.client.get(file_system_path(source.substr(0, at)));
-  if (!found) return std::unexpected(found.error());
+  TRY(const auto found, session.client.get(file_system_path(source.substr(0, at))));
   const auto is_it = [&](const json& snapshot) { return text_of(snapshot, "name") == source.substr(at + 1); };
-  if (std::ranges::any_of(list_of(*found, "snapshots"), is_it)) return {};
-  return std::unexpected(Failure{Exit::not_found, "not_found",
-                                 fmt::format("there is no snapshot {}; see cairn fs snapshot list", source)});
+  if (std::ranges::any_of(list_of(found, "snapshots"), is_it)) return {};
+  return Failure{Exit::not_found, "not_found",
+                 fmt::format("there is no snapshot {}; see cairn fs snapshot list", source)};
 }
 
 // An existing file system keeps its exports, and the node decides whether it can take the copy. Returns whether it is
@@ -31,16 +30,13 @@ std::expected<bool, Failure> prepare_copy_destination(const Session& session, co
   const std::string path = file_system_path(text_of(wanted, "name"));
   const auto found = session.client.get(path);
   if (found && wanted.contains("pool") && text_of(wanted, "pool") != text_of(*found, "pool")) {
-    return std::unexpected(
-        Failure{Exit::conflict, "already_exists", "the destination exists in another pool; choose a new name"});
+    return Failure{Exit::conflict, "already_exists", "the destination exists in another pool; choose a new name"};
   }
   if (found) return false;
-  if (found.error().exit != Exit::not_found) return std::unexpected(found.error());
-  const auto created = session.client.post("/v1/file-systems", wanted);
-  if (!created) return std::unexpected(created.error());
-  for (const json& rule : list_of(*created, "exports")) {
-    const auto revoked = session.client.post(path + "/revoke", json{{"network", text_of(rule, "network")}});
-    if (!revoked) return std::unexpected(revoked.error());
+  if (found.error().exit != Exit::not_found) return found.error();
+  TRY(const auto created, session.client.post("/v1/file-systems", wanted));
+  for (const json& rule : list_of(created, "exports")) {
+    TRY(session.client.post(path + "/revoke", json{{"network", text_of(rule, "network")}}));
   }
   return true;
 }
@@ -48,21 +44,19 @@ std::expected<bool, Failure> prepare_copy_destination(const Session& session, co
 Printed copy_file_system(Session& session, json given) {
   const std::string source = take_member(given, "source");
   const std::string name = text_of(given, "name");
-  if (const auto checked = check_copy_source(session, source); !checked) return std::unexpected(checked.error());
-  const auto is_new = prepare_copy_destination(session, given);
-  if (!is_new) return std::unexpected(is_new.error());
+  TRY(check_copy_source(session, source));
+  TRY(const auto is_new, prepare_copy_destination(session, given));
   const system::ProgressLine progress(!session.json);
   for (;;) {
     auto part = session.client.post(file_system_path(name) + "/copy", json{{"source", source}});
     if (!part) {
       // It would keep the pool full for everybody.
-      if (*is_new && part.error().code == "no_space" && session.client.remove(file_system_path(name) + "?force=true"))
-        return std::unexpected(
-            Failure{part.error().exit, "no_space", part.error().message + "; the partial copy was removed"});
+      if (is_new && part.error().code == "no_space" && session.client.remove(file_system_path(name) + "?force=true"))
+        return Failure{part.error().exit, "no_space", part.error().message + "; the partial copy was removed"};
       if (part.error().exit == Exit::unreachable || part.error().code == "unavailable" ||
           part.error().code == "no_space")
         part.error().message += "; the same command resumes the copy";
-      return std::unexpected(part.error());
+      return part.error();
     }
     const std::string copied = fmt::format("copied {} to {}: {}, {} files and directories", source, name,
                                            format_size(number_of(*part, "bytes")), number_of(*part, "files"));

@@ -25,24 +25,21 @@ struct MountOptions {
 std::expected<std::string, Failure> mount_file_system(const Session& session, const Locate& locate,
                                                       MountOptions options) {
   if (options.node.empty()) {
-    if (const auto found = session.client.get(file_system_path(options.name)); !found)
-      return std::unexpected(found.error());
-    if (const auto asked = ask_own_node(session, locate, options.node, options.key_file); !asked)
-      return std::unexpected(asked.error());
+    TRY(session.client.get(file_system_path(options.name)));
+    TRY(ask_own_node(session, locate, options.node, options.key_file));
   }
   std::vector<std::string> words{node_program(), "mount", "--node", options.node, "--key-file", options.key_file};
   words.insert(words.end(), options.flags.begin(), options.flags.end());
   if (options.foreground) words.emplace_back("--foreground");
   words.insert(words.end(), {"--", options.name, options.directory});
-  if (options.foreground) return std::unexpected(become(words));
-  const auto ended = run_program(words, [](std::string_view /*output*/) {});
-  if (!ended) return std::unexpected(ended.error());
-  if (ended->exit_code != 0) {
+  if (options.foreground) return become(words);
+  TRY(const auto ended, run_program(words, [](std::string_view /*output*/) {}));
+  if (ended.exit_code != 0) {
     // The last line is the cause; libfuse may have printed others before.
-    const std::string_view errors = std::string_view(ended->errors).substr(0, ended->errors.find_last_not_of('\n') + 1);
+    const std::string_view errors = std::string_view(ended.errors).substr(0, ended.errors.find_last_not_of('\n') + 1);
     std::string_view cause = errors.substr(errors.rfind('\n') + 1);
     if (cause.starts_with("cairn: ")) cause.remove_prefix(7);
-    return std::unexpected(Failure{Exit::error, "io_error", std::string(cause)});
+    return Failure{Exit::error, "io_error", std::string(cause)};
   }
   if (session.json) {
     const nlohmann::json answer = {{"name", options.name}, {"directory", options.directory}};

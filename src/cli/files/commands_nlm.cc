@@ -32,10 +32,8 @@ std::string render_nlm_clients(const nlohmann::json& answer, const Style& style)
 
 std::expected<std::string, Failure> release_nlm_client(const Session& session, const NlmOptions& options) {
   if (session.asks) {
-    const auto agreed =
-        confirm(fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
-                            options.address, options.name));
-    if (!agreed) return std::unexpected(agreed.error());
+    TRY(confirm(fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
+                            options.address, options.name)));
   }
   return show(session,
               session.client.remove(options.path() + "?address=" + percent_encode(trim_blanks(options.address))),

@@ -112,12 +112,11 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
   }
   // Nobody should type a password for a user that doesn't exist.
   if (system::is_terminal(stdin)) {
-    if (const auto user = session.client.get(user_path); !user) return std::unexpected(user.error());
+    TRY(session.client.get(user_path));
   }
-  const auto password = read_password("Password: ", true);
-  if (!password) return std::unexpected(password.error());
+  TRY(const auto password, read_password("Password: ", true));
   json body = options.body;
-  body["password"] = *password;
+  body["password"] = password;
   if (options.uid) body["uid"] = *options.uid;
   return show(session, session.client.post(user_path + "/password", body), [](const json& answer, const Style&) {
     return fmt::format(
@@ -199,12 +198,11 @@ void add_share_commands(CLI::App& app, Action& chosen) {
       });
 
   const auto add_for_user = [&](const char* verb, const char* help) {
-    auto* command =
-        add(verb, help, [verb](const Session& s, const ShareOptions& its) -> std::expected<std::string, Failure> {
-          if (!its.body.contains("user") && !its.body.contains("group"))
-            return std::unexpected(Failure{Exit::usage, "invalid_argument", "give a user, or --group GROUP"});
-          return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_changed_share);
-        });
+    auto* command = add(verb, help, [verb](const Session& s, const ShareOptions& its) -> Printed {
+      if (!its.body.contains("user") && !its.body.contains("group"))
+        return wrong_usage("give a user, or --group GROUP");
+      return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_changed_share);
+    });
     auto* user = add_member_option(*command, "user", options->body, "user", "the user's name")->type_name("USER");
     add_member_option(*command, "--group", options->body, "group", "a group's members instead")
         ->type_name("GROUP")

@@ -51,7 +51,7 @@ std::expected<ExportItems, Failure> read_exports(const MigrateOptions& options) 
   std::set<std::pair<std::string, std::string>> seen;
   for (const std::string& path : options.archives) {
     const auto failure = [&](Errc code, std::string_view why) {
-      return std::unexpected(Failure{Exit::error, std::string(errc_name(code)), fmt::format("{}: {}", path, why)});
+      return Failure{Exit::error, std::string(errc_name(code)), fmt::format("{}: {}", path, why)};
     };
     Result<ExportItems> items = read_export(path, options);
     if (!items) return failure(items.code(), items.error().message());
@@ -95,13 +95,8 @@ AdminClient::Answer send_item(const Session& session, const ExportItem& item, bo
   } else if (!item.request.is_null()) {
     json request = item.request;
     request["dry_run"] = dry_run;
-    auto answer = session.client.post("/v1/migrate/minio/" + item.kind, request);
-    if (!answer && item.kind == "group" && answer.error().exit == Exit::not_found) {
-      answer = json{{"change", "skip"}};
-      step["notes"].push_back("the node's release has no groups; its members get its policies as their own");
-    }
-    if (!answer) return answer;
-    step.update(*answer);
+    TRY(const auto answer, session.client.post("/v1/migrate/minio/" + item.kind, request));
+    step.update(answer);
   }
   step["kind"] = item.kind;
   step["name"] = item.name;
@@ -182,43 +177,37 @@ std::string migration_json(const json& steps, const std::vector<std::string>& no
 }
 
 std::expected<std::string, Failure> migrate_minio(Session& session, const MigrateOptions& options) {
-  const auto items = read_exports(options);
-  if (!items) return std::unexpected(items.error());
-  const auto plan = send_items(session, *items, true);
-  if (!plan) return std::unexpected(plan.error());
-  const std::vector<std::string> notes = notes_on_buckets(*items);
+  TRY(const auto items, read_exports(options));
+  TRY(const auto plan, send_items(session, items, true));
+  const std::vector<std::string> notes = notes_on_buckets(items);
   // Now, so that it is seen before the question and before any change.
-  if (!session.json) fmt::print("{}", render_migration_plan(*plan, session.style));
+  if (!session.json) fmt::print("{}", render_migration_plan(plan, session.style));
   if (!session.json && !notes.empty()) fmt::print("For all buckets:\n  {}\n\n", fmt::join(notes, "\n  "));
   std::fflush(stdout);
 
-  const bool is_done = count_changes(*plan, "none") + count_changes(*plan, "skip") == plan->size();
+  const bool is_done = count_changes(plan, "none") + count_changes(plan, "skip") == plan.size();
   if (options.dry_run)
-    return session.json ? migration_json(*plan, notes, false) : "This was a dry run; nothing was changed.\n";
-  if (is_done) return session.json ? migration_json(*plan, notes, true) : "There is nothing to change.\n";
-  if (const std::string reason = consent_reason(*plan); !reason.empty() && session.asks) {
-    if (const auto agreed = confirm(fmt::format("This migration {}. Go on?", reason)); !agreed)
-      return std::unexpected(agreed.error());
+    return session.json ? migration_json(plan, notes, false) : "This was a dry run; nothing was changed.\n";
+  if (is_done) return session.json ? migration_json(plan, notes, true) : "There is nothing to change.\n";
+  if (const std::string reason = consent_reason(plan); !reason.empty() && session.asks) {
+    TRY(confirm(fmt::format("This migration {}. Go on?", reason)));
   } else if (!reason.empty() && !session.agreed) {
-    if (session.json) fmt::print("{}", migration_json(*plan, notes, false));
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument",
-                fmt::format("nothing was changed: this migration {}; add --yes to confirm", reason)});
+    if (session.json) fmt::print("{}", migration_json(plan, notes, false));
+    return wrong_usage(fmt::format("nothing was changed: this migration {}; add --yes to confirm", reason));
   }
 
-  const auto steps = send_items(session, *items, false);
-  if (!steps) return std::unexpected(steps.error());
-  if (session.json) return migration_json(*steps, notes, true);
+  TRY(const auto steps, send_items(session, items, false));
+  if (session.json) return migration_json(steps, notes, true);
   json surprises = json::array();
-  for (size_t i = 0; i < steps->size(); ++i) {
-    if ((*steps)[i]["omissions"] != (*plan)[i]["omissions"]) surprises.push_back((*steps)[i]);
+  for (size_t i = 0; i < steps.size(); ++i) {
+    if (steps[i]["omissions"] != plan[i]["omissions"]) surprises.push_back(steps[i]);
   }
   return render_findings(surprises, "omissions", session.style(Tone::warning, "Different from the plan:")) +
          fmt::format(
              "Created {}, updated {}, removed {}, skipped {}. Objects are not part of an export: copy them with "
              "rclone, with a key of this cluster (cairn key create --user admin).\n",
-             count_changes(*steps, "create"), count_changes(*steps, "update"), count_changes(*steps, "remove"),
-             count_changes(*steps, "skip"));
+             count_changes(steps, "create"), count_changes(steps, "update"), count_changes(steps, "remove"),
+             count_changes(steps, "skip"));
 }
 
 }  // namespace

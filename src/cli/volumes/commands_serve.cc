@@ -78,7 +78,7 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
       "Examples:\n  cairn volume serve vm1 --socket /run/vm1.sock\n"
       "  cairn volume serve vm1 --socket /run/vm1.sock --group kvm --node node1 --node node2 --key-file vm1.key");
   serve->callback([&chosen, options, locate = std::move(locate)] {
-    chosen = [options, locate](Session& s) { return std::unexpected(serve_volume(s, locate, *options)); };
+    chosen = [options, locate](Session& s) { return serve_volume(s, locate, *options); };
   });
 }
 

@@ -34,16 +34,15 @@ std::expected<void, Failure> confirm_if_in_use(const Session& session, const std
   if (session.agreed) return {};
   std::string hosts;
   for (const std::string& path : paths) {
-    const auto answer = session.client.get(path);
-    if (!answer) return std::unexpected(answer.error());
-    hosts += render_connected(*answer, "  ");
+    TRY(const auto answer, session.client.get(path));
+    hosts += render_connected(answer, "  ");
   }
   if (hosts.empty()) return {};
   if (!session.asks) {
-    return std::unexpected(Failure{Exit::conflict, "busy",
-                                   "nothing was changed, because these hosts are connected; add --yes to confirm:\n" +
-                                       hosts.substr(0, hosts.size() - 1),
-                                   true});
+    return Failure{Exit::conflict, "busy",
+                   "nothing was changed, because these hosts are connected; add --yes to confirm:\n" +
+                       hosts.substr(0, hosts.size() - 1),
+                   true};
   }
   fmt::print(stderr, "These hosts are connected:\n{}", hosts);
   return confirm(question);

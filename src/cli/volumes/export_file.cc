@@ -18,10 +18,10 @@
 namespace cairn::cli {
 namespace {
 
-std::unexpected<Failure> not_written(const std::filesystem::path& file, int error) {
-  return std::unexpected(Failure{Exit::error, "io_error",
-                                 fmt::format("can't write {}: {}; the new image is first written into its folder",
-                                             file.string(), std::generic_category().message(error))});
+Failure not_written(const std::filesystem::path& file, int error) {
+  return Failure{Exit::error, "io_error",
+                 fmt::format("can't write {}: {}; the new image is first written into its folder", file.string(),
+                             std::generic_category().message(error))};
 }
 
 bool is_held_by_another_program(const std::string& path) {
@@ -44,9 +44,8 @@ std::expected<void, Failure> make_durable(const std::filesystem::path& path) {
     const Fd opened(::open(item.c_str(), O_RDONLY | O_CLOEXEC));
     // A folder may be write-only, and a special file may have nothing to flush.
     if (!opened || ::fsync(opened.get()) == 0 || errno == EINVAL) continue;
-    return std::unexpected(
-        Failure{Exit::error, "io_error",
-                fmt::format("can't store {}: {}", path.string(), std::generic_category().message(errno))});
+    return Failure{Exit::error, "io_error",
+                   fmt::format("can't store {}: {}", path.string(), std::generic_category().message(errno))};
   }
   return {};
 }
@@ -90,9 +89,9 @@ int rename_image(const std::filesystem::path& from, const std::filesystem::path&
 
 std::expected<void, Failure> check_not_in_use(const std::string& path) {
   if (!is_held_by_another_program(path)) return {};
-  return std::unexpected(Failure{
+  return Failure{
       Exit::error, "busy",
-      fmt::format("{} is in use by another program, such as a node or a virtual machine; choose another file", path)});
+      fmt::format("{} is in use by another program, such as a node or a virtual machine; choose another file", path)};
 }
 
 ExportFile::~ExportFile() {
@@ -131,7 +130,7 @@ std::expected<void, Failure> ExportFile::commit() {
   }
   if (::fsync(file.get()) != 0) return not_written(destination_, errno);
   // This follows the flush, which may take minutes.
-  if (auto unused = check_not_in_use(destination_); !unused) return unused;
+  TRY(check_not_in_use(destination_));
   if (const int error = rename_image(staged, destination_, replaces_); error != 0)
     return not_written(destination_, error);
   return make_durable(destination_);

@@ -64,8 +64,7 @@ std::expected<void, Failure> ImageAccess::create_target(const std::string& volum
       name, [](char c) { return std::isalnum(static_cast<unsigned char>(c)) == 0 && c != '.'; }, '-');
   name += fmt::format("{}{:08x}", kImageCopyInfix, static_cast<uint32_t>(SystemRng().next()));
   const json labels = {{kImageCopyLabel, std::to_string(unix_seconds())}};
-  const auto created = client_.post("/v1/targets", {{"name", name}, {"closed", true}, {"labels", labels}});
-  if (!created) return std::unexpected(created.error());
+  TRY(client_.post("/v1/targets", {{"name", name}, {"closed", true}, {"labels", labels}}));
   name_ = std::move(name);
   return {};
 }
@@ -76,23 +75,21 @@ std::expected<IscsiDisk, Failure> ImageAccess::attach(const std::string& volume,
   const std::string path = "/v1/targets/" + name_;
   auto target = client_.post(path + "/admit", {{"host", kImageCopyHost}, {"secret", secret}});
   if (target) target = client_.post(path + "/attach", {{"volume", volume}, {"number", 1}});
-  if (!target) return std::unexpected(target.error());
+  if (!target) return target.error();
   return IscsiDisk{portal.to_string(), text_of(*target, "iqn"), kImageCopyHost, secret};
 }
 
 std::expected<IscsiDisk, Failure> ImageAccess::open_volume(const std::string& volume, const HostAndPort& portal) {
-  if (const auto created = create_target(volume); !created) return std::unexpected(created.error());
+  TRY(create_target(volume));
   return attach(volume, portal);
 }
 
 std::expected<IscsiDisk, Failure> ImageAccess::open_clone(const std::string& source, const HostAndPort& portal) {
   const size_t at = source.find('@');
-  if (const auto created = create_target(source.substr(0, at)); !created) return std::unexpected(created.error());
+  TRY(create_target(source.substr(0, at)));
   const char* member = at == std::string::npos ? "clone_of" : "source";
   const json labels = {{kImageCopyLabel, std::to_string(unix_seconds())}};
-  const auto clone =
-      client_.post("/v1/volumes", {{"name", name_}, {member, source}, {"target", nullptr}, {"labels", labels}});
-  if (!clone) return std::unexpected(clone.error());
+  TRY(client_.post("/v1/volumes", {{"name", name_}, {member, source}, {"target", nullptr}, {"labels", labels}}));
   return attach(name_, portal);
 }
 

@@ -72,11 +72,11 @@ std::expected<std::string, Failure> choose_import_format(const std::string& path
       std::ranges::find_if(kPackings, [&](const Packing& one) { return fits(one) && name.ends_with(one.extension); });
   if (packing == kPackings.end()) packing = std::ranges::find_if(kPackings, fits);
   if (packing == kPackings.end()) return format;
-  return std::unexpected(
-      Failure{.exit = Exit::error,
-              .code = "invalid_argument",
-              .message = fmt::format("{} is compressed or an archive ({}), not a disk image: unpack it first with {}",
-                                     path, packing->extension.substr(1), packing->unpack)});
+  return Failure{
+      .exit = Exit::error,
+      .code = "invalid_argument",
+      .message = fmt::format("{} is compressed or an archive ({}), not a disk image: unpack it first with {}", path,
+                             packing->extension.substr(1), packing->unpack)};
 }
 
 bool has_external_data_file(const std::string& path) {
