@@ -157,8 +157,7 @@ int run(int argc, char** argv) {
   RequestAdditions additions;
   add_request_options(app, additions);
   add_verb_aliases(app);
-  auto* completions = app.add_subcommand("completion", "print a completion script for a shell");
-  completions->require_subcommand(1);
+  auto* completions = add_noun(app, "completion", "print a completion script for a shell");
   completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
 
   try {

@@ -23,9 +23,29 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
       option, [&body, member](const std::string& text) { body[member] = text; }, help);
 }
 
-std::expected<std::string, Failure> show(
-    const Session& session, const AdminClient::Answer& answer,
-    const std::function<std::string(const nlohmann::json&, const Style&)>& render) {
+CLI::App* on_command(CLI::App* command, Action& chosen, Action action) {
+  return command->callback([&chosen, action = std::move(action)] { chosen = action; });
+}
+
+CLI::App* add_get_command(CLI::App& parent, Action& chosen, const char* name, const char* help, const char* path,
+                          Render render) {
+  return on_command(parent.add_subcommand(name, help), chosen, [path, render = std::move(render)](Session& session) {
+    return show(session, session.client.get(path), render);
+  });
+}
+
+CLI::App* add_noun(CLI::App& parent, const char* name, const char* help, const char* footer) {
+  CLI::App* const noun = parent.add_subcommand(name, help)->require_subcommand(1);
+  return footer == nullptr ? noun : noun->footer(footer);
+}
+
+Render saying(const char* sentence, const char* member) {
+  return [sentence, member](const nlohmann::json& answer, const Style& /*style*/) {
+    return fmt::format(fmt::runtime(sentence), text_of(answer, member)) + "\n";
+  };
+}
+
+Printed show(const Session& session, const AdminClient::Answer& answer, const Render& render) {
   if (!answer) return answer.error();
   return session.json ? answer->dump(2) + "\n" : render(with_printable_texts(*answer), session.style);
 }

@@ -26,6 +26,17 @@ struct Session {
 // Does the command and returns what to print.
 using Action = std::function<std::expected<std::string, Failure>(Session& session)>;
 
+// A response, for people.
+using Render = std::function<std::string(const nlohmann::json& answer, const Style& style)>;
+
+// Once `command` has been parsed, `action` is the chosen one. Returns `command`.
+CLI::App* on_command(CLI::App* command, Action& chosen, Action action);
+// A command without arguments that shows the response to a GET.
+CLI::App* add_get_command(CLI::App& parent, Action& chosen, const char* name, const char* help, const char* path,
+                          Render render);
+// A command that only has other commands below it. Without a footer of its own, it has its parent's.
+CLI::App* add_noun(CLI::App& parent, const char* name, const char* help, const char* footer = nullptr);
+
 // Adds commands to `app`. When one is parsed, it puts what to do into `chosen`.
 void add_node_commands(CLI::App& app, Action& chosen);
 void add_cluster_commands(CLI::App& app, Action& chosen);
@@ -62,7 +73,9 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
 
 // Calls `render(answer, style)` for people, and gives the answer as it is with --json.
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
-                                         const std::function<std::string(const nlohmann::json&, const Style&)>& render);
+                                         const Render& render);
+// Renders one sentence, with the text of `member` in place of "{}".
+Render saying(const char* sentence, const char* member);
 
 // Members of an answer; what is missing or of another type (a newer node) reads as "" and 0 and never throws.
 // Texts come as printable() makes them, since users and hosts choose many of them.

@@ -205,7 +205,7 @@ void add_activity_commands(CLI::App& volume, Action& chosen) {
       ->type_name("NAME");
   stats->add_flag("--watch", watched->forever, "repeat until interrupted");
   stats->add_option("--interval", watched->interval, "sampling interval (1s)")->type_name("TIME");
-  stats->callback([&chosen, watched] { chosen = [watched](Session& s) { return watch(s, *watched); }; });
+  on_command(stats, chosen, [watched](Session& s) { return watch(s, *watched); });
 
   const auto limits = std::make_shared<Limits>();
   auto* limited = volume.add_subcommand("limit", "limit a volume's IOPS and bandwidth, summed over all hosts");
@@ -231,7 +231,7 @@ void add_activity_commands(CLI::App& volume, Action& chosen) {
       "Examples:\n"
       "  cairn volume limit vm1 --iops 5000 --burst-iops 10000 --bandwidth 200MiB\n"
       "  cairn volume limit vm1 --none");
-  limited->callback([&chosen, limits] { chosen = [limits](Session& s) { return limit(s, *limits); }; });
+  on_command(limited, chosen, [limits](Session& s) { return limit(s, *limits); });
 }
 
 }  // namespace cairn::cli

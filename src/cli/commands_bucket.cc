@@ -77,16 +77,13 @@ std::string render_bucket(const json& answer, const Style& style) {
 }
 
 void add_bucket_commands(CLI::App& app, Action& chosen) {
-  auto* bucket = app.add_subcommand("bucket", "manage buckets, their owners, quotas, versioning and policies");
-  bucket->require_subcommand(1);
-  bucket->footer(
+  auto* bucket = add_noun(
+      app, "bucket", "manage buckets, their owners, quotas, versioning and policies",
       "Examples:\n  cairn bucket create photos --user alice\n  cairn bucket show photos\n"
       "  cairn bucket quota photos --size 500GiB\n  cairn bucket versioning photos enable\n  cairn bucket remove "
       "photos");
 
-  bucket->add_subcommand("list", "list all buckets")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/buckets"), &render_buckets); };
-  });
+  add_get_command(*bucket, chosen, "list", "list all buckets", "/v1/buckets", &render_buckets);
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto name = std::make_shared<std::string>();
@@ -102,72 +99,57 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   add_member_option(*create, "--user", *body, "user", "its owner; default: the administrator")->type_name("NAME");
   add_member_option(*create, "--pool", *body, "pool", "the pool that stores it; default: the pool for new buckets")
       ->type_name("NAME");
-  create->callback([&chosen, name, body] {
+  on_command(create, chosen, [name, body](Session& s) {
     (*body)["name"] = *name;
-    chosen = [body](Session& s) {
-      return show(s, s.client.post("/v1/buckets", *body), [](const json& answer, const Style&) {
-        return fmt::format("created bucket {}\n", text_of(answer, "name"));
-      });
-    };
+    return show(s, s.client.post("/v1/buckets", *body), saying("created bucket {}", "name"));
   });
   auto lost = std::make_shared<bool>(false);
   auto* removal = add_named("remove", "remove an empty bucket");
   removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
-  removal->callback([&chosen, name, lost] {
-    chosen = [name, lost](Session& s) -> Printed {
-      if (const std::string question = s.asks ? bucket_removal_question(s, *name, *lost) : ""; !question.empty()) {
-        TRY(confirm(question));
-      }
-      return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("deleted bucket {}\n", text_of(answer, "deleted"));
-                  });
-    };
+  on_command(removal, chosen, [name, lost](Session& s) -> Printed {
+    if (const std::string question = s.asks ? bucket_removal_question(s, *name, *lost) : ""; !question.empty()) {
+      TRY(confirm(question));
+    }
+    return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
+                saying("deleted bucket {}", "deleted"));
   });
   auto* info = add_named("show", "show a bucket's owner, usage and settings");
   info->add_flag(
       "--count", *count,
       "wait until its objects and bytes are counted, which takes long once for a large bucket of an older release");
-  info->callback([&chosen, name, count] {
-    chosen = [name, count](Session& s) {
-      return show(s, s.client.get("/v1/buckets/" + percent_encode(*name) + (*count ? "?count=true" : "")),
-                  &render_bucket);
-    };
+  on_command(info, chosen, [name, count](Session& s) {
+    return show(s, s.client.get("/v1/buckets/" + percent_encode(*name) + (*count ? "?count=true" : "")),
+                &render_bucket);
   });
-  add_named("accept-loss", "stop reporting the keys that the bucket's index has lost")->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/accept-loss", json::object()),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("bucket {}: accepted the loss of {} key ranges\n", text_of(answer, "name"),
-                                       number_of(answer, "key_ranges"));
-                  });
-    };
-  });
+  on_command(add_named("accept-loss", "stop reporting the keys that the bucket's index has lost"), chosen,
+             [name](Session& s) {
+               return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/accept-loss", json::object()),
+                           [](const json& answer, const Style&) {
+                             return fmt::format("bucket {}: accepted the loss of {} key ranges\n",
+                                                text_of(answer, "name"), number_of(answer, "key_ranges"));
+                           });
+             });
 
   const auto value = std::make_shared<std::string>();
   auto* owner = add_named("owner", "give a bucket to another user; its policy and Swift ACLs stay");
   owner->add_option("user", *value, "the new owner")->required()->type_name("USER");
-  owner->callback([&chosen, name, value] {
-    chosen = [name, value](Session& s) {
-      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/owner", {{"user", *value}}),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("bucket {} belongs to {}\n", text_of(answer, "name"), text_of(answer, "user"));
-                  });
-    };
+  on_command(owner, chosen, [name, value](Session& s) {
+    return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/owner", {{"user", *value}}),
+                [](const json& answer, const Style&) {
+                  return fmt::format("bucket {} belongs to {}\n", text_of(answer, "name"), text_of(answer, "user"));
+                });
   });
   auto* versioning = add_named("versioning", "enable or suspend a bucket's versioning");
   versioning->add_option("state", *value, "suspending keeps the versions that exist")
       ->required()
       ->check(CLI::IsMember({"enable", "suspend"}));
-  versioning->callback([&chosen, name, value] {
-    chosen = [name, value](Session& s) {
-      const json change = {{"versioning", *value == "enable" ? "enabled" : "suspended"}};
-      return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/versioning", change),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("versioning of bucket {} is {}\n", text_of(answer, "name"),
-                                       text_of(answer, "versioning"));
-                  });
-    };
+  on_command(versioning, chosen, [name, value](Session& s) {
+    const json change = {{"versioning", *value == "enable" ? "enabled" : "suspended"}};
+    return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/versioning", change),
+                [](const json& answer, const Style&) {
+                  return fmt::format("versioning of bucket {} is {}\n", text_of(answer, "name"),
+                                     text_of(answer, "versioning"));
+                });
   });
   add_convert_command(*bucket, chosen);
   add_quota_command(*bucket, chosen);

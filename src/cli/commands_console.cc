@@ -87,15 +87,15 @@ std::expected<std::string, Failure> save_support_bundle(const Session& session, 
 }  // namespace
 
 void add_console_commands(CLI::App& app, Action& chosen) {
-  app.add_subcommand("console", "print a link that logs in to the web console, with the token in use")
-      ->callback([&chosen] { chosen = &print_console_link; });
+  on_command(app.add_subcommand("console", "print a link that logs in to the web console, with the token in use"),
+             chosen, &print_console_link);
 
   const auto path = std::make_shared<std::string>();
   auto* bundle =
       app.add_subcommand("support-bundle", "save the state, settings, metrics and recent log of all nodes in one file");
   bundle->add_option("-o,--output", *path, "the file, or - for standard output (cairn-support-DATE-TIME.json)")
       ->type_name("FILE");
-  bundle->callback([&chosen, path] { chosen = [path](Session& s) { return save_support_bundle(s, *path); }; });
+  on_command(bundle, chosen, [path](Session& s) { return save_support_bundle(s, *path); });
 }
 
 }  // namespace cairn::cli

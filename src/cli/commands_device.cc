@@ -307,9 +307,8 @@ std::string render_device_check(const json& answer, const Style& style) {
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {
-  auto* device = app.add_subcommand("device", "list, encrypt, add, drain, remove, salvage and check devices");
-  device->require_subcommand(1);
-  device->footer(
+  auto* device = add_noun(
+      app, "device", "list, encrypt, add, drain, remove, salvage and check devices",
       "Examples:\n"
       "  cairn device add /dev/nvme1n1         add a device and rebalance groups to it\n"
       "  cairn device drain /dev/sda           move its data to the other devices, online\n"
@@ -324,10 +323,8 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   const auto all = std::make_shared<bool>(false);
   list->add_flag("--all", *all, "show the devices of all nodes")
       ->excludes(add_node_option(*list, name->node, "show those of another node"));
-  list->callback([&chosen, name, all] {
-    chosen = [name, all](Session& s) {
-      return show(s, *all ? all_devices(s) : devices_of(s, name->node), &render_devices);
-    };
+  on_command(list, chosen, [name, all](Session& s) {
+    return show(s, *all ? all_devices(s) : devices_of(s, name->node), &render_devices);
   });
 
   const auto stop = std::make_shared<bool>(false);
@@ -346,8 +343,7 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   add_node_option(*add, name->node, "add it to another node; the path must be absolute");
   const auto format = std::make_shared<bool>(false);
   add->add_flag("--format", *format, "erase it if it was removed from this cluster with its data");
-  add->callback(
-      [&chosen, name, format] { chosen = [name, format](Session& s) { return add_device(s, *name, *format); }; });
+  on_command(add, chosen, [name, format](Session& s) { return add_device(s, *name, *format); });
 
   add_device_encrypt_command(*device, chosen);
 
@@ -357,27 +353,22 @@ void add_device_commands(CLI::App& app, Action& chosen) {
       ->required()
       ->type_name("PATH");
   add_node_option(*salvage, name->node, "it is attached to another node; the path must be absolute");
-  salvage->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, salvage_device(s, name->node, device_path_on_node(s, *name)), &render_salvage);
-    };
+  on_command(salvage, chosen, [name](Session& s) {
+    return show(s, salvage_device(s, name->node, device_path_on_node(s, *name)), &render_salvage);
   });
 
   auto* drained = add_named("drain", "move all of a device's data to the other devices");
   drained->add_flag("--no-wait", *no_wait, "return at once; the drain continues, even after a restart");
   drained->add_flag("--stop", *stop, "stop the drain and use the device again");
-  drained->callback([&chosen, name, stop, no_wait] {
-    chosen = [name, stop, no_wait](Session& s) { return drain(s, *name, *stop, !*no_wait); };
-  });
+  on_command(drained, chosen, [name, stop, no_wait](Session& s) { return drain(s, *name, *stop, !*no_wait); });
 
   const auto lost = std::make_shared<bool>(false);
   auto* removed = add_named("remove", "remove a drained or dead device");
   removed->add_flag("--lost", *lost, "remove it even though it holds unreadable data, which is lost permanently");
-  removed->callback(
-      [&chosen, name, lost] { chosen = [name, lost](Session& s) { return remove_device(s, *name, *lost); }; });
+  on_command(removed, chosen, [name, lost](Session& s) { return remove_device(s, *name, *lost); });
 
-  add_named("check", "verify a device's header, and measure the latency of reads and flushed writes")
-      ->callback([&chosen, name] { chosen = [name](Session& s) { return check(s, *name); }; });
+  on_command(add_named("check", "verify a device's header, and measure the latency of reads and flushed writes"),
+             chosen, [name](Session& s) { return check(s, *name); });
 }
 
 }  // namespace cairn::cli

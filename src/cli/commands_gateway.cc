@@ -26,27 +26,23 @@ std::string render_gateway_list(const json& answer, const Style& style) {
 }
 
 void add_gateway_commands(CLI::App& app, Action& chosen) {
-  auto* gateway = app.add_subcommand("gateway", "list and remove the gateways that serve volumes to hosts");
-  gateway->require_subcommand(1);
-  gateway->footer(
+  auto* gateway = add_noun(
+      app, "gateway", "list and remove the gateways that serve volumes to hosts",
       "The first node is gateway 1, and every node of a cluster is a gateway. To add a gateway without storage, run "
       "cairnd with its own --data and --set gateway.node=NODE:7400, on any machine.\n"
       "Hosts with multipath use the optimized gateway for each volume, and fail over to the others.");
 
-  gateway->add_subcommand("list", "list all gateways, including those that are offline")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/gateways"), &render_gateway_list); };
-  });
+  add_get_command(*gateway, chosen, "list", "list all gateways, including those that are offline", "/v1/gateways",
+                  &render_gateway_list);
 
   // Written by the parser after this function has returned.
   const auto number = std::make_shared<uint16_t>();
   auto* remove = gateway->add_subcommand("remove", "remove a gateway that is permanently offline, and free its number");
   remove->add_option("number", *number, "the gateway's number")->required()->type_name("NUMBER");
-  remove->callback([&chosen, number] {
-    chosen = [number](Session& s) {
-      return show(s, s.client.remove(fmt::format("/v1/gateways/{}", *number)), [](const json& answer, const Style&) {
-        return fmt::format("removed gateway {}\n", number_of(answer, "deleted"));
-      });
-    };
+  on_command(remove, chosen, [number](Session& s) {
+    return show(s, s.client.remove(fmt::format("/v1/gateways/{}", *number)), [](const json& answer, const Style&) {
+      return fmt::format("removed gateway {}\n", number_of(answer, "deleted"));
+    });
   });
 }
 

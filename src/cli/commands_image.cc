@@ -191,7 +191,7 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
       "  cairn volume import vm1 debian-12-genericcloud-amd64.qcow2\n"
       "  cairn volume import vm1 disk.img --format raw\n\n"
       "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra).");
-  in->callback([&chosen, options] { chosen = [options](Session& s) { return import_image(s, *options); }; });
+  on_command(in, chosen, [options](Session& s) { return import_image(s, *options); });
 
   auto* out = add("export", "export a volume or a snapshot to a disk image",
                   "raw, qcow2, vmdk, ...; default: from the file extension, else raw");
@@ -201,7 +201,7 @@ void add_image_commands(CLI::App& volume, Action& chosen) {
       "  cairn volume export vm1 vm1.qcow2          as it is now, also while it is in use\n"
       "  cairn volume export vm1@monday vm1.raw\n\n"
       "Needs qemu-img with its iSCSI driver (Debian's packages qemu-utils and qemu-block-extra).");
-  out->callback([&chosen, options] { chosen = [options](Session& s) { return export_image(s, *options); }; });
+  on_command(out, chosen, [options](Session& s) { return export_image(s, *options); });
 }
 
 }  // namespace cairn::cli

@@ -54,17 +54,14 @@ std::string render_keys(const json& answer, const Style& style) {
 }
 
 void add_key_commands(CLI::App& app, Action& chosen) {
-  auto* key = app.add_subcommand("key", "create, list and remove access keys for S3 clients");
-  key->require_subcommand(1);
-  key->footer(
+  auto* key = add_noun(
+      app, "key", "create, list and remove access keys for S3 clients",
       "Examples:\n  cairn key create --user alice --note 'backups of host a'\n  cairn --json key create --user alice | "
       "jq -r "
       ".secret_key\n"
       "  cairn key remove CAXXXXXXXXXXXXXXXXXX");
 
-  key->add_subcommand("list", "list all access keys, without their secrets")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/keys"), &render_keys); };
-  });
+  add_get_command(*key, chosen, "list", "list all access keys, without their secrets", "/v1/keys", &render_keys);
 
   struct Values {
     std::string access_key;
@@ -85,27 +82,21 @@ void add_key_commands(CLI::App& app, Action& chosen) {
   create->add_flag("--restricted", values->restricted,
                    "the key has none of the user's rights, only those that Swift ACLs grant to it");
   values->limits.add_options(*create);
-  create->callback([&chosen, values] {
-    chosen = [values](Session& s) -> Printed {
-      json body = values->user;
-      TRY(values->limits.add_members(body));
-      if (values->restricted) body["restricted"] = true;
-      if (!values->access_key.empty()) body["access_key"] = values->access_key;
-      if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;
-      if (!values->note.empty()) body["note"] = values->note;
-      return show(s, s.client.post("/v1/keys", body), &render_new_key);
-    };
+  on_command(create, chosen, [values](Session& s) -> Printed {
+    json body = values->user;
+    TRY(values->limits.add_members(body));
+    if (values->restricted) body["restricted"] = true;
+    if (!values->access_key.empty()) body["access_key"] = values->access_key;
+    if (!values->secret_key.empty()) body["secret_key"] = values->secret_key;
+    if (!values->note.empty()) body["note"] = values->note;
+    return show(s, s.client.post("/v1/keys", body), &render_new_key);
   });
 
   const auto name = std::make_shared<std::string>();
   auto* remove = key->add_subcommand("remove", "remove an access key; no gateway accepts it afterwards");
   remove->add_option("key", *name, "the access key")->required()->type_name("KEY");
-  remove->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.remove("/v1/keys/" + percent_encode(*name)), [](const json& answer, const Style&) {
-        return fmt::format("deleted access key {}\n", text_of(answer, "deleted"));
-      });
-    };
+  on_command(remove, chosen, [name](Session& s) {
+    return show(s, s.client.remove("/v1/keys/" + percent_encode(*name)), saying("deleted access key {}", "deleted"));
   });
 }
 

@@ -189,14 +189,11 @@ std::string render_accepted_clock(const json& answer, const Style& /*style*/) {
 }
 
 void add_clock_commands(CLI::App& app, Action& chosen) {
-  auto* clock = app.add_subcommand("clock", "resume expiry after a single node's clock has jumped");
-  clock->require_subcommand(1);
+  auto* clock = add_noun(app, "clock", "resume expiry after a single node's clock has jumped");
   auto* accept = clock->add_subcommand("accept", "confirm that the node's clock is right");
   accept->footer("Check the date first: what has expired by that clock is deleted, and retentions end.");
-  accept->callback([&chosen] {
-    chosen = [](Session& s) {
-      return show(s, s.client.post("/v1/clock/accept", json::object()), &render_accepted_clock);
-    };
+  on_command(accept, chosen, [](Session& s) {
+    return show(s, s.client.post("/v1/clock/accept", json::object()), &render_accepted_clock);
   });
 }
 
@@ -265,11 +262,9 @@ void add_node_commands(CLI::App& app, Action& chosen) {
   const auto node = std::make_shared<std::string>();
   auto* all = status->add_flag("--all")->description("show every node of the cluster");
   add_node_option(*status, *node, "show this node")->excludes(all);
-  status->callback([&chosen, node, all] {
-    chosen = [node, all](Session& s) -> Printed {
-      if (all->count() > 0) return show(s, s.client.get("/v1/cluster/status"), &render_status_of_all);
-      return with_offsite_line(s, show(s, s.client.get(path_at(*node, "/status")), &render_status));
-    };
+  on_command(status, chosen, [node, all](Session& s) -> Printed {
+    if (all->count() > 0) return show(s, s.client.get("/v1/cluster/status"), &render_status_of_all);
+    return with_offsite_line(s, show(s, s.client.get(path_at(*node, "/status")), &render_status));
   });
 
   auto* config = app.add_subcommand("config", "show the node's settings and the source of each value");
@@ -277,24 +272,20 @@ void add_node_commands(CLI::App& app, Action& chosen) {
       "Settings are changed in cairnd's config file or with --set, and take effect at its next start.\n"
       "cairnd --print-config explains each.");
   add_node_option(*config, *node, "show this node's");
-  config->callback([&chosen, node] {
-    chosen = [node](Session& s) { return show(s, s.client.get(path_at(*node, "/config")), &render_config); };
-  });
+  on_command(config, chosen,
+             [node](Session& s) { return show(s, s.client.get(path_at(*node, "/config")), &render_config); });
 
-  auto* check = app.add_subcommand("check", "check the stored data for corruption, loss and leaks");
-  check->require_subcommand(1);
+  auto* check = add_noun(app, "check", "check the stored data for corruption, loss and leaks");
   auto* orphans = check->add_subcommand("orphans", "find stored chunks that no object, volume or file references");
   auto deletes = std::make_shared<bool>(false);
   orphans->add_flag("--delete", *deletes, "delete them for good");
   orphans->footer(
       "Reads all indexes. Without --delete nothing is changed, and the exit code is 1 if there are orphans.");
-  orphans->callback([&chosen, deletes] {
-    chosen = [deletes](Session& s) -> Printed {
-      const auto answer = s.client.post(*deletes ? "/v1/check/orphans/delete" : "/v1/check/orphans", json::object());
-      auto text = show(s, answer, &render_orphans);
-      if (text && !*deletes && all_orphans(*answer) > 0) return Failure{Exit::error, "orphans", *text, true};
-      return text;
-    };
+  on_command(orphans, chosen, [deletes](Session& s) -> Printed {
+    const auto answer = s.client.post(*deletes ? "/v1/check/orphans/delete" : "/v1/check/orphans", json::object());
+    auto text = show(s, answer, &render_orphans);
+    if (text && !*deletes && all_orphans(*answer) > 0) return Failure{Exit::error, "orphans", *text, true};
+    return text;
   });
 
   auto* lost =
@@ -303,12 +294,10 @@ void add_node_commands(CLI::App& app, Action& chosen) {
       "While a device is missing, this lists what removing it with --lost would lose. Reads all indexes;\n"
       "nothing is changed. At most 10,000 objects and 10,000 files are listed.\n"
       "The exit code is 1 if anything is lost, or could not be checked.");
-  lost->callback([&chosen] {
-    chosen = [](Session& s) {
-      const auto answer = s.client.post("/v1/check/lost", json::object());
-      if (answer && !is_all_there(*answer)) s.exit = Exit::error;
-      return show(s, answer, &render_lost);
-    };
+  on_command(lost, chosen, [](Session& s) {
+    const auto answer = s.client.post("/v1/check/lost", json::object());
+    if (answer && !is_all_there(*answer)) s.exit = Exit::error;
+    return show(s, answer, &render_lost);
   });
 
   add_repairs_command(*check, chosen);
@@ -318,11 +307,9 @@ void add_node_commands(CLI::App& app, Action& chosen) {
   auto* checkpoint =
       app.add_subcommand("checkpoint", "write back all journaled data now, so that the next start is fast");
   add_node_option(*checkpoint, *node, "on this node");
-  checkpoint->callback([&chosen, node] {
-    chosen = [node](Session& s) {
-      return show(s, s.client.post(path_at(*node, "/checkpoint"), json::object()),
-                  [](const json&, const Style&) -> std::string { return "all shards are checkpointed\n"; });
-    };
+  on_command(checkpoint, chosen, [node](Session& s) {
+    return show(s, s.client.post(path_at(*node, "/checkpoint"), json::object()),
+                [](const json&, const Style&) -> std::string { return "all shards are checkpointed\n"; });
   });
 }
 

@@ -206,16 +206,14 @@ void add_scrub_command(CLI::App& check, Action& chosen) {
       ->excludes(add_node_option(*scrub, options->node, "scrub another node"));
   scrub->add_flag("--status", options->status, "only show the progress and the corrupt pages");
   scrub->add_flag("--background", options->background, "start a pass and return at once")->excludes("--status");
-  scrub->callback([&chosen, options] {
-    chosen = [options](Session& s) -> Printed {
-      if (options->all) return scrub_all(s, *options);
-      auto answer = begin_scrub(s, *options, options->node);
-      if (!options->waits()) return show(s, answer, &render_scrub);
-      answer = follow(s, options->node, std::move(answer));
-      auto text = show(s, answer, &render_scrub);
-      if (text && !scrub_failure(*answer).empty()) return Failure{Exit::error, scrub_failure(*answer), *text, true};
-      return text;
-    };
+  on_command(scrub, chosen, [options](Session& s) -> Printed {
+    if (options->all) return scrub_all(s, *options);
+    auto answer = begin_scrub(s, *options, options->node);
+    if (!options->waits()) return show(s, answer, &render_scrub);
+    answer = follow(s, options->node, std::move(answer));
+    auto text = show(s, answer, &render_scrub);
+    if (text && !scrub_failure(*answer).empty()) return Failure{Exit::error, scrub_failure(*answer), *text, true};
+    return text;
   });
 }
 

@@ -84,9 +84,7 @@ void add_show_commands(CLI::App& app, Action& chosen) {
     auto* command =
         app.get_subcommand(listed.noun)->add_subcommand("show", fmt::format("show one {}", item_name(listed)));
     command->add_option("name", *name, "as in the list")->required()->type_name(listed.argument);
-    command->callback([&chosen, name, &listed] {
-      chosen = [name, &listed](Session& session) { return show_listed(session, listed, *name); };
-    });
+    on_command(command, chosen, [name, &listed](Session& session) { return show_listed(session, listed, *name); });
   }
 }
 

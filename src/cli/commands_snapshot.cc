@@ -125,9 +125,8 @@ std::string render_snapshots(const json& answer, const Style& style) {
 }
 
 void add_snapshot_commands(CLI::App& app, Action& chosen) {
-  auto* snapshot = app.add_subcommand("snapshot", "create, list, remove and roll back volume snapshots");
-  snapshot->require_subcommand(1);
-  snapshot->footer(
+  auto* snapshot = add_noun(
+      app, "snapshot", "create, list, remove and roll back volume snapshots",
       "Examples:\n"
       "  cairn snapshot create vm1@monday             snapshot a volume in use; no data is copied\n"
       "  cairn snapshot create data,log@monday        snapshot two volumes atomically\n"
@@ -146,21 +145,18 @@ void add_snapshot_commands(CLI::App& app, Action& chosen) {
     return sub;
   };
 
-  add_named("create", "snapshot a volume, or several atomically: vol1,vol2@monday")->callback([&chosen, name] {
-    chosen = [name](Session& s) { return create(s, *name); };
-  });
+  on_command(add_named("create", "snapshot a volume, or several atomically: vol1,vol2@monday"), chosen,
+             [name](Session& s) { return create(s, *name); });
 
   auto* list = snapshot->add_subcommand("list", "list the snapshots of all volumes, or of one");
   list->add_option("volume", *name, "list only this volume's snapshots")->type_name("VOLUME");
-  list->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      const std::string query = name->empty() ? "" : "?volume=" + percent_encode(*name);
-      return show(s, s.client.get("/v1/snapshots" + query), &render_snapshots);
-    };
+  on_command(list, chosen, [name](Session& s) {
+    const std::string query = name->empty() ? "" : "?volume=" + percent_encode(*name);
+    return show(s, s.client.get("/v1/snapshots" + query), &render_snapshots);
   });
 
-  add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones are not affected")
-      ->callback([&chosen, name] { chosen = [name](Session& s) { return remove_snapshots(s, *name); }; });
+  on_command(add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones are not affected"), chosen,
+             [name](Session& s) { return remove_snapshots(s, *name); });
 
   auto* rollback = add_named("rollback", "roll a volume back to a snapshot; all later writes are lost");
   rollback->footer(
@@ -169,7 +165,7 @@ void add_snapshot_commands(CLI::App& app, Action& chosen) {
       "The volume returns to the size of the snapshot. Several volumes (data,log@monday) are rolled back one by one, "
       "not\n"
       "atomically: use none of them until the command has succeeded.");
-  rollback->callback([&chosen, name] { chosen = [name](Session& s) { return roll_back(s, *name); }; });
+  on_command(rollback, chosen, [name](Session& s) { return roll_back(s, *name); });
 }
 
 }  // namespace cairn::cli

@@ -181,9 +181,8 @@ std::string render_targets(const json& answer, const Style& style) {
 }
 
 void add_target_commands(CLI::App& app, Action& chosen) {
-  auto* target = app.add_subcommand("target", "manage NVMe subsystems, iSCSI targets and their host access lists");
-  target->require_subcommand(1);
-  target->footer(kTargetFooter);
+  auto* target =
+      add_noun(app, "target", "manage NVMe subsystems, iSCSI targets and their host access lists", kTargetFooter);
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto options = std::make_shared<Options>();
@@ -200,26 +199,20 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   };
   // Asks for /v1/targets/TARGET/`what` and shows the target as it is then.
   const auto change = [&](CLI::App* sub, const char* what, json (*body)(const Options&)) {
-    sub->callback([&chosen, options, what, body] {
-      chosen = [options, what, body](Session& s) {
-        return show(s, s.client.post(path_of(options->target) + what, body(*options)), &render_target);
-      };
+    on_command(sub, chosen, [options, what, body](Session& s) {
+      return show(s, s.client.post(path_of(options->target) + what, body(*options)), &render_target);
     });
   };
 
-  target->add_subcommand("list", "list all targets with their volumes")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/targets"), &render_targets); };
-  });
+  add_get_command(*target, chosen, "list", "list all targets with their volumes", "/v1/targets", &render_targets);
 
   constexpr const char* kClosedHelp = "refuse all hosts while the access list is empty";
   auto* create = add_named("create", "create a target");
   create->add_flag("--closed", options->closed, kClosedHelp);
-  create->callback([&chosen, options] {
-    chosen = [options](Session& s) {
-      json body = {{"name", options->target}};
-      if (options->closed) body["closed"] = true;
-      return show(s, s.client.post("/v1/targets", body), &render_target);
-    };
+  on_command(create, chosen, [options](Session& s) {
+    json body = {{"name", options->target}};
+    if (options->closed) body["closed"] = true;
+    return show(s, s.client.post("/v1/targets", body), &render_target);
   });
 
   auto* update = add_named("update", "close a target, or open it");
@@ -229,17 +222,12 @@ void add_target_commands(CLI::App& app, Action& chosen) {
       ->required();
   change(update, "/update", [](const Options& o) { return json{{"closed", o.closed}}; });
 
-  add_named("show", "show a target, its access list and the connected hosts")->callback([&chosen, options] {
-    chosen = [options](Session& s) { return show(s, s.client.get(path_of(options->target)), &render_target); };
-  });
+  on_command(add_named("show", "show a target, its access list and the connected hosts"), chosen,
+             [options](Session& s) { return show(s, s.client.get(path_of(options->target)), &render_target); });
 
-  add_named("remove", "remove a target; its volumes are kept")->callback([&chosen, options] {
-    chosen = [options](Session& s) -> Printed {
-      TRY(confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target)));
-      return show(s, s.client.remove(path_of(options->target)), [](const json& answer, const Style&) {
-        return fmt::format("removed target {}\n", text_of(answer, "deleted"));
-      });
-    };
+  on_command(add_named("remove", "remove a target; its volumes are kept"), chosen, [options](Session& s) -> Printed {
+    TRY(confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target)));
+    return show(s, s.client.remove(path_of(options->target)), saying("removed target {}", "deleted"));
   });
 
   auto* attach = add_named("attach", "export a volume on a target; a volume may be on several targets");
@@ -258,14 +246,14 @@ void add_target_commands(CLI::App& app, Action& chosen) {
 
   auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once");
   add_volume(detach);
-  detach->callback([&chosen, options] { chosen = [options](Session& s) { return detach_volume(s, *options); }; });
+  on_command(detach, chosen, [options](Session& s) { return detach_volume(s, *options); });
 
   auto* admit = add_named(
       "admit",
       "allow a host to use a target, or change its secrets; once a host is listed, unlisted hosts are refused");
   add_host(admit);
   add_secret_options(admit, options);
-  admit->callback([&chosen, options] { chosen = [options](Session& s) { return admit_host(s, *options); }; });
+  on_command(admit, chosen, [options](Session& s) { return admit_host(s, *options); });
 
   auto* expel = add_named("expel", "revoke a host's access; revoking the last one closes the target");
   add_host(expel);

@@ -163,9 +163,7 @@ Printed remove_volume(const Session& session, const std::string& name, bool with
   TRY(confirm_if_in_use(session, {volume_path(name)}, fmt::format("Remove volume {} and all its data?", name)));
   auto answer = session.client.remove(volume_path(name) + (with_snapshots ? "?snapshots=true" : ""));
   if (!answer && answer.error().code == "condition_failed") answer.error().message += " (--snapshots)";
-  return show(session, answer, [](const json& removed, const Style&) {
-    return fmt::format("removed volume {}; its space is freed in the background\n", text_of(removed, "deleted"));
-  });
+  return show(session, answer, saying("removed volume {}; its space is freed in the background", "deleted"));
 }
 
 void add_create(CLI::App& volume, Action& chosen) {
@@ -196,7 +194,7 @@ void add_create(CLI::App& volume, Action& chosen) {
       "  cairn volume create vm1 20GiB\n"
       "  cairn volume create vm2 --from vm1@installed      a clone, with the snapshot's size\n"
       "  cairn volume create log 100GiB --block 4096 --target db");
-  create_volume->callback([&chosen, wanted] { chosen = [wanted](Session& s) { return make_volume(s, *wanted); }; });
+  on_command(create_volume, chosen, [wanted](Session& s) { return make_volume(s, *wanted); });
 }
 
 void add_widen(CLI::App& volume, Action& chosen) {
@@ -206,14 +204,12 @@ void add_widen(CLI::App& volume, Action& chosen) {
   widen->add_option("name", *name, "the volume's name")->required()->type_name("NAME");
   widen->add_option("width", *width, "the new number of groups")->required()->type_name("N");
   widen->footer("A width can only grow. A volume shares it with its source and its clones.");
-  widen->callback([&chosen, name, width] {
-    chosen = [name, width](Session& s) {
-      return show(s, s.client.post(volume_path(*name) + "/update", {{"width", *width}}),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer)) +
-                           note_of_pending_splits(answer);
-                  });
-    };
+  on_command(widen, chosen, [name, width](Session& s) {
+    return show(s, s.client.post(volume_path(*name) + "/update", {{"width", *width}}),
+                [](const json& answer, const Style&) {
+                  return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer)) +
+                         note_of_pending_splits(answer);
+                });
   });
 }
 
@@ -302,21 +298,17 @@ std::string render_volume(const json& answer, const Style& style) {
 }
 
 void add_volume_commands(CLI::App& app, Action& chosen) {
-  auto* volume = app.add_subcommand("volume", "manage block volumes, served over NVMe-oF and iSCSI");
-  volume->require_subcommand(1);
-  volume->footer(
-      "Examples:\n"
-      "  cairn volume create vm1 20GiB         create a volume and print how to connect\n"
-      "  cairn volume import vm2 disk.qcow2    create a volume from a disk image\n"
-      "  cairn volume show vm1                 show its space usage and how to connect\n"
-      "  cairn volume resize vm1 40GiB         resize it online\n"
-      "  cairn volume stats --watch            watch the I/O of all volumes\n\n"
-      "Snapshots and clones: cairn snapshot --help. Host access: cairn target --help.");
+  auto* volume = add_noun(app, "volume", "manage block volumes, served over NVMe-oF and iSCSI",
+                          "Examples:\n"
+                          "  cairn volume create vm1 20GiB         create a volume and print how to connect\n"
+                          "  cairn volume import vm2 disk.qcow2    create a volume from a disk image\n"
+                          "  cairn volume show vm1                 show its space usage and how to connect\n"
+                          "  cairn volume resize vm1 40GiB         resize it online\n"
+                          "  cairn volume stats --watch            watch the I/O of all volumes\n\n"
+                          "Snapshots and clones: cairn snapshot --help. Host access: cairn target --help.");
   add_create(*volume, chosen);
 
-  volume->add_subcommand("list", "list all volumes")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/volumes"), &render_volumes); };
-  });
+  add_get_command(*volume, chosen, "list", "list all volumes", "/v1/volumes", &render_volumes);
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto name = std::make_shared<std::string>();
@@ -328,41 +320,33 @@ void add_volume_commands(CLI::App& app, Action& chosen) {
     return sub;
   };
 
-  add_named("show", "show a volume, its space usage and how to connect")->callback([&chosen, name] {
-    chosen = [name](Session& s) { return show_with_connection(s, s.client.get(volume_path(*name))); };
-  });
+  on_command(add_named("show", "show a volume, its space usage and how to connect"), chosen,
+             [name](Session& s) { return show_with_connection(s, s.client.get(volume_path(*name))); });
 
   auto* resized = add_named("resize", "change a volume's size while it is in use");
   resized->add_option("size", *value, "the new size, such as 40GiB")->required()->type_name("SIZE");
   resized->add_flag("--shrink", *force, "allow shrinking; data beyond the new size is lost");
   resized->footer("Hosts detect the new size automatically. Then grow the file system with resize2fs or xfs_growfs.");
-  resized->callback([&chosen, name, value, force] {
-    chosen = [name, value, force](Session& s) { return resize(s, *name, *value, *force); };
-  });
+  on_command(resized, chosen, [name, value, force](Session& s) { return resize(s, *name, *value, *force); });
 
   add_widen(*volume, chosen);
 
   auto* renamed = add_named("rename", "rename a volume; connected hosts are not affected");
   renamed->add_option("new-name", *value, "the new name")->required()->type_name("NEW-NAME");
-  renamed->callback([&chosen, name, value] {
-    chosen = [name, value](Session& s) {
-      return show(s, s.client.post(volume_path(*name) + "/rename", {{"name", *value}}),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("renamed the volume to {}\n", text_of(answer, "name"));
-                  });
-    };
+  on_command(renamed, chosen, [name, value](Session& s) {
+    return show(s, s.client.post(volume_path(*name) + "/rename", {{"name", *value}}),
+                saying("renamed the volume to {}", "name"));
   });
 
   auto* accepted = add_named("accept-loss", "make the ranges that were lost with a device read as zeroes");
   accepted->footer(
       "This also applies to the volume's snapshots and clones. If you have a backup, remove the volume and restore it "
       "instead.\nCorrupt pages are not changed: they are listed with what to do, and the exit code is 1.");
-  accepted->callback([&chosen, name] { chosen = [name](Session& s) { return accept_volume_loss(s, *name); }; });
+  on_command(accepted, chosen, [name](Session& s) { return accept_volume_loss(s, *name); });
 
   auto* removed = add_named("remove", "remove a volume and all its data; clones of it are not affected");
   removed->add_flag("--snapshots", *force, "also remove its snapshots");
-  removed->callback(
-      [&chosen, name, force] { chosen = [name, force](Session& s) { return remove_volume(s, *name, *force); }; });
+  on_command(removed, chosen, [name, force](Session& s) { return remove_volume(s, *name, *force); });
 
   add_volume_salvage_command(*volume, chosen);
   add_activity_commands(*volume, chosen);

@@ -86,9 +86,8 @@ void add_restore_options(const BodyOptions& restore) {
 }  // namespace
 
 void add_backup_commands(CLI::App& app, Action& chosen) {
-  auto* backup = app.add_subcommand("backup", "back up to a remote, and restore from it");
-  backup->require_subcommand(1);
-  backup->footer(
+  auto* backup = add_noun(
+      app, "backup", "back up to a remote, and restore from it",
       "Examples:\n  cairn backup create --volume vm1 --remote offsite\n  cairn backup list --remote offsite\n"
       "  cairn backup restore ID --remote offsite --as vm1-restored\n  cairn backup restore --all --remote offsite");
   const auto job_command = [&](const char* verb, const char* help, BodyOptions::Run run) {

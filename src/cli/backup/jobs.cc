@@ -126,9 +126,7 @@ Printed show_job(Session& session, const AdminClient::Answer& job) {
 }
 
 void add_backup_job_commands(CLI::App& backup, Action& chosen) {
-  backup.add_subcommand("jobs", "list unfinished and recent jobs")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/backup-jobs"), &render_backup_jobs); };
-  });
+  add_get_command(backup, chosen, "jobs", "list unfinished and recent jobs", "/v1/backup-jobs", &render_backup_jobs);
   const auto on_job = [&](const char* verb, const char* help, BodyOptions::Run run) {
     BodyOptions options(backup, chosen, verb, help, std::move(run));
     options.add("job", "id", "JOB", "the job's id")->required();

@@ -126,28 +126,24 @@ Printed remove_remote(Session& session, json body) {
   if (session.asks) {
     TRY(confirm("The cluster forgets this remote's key. Its backups then need your key file. Remove it?"));
   }
-  return show(session, session.client.remove(take_remote_path(body)), [](const json& answer, const Style&) {
-    return fmt::format("deleted remote {}; the data in its bucket stays\n", text_of(answer, "deleted"));
-  });
+  return show(session, session.client.remove(take_remote_path(body)),
+              saying("deleted remote {}; the data in its bucket stays", "deleted"));
 }
 
 }  // namespace
 
 void add_remote_commands(CLI::App& app, Action& chosen) {
-  auto* remote = app.add_subcommand("remote", "register buckets of other S3 servers, for backups and replication");
-  remote->require_subcommand(1);
-  remote->footer(
-      "Examples:\n  cairn remote create offsite https://s3.example.org/backups --access-key KEY --key-file "
-      "offsite.key\n"
-      "  cairn remote set offsite --rate-limit 50MB/s");
+  auto* remote =
+      add_noun(app, "remote", "register buckets of other S3 servers, for backups and replication",
+               "Examples:\n  cairn remote create offsite https://s3.example.org/backups --access-key KEY --key-file "
+               "offsite.key\n"
+               "  cairn remote set offsite --rate-limit 50MB/s");
   const auto named = [&](const char* verb, const char* help, BodyOptions::Run run) {
     BodyOptions options(*remote, chosen, verb, help, std::move(run));
     options.add("name", "name", "NAME", "the remote's name")->required();
     return options;
   };
-  remote->add_subcommand("list", "list all remotes")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/remotes"), &render_remote_list); };
-  });
+  add_get_command(*remote, chosen, "list", "list all remotes", "/v1/remotes", &render_remote_list);
   const BodyOptions create =
       named("create", "register an existing bucket; a missing key file gets a new key",
             [](Session& s, json body) { return post_remote(s, "/v1/remotes", std::move(body)); });

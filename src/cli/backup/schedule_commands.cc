@@ -108,9 +108,8 @@ Printed run_schedule_now(Session& session, json body) {
 }
 
 Printed remove_schedule(Session& session, json body) {
-  return show(session, session.client.remove(take_schedule_path(body)), [](const json& answer, const Style&) {
-    return fmt::format("deleted schedule {}; its snapshots and backups stay\n", text_of(answer, "deleted"));
-  });
+  return show(session, session.client.remove(take_schedule_path(body)),
+              saying("deleted schedule {}; its snapshots and backups stay", "deleted"));
 }
 
 void add_schedule_settings(const BodyOptions& options) {
@@ -129,20 +128,17 @@ void add_schedule_settings(const BodyOptions& options) {
 }  // namespace
 
 void add_schedule_commands(CLI::App& app, Action& chosen) {
-  auto* schedule = app.add_subcommand("schedule", "take snapshots and backups at intervals, and remove old ones");
-  schedule->require_subcommand(1);
-  schedule->footer(
-      "Without --keep options, a new schedule keeps 24 hourly, 7 daily and 4 weekly snapshots and backups.\n\n"
-      "Examples:\n  cairn schedule create hourly --every 1h --all --remote offsite\n"
-      "  cairn schedule create db --every 15m --volume data --volume wal --group --keep-last 8");
+  auto* schedule =
+      add_noun(app, "schedule", "take snapshots and backups at intervals, and remove old ones",
+               "Without --keep options, a new schedule keeps 24 hourly, 7 daily and 4 weekly snapshots and backups.\n\n"
+               "Examples:\n  cairn schedule create hourly --every 1h --all --remote offsite\n"
+               "  cairn schedule create db --every 15m --volume data --volume wal --group --keep-last 8");
   const auto named = [&](const char* verb, const char* help, BodyOptions::Run run) {
     BodyOptions options(*schedule, chosen, verb, help, std::move(run));
     options.add("name", "name", "NAME", "the schedule's name")->required();
     return options;
   };
-  schedule->add_subcommand("list", "list all schedules")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/schedules"), &render_schedule_list); };
-  });
+  add_get_command(*schedule, chosen, "list", "list all schedules", "/v1/schedules", &render_schedule_list);
   const BodyOptions create = named("create", "create a schedule, which first runs at once", &create_schedule);
   add_schedule_settings(create);
   create.flag("--configuration", "configuration", "back up the configuration even if nothing else is selected");

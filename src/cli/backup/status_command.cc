@@ -83,11 +83,11 @@ Printed with_offsite_line(const Session& session, Printed text) {
 }
 
 void add_backup_status_command(CLI::App& backup, Action& chosen) {
-  backup
-      .add_subcommand(
+  on_command(
+      backup.add_subcommand(
           "status",
-          "show what has an off-site copy, and how old it is; exits with 1 if one is damaged, overdue or failing")
-      ->callback([&chosen] { chosen = &show_offsite_sources; });
+          "show what has an off-site copy, and how old it is; exits with 1 if one is damaged, overdue or failing"),
+      chosen, &show_offsite_sources);
 }
 
 }  // namespace cairn::cli

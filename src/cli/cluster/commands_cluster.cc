@@ -239,10 +239,9 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   health->footer(
       "The exit code is 0 when every group has all its replicas, in sync, on nodes that are up, no copy is\n"
       "known to be bad and no requests to fail; else 1.");
-  health->callback([&chosen, given] { chosen = [given](Session& s) { return check_health(s, given->wait); }; });
+  on_command(health, chosen, [given](Session& s) { return check_health(s, given->wait); });
 
-  auto* cluster = app.add_subcommand("cluster", "form and manage a cluster");
-  cluster->require_subcommand(1);
+  auto* cluster = add_noun(app, "cluster", "form and manage a cluster");
   auto* init = cluster->add_subcommand("init", "make this node the first of a cluster, and print a join token");
   init->add_option("--replicas", given->replicas,
                    "number of copies of all data, each on a different node (3); 2 tolerate no failure")
@@ -250,34 +249,32 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
   init->add_flag("--trusted-network", given->trusted_network,
                  "do not encrypt TCP between machines, which saves CPU time");
   init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
-  init->callback([&chosen, given] {
-    chosen = [given](Session& s) -> Printed {
-      if (given->replicas == 1) {
-        TRY(scrub_before_last_copy(s, "default"));
-      }
-      return init_cluster(s, given->replicas, given->trusted_network);
-    };
+  on_command(init, chosen, [given](Session& s) -> Printed {
+    if (given->replicas == 1) {
+      TRY(scrub_before_last_copy(s, "default"));
+    }
+    return init_cluster(s, given->replicas, given->trusted_network);
   });
 
   auto* token = cluster->add_subcommand("token", "print a join token for new nodes");
   token->add_option("--valid", given->valid, "how long the token is valid (24h, at most 30d)")->type_name("TIME");
-  token->callback([&chosen, given] { chosen = [given](Session& s) { return new_token(s, given->valid); }; });
+  on_command(token, chosen, [given](Session& s) { return new_token(s, given->valid); });
 
   auto* rate =
       cluster->add_subcommand("rebuild-rate", "limit the bandwidth that each node uses to rebuild or move replicas");
   rate->add_option("rate", given->rate, "such as 200MiB/s; auto: the bandwidth that clients leave free")->required();
-  rate->callback([&chosen, given] { chosen = [given](Session& s) { return set_rebuild_rate(s, given->rate); }; });
+  on_command(rate, chosen, [given](Session& s) { return set_rebuild_rate(s, given->rate); });
 
   auto* upgrade = cluster->add_subcommand("upgrade", "switch to the latest format once every node runs this release");
   upgrade->add_flag("--force", given->force, "even if gateway processes or mounts of an older release are connected");
   upgrade->footer("There is no way back: older releases can't open the data afterwards. A single node needs it too.");
-  upgrade->callback([&chosen, given] { chosen = [given](Session& s) { return upgrade_format(s, given->force); }; });
+  on_command(upgrade, chosen, [given](Session& s) { return upgrade_format(s, given->force); });
 
   auto* restore =
       cluster->add_subcommand("restore", "recreate etcd from the nodes' cluster maps after etcd's data was lost");
   restore->footer("Run it once, on any node, while more than half of the nodes are up. Stored data is not touched.");
-  restore->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored); };
+  on_command(restore, chosen, [](Session& s) {
+    return show(s, s.client.post("/v1/cluster/restore", json::object()), &render_restored);
   });
   add_recovery_commands(*cluster, chosen);
   add_rotation_command(*cluster, chosen);

@@ -205,10 +205,9 @@ std::string render_nodes(const json& answer, const Style& style) {
 
 void add_membership_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<NodeArguments>();
-  auto* node = app.add_subcommand("node", "list, label, maintain, drain and remove the nodes of the cluster");
-  node->require_subcommand(1);
-  node->add_subcommand("list", "list the nodes with their state and their replica and leader counts")
-      ->callback([&chosen] { chosen = [](Session& s) { return show(s, s.client.get("/v1/nodes"), &render_nodes); }; });
+  auto* node = add_noun(app, "node", "list, label, maintain, drain and remove the nodes of the cluster");
+  add_get_command(*node, chosen, "list", "list the nodes with their state and their replica and leader counts",
+                  "/v1/nodes", &render_nodes);
 
   auto* maintenance =
       node->add_subcommand("maintenance", "prepare a node for a stop: move its leaders away and suspend its rebuilds");
@@ -217,7 +216,7 @@ void add_membership_commands(CLI::App& app, Action& chosen) {
       ->type_name("TIME")
       ->excludes(maintenance->add_flag("--stop", given->stop, "end the maintenance now"));
   maintenance->add_flag("--no-wait", given->no_wait, "return before the leaders have moved");
-  maintenance->callback([&chosen, given] { chosen = [given](Session& s) { return maintain(s, *given); }; });
+  on_command(maintenance, chosen, [given](Session& s) { return maintain(s, *given); });
 
   auto* drain = node->add_subcommand("drain", "move all replicas off a node; it remains a gateway");
   auto* remove =
@@ -225,9 +224,8 @@ void add_membership_commands(CLI::App& app, Action& chosen) {
   for (auto* command : {drain, remove}) {
     command->add_option("node", given->node, "the node's name, id or address")->required();
     command->add_flag("--no-wait", given->no_wait, "return at once; the drain continues in the background");
-    command->callback([&chosen, given, removes = command == remove] {
-      chosen = [given, removes](Session& s) { return depart(s, *given, removes); };
-    });
+    on_command(command, chosen,
+               [given, removes = command == remove](Session& s) { return depart(s, *given, removes); });
   }
   drain->add_flag("--stop", given->stop, "stop the drain, so that the node accepts replicas again");
   remove->add_flag(

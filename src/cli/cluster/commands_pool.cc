@@ -111,10 +111,6 @@ std::string render_changed_pool(const json& pool, const Style& style) {
   return render_pool_row(pool, style) + "\nReplicas move in the background. To wait for them: cairn health --wait 1h\n";
 }
 
-std::string render_removed_pool(const json& answer, const Style&) {
-  return fmt::format("removed pool {}\n", text_of(answer, "deleted"));
-}
-
 std::string render_node_labels(const json& node, const Style&) {
   return fmt::format("node {}: rack {}, zone {}\n", text_of(node, "name"), text_or(node, "rack", "not set"),
                      text_or(node, "zone", "not set"));
@@ -173,21 +169,17 @@ void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& giv
   node->add_option("node", given->name, "the node's name, id or address")->required();
   add_member_option(*node, "--rack", given->body, "rack", "its rack; '' removes it")->type_name("NAME");
   add_member_option(*node, "--zone", given->body, "zone", "its zone; '' removes it")->type_name("NAME");
-  node->callback([&chosen, given] {
-    chosen = [given](Session& s) {
-      return show(s, post_update(s, "nodes", *given, "--rack, --zone or both"), &render_node_labels);
-    };
+  on_command(node, chosen, [given](Session& s) {
+    return show(s, post_update(s, "nodes", *given, "--rack, --zone or both"), &render_node_labels);
   });
 
   auto* device = app.get_subcommand("device")->add_subcommand("set", "set a device's class");
   device->add_option("device", given->name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
   add_member_option(*device, "--class", given->body, "class", "a name for pools to select it by; '' removes it")
       ->type_name("CLASS");
-  device->callback([&chosen, given] {
-    chosen = [given](Session& s) -> Printed {
-      TRY(const auto found, find_device(s, given->name));
-      return show(s, post_update(s, "devices", {text_of(found, "id"), given->body}, "--class"), &render_device_class);
-    };
+  on_command(device, chosen, [given](Session& s) -> Printed {
+    TRY(const auto found, find_device(s, given->name));
+    return show(s, post_update(s, "devices", {text_of(found, "id"), given->body}, "--class"), &render_device_class);
   });
 }
 
@@ -224,56 +216,46 @@ std::string tolerance_lines(const json& answer, const Style& style) {
 
 void add_pool_commands(CLI::App& app, Action& chosen) {
   const auto given = std::make_shared<PoolOptions>();
-  auto* pool = app.add_subcommand("pool", "manage pools: how many copies data has, and on which devices");
-  pool->require_subcommand(1);
-  pool->footer(
-      "Examples:\n"
-      "  cairn device set /dev/nvme1n1 --class nvme\n"
-      "  cairn pool create fast --class nvme\n"
-      "  cairn volume create db 100GiB --pool fast\n"
-      "  cairn pool set default --replicas 3 --failure-domain rack\n"
-      "  cairn pool create archive --erasure 4+2 --default-for-buckets");
-  pool->add_subcommand("list", "list the pools with their rules and space")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/pools"), &render_pools); };
-  });
+  auto* pool = add_noun(app, "pool", "manage pools: how many copies data has, and on which devices",
+                        "Examples:\n"
+                        "  cairn device set /dev/nvme1n1 --class nvme\n"
+                        "  cairn pool create fast --class nvme\n"
+                        "  cairn volume create db 100GiB --pool fast\n"
+                        "  cairn pool set default --replicas 3 --failure-domain rack\n"
+                        "  cairn pool create archive --erasure 4+2 --default-for-buckets");
+  add_get_command(*pool, chosen, "list", "list the pools with their rules and space", "/v1/pools", &render_pools);
 
   auto* create = pool->add_subcommand("create", "create a pool");
   add_rule_options(*create, *given);
   create->footer("Without options it has the default pool's replica count, on different nodes and any device.");
-  create->callback([&chosen, given] {
+  on_command(create, chosen, [given](Session& s) {
     given->body["name"] = given->name;
-    chosen = [given](Session& s) { return show(s, s.client.post("/v1/pools", given->body), &render_pool_row); };
+    return show(s, s.client.post("/v1/pools", given->body), &render_pool_row);
   });
 
   auto* set = pool->add_subcommand("set", "change a pool's rule while it is in use");
   add_rule_options(*set, *given);
   set->footer("A rule that can't be met is refused before anything moves.");
-  set->callback([&chosen, given] {
-    chosen = [given](Session& s) -> Printed {
-      if (number_of(given->body, "replicas") == 1) {
-        TRY(scrub_before_last_copy(s, given->name));
-      }
-      return show(s,
-                  post_update(s, "pools", *given,
-                              "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or "
-                              "--default-for-buckets"),
-                  &render_changed_pool);
-    };
+  on_command(set, chosen, [given](Session& s) -> Printed {
+    if (number_of(given->body, "replicas") == 1) {
+      TRY(scrub_before_last_copy(s, given->name));
+    }
+    return show(s,
+                post_update(s, "pools", *given,
+                            "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or "
+                            "--default-for-buckets"),
+                &render_changed_pool);
   });
 
   auto* shown = pool->add_subcommand("show", "show a pool, and the devices that hold its data");
   shown->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
-  shown->callback([&chosen, given] {
-    chosen = [given](Session& s) {
-      return show(s, s.client.get("/v1/pools/" + percent_encode(given->name)), &render_pool);
-    };
+  on_command(shown, chosen, [given](Session& s) {
+    return show(s, s.client.get("/v1/pools/" + percent_encode(given->name)), &render_pool);
   });
   auto* remove = pool->add_subcommand("remove", "remove a pool that no bucket, volume or file system uses");
   remove->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
-  remove->callback([&chosen, given] {
-    chosen = [given](Session& s) {
-      return show(s, s.client.remove("/v1/pools/" + percent_encode(given->name)), &render_removed_pool);
-    };
+  on_command(remove, chosen, [given](Session& s) {
+    return show(s, s.client.remove("/v1/pools/" + percent_encode(given->name)), saying("removed pool {}", "deleted"));
   });
   add_label_commands(app, chosen, given);
 }

@@ -82,7 +82,7 @@ void add_recovery_commands(CLI::App& cluster, Action& chosen) {
           "rebuild the replicas that have diverged from their groups")
       ->excludes(keep);
   recover->footer("It says what may be lost, and then asks, or needs --yes. First start every node that still works.");
-  recover->callback([&chosen, body] { chosen = [body](Session& s) { return recover_cluster(s, *body); }; });
+  on_command(recover, chosen, [body](Session& s) { return recover_cluster(s, *body); });
 
   const auto addresses = std::make_shared<std::vector<std::string>>();
   auto* readdress =
@@ -93,10 +93,8 @@ void add_recovery_commands(CLI::App& cluster, Action& chosen) {
       ->type_name("HOST[:PORT]");
   readdress->footer(
       "Start the nodes with their new cluster.address, and run this once, on any of them. Stored data is not touched.");
-  readdress->callback([&chosen, addresses] {
-    chosen = [addresses](Session& s) {
-      return show(s, s.client.post("/v1/cluster/readdress", {{"addresses", *addresses}}), &render_moved_nodes);
-    };
+  on_command(readdress, chosen, [addresses](Session& s) {
+    return show(s, s.client.post("/v1/cluster/readdress", {{"addresses", *addresses}}), &render_moved_nodes);
   });
 }
 

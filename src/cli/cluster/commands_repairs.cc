@@ -43,11 +43,9 @@ void add_repairs_command(CLI::App& check, Action& chosen) {
   auto* repairs = check.add_subcommand("repairs", "list ranges that were repaired from a copy that may be outdated");
   auto accepts = std::make_shared<bool>(false);
   repairs->add_flag("--accept", *accepts, "stop reporting the listed ranges; their data is not changed");
-  repairs->callback([&chosen, accepts] {
-    chosen = [accepts](Session& s) {
-      return show(s, s.client.post(*accepts ? "/v1/check/repairs/accept" : "/v1/check/repairs", json::object()),
-                  &render_repairs);
-    };
+  on_command(repairs, chosen, [accepts](Session& s) {
+    return show(s, s.client.post(*accepts ? "/v1/check/repairs/accept" : "/v1/check/repairs", json::object()),
+                &render_repairs);
   });
 }
 

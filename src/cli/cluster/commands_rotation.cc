@@ -105,7 +105,7 @@ void add_rotation_command(CLI::App& cluster, Action& chosen) {
                        "clients use them");
   rotate->add_flag("--keep-s3", given->keep_s3, "leave both valid; not safe after a leak")->excludes(revokes);
   rotate->footer("If it is interrupted, run it again on any node. It also works on a single node.");
-  rotate->callback([&chosen, given] { chosen = [given](Session& s) { return rotate_cluster_keys(s, *given); }; });
+  on_command(rotate, chosen, [given](Session& s) { return rotate_cluster_keys(s, *given); });
 }
 
 }  // namespace cairn::cli

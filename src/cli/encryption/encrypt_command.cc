@@ -68,11 +68,9 @@ void add_device_encrypt_command(CLI::App& device, Action& chosen) {
   command->add_option("--owner", options->owner, "who may open the mapping (cairn, or root if there is no such user)")
       ->type_name("USER");
   command->add_flag("--dry-run", *dry_run, "only test the device and the Tang servers or the TPM");
-  command->callback([&chosen, options, dry_run, program = device.get_parent()] {
-    chosen = [options, dry_run, program](Session& s) -> Printed {
-      if (program->count("--endpoint") == 0) return encrypt_device(s, *options, *dry_run);
-      return wrong_usage("run this on the machine that has the device, without --endpoint");
-    };
+  on_command(command, chosen, [options, dry_run, program = device.get_parent()](Session& s) -> Printed {
+    if (program->count("--endpoint") == 0) return encrypt_device(s, *options, *dry_run);
+    return wrong_usage("run this on the machine that has the device, without --endpoint");
   });
 }
 

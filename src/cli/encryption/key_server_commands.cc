@@ -64,14 +64,14 @@ std::expected<std::string, Failure> test_key_server(const Session& session) {
 }  // namespace
 
 void add_key_server_commands(CLI::App& kms, Action& chosen) {
-  auto* server = kms.add_subcommand("server", "let Vault or OpenBao protect the master keys");
-  server->require_subcommand(1);
-  server->footer("Example:\n  cairn kms server set https://vault:8200 --transit-key cairn --role-id ID <secret-id");
-  server->add_subcommand("show", "show the key server, and how many keys it protects")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/kms/server"), &render_key_server); };
-  });
-  server->add_subcommand("test", "connect, log in, encrypt, and decrypt every key; names the step that fails")
-      ->callback([&chosen] { chosen = &test_key_server; });
+  auto* server =
+      add_noun(kms, "server", "let Vault or OpenBao protect the master keys",
+               "Example:\n  cairn kms server set https://vault:8200 --transit-key cairn --role-id ID <secret-id");
+  add_get_command(*server, chosen, "show", "show the key server, and how many keys it protects", "/v1/kms/server",
+                  &render_key_server);
+  on_command(
+      server->add_subcommand("test", "connect, log in, encrypt, and decrypt every key; names the step that fails"),
+      chosen, &test_key_server);
 
   const auto body = std::make_shared<json>(json::object());
   auto* set = server->add_subcommand(
@@ -84,13 +84,11 @@ void add_key_server_commands(CLI::App& kms, Action& chosen) {
   add_member_option(*set, "--namespace", *body, "namespace", "the namespace of both");
   add_member_option(*set, "--server-ca", *body, "ca_pem", "trust these PEM certificates instead of the system's")
       ->type_name("FILE");
-  set->callback([&chosen, body] { chosen = [body](Session& s) { return set_key_server(s, *body); }; });
+  on_command(set, chosen, [body](Session& s) { return set_key_server(s, *body); });
 
   const auto add_change = [&](const char* verb, const char* help) {
-    return server->add_subcommand(verb, help)->callback([&chosen, body, verb] {
-      chosen = [body, verb](Session& s) {
-        return show(s, s.client.post(fmt::format("/v1/kms/server/{}", verb), *body), &render_key_server);
-      };
+    return on_command(server->add_subcommand(verb, help), chosen, [body, verb](Session& s) {
+      return show(s, s.client.post(fmt::format("/v1/kms/server/{}", verb), *body), &render_key_server);
     });
   };
   auto* rewrap = add_change("rewrap", "wrap all keys with the newest version of the transit key");

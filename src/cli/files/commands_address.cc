@@ -33,9 +33,8 @@ std::string render_addresses(const json& answer, const Style& style) {
 }  // namespace
 
 void add_address_commands(CLI::App& app, Action& chosen) {
-  auto* address = app.add_subcommand("address", "manage floating addresses, which move when their node fails");
-  address->require_subcommand(1);
-  address->footer(
+  auto* address = add_noun(
+      app, "address", "manage floating addresses, which move when their node fails",
       "When a node dies, NFS clients of a floating address go on, and SMB clients reconnect. Add one for each node to\n"
       "spread the load. The nodes need listen.nfs=0.0.0.0, for SMB also listen.smb=0.0.0.0, CAP_NET_ADMIN and\n"
       "CAP_NET_RAW.\n\n"
@@ -44,23 +43,17 @@ void add_address_commands(CLI::App& app, Action& chosen) {
   const auto add = [&](const char* verb, const char* help, auto action) {
     auto* command = address->add_subcommand(verb, help);
     command->add_option("address", *typed, "an IPv4 or IPv6 address")->required()->type_name("ADDRESS");
-    command->callback([&chosen, typed, action] {
-      chosen = [typed, action](Session& s) { return action(s, std::string(trim_blanks(*typed))); };
-    });
+    on_command(command, chosen, [typed, action](Session& s) { return action(s, std::string(trim_blanks(*typed))); });
   };
-  address->add_subcommand("list", "list the floating addresses and their nodes")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/addresses"), &render_addresses); };
-  });
+  add_get_command(*address, chosen, "list", "list the floating addresses and their nodes", "/v1/addresses",
+                  &render_addresses);
   add("add", "add an unused address of the nodes' network", [](const Session& s, const std::string& text) {
-    return show(s, s.client.post("/v1/addresses", {{"address", text}}), [](const json& answer, const Style&) {
-      return fmt::format("added {}; a node takes it within seconds, see 'cairn address list'\n",
-                         text_of(answer, "address"));
-    });
+    return show(s, s.client.post("/v1/addresses", {{"address", text}}),
+                saying("added {}; a node takes it within seconds, see 'cairn address list'", "address"));
   });
   add("remove", "remove one; clients that have mounted it hang", [](const Session& s, const std::string& text) {
-    return show(s, s.client.remove("/v1/addresses/" + percent_encode(text)), [](const json& answer, const Style&) {
-      return fmt::format("removed floating address {}\n", text_of(answer, "deleted"));
-    });
+    return show(s, s.client.remove("/v1/addresses/" + percent_encode(text)),
+                saying("removed floating address {}", "deleted"));
   });
 }
 

@@ -168,9 +168,7 @@ std::expected<std::string, Failure> remove_file_system(const Session& session, c
     }
   }
   return show(session, session.client.remove(file_system_path(options.name) + (options.flag ? "?force=true" : "")),
-              [](const json& answer, const Style&) {
-                return fmt::format("deleted file system {}\n", text_of(answer, "deleted"));
-              });
+              saying("deleted file system {}", "deleted"));
 }
 
 std::expected<std::string, Failure> change_file_quota(const Session& session, const FileSystemOptions& options) {
@@ -217,14 +215,11 @@ void add_export_commands(CLI::App& fs, Action& chosen, const FileSystemOptionsPt
     command->add_option("network", options->network, "such as 10.1.0.0/16, or one address")
         ->required()
         ->type_name("NETWORK");
-    command->callback([&chosen, options, verb] {
+    on_command(command, chosen, [options, verb](Session& s) {
       options->rule["network"] = trim_blanks(options->network);
-      chosen = [options, verb](Session& s) {
-        return show(s, s.client.post(file_system_path(options->name) + "/" + verb, options->rule),
-                    [](const json& answer, const Style& style) {
-                      return render_exports(answer, style) + loopback_note(answer);
-                    });
-      };
+      return show(
+          s, s.client.post(file_system_path(options->name) + "/" + verb, options->rule),
+          [](const json& answer, const Style& style) { return render_exports(answer, style) + loopback_note(answer); });
     });
     return command;
   };
@@ -250,24 +245,20 @@ void add_export_commands(CLI::App& fs, Action& chosen, const FileSystemOptionsPt
 }
 
 void add_file_snapshot_commands(CLI::App& fs, Action& chosen, const FileSystemOptionsPtr& options) {
-  auto* snapshot = fs.add_subcommand("snapshot", "create, list and remove read-only snapshots");
-  snapshot->require_subcommand(1);
-  snapshot->footer(
+  auto* snapshot = add_noun(
+      fs, "snapshot", "create, list and remove read-only snapshots",
       "A snapshot is in the hidden directory .snapshots at the top of the file system.\n\n"
       "Examples:\n  cairn fs snapshot create projects@monday\n  cp /mnt/projects/.snapshots/monday/plan.txt .");
   for (const bool creates : {true, false}) {
     auto* command = creates ? snapshot->add_subcommand("create", "snapshot a file system in use; no data is copied")
                             : snapshot->add_subcommand("remove", "remove a snapshot");
     command->add_option("snapshot", options->name, "both names, joined by '@'")->required()->type_name("NAME@SNAPSHOT");
-    command->callback([&chosen, options, creates] {
-      chosen = [options, creates](Session& s) { return change_file_snapshot(s, options->name, creates); };
-    });
+    on_command(command, chosen,
+               [options, creates](Session& s) { return change_file_snapshot(s, options->name, creates); });
   }
-  add_named_fs_command(*snapshot, "list", "list a file system's snapshots", *options)->callback([&chosen, options] {
-    chosen = [options](Session& s) {
-      return show(s, s.client.get(file_system_path(options->name)), &render_file_snapshots);
-    };
-  });
+  on_command(
+      add_named_fs_command(*snapshot, "list", "list a file system's snapshots", *options), chosen,
+      [options](Session& s) { return show(s, s.client.get(file_system_path(options->name)), &render_file_snapshots); });
 }
 
 }  // namespace
@@ -275,21 +266,16 @@ void add_file_snapshot_commands(CLI::App& fs, Action& chosen, const FileSystemOp
 std::string file_system_path(std::string_view name) { return "/v1/file-systems/" + percent_encode(name); }
 
 void add_file_system_commands(CLI::App& app, Action& chosen, Locate locate) {
-  auto* fs = app.add_subcommand("fs", "manage file systems, their NFS exports and snapshots, and mount them");
-  fs->require_subcommand(1);
-  fs->footer(
-      "Examples:\n  cairn fs create projects --size 500GiB\n  cairn fs allow projects 10.1.0.0/16\n"
-      "  cairn fs mount projects /mnt/projects\n  cairn fs snapshot create projects@monday");
+  auto* fs = add_noun(app, "fs", "manage file systems, their NFS exports and snapshots, and mount them",
+                      "Examples:\n  cairn fs create projects --size 500GiB\n  cairn fs allow projects 10.1.0.0/16\n"
+                      "  cairn fs mount projects /mnt/projects\n  cairn fs snapshot create projects@monday");
   const auto options = std::make_shared<FileSystemOptions>();
   const auto add = [&](const char* verb, const char* help, auto action) {
     auto* command = add_named_fs_command(*fs, verb, help, *options);
-    command->callback(
-        [&chosen, options, action] { chosen = [options, action](Session& s) { return action(s, *options); }; });
+    on_command(command, chosen, [options, action](Session& s) { return action(s, *options); });
     return command;
   };
-  fs->add_subcommand("list", "list all file systems")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/file-systems"), &render_file_systems); };
-  });
+  add_get_command(*fs, chosen, "list", "list all file systems", "/v1/file-systems", &render_file_systems);
   auto* create = add("create", "create a file system and print how to mount it", &create_file_system);
   add_file_limit_options(*create, *options);
   create->add_option("--pool", options->pool, "store it in this pool (default)")->type_name("POOL");

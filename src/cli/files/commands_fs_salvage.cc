@@ -108,8 +108,7 @@ void add_file_salvage_command(CLI::App& fs, Action& chosen) {
   command->footer(
       "Shows a plan first. NAME is not changed, and only root can read the copies.\n\n"
       "Examples:\n  cairn fs salvage projects\n  cairn fs mount projects-salvaged /mnt/salvaged");
-  command->callback(
-      [&chosen, options] { chosen = [options](Session& s) { return salvage_file_system(s, *options); }; });
+  on_command(command, chosen, [options](Session& s) { return salvage_file_system(s, *options); });
 }
 
 }  // namespace cairn::cli

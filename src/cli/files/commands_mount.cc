@@ -73,9 +73,8 @@ void add_mount_command(CLI::App& fs, Action& chosen, Locate locate) {
       "For another machine, see 'cairn client-key create'. The key decides, so NFS exports don't apply.\n\n"
       "Examples:\n  cairn fs mount projects /mnt/projects\n"
       "  cairn fs mount projects /mnt/projects --node 192.0.2.1:7400 --key-file projects.key");
-  mount->callback([&chosen, options, locate = std::move(locate)] {
-    chosen = [options, locate](Session& s) { return mount_file_system(s, locate, *options); };
-  });
+  on_command(mount, chosen,
+             [options, locate = std::move(locate)](Session& s) { return mount_file_system(s, locate, *options); });
 }
 
 }  // namespace cairn::cli

@@ -37,29 +37,24 @@ std::expected<std::string, Failure> release_nlm_client(const Session& session, c
   }
   return show(session,
               session.client.remove(options.path() + "?address=" + percent_encode(trim_blanks(options.address))),
-              [](const nlohmann::json& answer, const Style&) {
-                return fmt::format("freed the locks of {}\n", text_of(answer, "released"));
-              });
+              saying("freed the locks of {}", "released"));
 }
 
 }  // namespace
 
 void add_nlm_commands(CLI::App& fs, Action& chosen) {
-  auto* nlm = fs.add_subcommand("nlm", "list the NFSv3 clients that use locks, or free the locks of a dead one");
-  nlm->require_subcommand(1);
-  nlm->footer(
-      "NFSv3 locks have no timeout. They end when their client unlocks or restarts.\n\n"
-      "Examples:\n  cairn fs nlm list projects\n  cairn fs nlm release projects 10.1.0.5");
+  auto* nlm = add_noun(fs, "nlm", "list the NFSv3 clients that use locks, or free the locks of a dead one",
+                       "NFSv3 locks have no timeout. They end when their client unlocks or restarts.\n\n"
+                       "Examples:\n  cairn fs nlm list projects\n  cairn fs nlm release projects 10.1.0.5");
   const auto options = std::make_shared<NlmOptions>();
   auto* list = nlm->add_subcommand("list", "list the clients that hold locks, or have just used some");
   auto* release = nlm->add_subcommand("release", "free the locks of a client that will not return");
   for (auto* command : {list, release})
     command->add_option("name", options->name, "the file system's name")->required()->type_name("NAME");
   release->add_option("address", options->address, "the client's address")->required()->type_name("ADDRESS");
-  list->callback([&chosen, options] {
-    chosen = [options](Session& s) { return show(s, s.client.get(options->path()), &render_nlm_clients); };
-  });
-  release->callback([&chosen, options] { chosen = [options](Session& s) { return release_nlm_client(s, *options); }; });
+  on_command(list, chosen,
+             [options](Session& s) { return show(s, s.client.get(options->path()), &render_nlm_clients); });
+  on_command(release, chosen, [options](Session& s) { return release_nlm_client(s, *options); });
 }
 
 }  // namespace cairn::cli

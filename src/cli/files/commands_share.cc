@@ -106,9 +106,8 @@ std::string render_shares(const json& answer, const Style& style) {
 std::expected<std::string, Failure> change_password(const Session& session, const ShareOptions& options) {
   const std::string user_path = "/v1/users/" + percent_encode(options.name);
   if (options.removes) {
-    return show(session, session.client.remove(user_path + "/password"), [](const json& answer, const Style&) {
-      return fmt::format("removed the password of user {}\n", text_of(answer, "user"));
-    });
+    return show(session, session.client.remove(user_path + "/password"),
+                saying("removed the password of user {}", "user"));
   }
   // Nobody should type a password for a user that doesn't exist.
   if (system::is_terminal(stdin)) {
@@ -143,29 +142,25 @@ void add_password_command(CLI::App& user, Action& chosen) {
       ->excludes(uid)
       ->excludes(for_smb);
   password->footer("Examples:\n  cairn user password alice\n  cairn user password alice --uid 1000 < password.txt");
-  password->callback([&chosen, options] { chosen = [options](Session& s) { return change_password(s, *options); }; });
+  on_command(password, chosen, [options](Session& s) { return change_password(s, *options); });
 }
 
 }  // namespace
 
 void add_share_commands(CLI::App& app, Action& chosen) {
   add_password_command(*app.get_subcommand("user"), chosen);
-  auto* share = app.add_subcommand("share", "manage SMB shares and their users");
-  share->require_subcommand(1);
-  share->footer(
-      "Examples:\n  cairn user password alice\n  cairn share create projects --fs projects --user alice\n"
-      "  cairn share allow projects bob --read-only");
+  auto* share =
+      add_noun(app, "share", "manage SMB shares and their users",
+               "Examples:\n  cairn user password alice\n  cairn share create projects --fs projects --user alice\n"
+               "  cairn share allow projects bob --read-only");
   const auto options = std::make_shared<ShareOptions>();
   const auto add = [&](const char* verb, const char* help, auto action) {
     auto* command = share->add_subcommand(verb, help);
     command->add_option("name", options->name, "the share's name")->required()->type_name("NAME");
-    command->callback(
-        [&chosen, options, action] { chosen = [options, action](Session& s) { return action(s, *options); }; });
+    on_command(command, chosen, [options, action](Session& s) { return action(s, *options); });
     return command;
   };
-  share->add_subcommand("list", "list all shares")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/shares"), &render_shares); };
-  });
+  add_get_command(*share, chosen, "list", "list all shares", "/v1/shares", &render_shares);
 
   auto* create = add("create", "serve a file system by SMB", [](const Session& s, ShareOptions its) {
     its.body["name"] = its.name;
@@ -192,9 +187,7 @@ void add_share_commands(CLI::App& app, Action& chosen) {
   });
   add("remove", "remove a share and disconnect its clients; the files stay",
       [](const Session& s, const ShareOptions& its) {
-        return show(s, s.client.remove(share_path(its.name)), [](const json& answer, const Style&) {
-          return fmt::format("deleted share {}\n", text_of(answer, "deleted"));
-        });
+        return show(s, s.client.remove(share_path(its.name)), saying("deleted share {}", "deleted"));
       });
 
   const auto add_for_user = [&](const char* verb, const char* help) {

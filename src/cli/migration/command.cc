@@ -213,9 +213,8 @@ std::expected<std::string, Failure> migrate_minio(Session& session, const Migrat
 }  // namespace
 
 void add_migrate_commands(CLI::App& app, Action& chosen) {
-  auto* migrate = app.add_subcommand(
-      "migrate", "take over the users, groups, keys, policies and bucket settings of another system");
-  migrate->require_subcommand(1);
+  auto* migrate =
+      add_noun(app, "migrate", "take over the users, groups, keys, policies and bucket settings of another system");
   const auto options = std::make_shared<MigrateOptions>();
   auto* minio = migrate->add_subcommand("minio", "from the archives that MinIO's mc exports; objects are not copied");
   minio->add_option("archives", options->archives, "of mc admin cluster iam export and mc admin cluster bucket export")
@@ -240,7 +239,7 @@ void add_migrate_commands(CLI::App& app, Action& chosen) {
       "The command can be repeated.\n\n"
       "Example:\n  mc admin cluster iam export old\n  mc admin cluster bucket export old\n"
       "  cairn migrate minio old-iam-info.zip old-bucket-metadata.zip");
-  minio->callback([&chosen, options] { chosen = [options](Session& s) { return migrate_minio(s, *options); }; });
+  on_command(minio, chosen, [options](Session& s) { return migrate_minio(s, *options); });
 }
 
 }  // namespace cairn::cli

@@ -100,17 +100,14 @@ Printed show_latency_parts(Session& session, json given) {
 }  // namespace
 
 void add_load_commands(CLI::App& app, Action& chosen) {
-  auto* load = app.add_subcommand("load", "show the cluster's traffic, and what causes it");
-  load->require_subcommand(1);
+  auto* load = add_noun(app, "load", "show the cluster's traffic, and what causes it");
   const BodyOptions history(*load, chosen, "history", "show past traffic and space", &show_load_history);
   history.add("--range", "range", "RANGE", "live (5 minutes, the default), hour, day, month or year");
   history.add("--source", "source", "SOURCE", "clients (default), volumes, objects, files or devices");
-  load->add_subcommand("volumes", "measure for 2 seconds, and list the busiest volumes")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/activity/busiest-volumes"), &render_busiest_volumes); };
-  });
-  load->add_subcommand("buckets", "measure for 2 seconds, and list the busiest buckets")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/activity/busiest-buckets"), &render_busiest_buckets); };
-  });
+  add_get_command(*load, chosen, "volumes", "measure for 2 seconds, and list the busiest volumes",
+                  "/v1/activity/busiest-volumes", &render_busiest_volumes);
+  add_get_command(*load, chosen, "buckets", "measure for 2 seconds, and list the busiest buckets",
+                  "/v1/activity/busiest-buckets", &render_busiest_buckets);
   const BodyOptions latency(*app.get_subcommand("volume"), chosen, "latency",
                             "measure for 2 seconds, and split a volume's latency into its parts", &show_latency_parts);
   latency.add("name", "name", "NAME", "the volume")->required();

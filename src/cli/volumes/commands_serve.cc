@@ -77,9 +77,8 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
       "For another machine, see 'cairn client-key create'. The key decides, so host access lists don't apply.\n\n"
       "Examples:\n  cairn volume serve vm1 --socket /run/vm1.sock\n"
       "  cairn volume serve vm1 --socket /run/vm1.sock --group kvm --node node1 --node node2 --key-file vm1.key");
-  serve->callback([&chosen, options, locate = std::move(locate)] {
-    chosen = [options, locate](Session& s) { return serve_volume(s, locate, *options); };
-  });
+  on_command(serve, chosen,
+             [options, locate = std::move(locate)](Session& s) { return serve_volume(s, locate, *options); });
 }
 
 }  // namespace cairn::cli

@@ -137,7 +137,7 @@ void add_volume_salvage_command(CLI::App& volume, Action& chosen) {
       ->delimiter(',')
       ->type_name("N,N");
   command->footer("Shows a plan first. NAME is not changed. Run this before cairn volume accept-loss.");
-  command->callback([&chosen, options] { chosen = [options](Session& s) { return salvage_volume(s, *options); }; });
+  on_command(command, chosen, [options](Session& s) { return salvage_volume(s, *options); });
 }
 
 }  // namespace cairn::cli
