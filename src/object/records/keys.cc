@@ -40,7 +40,6 @@ std::string tagged(std::string out, const Id128& id) {
   out.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
   return out;
 }
-}
 
 Id128 id_at(std::string_view stored, size_t offset) {
   Id128 id;
