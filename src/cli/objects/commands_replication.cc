@@ -9,6 +9,7 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "system/terminal.h"
 
@@ -162,16 +163,12 @@ std::expected<void, Failure> await_running_pull(Session& session, const std::str
   return {};
 }
 
-std::expected<std::string, Failure> send_replication_request(Session& session, const ReplicationRequest& request) {
-  if (session.asks && request.question != nullptr) {
-    const auto agreed = confirm(fmt::format("Bucket {} {} Continue?", printable(request.bucket), request.question));
-    if (!agreed) return std::unexpected(agreed.error());
-  }
+Printed send_replication_request(Session& session, const ReplicationRequest& request) {
+  if (session.asks && request.question != nullptr)
+    TRY(confirm(fmt::format("Bucket {} {} Continue?", printable(request.bucket), request.question)));
   const std::string path = fmt::format("/v1/buckets/{}/replication", percent_encode(request.bucket));
   using Method = ReplicationRequest::Method;
-  if (request.method == Method::post && request.route == "/pull") {
-    if (const auto idle = await_running_pull(session, path, request); !idle) return std::unexpected(idle.error());
-  }
+  if (request.method == Method::post && request.route == "/pull") TRY(await_running_pull(session, path, request));
   AdminClient::Answer answer = request.method == Method::get ? session.client.get(path)
                                : request.method == Method::post
                                    ? session.client.post(path + request.route, request.body)
@@ -210,21 +207,16 @@ struct ReplicationCommand {
 }  // namespace
 
 void add_replication_commands(CLI::App& app, Action& chosen) {
-  auto* replication = app.add_subcommand("replication", "copy buckets to a remote as they change, and pull them back");
-  replication->require_subcommand(1);
-  replication->footer(
-      "Examples:\n  cairn replication enable photos --remote photos-copy --wait\n"
-      "  cairn replication pull photos --remote photos-copy");
-  replication->add_subcommand("list", "list all buckets with their remotes and backlogs")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/replication"), &render_replication_list); };
-  });
+  const Noun noun(app, chosen, "replication", "/v1/replication", "",
+                  "copy buckets to a remote as they change, and pull them back",
+                  "Examples:\n  cairn replication enable photos --remote photos-copy --wait\n"
+                  "  cairn replication pull photos --remote photos-copy");
+  noun.add("list", "list all buckets with their remotes and backlogs", noun.list(&render_replication_list));
   using Method = ReplicationRequest::Method;
   const auto add = [&](const char* name, Method method, const char* route, const char* help) {
     const auto request = std::make_shared<ReplicationRequest>(ReplicationRequest{method, route});
-    auto* command = replication->add_subcommand(name, help);
+    auto* command = noun.add(name, help, [request](Session& s) { return send_replication_request(s, *request); });
     command->add_option("bucket", request->bucket, "the bucket's name")->required()->type_name("BUCKET");
-    command->callback(
-        [&chosen, request] { chosen = [request](Session& s) { return send_replication_request(s, *request); }; });
     return ReplicationCommand{command, request};
   };
   add("status", Method::get, "", "show what is pending, what has failed and why").with_wait();
@@ -232,9 +224,8 @@ void add_replication_commands(CLI::App& app, Action& chosen) {
                           .with_remote()
                           .with_wait();
   enable.request->question = "will keep old versions, and one rule will replace its replication rules.";
-  enable.app->add_flag_callback(
-      "--no-delete-markers", [request = enable.request] { request->body["delete_markers"] = false; },
-      "deleted objects stay visible at the remote");
+  add_member_flag(*enable.app, "--no-delete-markers", enable.request->body, "delete_markers",
+                  "deleted objects stay visible at the remote", false);
   const auto disable =
       add("disable", Method::remove, "", "remove a bucket's rules and its right to the remote; replicas stay");
   disable.request->question = "will send nothing more, not even what is pending.";

@@ -7,6 +7,7 @@
 #include "base/typed_text.h"
 #include "cli/commands.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 
 namespace cairn::cli {
 namespace {
@@ -16,18 +17,15 @@ using nlohmann::json;
 constexpr size_t kMaxTokenFileBytes = 8192;
 
 struct WebhookOptions {
-  std::string name;
   std::string url;
-  std::string token_file;
-  bool has_token = false;
+  std::optional<std::string> token_file;
 };
 
-std::expected<std::string, Failure> create_webhook(const Session& session, const WebhookOptions& options) {
-  json body = {{"name", options.name}, {"url", trim_blanks(options.url)}};
-  if (options.has_token) {
-    const auto token = read_text(options.token_file, kMaxTokenFileBytes);
-    if (!token) return token;
-    body["token"] = trim_blanks(*token);
+Printed create_webhook(const Session& session, const std::string& name, const WebhookOptions& options) {
+  json body = {{"name", name}, {"url", trim_blanks(options.url)}};
+  if (options.token_file) {
+    TRY(const auto token, read_text(*options.token_file, kMaxTokenFileBytes));
+    body["token"] = trim_blanks(token);
   }
   return show(session, session.client.post("/v1/webhooks", body), [](const json& answer, const Style& style) {
     return fmt::format("created webhook {}\nA bucket's notification configuration names it as {}\n",
@@ -50,43 +48,27 @@ std::string render_webhooks(const json& answer, const Style& style) {
 }
 
 void add_webhook_commands(CLI::App& app, Action& chosen) {
-  auto* webhook = app.add_subcommand("webhook", "create, list and remove destinations for the events of buckets");
-  webhook->require_subcommand(1);
-  webhook->footer(
-      "Examples:\n  cairn webhook create thumbnails https://app.example.org/events --token-file token.txt\n"
-      "  cairn webhook remove thumbnails");
+  const Noun noun(app, chosen, "webhook", "/v1/webhooks", "the webhook's name",
+                  "create, list and remove destinations for the events of buckets",
+                  "Examples:\n  cairn webhook create thumbnails https://app.example.org/events --token-file token.txt\n"
+                  "  cairn webhook remove thumbnails");
 
-  webhook->add_subcommand("list", "list all webhooks, without their tokens")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/webhooks"), &render_webhooks); };
-  });
+  noun.add("list", "list all webhooks, without their tokens", noun.list(&render_webhooks));
 
   const auto options = std::make_shared<WebhookOptions>();
-  auto* create = webhook->add_subcommand("create", "create a webhook, to which any bucket's owner can send events");
-  create->add_option("name", options->name, "the webhook's name")->required()->type_name("NAME");
+  auto* create = noun.add_named("create", "create a webhook, to which any bucket's owner can send events",
+                                [noun, options](Session& s) { return create_webhook(s, noun.name(), *options); });
   create->add_option("url", options->url, "where the nodes post events")->required()->type_name("URL");
-  const auto* token_file =
-      create->add_option("--token-file", options->token_file, "holds a bearer token to send; - reads standard input")
-          ->type_name("FILE");
-  create->callback([&chosen, options, token_file] {
-    options->has_token = token_file->count() > 0;
-    chosen = [options](Session& s) { return create_webhook(s, *options); };
-  });
+  add_text_option(*create, "--token-file", options->token_file, "holds a bearer token to send; - reads standard input")
+      ->type_name("FILE");
 
-  auto* remove = webhook->add_subcommand("remove", "remove a webhook; events that it has not received are dropped");
-  remove->add_option("name", options->name, "the webhook's name")->required()->type_name("NAME");
-  remove->callback([&chosen, options] {
-    chosen = [options](Session& s) -> std::expected<std::string, Failure> {
-      if (s.asks) {
-        const auto agreed = confirm(fmt::format("Events that webhook {} has not received yet are dropped. Remove it?",
-                                                printable(options->name)));
-        if (!agreed) return std::unexpected(agreed.error());
-      }
-      return show(s, s.client.remove("/v1/webhooks/" + percent_encode(options->name)),
-                  [](const json& answer, const Style&) {
-                    return fmt::format("deleted webhook {}\n", text_of(answer, "deleted"));
-                  });
-    };
-  });
+  noun.add_named(
+      "remove", "remove a webhook; events that it has not received are dropped", [noun](Session& s) -> Printed {
+        const std::string name = printable(noun.name());
+        if (s.asks)
+          TRY(confirm(fmt::format("Events that webhook {} has not received yet are dropped. Remove it?", name)));
+        return noun.remove(render_deleted("webhook"))(s);
+      });
 }
 
 }  // namespace cairn::cli

@@ -48,7 +48,7 @@ std::string render_conversion(const json& bucket, const Style& style) {
   return out + warning_lines(bucket, style);
 }
 
-std::expected<std::string, Failure> convert_bucket(Session& session, const ConvertOptions& given) {
+Printed convert_bucket(Session& session, const ConvertOptions& given) {
   const std::string path = "/v1/buckets/" + percent_encode(given.name);
   AdminClient::Answer answer = session.client.post(path + "/convert", given.body);
   const auto is_converting = [](const nlohmann::json& bucket) {

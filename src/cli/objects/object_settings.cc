@@ -9,6 +9,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 
 namespace cairn::cli {
 namespace {
@@ -48,20 +49,13 @@ std::expected<std::string, Failure> change_quota(const Session& session, const S
                                                  const QuotaOptions& options) {
   json body = options.none ? json{{"bytes", 0}, {"objects", 0}} : json::object();
   if (options.size) {
-    const auto bytes = option_value("--size", parse_size(*options.size));
-    if (!bytes) return std::unexpected(bytes.error());
-    body["bytes"] = *bytes;
+    TRY(body["bytes"], option_value("--size", parse_size(*options.size)));
   }
   if (options.objects) {
-    const auto count = option_value("--objects", parse_count(*options.objects));
-    if (!count) return std::unexpected(count.error());
-    body["objects"] = *count;
+    TRY(body["objects"], option_value("--objects", parse_count(*options.objects)));
   }
-  if (body.empty()) {
-    return std::unexpected(
-        Failure{Exit::usage, "invalid_argument",
-                fmt::format("give --size, --objects or --none; 'cairn {} show' shows the quota", subject.noun)});
-  }
+  if (body.empty())
+    return wrong_usage(fmt::format("give --size, --objects or --none; 'cairn {} show' shows the quota", subject.noun));
   return show(session, session.client.post(subject.path("quota"), body), [](const json& answer, const Style&) {
     return fmt::format("quota of {}: {}\n", subject_of(answer), quota_text(answer));
   });
@@ -69,19 +63,16 @@ std::expected<std::string, Failure> change_quota(const Session& session, const S
 
 std::expected<std::string, Failure> upload_policy(const Session& session, const Subject& subject,
                                                   const std::string& file, json body) {
-  const auto text = read_policy_file(file);
-  if (!text) return text;
-  body["policy"] = *text;
+  TRY(body["policy"], read_policy_file(file));
   return show(session, session.client.post(subject.path("policy"), body), [](const json& answer, const Style& style) {
     return fmt::format("set the policy of {}\n{}", subject_of(answer), warning_lines(answer, style));
   });
 }
 
 std::expected<std::string, Failure> print_policy(const Session& session, const Subject& subject) {
-  const auto answer = session.client.get(subject.path("policy"));
-  if (!answer) return std::unexpected(answer.error());
+  TRY(const auto answer, session.client.get(subject.path("policy")));
   // Not through show(), which would escape the line ends.
-  return session.json ? answer->dump(2) + "\n" : policy_text(answer->value("policy", ""));
+  return session.json ? answer.dump(2) + "\n" : policy_text(answer.value("policy", ""));
 }
 
 }  // namespace
@@ -157,14 +148,12 @@ void add_quota_command(CLI::App& noun, Action& chosen) {
   const auto options = std::make_shared<QuotaOptions>();
   auto* quota = subject->add_command(noun, "quota", fmt::format("limit what a {} may store", subject->noun));
   auto* none = quota->add_flag("--none", options->none, "remove both limits");
-  // Not bound to the optionals: CLI11 would take an empty value for a missing one.
-  const auto add_limit = [&](const char* name, std::optional<std::string>& value, const char* help) {
-    return quota->add_option_function<std::string>(
-                    name, [&value](const std::string& text) { value = text; }, help)
-        ->excludes(none);
-  };
-  add_limit("--size", options->size, "bytes of all versions together, such as 500GiB")->type_name("SIZE");
-  add_limit("--objects", options->objects, "number of objects, counting each version, such as 1M")->type_name("N");
+  add_text_option(*quota, "--size", options->size, "bytes of all versions together, such as 500GiB")
+      ->excludes(none)
+      ->type_name("SIZE");
+  add_text_option(*quota, "--objects", options->objects, "number of objects, counting each version, such as 1M")
+      ->excludes(none)
+      ->type_name("N");
   quota->footer(fmt::format(
       "A limit that is not given stays as it is; 0 removes one. Writes over a limit fail; nothing is deleted.\n\n"
       "Examples:\n  cairn {0} quota NAME --size 500GiB --objects 1M\n  cairn {0} quota NAME --none",

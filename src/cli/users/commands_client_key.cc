@@ -11,8 +11,9 @@
 
 #include "base/fd.h"
 #include "base/printable.h"
-#include "base/units.h"
+#include "cli/noun.h"
 #include "cli/users/client_keys.h"
+#include "cli/users/options.h"
 
 namespace cairn::cli {
 namespace {
@@ -20,7 +21,6 @@ namespace {
 using nlohmann::json;
 
 struct ClientKeyOptions {
-  std::string name;
   std::vector<std::string> file_systems;
   std::vector<std::string> volumes;
   bool read_only = false;
@@ -61,20 +61,14 @@ std::string render_new_client_key(const json& key, const ClientKeyOptions& optio
                      saved, style(Tone::strong, fmt::format("{} --node HOST[:PORT] --key-file {}", command, path)));
 }
 
-std::expected<std::string, Failure> create_client_key(const Session& session, const ClientKeyOptions& options) {
+Printed create_client_key(const Session& session, const std::string& name, const ClientKeyOptions& options) {
   if (options.file_systems.empty() && options.volumes.empty())
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "name what the key is for with --fs or --volume"});
-  json body = {{"name", options.name},
+    return wrong_usage("name what the key is for with --fs or --volume");
+  json body = {{"name", name},
                {"file_systems", options.file_systems},
                {"volumes", options.volumes},
                {"read_only", options.read_only}};
-  if (options.valid) {
-    if (options.valid->find_first_not_of("0123456789. ") == std::string::npos)
-      return std::unexpected(Failure{Exit::usage, "invalid_argument", "--valid: add a unit, as in 12h or 90d"});
-    const auto valid = option_value("--valid", parse_duration(*options.valid));
-    if (!valid) return std::unexpected(valid.error());
-    body["valid_seconds"] = valid->ms() / 1000;
-  }
+  TRY(add_validity(body, options.valid));
   const auto file_failure = [&](std::string_view cure) {
     return std::unexpected(
         Failure{Exit::error, "io_error",
@@ -111,23 +105,16 @@ std::string render_removed_client_key(const json& answer, const Style& /*style*/
 }  // namespace
 
 void add_client_key_commands(CLI::App& app, Action& chosen) {
-  auto* keys = app.add_subcommand("client-key", "create, list and remove keys for FUSE mounts and hypervisors");
-  keys->require_subcommand(1);
-  keys->footer(
-      "Examples:\n"
-      "  cairn client-key create laptop --fs projects --valid 90d --output laptop.key\n"
-      "  cairn client-key create vm1 --volume vm1 --output vm1.key\n"
-      "  cairn client-key remove laptop");
+  const Noun noun(app, chosen, "client-key", "/v1/client-keys", "the key's name",
+                  "create, list and remove keys for FUSE mounts and hypervisors",
+                  "Examples:\n"
+                  "  cairn client-key create laptop --fs projects --valid 90d --output laptop.key\n"
+                  "  cairn client-key create vm1 --volume vm1 --output vm1.key\n"
+                  "  cairn client-key remove laptop");
 
   const auto options = std::make_shared<ClientKeyOptions>();
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = keys->add_subcommand(command, help);
-    sub->add_option("name", options->name, "the key's name")->required()->type_name("NAME");
-    return sub;
-  };
-  const auto path = [options] { return "/v1/client-keys/" + percent_encode(options->name); };
-
-  auto* create = add_named("create", "create a key for some file systems or volumes, and print it once");
+  auto* create = noun.add_named("create", "create a key for some file systems or volumes, and print it once",
+                                [noun, options](Session& s) { return create_client_key(s, noun.name(), *options); });
   create->add_option("--fs", options->file_systems, "a file system that it may mount; can be repeated")
       ->allow_extra_args(false)
       ->type_name("FS");
@@ -136,29 +123,16 @@ void add_client_key_commands(CLI::App& app, Action& chosen) {
       ->type_name("VOLUME")
       ->excludes("--fs");
   create->add_flag("--read-only", options->read_only, "allow no changes");
-  create
-      ->add_option_function<std::string>(
-          "--valid", [options](const std::string& text) { options->valid = text; },
-          "how long it is valid; default: until it is removed")
+  add_text_option(*create, "--valid", options->valid, "how long it is valid; default: until it is removed")
       ->type_name("TIME");
-  create
-      ->add_option_function<std::string>(
-          "--output", [options](const std::string& text) { options->output = text; },
-          "write the key to this new file instead of printing it")
+  add_text_option(*create, "--output", options->output, "write the key to this new file instead of printing it")
       ->type_name("FILE");
-  create->callback([&chosen, options] { chosen = [options](Session& s) { return create_client_key(s, *options); }; });
 
-  keys->add_subcommand("list", "list all client keys")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/client-keys"), &render_client_keys); };
-  });
-  add_named("resume", "accept a key again that a recovery has suspended")->callback([&chosen, path] {
-    chosen = [path](Session& s) {
-      return show(s, s.client.post(path() + "/resume", json::object()), &render_resumed_client_key);
-    };
-  });
-  add_named("remove", "revoke a key, and wait until no node serves it")->alias("revoke")->callback([&chosen, path] {
-    chosen = [path](Session& s) { return show(s, s.client.remove(path()), &render_removed_client_key); };
-  });
+  noun.add("list", "list all client keys", noun.list(&render_client_keys));
+  noun.add_named("resume", "accept a key again that a recovery has suspended",
+                 noun.post("/resume", &render_resumed_client_key));
+  noun.add_named("remove", "revoke a key, and wait until no node serves it", noun.remove(&render_removed_client_key))
+      ->alias("revoke");
 }
 
 }  // namespace cairn::cli

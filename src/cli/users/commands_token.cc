@@ -3,19 +3,14 @@
 
 #include <memory>
 
-#include "base/units.h"
+#include "cli/noun.h"
+#include "cli/users/options.h"
 #include "cli/users/tokens.h"
 
 namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-
-struct TokenOptions {
-  std::string name;
-  std::string valid = "90d";
-  json body = json::object();
-};
 
 std::string expiry_of(const json& token) {
   const uint64_t expires = number_of(token, "expires_unix_ns");
@@ -52,73 +47,44 @@ std::string render_tokens(const json& answer, const Style& style) {
   return table.render(style);
 }
 
-std::expected<std::string, Failure> create_named_token(const Session& session, const TokenOptions& options) {
-  // Elsewhere a bare number means seconds, which nobody means here.
-  const bool lacks_unit = options.valid.find_first_not_of("0123456789. ") == std::string::npos;
-  const auto valid = option_value(
-      "--valid", lacks_unit ? Result<Duration>(Error(Errc::invalid_argument, "add a unit, as in 12h or 90d"))
-                            : parse_duration(options.valid));
-  if (!valid) return std::unexpected(valid.error());
-  json body = options.body;
-  body["name"] = options.name;
-  body["valid_seconds"] = valid->ms() / 1000;
-  return show(session, session.client.post("/v1/tokens", body), &render_named_token);
+std::string render_removed_token(const json& answer, const Style& /*style*/) {
+  std::string text = fmt::format("removed token {}\n", text_of(answer, "deleted"));
+  for (const json& line : list_of(answer, "warnings")) text += line.get<std::string>() + "\n";
+  return text;
 }
 
 }  // namespace
 
 void add_token_commands(CLI::App& app, Action& chosen) {
-  auto* token = app.add_subcommand("token", "create, list and remove named tokens for the admin API");
-  token->require_subcommand(1);
-  token->footer(
-      "Roles:\n"
-      "  viewer         reads the state and the metrics\n"
-      "  provisioner    manages volumes, snapshots, targets and file systems\n"
-      "  operator       both of these, and drains, scrubs and quotas\n"
-      "  administrator  everything, including users, keys and tokens\n\n"
-      "Examples:\n"
-      "  cairn token create prometheus --role viewer --valid 365d\n"
-      "  cairn token create kubernetes --role provisioner --scope k8s-\n\n"
-      "For the token with which a node joins, see cairn cluster token.");
+  const Noun noun(app, chosen, "token", "/v1/tokens", "the token's name",
+                  "create, list and remove named tokens for the admin API",
+                  "Roles:\n"
+                  "  viewer         reads the state and the metrics\n"
+                  "  provisioner    manages volumes, snapshots, targets and file systems\n"
+                  "  operator       both of these, and drains, scrubs and quotas\n"
+                  "  administrator  everything, including users, keys and tokens\n\n"
+                  "Examples:\n"
+                  "  cairn token create prometheus --role viewer --valid 365d\n"
+                  "  cairn token create kubernetes --role provisioner --scope k8s-\n\n"
+                  "For the token with which a node joins, see cairn cluster token.");
 
-  const auto options = std::make_shared<TokenOptions>();
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = token->add_subcommand(command, help);
-    sub->add_option("name", options->name, "the token's name")->required()->type_name("NAME");
-    return sub;
-  };
-  const auto path = [options] { return "/v1/tokens/" + percent_encode(options->name); };
-
-  auto* create = add_named("create", "create a token, and print it once");
-  add_member_option(*create, "--role", options->body, "role", "viewer, provisioner, operator or administrator")
+  const auto valid = std::make_shared<std::string>("90d");
+  auto* create = noun.add_named("create", "create a token, and print it once", [noun, valid](Session& s) -> Printed {
+    TRY(add_validity(noun.body(), *valid));
+    return noun.create(&render_named_token)(s);
+  });
+  add_member_option(*create, "--role", noun.body(), "role", "viewer, provisioner, operator or administrator")
       ->required()
       ->type_name("ROLE");
-  add_member_option(*create, "--scope", options->body, "scope", "limit a provisioner to names with this prefix")
+  add_member_option(*create, "--scope", noun.body(), "scope", "limit a provisioner to names with this prefix")
       ->type_name("PREFIX");
-  create->add_option("--valid", options->valid, "how long the token is valid, at most 3650d (90d)")->type_name("TIME");
-  create->callback([&chosen, options] { chosen = [options](Session& s) { return create_named_token(s, *options); }; });
+  create->add_option("--valid", *valid, "how long the token is valid, at most 3650d (90d)")->type_name("TIME");
 
-  token->add_subcommand("list", "list all named tokens, without their secrets")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/tokens"), &render_tokens); };
-  });
-
-  add_named("show", "show a token, without its secret")->callback([&chosen, path] {
-    chosen = [path](Session& s) { return show(s, s.client.get(path()), &render_named_token); };
-  });
-
-  add_named("remove", "revoke a token on all nodes")->alias("revoke")->callback([&chosen, path] {
-    chosen = [path](Session& s) {
-      return show(s, s.client.remove(path()), [](const json& answer, const Style&) {
-        std::string text = fmt::format("removed token {}\n", text_of(answer, "deleted"));
-        for (const json& line : list_of(answer, "warnings")) text += line.get<std::string>() + "\n";
-        return text;
-      });
-    };
-  });
-
-  token->add_subcommand("whoami", "show the name, role and expiry of the token in use")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/identity"), &render_named_token); };
-  });
+  noun.add("list", "list all named tokens, without their secrets", noun.list(&render_tokens));
+  noun.add_named("show", "show a token, without its secret", noun.get(&render_named_token));
+  noun.add_named("remove", "revoke a token on all nodes", noun.remove(&render_removed_token))->alias("revoke");
+  noun.add("whoami", "show the name, role and expiry of the token in use",
+           show_at("/v1/identity", &render_named_token));
 }
 
 }  // namespace cairn::cli

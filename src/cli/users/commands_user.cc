@@ -1,10 +1,9 @@
 // user list, create, show, update, disable, enable, remove, quota, policy.
 #include <fmt/format.h>
 
-#include <memory>
-
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/options.h"
 
@@ -12,8 +11,6 @@ namespace cairn::cli {
 namespace {
 
 using nlohmann::json;
-
-std::string user_path(std::string_view name) { return "/v1/users/" + percent_encode(name); }
 
 Table::Cell user_state(const json& user) {
   if (is_set(user, "disabled")) return {"disabled", Tone::warning};
@@ -100,81 +97,55 @@ std::string render_user(const json& user, const Style& style) {
 }
 
 void add_user_commands(CLI::App& app, Action& chosen) {
-  auto* user = app.add_subcommand("user", "manage the users of S3, Swift and SMB, their quotas and policies");
-  user->require_subcommand(1);
-  user->footer(
-      "Examples:\n  cairn user create alice\n  cairn user quota alice --size 500GiB\n"
-      "  cairn user policy set alice policy.json\n  cairn user disable alice");
+  const Noun noun(app, chosen, "user", "/v1/users", "the user's name",
+                  "manage the users of S3, Swift and SMB, their quotas and policies",
+                  "Examples:\n  cairn user create alice\n  cairn user quota alice --size 500GiB\n"
+                  "  cairn user policy set alice policy.json\n  cairn user disable alice");
 
-  user->add_subcommand("list", "list all users and what they store, counting all versions")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/users"), &render_users); };
-  });
+  noun.add("list", "list all users and what they store, counting all versions", noun.list(&render_users));
 
-  const auto name = std::make_shared<std::string>();
-  const auto body = std::make_shared<json>(json::object());
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = user->add_subcommand(command, help);
-    sub->add_option("name", *name, "the user's name")->required()->type_name("NAME");
-    return sub;
-  };
-
-  auto* create = add_named("create", "create a user and its first access key");
-  add_contact_options(*create, *body);
-  add_limited_flag(*create, *body);
-  create->add_flag_callback(
-      "--service-account", [body] { (*body)["service_account"] = true; },
-      "for a program: it is always limited, can't log in, and gets no first key");
-  add_names_option(*create, "--group", *body, "groups", "a group that it joins; can be repeated");
-  add_names_option(*create, "--attach", *body, "policies", "a named policy that it gets; can be repeated");
-  add_member_option(*create, "--access-key", *body, "access_key", "the access key; default: a random one")
+  json& body = noun.body();
+  auto* create = noun.add_named("create", "create a user and its first access key", noun.create(&render_created_user));
+  add_contact_options(*create, body);
+  add_limited_flag(*create, body);
+  add_member_flag(*create, "--service-account", body, "service_account",
+                  "for a program: it is always limited, can't log in, and gets no first key");
+  add_names_option(*create, "--group", body, "groups", "a group that it joins; can be repeated");
+  add_names_option(*create, "--attach", body, "policies", "a named policy that it gets; can be repeated");
+  add_member_option(*create, "--access-key", body, "access_key", "the access key; default: a random one")
       ->type_name("KEY");
-  add_member_option(*create, "--secret-key", *body, "secret_key",
+  add_member_option(*create, "--secret-key", body, "secret_key",
                     "the secret key; other local users can see command-line arguments")
       ->type_name("SECRET");
-  create->callback([&chosen, name, body] {
-    (*body)["name"] = *name;
-    chosen = [body](Session& s) { return show(s, s.client.post("/v1/users", *body), &render_created_user); };
-  });
 
-  add_named("show", "show a user with its keys, buckets and usage")->callback([&chosen, name] {
-    chosen = [name](Session& s) { return show(s, s.client.get(user_path(*name)), &render_user); };
-  });
+  noun.add_named("show", "show a user with its keys, buckets and usage", noun.get(&render_user));
 
-  auto* update = add_named(
-      "update", "change whether a user is limited, its display name or its email address; an empty text removes one");
-  add_contact_options(*update, *body);
-  add_limited_flag(*update, *body);
-  update->callback([&chosen, name, body] {
-    chosen = [name, body](Session& s) -> std::expected<std::string, Failure> {
-      if (body->empty()) {
-        return std::unexpected(
-            Failure{Exit::usage, "invalid_argument", "give --display-name, --email, --limited or --no-limited"});
-      }
-      return show(s, s.client.post(user_path(*name) + "/update", *body), [](const json& answer, const Style&) {
-        return fmt::format("updated user {}\n", text_of(answer, "user"));
-      });
-    };
-  });
+  const auto send_update = [noun](Session& s) -> Printed {
+    if (noun.body().empty()) return wrong_usage("give --display-name, --email, --limited or --no-limited");
+    return show(s, s.client.post(noun.path() + "/update", noun.body()), [](const json& answer, const Style&) {
+      return fmt::format("updated user {}\n", text_of(answer, "user"));
+    });
+  };
+  auto* update = noun.add_named(
+      "update", "change whether a user is limited, its display name or its email address; an empty text removes one",
+      send_update);
+  add_contact_options(*update, body);
+  add_limited_flag(*update, body);
 
   const auto add_switch = [&](const char* command, const char* help, bool disabled) {
-    add_named(command, help)->callback([&chosen, name, disabled] {
-      chosen = [name, disabled](Session& s) {
-        const auto answer = s.client.post(user_path(*name) + "/update", {{"disabled", disabled}});
-        if (answer && answer->contains("logs_in_as")) s.exit = Exit::error;
-        return show(s, answer, &render_user_state);
-      };
+    noun.add_named(command, help, [noun, disabled](Session& s) {
+      const auto answer = s.client.post(noun.path() + "/update", {{"disabled", disabled}});
+      if (answer && answer->contains("logs_in_as")) s.exit = Exit::error;
+      return show(s, answer, &render_user_state);
     });
   };
   add_switch("disable", "refuse a user's requests on all gateways and end its logins; its buckets and keys stay", true);
   add_switch("enable", "accept a disabled user's requests again", false);
+  noun.add_named("remove", "remove a user that owns no buckets, with its keys, grants, SMB password and uid",
+                 noun.remove(&render_removed_user));
 
-  add_named("remove", "remove a user that owns no buckets, with its keys, grants, SMB password and uid")
-      ->callback([&chosen, name] {
-        chosen = [name](Session& s) { return show(s, s.client.remove(user_path(*name)), &render_removed_user); };
-      });
-
-  add_quota_command(*user, chosen);
-  add_policy_commands(*user, chosen,
+  add_quota_command(noun.app(), chosen);
+  add_policy_commands(noun.app(), chosen,
                       "A user's policy has no Principal. It can allow access to the buckets of others, and deny access "
                       "to the user's own. A limited user has no other rights.\n\nExamples:\n  cairn user policy set "
                       "alice policy.json --limited\n"

@@ -1,8 +1,7 @@
 // domain join, show, test, leave.
 #include <fmt/format.h>
 
-#include <memory>
-
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
@@ -27,57 +26,44 @@ std::string render_domain(const json& domain, const Style& style) {
          labelled("smb", text_of(samba, "state") + (problem.empty() ? "" : ": " + problem));
 }
 
-void add_domain_join_command(CLI::App& domain, Action& chosen) {
-  const auto body = std::make_shared<json>(json::object());
-  auto* join = domain.add_subcommand("join", "join, or replace the computer account's password; restarts Samba");
-  add_member_option(*join, "directory", *body, "directory", "from cairn ldap create --active-directory")
+void add_domain_join_command(const Noun& noun) {
+  json& body = noun.body();
+  auto* join = noun.add("join", "join, or replace the computer account's password; restarts Samba",
+                        [noun](Session& s) -> Printed {
+                          TRY(noun.body()["password"], read_password("Password: ", false));
+                          return show(s, s.client.post("/v1/domain/join", noun.body()), &render_domain);
+                        });
+  add_member_option(*join, "directory", body, "directory", "from cairn ldap create --active-directory")
       ->required()
       ->type_name("DIRECTORY");
-  add_member_option(*join, "--user", *body, "user", "who may create computers; standard input has the password")
+  add_member_option(*join, "--user", body, "user", "who may create computers; standard input has the password")
       ->required()
       ->type_name("USER");
-  add_member_option(*join, "--name", *body, "name", "of the cluster's computer account (default: cairn)")
+  add_member_option(*join, "--name", body, "name", "of the cluster's computer account (default: cairn)")
       ->type_name("NAME");
-  add_member_option(*join, "--ou", *body, "ou", "where the account is created (default: CN=Computers)")
-      ->type_name("DN");
+  add_member_option(*join, "--ou", body, "ou", "where the account is created (default: CN=Computers)")->type_name("DN");
   join->add_option_function<uint32_t>(
-          "--first-id", [body](const uint32_t& id) { (*body)["first_id"] = id; },
+          "--first-id", [&body](uint32_t id) { body["first_id"] = id; },
           "a uid is this plus the user's RID (default: as before, or an unused range from 1000000)")
       ->type_name("ID");
-  join->add_flag_callback(
-      "--reuse-ids", [body] { (*body)["reuse_ids"] = true; },
-      "let --first-id overlap an earlier domain, whose files its users inherit");
-  join->add_flag_callback("--replace", [body] { (*body)["replace"] = true; }, "take over an existing computer account");
-  join->callback([&chosen, body] {
-    chosen = [body](Session& s) -> std::expected<std::string, Failure> {
-      const auto password = read_password("Password: ", false);
-      if (!password) return std::unexpected(password.error());
-      (*body)["password"] = *password;
-      return show(s, s.client.post("/v1/domain/join", *body), &render_domain);
-    };
-  });
+  add_member_flag(*join, "--reuse-ids", body, "reuse_ids",
+                  "let --first-id overlap an earlier domain, whose files its users inherit");
+  add_member_flag(*join, "--replace", body, "replace", "take over an existing computer account");
 }
 
 }  // namespace
 
 void add_domain_commands(CLI::App& app, Action& chosen) {
-  auto* domain = app.add_subcommand("domain", "serve SMB as a member of an Active Directory domain");
-  domain->require_subcommand(1);
-  domain->footer("Example:\n  cairn domain join corp --user Administrator --name files");
-  add_domain_join_command(*domain, chosen);
-  domain->add_subcommand("show", "show the membership")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/domain"), &render_domain); };
-  });
-  domain->add_subcommand("test", "test the membership from this node, and name the step that fails")
-      ->callback([&chosen] {
-        chosen = [](Session& s) { return show(s, s.client.post("/v1/domain/test", json::object()), &render_domain); };
-      });
-  domain->add_subcommand("leave", "serve local users only; restarts Samba")->callback([&chosen] {
-    chosen = [](Session& s) {
-      return show(s, s.client.remove("/v1/domain"), [](const json& answer, const Style&) {
-        return fmt::format("left the domain; delete the computer account {} there\n", text_of(answer, "deleted"));
-      });
-    };
+  const Noun noun(app, chosen, "domain", "/v1/domain", "", "serve SMB as a member of an Active Directory domain",
+                  "Example:\n  cairn domain join corp --user Administrator --name files");
+  add_domain_join_command(noun);
+  noun.add("show", "show the membership", noun.list(&render_domain));
+  noun.add("test", "test the membership from this node, and name the step that fails",
+           [](Session& s) { return show(s, s.client.post("/v1/domain/test", json::object()), &render_domain); });
+  noun.add("leave", "serve local users only; restarts Samba", [](Session& s) {
+    return show(s, s.client.remove("/v1/domain"), [](const json& answer, const Style&) {
+      return fmt::format("left the domain; delete the computer account {} there\n", text_of(answer, "deleted"));
+    });
   });
 }
 

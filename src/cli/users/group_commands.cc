@@ -1,8 +1,7 @@
 // group list, create, show, update, add-user, remove-user, remove.
 #include <fmt/format.h>
 
-#include <memory>
-
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
@@ -52,58 +51,36 @@ void add_group_settings(CLI::App& command, json& body) {
 }  // namespace
 
 void add_group_commands(CLI::App& app, Action& chosen) {
-  auto* group = app.add_subcommand("group", "manage groups of users, which carry policies, shares and an admin role");
-  group->require_subcommand(1);
-  group->footer(
-      "Examples:\n  cairn group create staff --attach read-photos\n  cairn group add-user staff alice bob\n"
-      "  cairn group create ops --role operator\n  cairn share allow projects --group staff");
-  group->add_subcommand("list", "list all groups")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/groups"), &render_user_groups); };
-  });
+  const Noun noun(app, chosen, "group", "/v1/groups", "the group's name",
+                  "manage groups of users, which carry policies, shares and an admin role",
+                  "Examples:\n  cairn group create staff --attach read-photos\n  cairn group add-user staff alice bob\n"
+                  "  cairn group create ops --role operator\n  cairn share allow projects --group staff");
+  noun.add("list", "list all groups", noun.list(&render_user_groups));
 
-  const auto name = std::make_shared<std::string>();
-  const auto body = std::make_shared<json>(json::object());
-  const auto path = [name] { return "/v1/groups/" + percent_encode(*name); };
-  const auto add = [&](const char* verb, const char* help, const Action& action) {
-    auto* command = group->add_subcommand(verb, help);
-    command->add_option("name", *name, "the group's name")->required()->type_name("NAME");
-    return command->callback([&chosen, action] { chosen = action; });
-  };
-
-  auto* create = add("create", "create a group", [name, body](Session& s) {
-    (*body)["name"] = *name;
-    return show(s, s.client.post("/v1/groups", *body), &render_user_group);
-  });
-  add_group_settings(*create, *body);
-  add_names_option(*create, "--attach", *body, "policies", "a named policy that its members get; can be repeated");
-  add_member_option(*create, "--provider", *body, "provider", "take its members from this OpenID Connect provider")
+  json& body = noun.body();
+  auto* create = noun.add_named("create", "create a group", noun.create(&render_user_group));
+  add_group_settings(*create, body);
+  add_names_option(*create, "--attach", body, "policies", "a named policy that its members get; can be repeated");
+  add_member_option(*create, "--provider", body, "provider", "take its members from this OpenID Connect provider")
       ->type_name("NAME");
-  add_member_option(*create, "--outside-group", *body, "outside_group", "the group there, as tokens name it")
+  add_member_option(*create, "--outside-group", body, "outside_group", "the group there, as tokens name it")
       ->type_name("GROUP");
-  add("show", "show a group with its users and shares",
-      [path](Session& s) { return show(s, s.client.get(path()), &render_user_group); });
-  auto* update = add("update", "change a group's role, description or gid", [path, body](Session& s) {
-    return show(s, s.client.post(path() + "/update", *body), &render_user_group);
-  });
-  add_group_settings(*update, *body);
 
-  const auto change_members = [path, body](Session& s) {
-    return show(s, s.client.post(path() + "/members", *body), [&](const json& answer, const Style&) {
-      return fmt::format("{} in group {}: {}\n", body->contains("add") ? "now" : "no longer", text_of(answer, "name"),
-                         joined_texts(body->front()));
-    });
-  };
-  add_names_option(*add("add-user", "add users to a group", change_members), "users", *body, "add", "the users")
-      ->required();
-  add_names_option(*add("remove-user", "take users out of a group", change_members), "users", *body, "remove",
-                   "the users")
-      ->required();
+  noun.add_named("show", "show a group with its users and shares", noun.get(&render_user_group));
+  auto* update =
+      noun.add_named("update", "change a group's role, description or gid", noun.post("/update", &render_user_group));
+  add_group_settings(*update, body);
 
-  add("remove", "remove a group; its users stay, without what it allowed and denied", [path](Session& s) {
-    return show(s, s.client.remove(path()), [](const json& answer, const Style& style) {
-      return fmt::format("deleted group {}\n{}", text_of(answer, "deleted"), warning_lines(answer, style));
-    });
+  const Action change_members = noun.post("/members", [&body](const json& answer, const Style&) {
+    return fmt::format("{} in group {}: {}\n", body.contains("add") ? "now" : "no longer", text_of(answer, "name"),
+                       joined_texts(body.front()));
   });
+  auto* add_user = noun.add_named("add-user", "add users to a group", change_members);
+  add_names_option(*add_user, "users", body, "add", "the users")->required();
+  auto* remove_user = noun.add_named("remove-user", "take users out of a group", change_members);
+  add_names_option(*remove_user, "users", body, "remove", "the users")->required();
+  noun.add_named("remove", "remove a group; its users stay, without what it allowed and denied",
+                 noun.remove(render_deleted("group")));
 }
 
 }  // namespace cairn::cli

@@ -6,6 +6,7 @@
 
 #include "base/units.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
@@ -19,13 +20,11 @@ using nlohmann::json;
 constexpr size_t kMaxLdapCaBytes = 32768;
 
 struct LdapArguments {
-  std::string name;
-  json body = json::object();
-  std::optional<std::string> ca_file;
-  std::optional<std::string> refresh;
+  Noun noun;
+  json& body = noun.body();
+  std::optional<std::string> ca_file{};
+  std::optional<std::string> refresh{};
   bool reads_password = false;
-
-  std::string path() const { return "/v1/ldap/" + percent_encode(name); }
 };
 
 std::string render_ldap_list(const json& answer, const Style& style) {
@@ -72,43 +71,41 @@ std::string render_ldap_summary(const json& summary, const Style& style) {
                    number_of(summary, "held_users"), number_of(summary, "held_memberships"));
 }
 
+AdminClient::Answer send_ldap(const Session& session, const std::string& path, const json& body) {
+  const system::ProgressLine progress(!session.json);
+  progress.show("reading the directory...");
+  return session.client.post(path, body);
+}
+
 // Completes the body from files and standard input, and sends it.
 AdminClient::Answer post_ldap(const Session& session, const std::string& path, LdapArguments& given) {
   if (given.refresh) {
-    const auto interval = option_value("--refresh", parse_duration(*given.refresh));
-    if (!interval) return std::unexpected(interval.error());
-    given.body["refresh_seconds"] = interval->ms() / 1000;
+    TRY(const auto interval, option_value("--refresh", parse_duration(*given.refresh)));
+    given.body["refresh_seconds"] = interval.ms() / 1000;
   }
   if (given.ca_file) given.body["ca_pem"] = "";
   if (given.ca_file && !given.ca_file->empty()) {
-    const auto pem = read_text(*given.ca_file, kMaxLdapCaBytes);
-    if (!pem) return std::unexpected(pem.error());
-    given.body["ca_pem"] = *pem;
+    TRY(given.body["ca_pem"], read_text(*given.ca_file, kMaxLdapCaBytes));
   }
   if (given.reads_password || given.body.contains("bind_dn") || given.body.contains("user")) {
-    const auto password = read_password("Password: ", false);
-    if (!password) return std::unexpected(password.error());
-    given.body["password"] = *password;
+    TRY(given.body["password"], read_password("Password: ", false));
   }
-  const system::ProgressLine progress(!session.json);
-  progress.show("reading the directory...");
-  return session.client.post(path, given.body);
+  return send_ldap(session, path, given.body);
 }
 
-std::expected<std::string, Failure> sync_ldap(Session& session, LdapArguments& given) {
-  const AdminClient::Answer summary = post_ldap(session, given.path() + "/sync", given);
+Printed sync_ldap(Session& session, LdapArguments& given) {
+  const AdminClient::Answer summary = post_ldap(session, given.noun.path() + "/sync", given);
   if (summary && number_of(*summary, "held_users") + number_of(*summary, "held_memberships") > 0)
     session.exit = Exit::error;
   return show(session, summary, &render_ldap_summary);
 }
 
 // It waits for the first sync, so that the next command finds the groups.
-std::expected<std::string, Failure> create_ldap(Session& session, LdapArguments& given) {
-  given.body["name"] = given.name;
+Printed create_ldap(Session& session, LdapArguments& given) {
+  given.body["name"] = given.noun.name();
   const AdminClient::Answer created = post_ldap(session, "/v1/ldap", given);
   if (!created) return std::unexpected(created.error());
-  LdapArguments none;
-  AdminClient::Answer summary = post_ldap(session, given.path() + "/sync", none);
+  AdminClient::Answer summary = send_ldap(session, given.noun.path() + "/sync", json::object());
   if (!summary) {
     summary.error().message.insert(0, "the directory has been added, but its first sync has failed: ");
     return std::unexpected(summary.error());
@@ -118,12 +115,9 @@ std::expected<std::string, Failure> create_ldap(Session& session, LdapArguments&
   });
 }
 
-std::expected<std::string, Failure> remove_ldap(Session& session, const LdapArguments& given) {
-  if (session.asks) {
-    const auto agreed = confirm("Lock this directory's users out for good? Adding it again creates new users.");
-    if (!agreed) return std::unexpected(agreed.error());
-  }
-  return show(session, session.client.remove(given.path()), [](const json& answer, const Style&) {
+Printed remove_ldap(Session& session, const LdapArguments& given) {
+  if (session.asks) TRY(confirm("Lock this directory's users out for good? Adding it again creates new users."));
+  return show(session, session.client.remove(given.noun.path()), [](const json& answer, const Style&) {
     return fmt::format("deleted directory {}; its users are locked out, and keep their buckets\n",
                        text_of(answer, "deleted"));
   });
@@ -151,52 +145,43 @@ void add_ldap_settings(CLI::App& command, LdapArguments& given, bool is_new) {
 }  // namespace
 
 void add_ldap_commands(CLI::App& app, Action& chosen) {
-  auto* noun = app.add_subcommand("ldap", "take users and groups from LDAP or Active Directory");
-  noun->require_subcommand(1);
-  noun->footer(
+  const Noun noun(
+      app, chosen, "ldap", "/v1/ldap", "the directory's name in Cairn",
+      "take users and groups from LDAP or Active Directory",
       "Examples:\n  cairn ldap create corp --url ldaps://ldap.example.com --base dc=corp --bind-dn cn=cairn,dc=corp\n"
       "  cairn ldap test corp --user alice");
-  noun->add_subcommand("list", "list all directories")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/ldap"), &render_ldap_list); };
-  });
+  noun.add("list", "list all directories", noun.list(&render_ldap_list));
 
-  const auto given = std::make_shared<LdapArguments>();
-  const auto add = [&](const char* verb, const char* help, const Action& action) {
-    auto* command = noun->add_subcommand(verb, help);
-    command->add_option("name", given->name, "the directory's name in Cairn")->required()->type_name("NAME");
-    return command->callback([&chosen, action] { chosen = action; });
-  };
+  const auto given = std::make_shared<LdapArguments>(noun);
   const auto set_disabled = [given](bool disabled) -> Action {
     return [given, disabled](Session& s) {
-      return show(s, s.client.post(given->path() + "/update", {{"disabled", disabled}}), &render_ldap_directory);
+      return show(s, s.client.post(given->noun.path() + "/update", {{"disabled", disabled}}), &render_ldap_directory);
     };
   };
 
-  auto* create = add("create", "test a directory, add it, and copy its users and groups",
-                     [given](Session& s) { return create_ldap(s, *given); });
+  auto* create = noun.add_named("create", "test a directory, add it, and copy its users and groups",
+                                [given](Session& s) { return create_ldap(s, *given); });
   add_ldap_settings(*create, *given, true);
-  create->add_flag_callback(
-      "--active-directory", [given] { given->body["active_directory"] = true; }, "the servers are domain controllers");
-  add("show", "show a directory's settings",
-      [given](Session& s) { return show(s, s.client.get(given->path()), &render_ldap_directory); });
-  auto* update = add("update", "test and store new settings", [given](Session& s) {
-    return show(s, post_ldap(s, given->path() + "/update", *given), &render_ldap_directory);
+  add_member_flag(*create, "--active-directory", given->body, "active_directory", "the servers are domain controllers");
+  noun.add_named("show", "show a directory's settings", noun.get(&render_ldap_directory));
+  auto* update = noun.add_named("update", "test and store new settings", [given](Session& s) {
+    return show(s, post_ldap(s, given->noun.path() + "/update", *given), &render_ldap_directory);
   });
   add_ldap_settings(*update, *given, false);
   update->add_flag("--new-password", given->reads_password, "read the bind account's password from standard input");
-  auto* test = add("test", "try each server, and name the step that fails", [given](Session& s) {
-    return show(s, post_ldap(s, given->path() + "/test", *given), &render_ldap_summary);
+  auto* test = noun.add_named("test", "try each server, and name the step that fails", [given](Session& s) {
+    return show(s, post_ldap(s, given->noun.path() + "/test", *given), &render_ldap_summary);
   });
   add_member_option(*test, "--user", given->body, "user", "also log in; standard input has the password")
       ->type_name("USER");
-  add("sync", "copy the users and groups now", [given](Session& s) { return sync_ldap(s, *given); })
-      ->add_flag_callback(
-          "--accept-removals", [given] { given->body["accept_removals"] = true; },
-          "also if most users or memberships have vanished");
-  add("disable", "lock its users out, and end their logins", set_disabled(true));
-  add("enable", "let its users in again", set_disabled(false));
-  add("remove", "remove a directory, which locks its users out for good",
-      [given](Session& s) { return remove_ldap(s, *given); });
+  auto* sync =
+      noun.add_named("sync", "copy the users and groups now", [given](Session& s) { return sync_ldap(s, *given); });
+  add_member_flag(*sync, "--accept-removals", given->body, "accept_removals",
+                  "also if most users or memberships have vanished");
+  noun.add_named("disable", "lock its users out, and end their logins", set_disabled(true));
+  noun.add_named("enable", "let its users in again", set_disabled(false));
+  noun.add_named("remove", "remove a directory, which locks its users out for good",
+                 [given](Session& s) { return remove_ldap(s, *given); });
 }
 
 }  // namespace cairn::cli

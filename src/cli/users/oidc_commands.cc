@@ -6,6 +6,7 @@
 
 #include "base/units.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
@@ -18,12 +19,11 @@ using nlohmann::json;
 constexpr size_t kMaxOidcFileBytes = 24576;
 
 struct OidcArguments {
-  std::string name;
-  std::string user;
-  json body = json::object();
+  Noun noun;
+  json& body = noun.body();
+  std::string user{};
   json files = json::object();  // paths, by the member that gets their content
 
-  std::string path() const { return "/v1/oidc-providers/" + percent_encode(name); }
   AdminClient::Answer post(const Session& session, const std::string& to);
 };
 
@@ -32,18 +32,15 @@ AdminClient::Answer OidcArguments::post(const Session& session, const std::strin
     body[file.key()] = "";
     const auto from = file.value().get<std::string>();
     if (from.empty()) continue;
-    const auto text = read_text(from, kMaxOidcFileBytes);
-    if (!text) return std::unexpected(text.error());
-    body[file.key()] = text->substr(0, text->find_last_not_of("\r\n") + 1);
+    TRY(const auto text, read_text(from, kMaxOidcFileBytes));
+    body[file.key()] = text.substr(0, text.find_last_not_of("\r\n") + 1);
   }
   if (body.contains("suspend_after_seconds")) {
     const std::string typed = text_of(body, "suspend_after_seconds");
-    const auto time = option_value("--suspend-after", parse_duration(typed == "never" ? "0s" : typed));
-    if (!time) return std::unexpected(time.error());
-    if (typed != "never" && (time->ms() < 1000 || typed.find_first_not_of("0123456789. ") == std::string::npos))
-      return std::unexpected(
-          Failure{Exit::usage, "invalid_argument", "--suspend-after: give a time such as 14d, or never"});
-    body["suspend_after_seconds"] = time->ms() / 1000;
+    TRY(const auto time, option_value("--suspend-after", parse_duration(typed == "never" ? "0s" : typed)));
+    if (typed != "never" && (time.ms() < 1000 || typed.find_first_not_of("0123456789. ") == std::string::npos))
+      return wrong_usage("--suspend-after: give a time such as 14d, or never");
+    body["suspend_after_seconds"] = time.ms() / 1000;
   }
   return session.client.post(to, body);
 }
@@ -107,13 +104,10 @@ void add_oidc_settings(CLI::App& command, OidcArguments& given) {
   text("--groups-claim", "groups_claim", "CLAIM", "lists a person's groups; default: groups");
   text("--suspend-after", "suspend_after_seconds", "TIME",
        "a person's keys stop this long after the last login, or never; default: 14d");
-  auto* anyone = command.add_flag_callback(
-      "--allow-anyone", [&given] { given.body["allow_anyone"] = true; },
-      "also let in people who are in no linked group");
-  command
-      .add_flag_callback(
-          "--no-allow-anyone", [&given] { given.body["allow_anyone"] = false; },
-          "let in only members of linked groups (the default), and suspend the other users")
+  auto* anyone = add_member_flag(command, "--allow-anyone", given.body, "allow_anyone",
+                                 "also let in people who are in no linked group");
+  add_member_flag(command, "--no-allow-anyone", given.body, "allow_anyone",
+                  "let in only members of linked groups (the default), and suspend the other users", false)
       ->excludes(anyone);
   text("--keys-url", "keys_url", "URL", "fetch the signing keys from here");
   file("--keys-file", "keys", "the signing keys as a JWK set, for an issuer that the nodes can't reach");
@@ -134,39 +128,31 @@ void add_trust_options(CLI::App& command, OidcArguments& given) {
 }  // namespace
 
 void add_oidc_commands(CLI::App& app, Action& chosen) {
-  auto* noun = app.add_subcommand("oidc", "manage OpenID Connect providers, for single sign-on and Kubernetes' tokens");
-  noun->require_subcommand(1);
-  noun->footer(
+  const Noun noun(
+      app, chosen, "oidc", "/v1/oidc-providers", "the provider's name",
+      "manage OpenID Connect providers, for single sign-on and Kubernetes' tokens",
       "Examples:\n  cairn oidc create corp --issuer https://id.example.com --client-id cairn --client-secret-file "
       "secret\n"
       "  cairn group create ops --role operator --provider corp --outside-group storage-ops\n  cairn oidc test corp\n"
       "  cairn oidc trust k8s --user shop --audience cairn --subject system:serviceaccount:shop:web");
-  noun->add_subcommand("list", "list all providers")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/oidc-providers"), &render_oidc_providers); };
-  });
+  noun.add("list", "list all providers", noun.list(&render_oidc_providers));
 
-  const auto given = std::make_shared<OidcArguments>();
-  const auto add = [&](const char* verb, const char* help, const Action& action) {
-    auto* command = noun->add_subcommand(verb, help);
-    command->add_option("name", given->name, "the provider's name")->required()->type_name("NAME");
-    return command->callback([&chosen, action] { chosen = action; });
-  };
+  const auto given = std::make_shared<OidcArguments>(noun);
 
-  auto* create = add("create", "add a provider", [given](Session& s) {
-    given->body["name"] = given->name;
+  auto* create = noun.add_named("create", "add a provider", [given](Session& s) {
+    given->body["name"] = given->noun.name();
     return show(s, given->post(s, "/v1/oidc-providers"), &render_oidc_provider);
   });
   add_oidc_settings(*create, *given);
   create->get_option("--issuer")->required();
-  add("show", "show a provider with its groups, roles and users",
-      [given](Session& s) { return show(s, s.client.get(given->path()), &render_oidc_provider); });
-  auto* update = add("update", "change a provider's settings; an empty value removes one", [given](Session& s) {
-    return show(s, given->post(s, given->path() + "/update"), &render_oidc_provider);
-  });
+  noun.add_named("show", "show a provider with its groups, roles and users", noun.get(&render_oidc_provider));
+  auto* update = noun.add_named(
+      "update", "change a provider's settings; an empty value removes one",
+      [given](Session& s) { return show(s, given->post(s, given->noun.path() + "/update"), &render_oidc_provider); });
   add_oidc_settings(*update, *given);
 
-  auto* test = add("test", "try a provider's settings, and name the step that fails", [given](Session& s) {
-    const AdminClient::Answer answer = given->post(s, given->path() + "/test");
+  auto* test = noun.add_named("test", "try a provider's settings, and name the step that fails", [given](Session& s) {
+    const AdminClient::Answer answer = given->post(s, given->noun.path() + "/test");
     if (answer && !is_set(*answer, "ok")) s.exit = Exit::error;
     return show(s, answer, &render_oidc_steps);
   });
@@ -179,22 +165,19 @@ void add_oidc_commands(CLI::App& app, Action& chosen) {
   const auto set_disabled = [given](bool disabled) -> Action {
     return [given, disabled](Session& s) {
       given->body["disabled"] = disabled;
-      return show(s, given->post(s, given->path() + "/update"), [](const json& answer, const Style&) {
+      return show(s, given->post(s, given->noun.path() + "/update"), [](const json& answer, const Style&) {
         return fmt::format("provider {} is {}\n", text_of(answer, "name"), oidc_state(answer));
       });
     };
   };
-  add("disable", "end a provider's sessions, and lock its users out", set_disabled(true));
-  add("enable", "accept a provider's users and tokens again", set_disabled(false));
-  add("remove", "remove a provider; its users and groups stay, locked out for good", [given](Session& s) {
-    return show(s, s.client.remove(given->path()), [](const json& answer, const Style&) {
-      return fmt::format("deleted provider {}\n", text_of(answer, "deleted"));
-    });
-  });
+  noun.add_named("disable", "end a provider's sessions, and lock its users out", set_disabled(true));
+  noun.add_named("enable", "accept a provider's users and tokens again", set_disabled(false));
+  noun.add_named("remove", "remove a provider; its users and groups stay, locked out for good",
+                 noun.remove(render_deleted("provider")));
 
   const auto change_trust = [given](const char* route) -> Action {
     return [given, route](Session& s) {
-      given->body["provider"] = given->name;
+      given->body["provider"] = given->noun.name();
       return show(s, given->post(s, "/v1/users/" + percent_encode(given->user) + route),
                   [](const json& role, const Style&) {
                     return labelled("role", text_of(role, "role_arn")) +
@@ -202,9 +185,11 @@ void add_oidc_commands(CLI::App& app, Action& chosen) {
                   });
     };
   };
-  add_trust_options(*add("trust", "let the bearers of certain tokens act as a user", change_trust("/trust")), *given);
-  add_trust_options(*add("untrust", "remove a trust, and end its temporary credentials", change_trust("/untrust")),
+  add_trust_options(*noun.add_named("trust", "let the bearers of certain tokens act as a user", change_trust("/trust")),
                     *given);
+  add_trust_options(
+      *noun.add_named("untrust", "remove a trust, and end its temporary credentials", change_trust("/untrust")),
+      *given);
 }
 
 }  // namespace cairn::cli

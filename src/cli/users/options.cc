@@ -7,6 +7,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "base/utf8.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "system/terminal.h"
 
@@ -50,31 +51,27 @@ std::expected<std::string, Failure> read_password(const char* prompt, bool is_ne
 }
 
 void KeyLimits::add_options(CLI::App& command) {
-  command
-      .add_option_function<std::string>(
-          "--policy", [this](const std::string& path) { policy_file = path; },
-          "the key has only those of the user's rights that this policy allows; - reads standard input")
+  add_text_option(command, "--policy", policy_file,
+                  "the key has only those of the user's rights that this policy allows; - reads standard input")
       ->type_name("FILE");
-  command
-      .add_option_function<std::string>(
-          "--valid", [this](const std::string& time) { valid = time; },
-          "the key expires after this time, such as 90d; default: never")
+  add_text_option(command, "--valid", valid, "the key expires after this time, such as 90d; default: never")
       ->type_name("TIME");
 }
 
 std::expected<void, Failure> KeyLimits::add_members(json& body) const {
   if (policy_file) {
-    const auto policy = read_policy_file(*policy_file);
-    if (!policy) return std::unexpected(policy.error());
-    body["policy"] = *policy;
+    TRY(body["policy"], read_policy_file(*policy_file));
   }
+  return add_validity(body, valid);
+}
+
+std::expected<void, Failure> add_validity(json& body, const std::optional<std::string>& valid) {
   if (!valid) return {};
   // Elsewhere a bare number means seconds, which nobody means here.
   if (valid->find_first_not_of("0123456789. ") == std::string::npos)
-    return std::unexpected(Failure{Exit::usage, "invalid_argument", "--valid: add a unit, as in 12h or 90d"});
-  const auto time = option_value("--valid", parse_duration(*valid));
-  if (!time) return std::unexpected(time.error());
-  body["valid_seconds"] = time->ms() / 1000;
+    return wrong_usage("--valid: add a unit, as in 12h or 90d");
+  TRY(const Duration time, option_value("--valid", parse_duration(*valid)));
+  body["valid_seconds"] = time.ms() / 1000;
   return {};
 }
 

@@ -21,6 +21,9 @@ CLI::Option* add_names_option(CLI::App& command, const char* option, nlohmann::j
 // From the terminal without an echo, or else the next line of standard input. A terminal asks twice for a new one.
 std::expected<std::string, Failure> read_password(const char* prompt, bool is_new);
 
+// Sets the member "valid_seconds" from the text of --valid, if that was given.
+std::expected<void, Failure> add_validity(nlohmann::json& body, const std::optional<std::string>& valid);
+
 // --policy and --valid of a new access key.
 struct KeyLimits {
   std::optional<std::string> policy_file;

@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/commands.h"
 #include "cli/users/options.h"
@@ -12,19 +13,16 @@ namespace {
 
 using nlohmann::json;
 
-std::expected<std::string, Failure> print_login_token(const Session& session, const std::string& user) {
-  const auto password = read_password("Password: ", false);
-  if (!password) return std::unexpected(password.error());
-  return show(session, session.client.post(kLoginPath, {{"user", user}, {"password", *password}}),
+Printed print_login_token(const Session& session, const std::string& user) {
+  TRY(const auto password, read_password("Password: ", false));
+  return show(session, session.client.post(kLoginPath, {{"user", user}, {"password", password}}),
               [](const json& answer, const Style&) { return text_of(answer, "token") + "\n"; });
 }
 
-std::expected<std::string, Failure> change_own_password(const Session& session) {
-  const auto current = read_password("Current password: ", false);
-  if (!current) return std::unexpected(current.error());
-  const auto wanted = read_password("New password: ", true);
-  if (!wanted) return std::unexpected(wanted.error());
-  return show(session, session.client.post("/v1/self/password", {{"password", *current}, {"new_password", *wanted}}),
+Printed change_own_password(const Session& session) {
+  TRY(const auto current, read_password("Current password: ", false));
+  TRY(const auto wanted, read_password("New password: ", true));
+  return show(session, session.client.post("/v1/self/password", {{"password", current}, {"new_password", wanted}}),
               [](const json&, const Style&) { return "changed your password and ended your logins; log in again\n"; });
 }
 
@@ -41,34 +39,19 @@ std::string render_own_keys(const json& answer, const Style& style) {
 }
 
 void add_own_key_commands(CLI::App& self, Action& chosen) {
-  auto* key = self.add_subcommand("key", "create, list and remove your access keys");
-  key->require_subcommand(1);
-  key->add_subcommand("list", "list your keys, with their expiry and last use")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/self/keys"), &render_own_keys); };
-  });
+  const Noun noun(self, chosen, "key", "/v1/self/keys", "", "create, list and remove your access keys");
+  noun.add("list", "list your keys, with their expiry and last use", noun.list(&render_own_keys));
 
-  const auto body = std::make_shared<json>(json::object());
   const auto limits = std::make_shared<KeyLimits>();
-  auto* create = key->add_subcommand("create", "create a key, and print its secret once");
-  add_member_option(*create, "--note", *body, "note", "a description of the key's purpose")->type_name("TEXT");
+  auto* create = noun.add("create", "create a key, and print its secret once", [noun, limits](Session& s) -> Printed {
+    TRY(limits->add_members(noun.body()));
+    return show(s, s.client.post("/v1/self/keys", noun.body()), &render_new_key);
+  });
+  add_member_option(*create, "--note", noun.body(), "note", "a description of the key's purpose")->type_name("TEXT");
   limits->add_options(*create);
-  create->callback([&chosen, body, limits] {
-    chosen = [body, limits](Session& s) -> std::expected<std::string, Failure> {
-      if (const auto added = limits->add_members(*body); !added) return std::unexpected(added.error());
-      return show(s, s.client.post("/v1/self/keys", *body), &render_new_key);
-    };
-  });
 
-  const auto name = std::make_shared<std::string>();
-  auto* remove = key->add_subcommand("remove", "remove one of your keys");
-  remove->add_option("key", *name, "the access key")->required()->type_name("KEY");
-  remove->callback([&chosen, name] {
-    chosen = [name](Session& s) {
-      return show(s, s.client.remove("/v1/self/keys/" + percent_encode(*name)), [](const json& answer, const Style&) {
-        return fmt::format("deleted access key {}\n", text_of(answer, "deleted"));
-      });
-    };
-  });
+  auto* remove = noun.add("remove", "remove one of your keys", noun.remove(render_deleted("access key")));
+  remove->add_option("key", noun.name(), "the access key")->required()->type_name("KEY");
 }
 
 }  // namespace
@@ -80,15 +63,12 @@ void add_self_commands(CLI::App& app, Action& chosen) {
   login->footer("Example:\n  export CAIRN_TOKEN=$(cairn login alice)");
   login->callback([&chosen, user] { chosen = [user](Session& s) { return print_login_token(s, *user); }; });
 
-  auto* self = app.add_subcommand("self", "manage your own access keys and password, after cairn login");
-  self->require_subcommand(1);
-  self->footer("Example:\n  cairn self key create --valid 90d --note laptop");
-  self->add_subcommand("show", "show your groups and your role")->callback([&chosen] {
-    chosen = [](Session& s) { return show(s, s.client.get("/v1/self"), &render_self); };
-  });
-  self->add_subcommand("password", "change your password; standard input has the current and the new one on two lines")
-      ->callback([&chosen] { chosen = &change_own_password; });
-  add_own_key_commands(*self, chosen);
+  const Noun noun(app, chosen, "self", "/v1/self", "", "manage your own access keys and password, after cairn login",
+                  "Example:\n  cairn self key create --valid 90d --note laptop");
+  noun.add("show", "show your groups and your role", noun.list(&render_self));
+  noun.add("password", "change your password; standard input has the current and the new one on two lines",
+           &change_own_password);
+  add_own_key_commands(noun.app(), chosen);
 }
 
 }  // namespace cairn::cli
