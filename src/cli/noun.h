@@ -1,0 +1,64 @@
+// Noun: the commands below one word, such as "group", for a collection of the admin API whose members have names.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+
+#include "cli/commands.h"
+
+namespace cairn::cli {
+
+using Renderer = std::function<std::string(const nlohmann::json& answer, const Style& style)>;
+
+// Shows what the API has at `path`.
+Action show_at(std::string path, Renderer render);
+// "deleted WHAT NAME", and the response's warnings.
+Renderer render_deleted(const char* what);
+
+// Copies share the name and the body, which live as long as the command line's parser.
+class Noun {
+ public:
+  Noun(CLI::App& parent, Action& chosen, const char* word, std::string collection, const char* name_help,
+       const char* help, const char* footer = nullptr);
+
+  CLI::App& app() const { return *state_->app; }
+  std::string& name() const { return state_->name; }
+  // For options to fill.
+  nlohmann::json& body() const { return state_->body; }
+  // Of the named member, once the command line has been parsed.
+  std::string path() const;
+
+  CLI::App* add(const char* verb, const char* help, Action action) const;
+  // Its first argument is the name.
+  CLI::App* add_named(const char* verb, const char* help, Action action) const;
+
+  Action list(Renderer render) const { return show_at(state_->collection, std::move(render)); }
+  // Posts the body with the name.
+  Action create(Renderer render) const;
+  Action get(Renderer render) const;
+  // Posts the body to `route` below the member.
+  Action post(const char* route, Renderer render) const;
+  Action remove(Renderer render) const;
+
+ private:
+  struct State {
+    CLI::App* app;
+    Action& chosen;
+    std::string collection;
+    const char* name_help;
+    std::string name{};
+    nlohmann::json body = nlohmann::json::object();
+  };
+  std::shared_ptr<State> state_;
+};
+
+// A flag that sets a member of `body`, which must outlive the parsing.
+CLI::Option* add_member_flag(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
+                             const char* help, bool value = true);
+// Unlike CLI11's own binding, it does not take an empty value for a missing one.
+CLI::Option* add_text_option(CLI::App& command, const char* option, std::optional<std::string>& text, const char* help);
+
+}  // namespace cairn::cli
