@@ -1,9 +1,13 @@
 #include "gateway/http/head_parser.h"
 
-#include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/beast/http/status.hpp>
+
+#include <algorithm>
 #include <charconv>
+
+#include "gateway/http/response.h"
 
 namespace cairn::http {
 namespace {
@@ -136,6 +140,15 @@ bool names_version(std::string_view line) {
 }
 
 }  // namespace
+
+// Here because only this file includes Beast.
+std::string_view reason_phrase(int status) noexcept {
+  // RFC 9110 has renamed these two.
+  if (status == 413) return "Content Too Large";
+  if (status == 422) return "Unprocessable Content";
+  const beast::status known = beast::int_to_status(static_cast<unsigned>(status));
+  return known == beast::status::unknown ? "" : view(beast::obsolete_reason(known));
+}
 
 HeadScan scan_head(std::string_view bytes, size_t from) noexcept {
   // Empty lines before a request line are tolerated (RFC 9112 section 2.2), by the caller.
