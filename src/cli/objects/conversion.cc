@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <memory>
 
-#include "base/printable.h"
 #include "base/units.h"
 #include "cli/follow.h"
 #include "cli/objects/object_settings.h"

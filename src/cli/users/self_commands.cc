@@ -1,5 +1,4 @@
 // login; self show, password, key list, key create, key remove.
-#include <fmt/format.h>
 
 #include <memory>
 

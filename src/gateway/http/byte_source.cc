@@ -1,7 +1,5 @@
 #include "gateway/http/byte_source.h"
 
-#include <utility>
-
 namespace cairn::http {
 
 Task<Result<std::string>> read_line(ByteSource& source, size_t limit) {

@@ -1,7 +1,6 @@
 #include "gateway/http/connection.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "base/log.h"
 #include "gateway/http/body.h"

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <span>
-
 #include "access/strict_json.h"
 #include "base/base64.h"
 #include "base/decimal.h"

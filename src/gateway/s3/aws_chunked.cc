@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "base/assert.h"
-#include "base/hex.h"
 #include "base/sha256.h"
 #include "gateway/http/headers.h"
 

@@ -1,7 +1,5 @@
 #include "gateway/s3/bucket_operations.h"
 
-#include <fmt/format.h>
-
 #include "gateway/s3/auth/credentials.h"
 #include "gateway/s3/config/acl_request.h"
 #include "gateway/s3/config/documents.h"

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include "base/reason.h"
 #include "gateway/http/headers.h"
 #include "gateway/s3/list_parameters.h"

@@ -9,7 +9,6 @@
 #endif
 
 #include <array>
-#include <cstring>
 
 // Reflected arithmetic: bit i of a 64-bit word stands for x^(63-i). PCLMULQDQ of two such words gives a 128-bit
 // register that stands for their product times x, so a factor x^n is stored as x^(n-1) mod P.

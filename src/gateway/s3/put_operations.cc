@@ -1,7 +1,6 @@
 #include "gateway/s3/put_operations.h"
 
 #include "base/digest.h"
-#include "base/hex.h"
 #include "gateway/s3/attributes.h"
 #include "gateway/s3/conditions.h"
 #include "gateway/s3/encryption.h"

@@ -1,6 +1,5 @@
 #include "gateway/s3/writer_pump.h"
 
-#include "base/hex.h"
 #include "gateway/s3/chain_aligner.h"
 #include "gateway/s3/upload_pump.h"
 

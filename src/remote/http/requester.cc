@@ -5,7 +5,6 @@
 #include <array>
 #include <bit>
 
-#include "base/assert.h"
 #include "base/base64.h"
 #include "base/crc32c.h"
 #include "base/digest.h"

@@ -1,5 +1,4 @@
 // The configurations that are a few switches: versioning, default encryption, ownership, public access block.
-#include <algorithm>
 #include <utility>
 
 #include "gateway/s3/config/documents.h"

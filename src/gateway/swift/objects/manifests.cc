@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -14,7 +13,6 @@
 #include "gateway/swift/bulk/report.h"
 #include "gateway/swift/limits.h"
 #include "gateway/swift/objects/archive.h"
-#include "gateway/swift/objects/attributes.h"
 #include "gateway/swift/objects/ranges.h"
 #include "gateway/swift/objects/writes.h"
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 #include <ranges>
-#include <utility>
 
 #include "object/keys.h"
 #include "object/replication/checks/read_back.h"

@@ -1,6 +1,5 @@
 #include "object/replication/send/mark_queue.h"
 
-#include <algorithm>
 #include <cstdlib>
 #include <map>
 #include <optional>
