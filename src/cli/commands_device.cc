@@ -2,12 +2,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
-#include <thread>
 
+#include "base/blocking_backoff.h"
 #include "base/time.h"
 #include "base/units.h"
 #include "cli/cluster/device_hardware.h"
@@ -26,7 +25,7 @@ namespace {
 using nlohmann::json;
 using Align = Table::Align;
 
-constexpr auto kLook = std::chrono::milliseconds(500);
+constexpr Duration kLook = milliseconds(500);
 
 struct DeviceName {
   std::string device;
@@ -34,12 +33,6 @@ struct DeviceName {
 };
 
 std::string time_text(double us) { return us <= 0 ? "-" : format_duration(microseconds(static_cast<int64_t>(us))); }
-
-// Empty unless the device is being drained.
-json drain_of(const json& device) {
-  const auto found = device.find("drain");
-  return found != device.end() && found->is_object() ? *found : json::object();
-}
 
 Tone tone_of(const std::string& state) {
   return state == "active" ? Tone::good : state == "draining" ? Tone::warning : Tone::bad;
@@ -54,7 +47,7 @@ std::string path_on_node(const Session& session, const std::string& path) {
 }
 
 std::string progress_line(const json& device, uint64_t first_left) {
-  const json drain = drain_of(device);
+  const json& drain = part_of(device, "drain");
   const uint64_t left = number_of(drain, "left_bytes");
   const uint64_t done = first_left > left ? first_left - left : 0;
   std::string line = fmt::format("{}  {} groups, {} left", first_left == 0 ? bar(0, 1, 30) : bar(done, first_left, 30),
@@ -90,9 +83,9 @@ Printed follow_drain(const Session& session, const std::string& id, const std::s
   const SystemClock clock;
   Time blocked_since = Time::never();
   uint64_t first_left = 0;
-  for (;;) {
+  for (BlockingBackoff backoff({kLook}, BlockingBackoff::kForever);; backoff.wait()) {
     TRY(const auto device, find_device(session, id, node));
-    const json drain = drain_of(device);
+    const json& drain = part_of(device, "drain");
     first_left = std::max(first_left, number_of(drain, "left_bytes"));
     progress.show(progress_line(device, first_left));
     if (number_of(device, "groups") == 0) break;
@@ -104,7 +97,6 @@ Printed follow_drain(const Session& session, const std::string& id, const std::s
     if (!problem.empty() && clock.now() >= blocked_since + grace_for_drain_problem(drain)) {
       return Failure{Exit::error, "no_space", fmt::format("draining {} is stalled: {}", path, problem)};
     }
-    std::this_thread::sleep_for(kLook);
   }
   if (session.json) return json({{"id", id}, {"path", path}, {"drained", true}}).dump(2) + "\n";
   return fmt::format("{} is empty: cairn device remove {}\n", path, id.substr(0, 8));
@@ -270,7 +262,7 @@ std::string render_devices(const json& answer, const Style& style) {
                std::to_string(number_of(device, "groups")),
                time_text(real_of(device, "read_us")),
                time_text(real_of(device, "flush_us"))});
-    const json drain = drain_of(device);
+    const json& drain = part_of(device, "drain");
     if (number_of(device, "groups") > 0 && !drain.empty())
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
     notes += store_note(device, style);

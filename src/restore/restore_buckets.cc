@@ -12,6 +12,7 @@
 
 #include "object/records.h"
 #include "object/replication.h"
+#include "reactor/backoff.h"
 #include "remote/registry.h"
 #include "restore/capture.h"
 #include "restore/records.h"
@@ -468,6 +469,7 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
   std::map<std::string, PullWatch> done;
   for (BucketPull& pull : run.pulls) running.try_emplace(pull.bucket, run, pull);
   if (!running.empty()) CO_TRY(co_await store_pulling(run, true));
+  Backoff backoff(run.services.clock, {tuning.tick}, Time::never(), run.services.cancel);
   while (!running.empty()) {
     for (auto watch = running.begin(); watch != running.end();) {
       const auto polled = co_await watch->second.poll(tuning.retry_timeout);
@@ -480,7 +482,7 @@ Task<Result<void>> restore_objects(RestoreRun& run, backup::Tuning tuning) {
       if (outcome) done.insert(*watch);
       watch = running.erase(watch);
     }
-    if (!running.empty()) CO_TRY(co_await run.services.clock.sleep(tuning.tick, run.services.cancel));
+    if (!running.empty()) CO_TRY(co_await backoff.wait());
   }
   for (auto& [bucket, watch] : done) {
     const Result<void> intact = co_await watch.recheck();

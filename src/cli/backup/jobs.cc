@@ -3,10 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
-#include <thread>
 #include <utility>
 
+#include "base/blocking_backoff.h"
 #include "base/units.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/options.h"
@@ -17,8 +16,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::chrono::milliseconds kFirstJobPause(20);
-constexpr std::chrono::milliseconds kLongestJobPause(500);
+constexpr Pauses kJobPauses{milliseconds(20), milliseconds(250)};
 // Long enough for a failover or a restart.
 constexpr Duration kJobOutageTimeout = seconds(300);
 
@@ -49,11 +47,10 @@ AdminClient::Answer wait_for_job(const Session& session, AdminClient::Answer job
   const SystemClock clock;
   const system::ProgressLine line(!session.json);
   Time last_response = clock.now();
-  auto pause = kFirstJobPause;
+  BlockingBackoff backoff(kJobPauses, BlockingBackoff::kForever);
   while (is_job_active(*job) || (beyond_standby && text_of(*job, "state") == "standby")) {
     line.show(job_progress_text(*job));
-    std::this_thread::sleep_for(pause);
-    pause = std::min(pause * 5 / 4, kLongestJobPause);
+    backoff.wait();
     auto polled = session.client.get(backup_job_path(*job));
     if (polled) {
       job = std::move(polled);

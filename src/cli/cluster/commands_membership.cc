@@ -1,9 +1,7 @@
 // node list, maintenance, drain, remove.
 #include <fmt/format.h>
 
-#include <chrono>
 #include <memory>
-#include <thread>
 
 #include "base/blocking_backoff.h"
 #include "base/health_codes.h"
@@ -62,7 +60,7 @@ std::expected<void, Failure> follow_departure(const Session& session, const std:
   const bool is_own = text_of(session.client.get("/v1/status").value_or(json::object()), "node_id") == id;
   Time blocked_since = Time::never();
   uint64_t first = 0;
-  for (;; std::this_thread::sleep_for(std::chrono::nanoseconds(kDeparturePause.ns))) {
+  for (BlockingBackoff backoff({kDeparturePause}, BlockingBackoff::kForever);; backoff.wait()) {
     const auto health = session.client.get("/v1/health");
     // A node stops when it is removed.
     if (!health && removed && is_own && health.error().exit == Exit::unreachable) return {};

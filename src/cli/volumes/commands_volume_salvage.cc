@@ -3,11 +3,10 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <memory>
-#include <thread>
 #include <vector>
 
+#include "base/blocking_backoff.h"
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/commands.h"
@@ -80,10 +79,10 @@ std::string render_salvaged_volume(const json& report, const Style& style) {
 AdminClient::Answer post_salvage_step(const Session& session, const std::string& path, const json& body) {
   constexpr int kAttempts = 10;
   constexpr std::array kTransient{"busy", "unavailable", "timed_out", "closed", "stale_epoch"};
-  for (int attempt = 1;; ++attempt) {
+  BlockingBackoff backoff({seconds(1)}, BlockingBackoff::kForever);
+  for (int attempt = 1;; ++attempt, backoff.wait()) {
     auto step = session.client.post(path, body);
     if (step || attempt == kAttempts || std::ranges::count(kTransient, step.error().code) == 0) return step;
-    std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }
 
