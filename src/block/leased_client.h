@@ -56,13 +56,10 @@ class LeasedClient final : public client::Client {
   engine::GroupId system_group() const override { return direct_.system_group(); }
   std::vector<engine::GroupId> all_groups() const override { return direct_.all_groups(); }
   bool is_near(engine::GroupId group) const override { return direct_.is_near(group); }
-  std::optional<Leader> presumed_leader(engine::GroupId group) override {
-    if (!clustered_) return direct_.presumed_leader(group);
-    return usable() ? leased_.presumed_leader(group) : std::nullopt;
-  }
+  std::optional<Leader> presumed_leader(engine::GroupId group) override;
   uint64_t epoch() const override { return direct_.epoch(); }
   // Only of calls under a lease, because no others ask the leader about an overdue write.
-  bool has_met_overload() const override { return clustered_ && leased_.has_met_overload(); }
+  bool has_met_overload() const override { return leased_.has_met_overload(); }
   void note_lost_data() override { direct_.note_lost_data(); }
   uint64_t lost_chunks(engine::GroupId group) const override { return direct_.lost_chunks(group); }
 
@@ -109,7 +106,10 @@ class LeasedClient final : public client::Client {
   class WindowShare;
   enum class Repeat : bool { no, yes };
 
-  // Makes the change `kCall(args..., context)`: directly on a single node, and otherwise through change().
+  // The one choice between the two clients: `leased(args...)`, or `kCall(args...)` of the direct one.
+  template <auto kCall, typename Leased, typename... Args>
+  auto route(Leased leased, Args&&... args);
+  // Routes the change `kCall(args..., context)`, which goes through change() under a lease.
   template <auto kCall, typename... Args>
   Task<Result<void>> submit(engine::ChunkId chunk, engine::Extent range, Repeat repeat, CallContext context,
                             Args&&... args);
@@ -122,6 +122,9 @@ class LeasedClient final : public client::Client {
   Task<bool> check_overdue(engine::ChunkId chunk, engine::Extent range, Time* checked, CallContext context);
   template <typename T, typename Attempt>
   Task<Result<T>> read(Attempt attempt, CallContext context);
+
+  Task<Result<std::vector<engine::ChunkId>>> list(engine::GroupId group, engine::ChunkId after, size_t limit,
+                                                  CallContext context);
 
   bool usable() const { return loop_.now() < lease_.until && !renaming_ && !aborting_; }
   Task<Result<void>> wait_usable(CallContext context);

@@ -155,7 +155,7 @@ LeasedClient::LeasedClient(client::Client& direct, const client::SrpcClient::Con
       scope_(loop_) {}
 
 Task<void> LeasedClient::close() {
-  if (clustered_) set_lease({});
+  set_lease({});
   co_await abort();
   co_await scope_.close();
   co_await leased_.close();
@@ -318,15 +318,22 @@ Task<Result<void>> LeasedClient::change(engine::ChunkId chunk, engine::Extent ra
   }
 }
 
+template <auto kCall, typename Leased, typename... Args>
+auto LeasedClient::route(Leased leased, Args&&... args) {
+  return clustered_ ? leased(std::forward<Args>(args)...) : (direct_.*kCall)(std::forward<Args>(args)...);
+}
+
 template <auto kCall, typename... Args>
 Task<Result<void>> LeasedClient::submit(engine::ChunkId chunk, engine::Extent range, Repeat repeat, CallContext context,
                                         Args&&... args) {
-  if (!clustered_) return (direct_.*kCall)(std::forward<Args>(args)..., context);
-  // Each attempt gets its own copy of the data's references.
-  auto attempt = [this, ... kept = std::forward<Args>(args)](CallContext call) {
-    return (leased_.*kCall)(std::remove_cvref_t<Args>(kept)..., call);
+  const auto leased = [&](Args&&... passed, CallContext whole) {
+    // Each attempt gets its own copy of the data's references.
+    auto attempt = [this, ... kept = std::forward<Args>(passed)](CallContext call) {
+      return (leased_.*kCall)(std::remove_cvref_t<Args>(kept)..., call);
+    };
+    return change(chunk, range, std::move(attempt), repeat, whole);
   };
-  return change(chunk, range, std::move(attempt), repeat, context);
+  return route<kCall>(leased, std::forward<Args>(args)..., context);
 }
 
 template <typename T, typename Attempt>
@@ -351,6 +358,11 @@ Task<Result<T>> LeasedClient::read(Attempt attempt, CallContext context) {
   }
 }
 
+std::optional<client::Client::Leader> LeasedClient::presumed_leader(engine::GroupId group) {
+  const auto leased = [this](engine::GroupId id) { return usable() ? leased_.presumed_leader(id) : std::nullopt; };
+  return route<&Client::presumed_leader>(leased, group);
+}
+
 Task<Result<void>> LeasedClient::chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                              CallContext context) {
   const engine::Extent range{offset, static_cast<uint32_t>(data.size())};
@@ -359,9 +371,11 @@ Task<Result<void>> LeasedClient::chunk_write(engine::ChunkId chunk, uint32_t off
 
 Task<Result<mem::BufChain>> LeasedClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                      CallContext context) {
-  if (!clustered_) return direct_.chunk_read(chunk, offset, length, context);
-  return read<mem::BufChain>([=, this](CallContext call) { return leased_.chunk_read(chunk, offset, length, call); },
-                             context);
+  const auto leased = [&](const auto&...) {
+    return read<mem::BufChain>([=, this](CallContext call) { return leased_.chunk_read(chunk, offset, length, call); },
+                               context);
+  };
+  return route<&Client::chunk_read>(leased, chunk, offset, length, context);
 }
 
 Task<Result<void>> LeasedClient::chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
@@ -387,12 +401,14 @@ Task<Result<void>> LeasedClient::chunk_discard(engine::ChunkId chunk, engine::Ex
 }
 
 Task<Result<void>> LeasedClient::chunk_clone(engine::ChunkId source, engine::ChunkId chunk, CallContext context) {
-  if (!clustered_) return direct_.chunk_clone(source, chunk, context);
-  context.abandoned = {};  // It changes no data, and other hosts' writes may wait for it.
-  context.retry_until = Time::never();
-  return change(
-      chunk, {}, [=, this](CallContext call) { return leased_.chunk_clone(source, chunk, call); }, Repeat::yes,
-      context);
+  const auto leased = [&](const auto&...) {
+    context.abandoned = {};  // It changes no data, and other hosts' writes may wait for it.
+    context.retry_until = Time::never();
+    return change(
+        chunk, {}, [=, this](CallContext call) { return leased_.chunk_clone(source, chunk, call); }, Repeat::yes,
+        context);
+  };
+  return route<&Client::chunk_clone>(leased, source, chunk, context);
 }
 
 Task<Result<void>> LeasedClient::chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
@@ -406,7 +422,11 @@ Task<Result<void>> LeasedClient::chunk_delete(engine::ChunkId chunk, CallContext
 
 Task<Result<std::vector<engine::ChunkId>>> LeasedClient::chunk_list(engine::GroupId group, engine::ChunkId after,
                                                                     size_t limit, CallContext context) {
-  if (!clustered_) co_return co_await direct_.chunk_list(group, after, limit, context);
+  return route<&Client::chunk_list>(std::bind_front(&LeasedClient::list, this), group, after, limit, context);
+}
+
+Task<Result<std::vector<engine::ChunkId>>> LeasedClient::list(engine::GroupId group, engine::ChunkId after,
+                                                              size_t limit, CallContext context) {
   auto listed = co_await read<std::vector<engine::ChunkId>>(
       [=, this](CallContext call) { return leased_.chunk_list(group, after, limit, call); }, context);
   if (!listed || leased_.map().range_of(group).last >= direct_.map().range_of(group).last) co_return listed;
