@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "block/cluster/fence_barrier.h"
 #include "block/direct/last_writer.h"
 #include "block/layers/mapped_chunks.h"
 #include "block/manager/waiting.h"
@@ -64,6 +63,7 @@ Task<Result<void>> CatalogCommitter::adopt(Catalog stored) {
 
 void CatalogCommitter::reset() {
   ASSERT(change_lock_.available() == 0);
+  fencing_ = &lease_fencing_;
   catalog_ = {};
   settled_ = true;
   news_in_doubt_ = {};
@@ -71,7 +71,7 @@ void CatalogCommitter::reset() {
 
 void CatalogCommitter::check_for_loss() {
   ASSERT(change_lock_.available() == 0);
-  if (backup_.is_outdated() && std::exchange(settled_, false) && !term_.clustered())
+  if (backup_.is_outdated() && std::exchange(settled_, false))
     term_.scope().spawn(&CatalogCommitter::settle_later, this);
 }
 
@@ -129,10 +129,7 @@ Task<Result<void>> CatalogCommitter::commit(ChangePlan plan, CallContext context
   catalog_.apply(plan.change);
   const bool fences_host = fences_for_good(plan, catalog_);
   co_await hosts_.publish(catalog_, plan.change, std::move(plan.news));
-  // A single node's copy of the catalog lags. If that replaced a lost device, the host could write beside its
-  // successor.
-  if (changes && fences_host && !term_.clustered())
-    co_await client_.await_copies(client_.system_group(), loop_.now(), term_.token());
+  if (changes && fences_host) co_await fencing_->secure_change();
   if (plan.drains.empty()) co_return Result<void>{};
   // Afterwards, so that a host with a stuck request loses its access all the same.
   co_return co_await drain(std::move(plan.drains));
@@ -150,7 +147,7 @@ Task<Result<void>> CatalogCommitter::store_plan(ChangePlan& plan, CallContext co
   if (in_doubt) news_in_doubt_ = std::move(plan.news);
   if (!in_doubt) {
     co_await hosts_.resume();
-  } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled && !term_.clustered()) {
+  } else if (auto settled = co_await settle(std::move(plan.frozen_in_doubt)); !settled) {
     if (!term_.token().cancelled()) {
       LOG(warn, "the outcome of a volume change is unknown; further changes are blocked until it is resolved: {}",
           settled.error().to_string());
@@ -165,7 +162,7 @@ Task<Result<void>> CatalogCommitter::store_plan(ChangePlan& plan, CallContext co
 
 Task<Result<void>> CatalogCommitter::quiesce(std::set<Id128> volumes, const CatalogChange* change) {
   CO_TRY(co_await hosts_.pause(volumes));
-  if (!term_.clustered() || !term_.known()) co_return Result<void>{};
+  if (!term_.known()) co_return Result<void>{};
   std::set<control::PoolId> pools;
   for (const Id128& id : volumes) {
     const VolumeRecord* volume = catalog_.find(id);
@@ -175,8 +172,7 @@ Task<Result<void>> CatalogCommitter::quiesce(std::set<Id128> volumes, const Cata
     pools.insert(volume->layer.pool());
   }
   for (const control::PoolId pool : pools) {
-    const CallContext context{.deadline = loop_.now() + kCatalogStoreTimeout, .cancel = term_.token()};
-    const Result<void> done = co_await complete_fence_barrier(loop_, client_, pool, context);
+    const Result<void> done = co_await fencing_->await_late_writes(pool);
     if (!done) co_return Error(Errc::unavailable, done.error().message());
   }
   co_return Result<void>{};
@@ -204,8 +200,7 @@ Task<Result<void>> CatalogCommitter::barrier(CallContext context) {
 Task<Result<void>> CatalogCommitter::settle(std::set<Id128> frozen) {
   ASSERT(change_lock_.available() == 0);
   auto found = co_await reload();
-  if (!found && term_.clustered()) term_.resign();
-  if (!found && !term_.clustered()) co_await hosts_.resume(std::move(frozen));
+  if (!found) co_await fencing_->on_unresolved(std::move(frozen));
   co_return found;
 }
 

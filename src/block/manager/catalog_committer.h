@@ -18,6 +18,7 @@
 
 #include "block/catalog/catalog_change.h"
 #include "block/catalog_backup.h"
+#include "block/manager/fencing.h"
 #include "block/manager/host_set.h"
 #include "block/manager/manager_term.h"
 
@@ -56,6 +57,7 @@ class CatalogCommitter {
   void install(Catalog stored) { catalog_ = std::move(stored); }
 
   // The remaining calls need the change lock.
+  // Forgets the catalog, and fences as a cluster's manager from now on.
   void reset();
   // Marks the catalog as unsettled if the system group has lost changes.
   void check_for_loss();
@@ -84,6 +86,9 @@ class CatalogCommitter {
   HostSet& hosts_;
   CatalogBackup& backup_;
   Semaphore& change_lock_;
+  LocalFencing local_fencing_{loop_, client_, term_, hosts_};
+  LeaseFencing lease_fencing_{loop_, client_, term_};
+  Fencing* fencing_ = &local_fencing_;
   Catalog catalog_;
   bool settled_ = true;
   ReservationNews news_in_doubt_;  // published if their change turns out to be stored

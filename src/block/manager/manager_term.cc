@@ -14,7 +14,6 @@ ManagerTerm::ManagerTerm(Loop& loop, client::Client& client)
 }
 
 void ManagerTerm::begin(kv::Condition epoch) {
-  ASSERT(clustered_);
   ASSERT(!known_);
   epoch_ = std::move(epoch);
 }
@@ -32,7 +31,6 @@ void ManagerTerm::resign() {
 void ManagerTerm::reset() {
   ASSERT(scope_->running() == 0);
   scope_ = std::make_unique<Scope>(loop_);
-  clustered_ = true;
   epoch_.reset();
 }
 
@@ -60,7 +58,6 @@ Task<Result<void>> ManagerTerm::confirm(CallContext context) {
 }
 
 Task<Result<void>> ManagerTerm::store(kv::Batch batch, CallContext context) {
-  ASSERT(clustered_ || !epoch_);
   if (epoch_) batch.conditions.push_back(*epoch_);
   return client_.kv_batch(client_.system_group(), std::move(batch), mem::Purpose::internal, context);
 }

@@ -6,7 +6,6 @@
 // Invariants:
 // - Only a cluster's manager has an epoch, and it is a condition of every batch. A deposed manager stores nothing.
 // - No background work survives into the next term.
-// - A manager that has joined a cluster stays in it.
 #pragma once
 
 #include <memory>
@@ -27,7 +26,6 @@ class ManagerTerm {
 
   // The error says why this manager has no valid catalog.
   const Result<void>& known() const { return known_; }
-  bool clustered() const { return clustered_; }
   // Each term has a new scope, so callers must not keep the reference.
   Scope& scope() { return *scope_; }
   CancelToken token() { return scope_->token(); }
@@ -54,7 +52,6 @@ class ManagerTerm {
   Loop& loop_;
   client::Client& client_;
   Result<void> known_ = Error(Errc::unavailable, "the volume catalog is being loaded");
-  bool clustered_ = false;
   std::optional<kv::Condition> epoch_;
   Event open_;
   std::unique_ptr<Scope> scope_;

@@ -36,7 +36,7 @@ VolumeManager::VolumeManager(const Context& context)
       staged_(loop_, client_, context.wall, changes_, numbers_, widths_),
       targets_(loop_, changes_, numbers_),
       initiators_(loop_, client_, term_, changes_, change_lock_),
-      resizer_(loop_, client_, context.pool, term_, changes_, initiators_, resize_lock_),
+      resizer_(loop_, client_, context.pool, changes_, initiators_, resize_lock_),
       cleaner_(loop_, client_, changes_, backup_) {}
 
 Task<Result<void>> VolumeManager::start(CallContext context) {

@@ -20,9 +20,8 @@ Task<Result<void>> VolumeResizer::resize(std::string name, uint64_t bytes, bool 
 
 Task<Result<void>> VolumeResizer::resize_locked(std::string name, uint64_t bytes, bool may_shrink,
                                                 CallContext context) {
-  // What is beyond the size in an old catalog may be in use.
-  if (!changes_.settled() || term_.clustered())
-    CO_TRY(co_await changes_.change([](CatalogEdit&) -> Result<void> { return {}; }, context));
+  // An empty change confirms the term and settles the catalog: what is beyond the size in an old one may be in use.
+  CO_TRY(co_await changes_.change([](CatalogEdit&) -> Result<void> { return {}; }, context));
   CO_TRY(const VolumeRecord before, find_volume(changes_.catalog(), name));
   const std::vector<LayerRecord> layers = changes_.catalog().chain(before.layer);
   CO_TRY(check_size(bytes, before.block_bytes));

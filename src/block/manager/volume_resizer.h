@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "block/catalog/catalog_change.h"
-#include "block/manager/manager_term.h"
 #include "block/volumes/stored_volume.h"
 
 namespace cairn::block {
@@ -19,15 +18,9 @@ class VolumeResizer {
   using CallContext = client::CallContext;
 
   // The referenced objects outlive this one.
-  VolumeResizer(Loop& loop, client::Client& client, mem::Pool& pool, const ManagerTerm& term, CatalogChanger& changes,
-                CatalogKeeper& keeper, Semaphore& resize_lock)
-      : loop_(loop),
-        client_(client),
-        pool_(pool),
-        term_(term),
-        changes_(changes),
-        keeper_(keeper),
-        resize_lock_(resize_lock) {}
+  VolumeResizer(Loop& loop, client::Client& client, mem::Pool& pool, CatalogChanger& changes, CatalogKeeper& keeper,
+                Semaphore& resize_lock)
+      : loop_(loop), client_(client), pool_(pool), changes_(changes), keeper_(keeper), resize_lock_(resize_lock) {}
 
   Task<Result<void>> resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
 
@@ -38,7 +31,6 @@ class VolumeResizer {
   Loop& loop_;
   client::Client& client_;
   mem::Pool& pool_;
-  const ManagerTerm& term_;
   CatalogChanger& changes_;
   CatalogKeeper& keeper_;
   Semaphore& resize_lock_;
