@@ -19,7 +19,8 @@
 namespace cairn::smb {
 
 // CTDB tells nodes apart by their addresses alone, so each node of a cluster on loopback gets one of its own.
-void Site::set_cluster(const control::ClusterMap& map, Id128 own_node, uint16_t port) {
+void Site::set_ctdb_nodes(const control::ClusterMap& map, Id128 own_node, uint16_t port) {
+  if (!map.is_cluster()) return;
   ctdb_port = port;
   ctdb_nodes.clear();
   for (const control::NodeEntry& node : map.nodes) {

@@ -24,7 +24,7 @@ struct Site {
   std::string address{};  // with the port
   std::string srpc_address{};
   bool requires_signing = false;
-  std::vector<std::string> ctdb_nodes{};  // IP addresses, in the same order on all nodes; empty: no cluster
+  std::vector<std::string> ctdb_nodes{};  // IP addresses, in the same order on all nodes; empty: no CTDB
   std::string ctdb_address{};
   uint16_t ctdb_port = 0;
   std::optional<Domain> domain{};
@@ -34,8 +34,9 @@ struct Site {
                     self.ctdb_address, self.ctdb_port, self.domain);
   }
   bool operator==(const Site&) const = default;
-  bool is_cluster() const { return !ctdb_nodes.empty(); }
-  void set_cluster(const control::ClusterMap& map, Id128 own_node, uint16_t port);
+  bool runs_ctdb() const { return !ctdb_nodes.empty(); }
+  // Does nothing on a single node.
+  void set_ctdb_nodes(const control::ClusterMap& map, Id128 own_node, uint16_t port);
 };
 
 struct SharedFileSystem {

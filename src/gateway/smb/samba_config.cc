@@ -170,9 +170,9 @@ std::string smb_conf(const Site& site, const Shares& shares, const std::set<std:
                                               : "server role = standalone server\nnetbios name = CAIRN\n";
   text += fmt::format("passdb backend = smbpasswd:{}\nsmb ports = {}\nserver signing = {}\nclustering = {}\n",
                       kPasswordFile, at.port(), site.requires_signing ? "mandatory" : "default",
-                      yes_or_no(site.is_cluster()));
+                      yes_or_no(site.runs_ctdb()));
   // Samba would offer further channels at addresses that can move to another node.
-  text += fmt::format("server multi channel support = {}\n", yes_or_no(!site.is_cluster()));
+  text += fmt::format("server multi channel support = {}\n", yes_or_no(!site.runs_ctdb()));
   if (!is_wildcard(at)) {
     // Without a netmask, Samba accepts only an address that an interface has, which 127.0.0.2 is not.
     text += fmt::format("interfaces = {}{}\nbind interfaces only = yes\n", host_of(at),

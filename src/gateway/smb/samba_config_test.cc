@@ -101,7 +101,8 @@ TEST(SambaConfig, NodesOnLoopbackGetAddressesOfTheirOwn) {
   map.nodes = {{.id = {{1}}, .name = "", .address = "127.0.0.1:9002"},
                {.id = own, .name = "", .address = "127.0.0.1:9012"}};
   Site site;
-  site.set_cluster(map, own, 4379);
+  map.replicas = 3;
+  site.set_ctdb_nodes(map, own, 4379);
   EXPECT_THAT(site.ctdb_nodes, testing::ElementsAre("127.43.0.1", "127.43.0.2"));
   EXPECT_EQ(site.ctdb_address, "127.43.0.2");
 }

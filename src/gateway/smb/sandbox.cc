@@ -124,11 +124,11 @@ Result<void> make_etc() {
 
 }  // namespace
 
-Result<void> check_requirements(bool is_cluster) {
+Result<void> check_requirements(bool runs_ctdb) {
   std::vector<std::string> lacks;
   if (!is_installed(kSmbd) || !is_installed(kSmbcontrol) || !is_installed(kNet) || !has_vfs_modules())
     lacks.emplace_back("Samba (apt-get install samba samba-vfs-modules)");
-  if (is_cluster && (!is_installed(kCtdbd) || !is_installed(kCtdb)))
+  if (runs_ctdb && (!is_installed(kCtdbd) || !is_installed(kCtdb)))
     lacks.emplace_back("CTDB, as it is part of a cluster (apt-get install ctdb)");
   if (const Fd device(::open("/dev/fuse", O_RDWR | O_CLOEXEC)); !device)
     lacks.emplace_back("/dev/fuse (run 'modprobe fuse', or give the container that device)");

@@ -20,7 +20,7 @@ inline constexpr const char* kCtdbd = "/usr/sbin/ctdbd";
 inline constexpr const char* kCtdb = "/usr/bin/ctdb";
 
 // Errors: unsupported, naming all that this machine or this process lacks.
-Result<void> check_requirements(bool is_cluster);
+Result<void> check_requirements(bool runs_ctdb);
 
 // Runs `first_process` in a new PID namespace, passes SIGTERM on to it, and returns its exit code. It dies with the
 // caller.

@@ -34,18 +34,6 @@ constexpr Duration kUserCheckInterval = seconds(30);
 constexpr Duration kSandboxRestartPause = seconds(2);
 constexpr Duration kSandboxStopTime = seconds(10);
 
-// The map is known also while the catalog can't be read.
-Plan with_site(Plan plan, const control::ClusterMap& map, const Server::Options& options) {
-  plan.site = {.cluster = plan.shares.sid_cluster.is_zero() ? map.cluster : plan.shares.sid_cluster,
-               .address = options.address.to_string(),
-               .srpc_address = reachable(options.srpc_address).to_string(),
-               .requires_signing = options.requires_signing,
-               .domain = plan.shares.domain};
-  if (map.is_cluster()) plan.site.set_cluster(map, options.node, plan.shares.ctdb_port);
-  if (map.find_node(options.node) == nullptr) plan.shares.shares.clear();  // It has been removed from the cluster.
-  return plan;
-}
-
 bool needs_samba_restart(Site running, Site wanted) {
   for (Site* site : {&running, &wanted}) {
     if (site->domain) site->domain = site->domain->without_passwords();
@@ -96,12 +84,24 @@ Task<Result<void>> Server::stop() {
 
 Result<void> Server::start_thread() { return start_offload_pool(thread_, "cairn-smb", 1); }
 
+// The map is known also while the catalog can't be read.
+Site Server::current_site() const {
+  const Shares& shares = plan_.shares;
+  Site site{.cluster = shares.sid_cluster.is_zero() ? context_.map().cluster : shares.sid_cluster,
+            .address = options_.address.to_string(),
+            .srpc_address = reachable(options_.srpc_address).to_string(),
+            .requires_signing = options_.requires_signing,
+            .domain = shares.domain};
+  site.set_ctdb_nodes(context_.map(), options_.node, shares.ctdb_port);
+  return site;
+}
+
 Task<Result<void>> Server::check() {
-  const bool is_cluster = context_.map().is_cluster();
-  if (!options_.enabled && is_cluster) co_return Result<void>{};
+  const Site site = current_site();
+  if (!options_.enabled && site.runs_ctdb()) co_return Result<void>{};
   if (!options_.enabled) co_return Error(Errc::unsupported, "this node serves no SMB: start it with smb.server=on");
   CO_TRY(start_thread());
-  co_return co_await offload(*thread_, context_.reactor, [&] { return check_machine(is_cluster); });
+  co_return co_await offload(*thread_, context_.reactor, [&] { return check_machine(site); });
 }
 
 Result<uint16_t> Server::choose_ctdb_port() const {
@@ -128,11 +128,13 @@ Task<void> Server::run() {
     wake_.reset();
     const uint64_t wanted = refreshes_wanted_;
     const bool has_shares = !plan_.shares.shares.empty();
-    // On a single node, nobody else can create a share.
-    const bool may_have_changed = has_shares || context_.map().is_cluster() || refreshes_done_ < wanted;
+    // Only another node can create a share unannounced.
+    const bool may_have_changed = has_shares || context_.map().nodes.size() > 1 || refreshes_done_ < wanted;
     const bool is_current = may_have_changed && (co_await read_catalog()).has_value();
     if (has_shares || !plan_.shares.shares.empty()) {
-      const Plan plan = with_site(plan_, context_.map(), options_);
+      Plan plan = plan_;
+      plan.site = current_site();
+      if (context_.map().find_node(options_.node) == nullptr) plan.shares.shares.clear();  // It has been removed.
       Status status{State::failed, partition_};
       if (const Result<void> started = start_thread(); !started) {
         status.problem = started.error().message();
@@ -152,13 +154,12 @@ Task<void> Server::watch_partitions() {
   Reactor& reactor = context_.reactor;
   PartitionWatch watch(reactor, context_.files.client());
   while (co_await reactor.sleep(PartitionWatch::kInterval, background_.token())) {
-    if (!plan_.shares.shares.empty() && context_.map().is_cluster() && start_thread()) co_await check_partition(watch);
+    const Site site = plan_.shares.shares.empty() ? Site() : current_site();
+    if (site.runs_ctdb() && start_thread()) co_await check_partition(watch, site);
   }
 }
 
-Task<void> Server::check_partition(PartitionWatch& watch) {
-  Site site;
-  site.set_cluster(context_.map(), options_.node, plan_.shares.ctdb_port);
+Task<void> Server::check_partition(PartitionWatch& watch, Site site) {
   CtdbLinks links = co_await offload(*thread_, context_.reactor, [&] { return read_ctdb_links(site); });
   co_await watch.run_round(std::move(site), std::move(links), background_.token());
   partition_ = watch.problem();
@@ -208,8 +209,8 @@ Task<Result<void>> Server::resolve_shares(Plan& plan, client::CallContext call) 
   co_return Result<void>();
 }
 
-Result<void> Server::check_machine(bool is_cluster) {
-  TRY(check_requirements(is_cluster));
+Result<void> Server::check_machine(const Site& site) {
+  TRY(check_requirements(site.runs_ctdb()));
   if (running_site_) return {};
   // smbd would share the port with another Samba, and each would get some of the connections.
   const Result<HeldPort> port = HeldPort::take(options_.address);
@@ -259,7 +260,7 @@ Server::Status Server::apply(const Plan& plan) {
 }
 
 Result<void> Server::start_sandbox(const Plan& plan, const std::string& encoded) {
-  TRY(check_machine(plan.site.is_cluster()));
+  TRY(check_machine(plan.site));
   // Samba reads its configuration as any user. The data directory around it keeps the machine's users out.
   if ((::mkdir(directory_.c_str(), 0755) != 0 && errno != EEXIST) || ::chmod(directory_.c_str(), 0755) != 0)
     return error_from_errno(errno, "creating " + directory_);

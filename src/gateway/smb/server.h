@@ -62,16 +62,17 @@ class Server {
   Task<void> refresh();
 
  private:
+  Site current_site() const;
   Task<void> run();
   Task<void> watch_partitions();
-  Task<void> check_partition(PartitionWatch& watch);
+  Task<void> check_partition(PartitionWatch& watch, Site site);
   Task<Result<void>> read_catalog();
   // Sets its shares and groups.
   Task<Result<void>> resolve_shares(Plan& plan, client::CallContext call);
   Result<void> start_thread();
 
   // On that thread.
-  Result<void> check_machine(bool is_cluster);
+  Result<void> check_machine(const Site& site);
   Status apply(const Plan& plan);
   Result<void> start_sandbox(const Plan& plan, const std::string& encoded);
   void stop_sandbox();

@@ -104,7 +104,7 @@ bool end_sessions(const Site& site, const std::set<uint32_t>& uids) {
   if (!run_tool({kSmbstatus, "--processes", "--numeric"}, listing)) return false;
   // A line begins with the process and the uid. In a cluster, the number of its node comes first.
   const auto own_node = std::ranges::find(site.ctdb_nodes, site.ctdb_address) - site.ctdb_nodes.begin();
-  const std::string prefix = site.is_cluster() ? fmt::format("{}:", own_node) : "";
+  const std::string prefix = site.runs_ctdb() ? fmt::format("{}:", own_node) : "";
   std::istringstream lines(read_file(listing));
   for (std::string line; std::getline(lines, line);) {
     if (!line.starts_with(prefix)) continue;
@@ -255,7 +255,8 @@ void Supervisor::stop_unused_mounts() {
 
 Result<std::string> Supervisor::start_ctdb() {
   const Site& site = plan_.site;
-  if (!site.is_cluster() || ctdb_ready_) return std::string();
+  ctdb_ready_ |= !site.runs_ctdb();
+  if (ctdb_ready_) return std::string();
   if (!std::exchange(ctdbd_started_, true)) {
     TRY(replace_file("/etc/services", fmt::format("ctdb {}/tcp\n", site.ctdb_port), 0644));  // It has no setting.
     TRY(replace_file("/etc/ctdb/nodes", fmt::format("{}\n", fmt::join(site.ctdb_nodes, "\n")), 0644));
@@ -273,7 +274,7 @@ Result<std::string> Supervisor::start_ctdb() {
 }
 
 Result<std::string> Supervisor::start_smbd() {
-  if (smbd_listens_ || (plan_.site.is_cluster() && !ctdb_ready_)) return std::string();
+  if (smbd_listens_ || !ctdb_ready_) return std::string();
   if (plan_.site.domain) {
     TRY(const bool responds, winbind_.start(*plan_.site.domain, plan_.site.cluster));
     if (!responds)

@@ -56,7 +56,7 @@ class Supervisor {
   Winbind winbind_;
   cluster::ChildProcess smbd_;
   bool ctdbd_started_ = false;
-  bool ctdb_ready_ = false;
+  bool ctdb_ready_ = false;  // or not needed
   Time next_ctdb_check_{};
   bool smbd_started_ = false;
   bool smbd_listens_ = false;
