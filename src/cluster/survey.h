@@ -122,6 +122,11 @@ struct GroupCondition {
   bool is_degraded() const { return leader && whole_replicas() < wanted; }
 };
 
+// A single node moves and splits its other groups by itself.
+inline bool is_planned(const control::ClusterMap& map, engine::GroupId group) {
+  return !map.is_single_node() || map.is_redundant(group);
+}
+
 // By group number.
 std::vector<GroupCondition> assess(const Survey& survey);
 

@@ -154,8 +154,7 @@ Plan plan(const Survey& survey, const std::vector<GroupCondition>& groups) {
   if (!survey.map.is_cluster() && (!survey.map.is_single_node() || survey.map.redundant_groups() == 0)) return {};
   if (auto ended = expire_maintenance(survey)) return {.map = std::move(ended)};
   if (auto recorded = record_divergence(survey, groups)) return {.map = std::move(recorded)};
-  const SplitsOf which = survey.map.is_cluster() ? SplitsOf::all_groups : SplitsOf::redundant_groups;
-  if (auto split = plan_splits(survey, groups, which)) return {.map = std::move(split)};
+  if (auto split = plan_splits(survey, groups)) return {.map = std::move(split)};
   return plan_placement(survey, groups);
 }
 

@@ -90,8 +90,7 @@ class ReplicaPlanner {
 
  private:
   bool is_planned(uint32_t number) const {
-    return !groups_[number].position &&
-           (!survey_.map.is_single_node() || survey_.map.is_redundant(engine::GroupId(number)));
+    return !groups_[number].position && cluster::is_planned(survey_.map, engine::GroupId(number));
   }
   control::ReplicaRule rule_of(uint32_t number) const { return survey_.map.rule_of(engine::GroupId(number)); }
   control::FailureDomain domain_of(uint32_t number) const { return rule_of(number).domain; }

@@ -7,8 +7,7 @@
 
 namespace cairn::cluster {
 
-std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups,
-                                               SplitsOf which) {
+std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups) {
   control::SplitLoad load;
   for (const auto& [id, node] : survey.nodes) {
     if (!node.report) continue;
@@ -30,8 +29,7 @@ std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::
     load.usage.push_back(group.usage);
     load.ready_if_urgent.push_back(entry.replicated() && group.is_steady());
     load.ready.push_back(group.stable && entry.leaving.empty() && group.replicas.size() == wanted &&
-                         group.whole_replicas() == wanted &&
-                         (which == SplitsOf::all_groups || survey.map.is_redundant(id)));
+                         group.whole_replicas() == wanted && is_planned(survey.map, id));
   }
   if (survey.map.is_cluster()) load.busy_load = busy_group_load(survey, groups);
   const std::vector<control::Cut> cuts = control::groups_to_split(survey.map, load);

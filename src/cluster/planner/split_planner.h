@@ -8,12 +8,8 @@
 
 namespace cairn::cluster {
 
-// A single node splits the groups that are not redundant by itself.
-enum class SplitsOf : uint8_t { all_groups, redundant_groups };
-
 // The next map. None: no group is to be split now. Repairs come first, so while a replica is absent or being
 // rebuilt, only groups with narrow volumes are split.
-std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups,
-                                               SplitsOf which = SplitsOf::all_groups);
+std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups);
 
 }  // namespace cairn::cluster

@@ -53,8 +53,8 @@ std::vector<Bundle> VolumeMoves::bundles(control::PoolId pool) const {
   for (Bundle rest = topology_.pool(pool).groups; !rest.empty();) {
     const Bundle bundle = rest.first(std::max<size_t>(control::gathered_with(map, rest.front()).size(), 1));
     rest = rest.subspan(bundle.size());
-    const auto is_planned = [&](engine::GroupId group) { return !map.is_single_node() || map.is_redundant(group); };
-    if (condition(bundle.front()).is_narrow && std::ranges::all_of(bundle, is_planned)) all.push_back(bundle);
+    const auto may_move = [&](engine::GroupId group) { return is_planned(map, group); };
+    if (condition(bundle.front()).is_narrow && std::ranges::all_of(bundle, may_move)) all.push_back(bundle);
   }
   return all;
 }

@@ -302,7 +302,7 @@ TEST(VolumePlannerTest, ADegradedGroupOnAFullShardIsSplitToFitElsewhere) {
       ShardReport& shard = node.report->shards.front();
       shard.reserve_bytes = static_cast<uint64_t>(fill * kModelShard) - shard.used_bytes;
     }
-    return plan_splits(seen, assess(seen), SplitsOf::all_groups).has_value();
+    return plan_splits(seen, assess(seen)).has_value();
   };
   EXPECT_FALSE(splits_at(0.85, 0.7));
   EXPECT_TRUE(splits_at(0.95, 0.7));
