@@ -16,6 +16,7 @@
 #include <thread>
 #include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "reactor/reactor.h"
 #include "reactor/remote.h"
@@ -65,7 +66,17 @@ class RemoteAnswer {
 
 template <typename T, typename Function, typename... Arguments>
 Task<void> bring_answer(RemoteAnswer<T>* answer, Function function, Arguments... arguments) {
-  answer->bring(co_await std::invoke(std::move(function), std::move(arguments)...));
+  if constexpr (std::is_same_v<T, std::monostate>) {
+    co_await std::invoke(std::move(function), std::move(arguments)...);
+    answer->bring({});
+  } else {
+    answer->bring(co_await std::invoke(std::move(function), std::move(arguments)...));
+  }
+}
+
+template <typename Function>
+Task<std::invoke_result_t<Function&>> call_as_task(Function function) {
+  co_return function();
 }
 
 template <typename T, typename Function, typename... Arguments>
@@ -110,10 +121,20 @@ class Worker {
   template <typename Function, typename... Arguments>
   Task<detail::ResultOf<Function, Arguments...>> ask(Reactor& home, Function function, Arguments... arguments) {
     using T = detail::ResultOf<Function, Arguments...>;
-    detail::RemoteAnswer<T> answer(home);
-    spawn_there(&detail::bring_answer<T, Function, Arguments...>, &answer, std::move(function),
+    using Answer = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
+    detail::RemoteAnswer<Answer> answer(home);
+    spawn_there(&detail::bring_answer<Answer, Function, Arguments...>, &answer, std::move(function),
                 std::move(arguments)...);
-    co_return co_await answer;
+    co_return static_cast<T>(co_await answer);
+  }
+  // The same two for a function that is no coroutine.
+  template <typename Function>
+  auto call_plain(Function function) {
+    return call(&detail::call_as_task<Function>, std::move(function));
+  }
+  template <typename Function>
+  auto ask_plain(Reactor& home, Function function) {
+    return ask(home, &detail::call_as_task<Function>, std::move(function));
   }
 
  private:
