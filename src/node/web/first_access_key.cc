@@ -39,15 +39,22 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   StorageNode& storage = node_.parts.first().storage();
   const control::ClusterMap& map = storage.groups().map();
   const Credentials& credentials = node_.directory.credentials();
-  const bool clustered = map.is_cluster() || (map.groups.front().replicated() && !is_first_start_);
+  // A cluster has got its key from its founder, and must start without a quorum: this node may be the missing one.
+  const auto has_key = [&](const auto& key) { return key.access_key == credentials.access_key; };
+  if (map.is_cluster()) {
+    awaits_quorum_ = false;
+    const auto keys = co_await storage.objects().list_access_keys(
+        {.deadline = node_.home().now() + kClusterKeyCheckTime, .cancel = scope_.token()});
+    co_return !keys || std::ranges::any_of(*keys, has_key);
+  }
+  const bool may_lack_quorum = map.groups.front().replicated() && !is_first_start_;
   // Otherwise the key was stored before the system group got its replicas.
-  const bool began_protected = !map.is_cluster() && map.groups.front().founders > 1;
-  const Duration timeout = map.is_cluster() ? kClusterKeyCheckTime : clustered ? kLocalElectionTime : seconds(30);
-  const object::CallContext context{.deadline = node_.home().now() + timeout, .cancel = scope_.token()};
+  const bool began_protected = map.groups.front().founders > 1;
+  const object::CallContext context{
+      .deadline = node_.home().now() + (may_lack_quorum ? kLocalElectionTime : seconds(30)), .cancel = scope_.token()};
   auto keys = co_await storage.objects().list_access_keys(context);
   awaits_quorum_ = began_protected && client::is_unreachable(keys.code());
-  // The node must start without a quorum: it may be the one that is missing.
-  if (clustered && !keys) co_return true;
+  if (may_lack_quorum && !keys) co_return true;
   // They lie on a missing device. What works must not wait for it.
   if (keys.code() == Errc::device_fenced || keys.code() == Errc::corrupt) {
     LOG(error, "can't serve S3: can't read the bucket names and access keys: {}", keys.error().message());
@@ -55,9 +62,7 @@ Task<Result<bool>> FirstAccessKey::ensure() {
   }
   if (!keys) co_return std::move(keys.error()).with_context("reading the access keys");
   // No key at all: the first start, or one that ended before this. Otherwise whoever deleted the first one meant it.
-  if ((clustered && !began_protected) || !keys->empty()) {
-    co_return std::ranges::any_of(*keys, [&](const auto& key) { return key.access_key == credentials.access_key; });
-  }
+  if ((may_lack_quorum && !began_protected) || !keys->empty()) co_return std::ranges::any_of(*keys, has_key);
   // The key in credentials.json is older than the rotation, and may have been revoked.
   if (exists(node_.directory.rotation_path())) co_return false;
   auto put = co_await storage.objects().put_access_key({.access_key = credentials.access_key,

@@ -89,7 +89,7 @@ Task<Result<void>> reassign_device(const NodeContext* node, NodeMap* map, Id128 
 
 Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
   const std::optional<Id128> none;
-  if (!map_.current().is_cluster() || !exists(path)) co_return none;
+  if (map_.current().nodes.size() == 1 || !exists(path)) co_return none;
   // Whatever is wrong with it, the ordinary add says so.
   const auto disk = co_await offload(node_.helpers, node_.home(), [&] { return engine::DiskFile::open(path); });
   if (!disk) co_return none;
@@ -149,7 +149,6 @@ Task<Result<admin::DeviceAdded>> DeviceMoves::move_here(Id128 device, std::strin
 // A device that has come counts as missing until it is opened.
 Task<void> DeviceMoves::follow_moves() {
   ASSERT(devices_.is_locked());
-  if (!map_.current().is_cluster()) co_return;
   const Id128 self = node_.id();
   const std::vector<KnownDevice> known = node_.directory.devices();
   for (const control::DeviceEntry& entry : devices_of(map_.current(), self)) {
