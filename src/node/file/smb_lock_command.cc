@@ -9,8 +9,8 @@
 
 #include "gateway/smb/cluster_lock.h"
 #include "node/config/command_line.h"
-#include "node/config/reactor_settings.h"
 #include "node/file/remote_files.h"
+#include "node/machine/resources.h"
 #include "reactor/stop_signals.h"
 #include "reactor/worker.h"
 #include "srpc/key_file.h"

@@ -1,6 +1,7 @@
 // What "auto" comes to on this machine.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "base/status.h"
@@ -36,6 +37,9 @@ Result<Resources> resolve_resources(const NodeSettings& settings, const Machine&
                                     uint64_t capacity_bytes = 0);
 
 void warn_of_memory_high(const Resources& resources, const Machine& machine);
+
+// Of each reactor's memory: for internal work, whatever others take, and as much for requests, whatever clients take.
+inline size_t reserve_of(size_t memory_bytes) { return std::max(memory_bytes / 8, size_t{8} << 20); }
 
 // store.cache, which is needed before the devices are known.
 uint64_t resolve_store_cache(const NodeSettings& settings, const Machine& machine);

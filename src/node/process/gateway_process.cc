@@ -9,16 +9,12 @@
 #include "node/directory/files.h"
 #include "node/directory/last_run.h"
 #include "node/machine/host_checks.h"
-#include "node/machine/numa_placement.h"
 #include "node/monitoring/metrics_page.h"
 #include "node/network/listen_error.h"
 #include "node/network/ports.h"
-#include "node/process/setup_reactor.h"
 #include "node/process/waiting.h"
 #include "node/web/web_front.h"
 #include "reactor/host_name.h"
-#include "srpc/verbs/system_connection_manager.h"
-#include "srpc/verbs/system_verbs.h"
 #include "version/build_version.h"
 
 namespace cairn::node {
@@ -27,47 +23,6 @@ namespace {
 constexpr Duration kAskTime = seconds(5);
 
 control::NodeEntry entry_of(const Address& node) { return {.id = {}, .name = "node", .address = node.to_string()}; }
-
-struct Asking {
-  SetupReactor& setup;
-  const NodeSettings& settings;
-  const srpc::KeyRing* keys;
-  Id128 gateway;
-  Address node;
-};
-
-Task<Result<block::GatewayLink::Place>> ask_for_place(const Asking* asking) {
-  struct Nothing final : block::GatewayReactors {
-    Task<Result<void>> on_all(Step /*step*/) override { co_return Result<void>(); }
-    Task<void> begin(Id128 /*client*/) override { co_return; }
-    Task<void> lose() override { co_return; }
-    Task<void> bar() override { co_return; }
-  } nothing;
-  SetupReactor& setup = asking->setup;
-  Reactor& reactor = setup.worker().reactor();
-  SrpcTransports transports({.reactor = reactor,
-                             .registry = setup.registry(),
-                             .pool = setup.pool(),
-                             .arena = setup.arena(),
-                             .settings = asking->settings,
-                             .keys = asking->keys,
-                             .rails = nullptr,
-                             .connection_manager = nullptr,
-                             .node = asking->gateway,
-                             .poll_group = 0});
-  srpc::ChannelMetrics metrics(setup.registry());
-  block::GatewayLink link({.loop = reactor,
-                           .metrics = metrics,
-                           .pool = setup.pool(),
-                           .connectors = transports,
-                           .node = entry_of(asking->node),
-                           .keys = asking->keys,
-                           .reactors = nothing});
-  auto place = co_await link.find_place(asking->gateway, reactor.now() + kAskTime);
-  co_await link.close();
-  co_await transports.close();
-  co_return place;
-}
 
 }  // namespace
 
@@ -116,18 +71,41 @@ Result<void> GatewayProcess::take_ports() {
   return {};
 }
 
+Task<Result<block::GatewayLink::Place>> GatewayProcess::ask_for_place(SetupReactor* setup) {
+  Reactor& reactor = setup->worker().reactor();
+  const Id128 gateway = directory_->identity().node_id;
+  const std::optional<srpc::KeyRing> ring = gateway_keys_of(settings(), *directory_);
+  const srpc::KeyRing* keys = ring ? &*ring : nullptr;
+  SrpcTransports transports({.reactor = reactor,
+                             .registry = setup->registry(),
+                             .pool = setup->pool(),
+                             .arena = setup->arena(),
+                             .settings = settings(),
+                             .keys = keys,
+                             .rails = nullptr,
+                             .connection_manager = nullptr,
+                             .node = gateway,
+                             .poll_group = 0});
+  srpc::ChannelMetrics metrics(setup->registry());
+  // It is never started, and so steers no reactors.
+  block::GatewayLink link({.loop = reactor,
+                           .metrics = metrics,
+                           .pool = setup->pool(),
+                           .connectors = transports,
+                           .node = entry_of(node_),
+                           .keys = keys,
+                           .reactors = *this});
+  auto place = co_await link.find_place(gateway, reactor.now() + kAskTime);
+  co_await link.close();
+  co_await transports.close();
+  co_return place;
+}
+
 // Hosts are told the number, so it must be known before anything is made.
 Result<void> GatewayProcess::find_place() {
   TRY(auto setup, SetupReactor::create(rng_));
-  std::optional<srpc::KeyRing> keys;
-  if (settings().srpc_keys == "required") keys.emplace(directory_->cluster_keys());
-  const Asking asking{.setup = *setup,
-                      .settings = settings(),
-                      .keys = keys ? &*keys : nullptr,
-                      .gateway = directory_->identity().node_id,
-                      .node = node_};
   for (bool said = false;;) {
-    auto place = wait_for(setup->worker().call(&ask_for_place, &asking));
+    auto place = wait_for(setup->worker().call(&GatewayProcess::ask_for_place, this, setup.get()));
     if (place) {
       place_ = *std::move(place);
       LOG(info, "gateway {} of cluster {}", place_.number, place_.map.cluster.to_string());
@@ -153,66 +131,37 @@ Result<void> GatewayProcess::make_parts() {
   TRY(const Resources resources, resolve_resources(settings(), machine_));
   warn_of_memory_high(resources, machine_);
   const uint32_t count = resources.reactors;
-  TRY(arena_, mem::Arena::create(resources.arena_bytes));
-  const auto numa = NumaPlacement::of_machine(settings(), count);
-  numa.move(*arena_);
-  connection_manager_ = srpc::rdma::system_connection_manager();
-  verbs_ = srpc::rdma::system_verbs();
-  rails_ = open_srpc_rails(settings(), *verbs_, *arena_);
-  volume_front_.emplace(
-      VolumeFront::Shared{.settings = settings(),
-                          .access = volume_access_,
-                          .gateway = place_.number,
-                          .nvmf = nvmf::ServerGroup(count),
-                          .nvmf_rdma = NvmfRdma::open(settings(), nvmf_port_.address(), *verbs_, arena_->memory())});
-  shared_.emplace(GatewayPart::Shared{
-      .settings = settings(),
-      .arena = *arena_,
-      .rails = rails_,
-      .connection_manager = *connection_manager_,
-      .cluster_keys = directory_->cluster_keys(),
-      .key_file = directory_->path() + "/cluster_key",
-      .gateway = directory_->identity().node_id,
-      .map = place_.map,
-      .node = node_.to_string(),
-      .volume_front = *volume_front_,
-      .reserve =
-          [this](Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline) {
-            return parts_.front()->worker().ask(home, &GatewayProcess::reserve, this, volume, std::move(command),
-                                                deadline);
-          },
-      .join_family =
-          [this](Reactor& home, Id128 volume, Id128 relative, Time deadline) {
-            return parts_.front()->worker().ask(home, &GatewayProcess::join_family, this, volume, relative, deadline);
-          },
-      .join_again =
-          [this] { parts_.front()->worker().reactor().post_from_any_thread([this] { link_->join_again(); }); },
-      .retire_name =
-          [this](Id128 name) {
-            parts_.front()->worker().reactor().post_from_any_thread([this, name] { cluster_->retire_name(name); });
-          }});
+  TRY(mem::Arena arena, mem::Arena::create(resources.arena_bytes));
+  const Platform& platform = platform_.emplace(settings(), std::move(arena), count);
+  volume_front_.emplace(VolumeFront::Shared{.settings = settings(),
+                                            .access = volume_access_,
+                                            .gateway = place_.number,
+                                            .nvmf = nvmf::ServerGroup(count),
+                                            .nvmf_rdma = NvmfRdma::open(settings(), nvmf_port_.address(), platform)});
+  const auto join_again = [this] { first().reactor().post_from_any_thread([this] { link_->join_again(); }); };
   for (uint32_t i = 0; i < count; ++i) {
-    TRY(auto part, GatewayPart::create(*shared_, i, arena_->part(i, count)));
-    volume_front_->nvmf.set_reactor(i, part->worker().reactor());
-    parts_.push_back(std::move(part));
+    TRY(auto core, PartBase::Core::create(platform, i));
+    const GatewayPart::Context context{
+        platform,  *directory_, place_.map, node_, *volume_front_, *this, i == 0 ? nullptr : &first().worker(),
+        join_again};
+    parts_.push_back(std::make_unique<GatewayPart>(context, std::move(core)));
   }
   for (const auto& part : parts_) {
     for (const auto& other : parts_) {
-      if (other != part) part->add_peer(*other);
+      if (other != part) part->volumes().front().add_peer(other->worker(), other->volumes().front());
     }
   }
-  GatewayPart& first = *parts_.front();
   make_links();
   monitor_.emplace(Monitor::Context{.ready = [this] { return serving_.load() && joined(); },
                                     .metrics = [this] { return metrics(); }});
   http::Options options;
   options.metrics_label = "listener=\"admin\"";
   options.max_connections = 64;
-  monitor_front_.emplace(first.worker().reactor(),
-                         http::Server::Context{first.worker().reactor(), first.pool(), first.registry(), wall_clock_},
+  monitor_front_.emplace(first().reactor(),
+                         http::Server::Context{first().reactor(), first().pool(), first().registry(), wall_clock_},
                          options, *monitor_);
   for (uint32_t i = 0; i < count; ++i) {
-    const NumaPlacement::Visit visit(numa, i);
+    const NumaPlacement::Visit near(platform.numa, i);
     parts_[i]->worker().start(fmt::format("cairn-{}", i));
   }
   LOG(info, "{} reactors", count);
@@ -220,9 +169,8 @@ Result<void> GatewayProcess::make_parts() {
 }
 
 void GatewayProcess::make_links() {
-  GatewayPart& first = *parts_.front();
-  Reactor& reactor = first.worker().reactor();
-  channel_metrics_.emplace(first.registry());
+  Reactor& reactor = first().reactor();
+  channel_metrics_.emplace(first().registry());
   served_.emplace(reactor);
   converting_.emplace(reactor);
   const auto on_cluster = [this] {
@@ -230,22 +178,22 @@ void GatewayProcess::make_links() {
   };
   link_.emplace(block::GatewayLink::Context{.loop = reactor,
                                             .metrics = *channel_metrics_,
-                                            .pool = first.pool(),
-                                            .connectors = first.transports(),
+                                            .pool = first().pool(),
+                                            .connectors = first().transports(),
                                             .node = entry_of(node_),
-                                            .keys = first.keys(),
+                                            .keys = first().key_ring(),
                                             .reactors = *this,
                                             .on_cluster = on_cluster});
   cluster_.emplace(
       block::ClusterGateway::Context{.loop = reactor,
                                      .metrics = *channel_metrics_,
-                                     .pool = first.pool(),
-                                     .connectors = first.transports(),
-                                     .keys = first.keys(),
-                                     .client = first.client(),
+                                     .pool = first().pool(),
+                                     .connectors = first().transports(),
+                                     .keys = first().key_ring(),
+                                     .client = first().client(),
                                      .reactors = *this,
                                      .identity = directory_->identity().node_id,
-                                     .map = [&first]() -> const control::ClusterMap& { return first.client().map(); },
+                                     .map = [this]() -> const control::ClusterMap& { return first().client().map(); },
                                      .take_map = [this](control::ClusterMap map) { return set_map(std::move(map)); },
                                      .on_first_served = [this](uint16_t) { return note_served(); }});
 }
@@ -265,7 +213,7 @@ Task<Result<void>> GatewayProcess::join() {
 }
 
 Task<void> GatewayProcess::follow_into_cluster() {
-  const Time deadline = parts_.front()->worker().reactor().now() + kAskTime;
+  const Time deadline = first().reactor().now() + kAskTime;
   auto place = co_await link_->find_place(directory_->identity().node_id, deadline);
   // The link asks again.
   if (!place || !place->map.is_cluster()) co_return;
@@ -275,23 +223,24 @@ Task<void> GatewayProcess::follow_into_cluster() {
 }
 
 Task<void> GatewayProcess::enter_cluster(control::ClusterMap map) {
-  (void)co_await ask_all(&GatewayPart::enter_cluster, std::move(map));
+  for (const auto& part : parts_)
+    co_await part->worker().ask(first().reactor(), &GatewayPart::enter_cluster, part.get(), map);
   in_cluster_ = true;
   co_await cluster_->start(own(), block::ClusterGateway::Hosts::none);
 }
 
 Task<void> GatewayProcess::set_map(control::ClusterMap map) {
   if (map.cluster != place_.map.cluster) co_return;
-  (void)co_await ask_all(&GatewayPart::set_map, std::move(map));
-}
-
-Task<void> GatewayProcess::note_served() {
-  served_->set();
-  co_return;
+  co_await visit([&map](GatewayPart& part) { part.set_map(map); });
 }
 
 Task<Result<void>> GatewayProcess::on_each(ReactorStep step) {
-  return ask_all(&GatewayPart::run_leased, std::move(step));
+  Result<void> outcome;
+  for (const auto& part : parts_) {
+    auto done = co_await part->worker().ask(first().reactor(), &ReactorVolumes::run, &part->volumes(), step);
+    if (outcome) outcome = std::move(done);
+  }
+  co_return outcome;
 }
 
 Task<Result<void>> GatewayProcess::reserve(Id128 volume, block::ReservationCommand command, Time deadline) {
@@ -304,28 +253,21 @@ Task<Result<void>> GatewayProcess::join_family(Id128 volume, Id128 relative, Tim
   return link_->join_family(volume, relative, deadline);
 }
 
-Task<Result<void>> GatewayProcess::hurry() {
-  cluster_->hurry();
-  co_return Result<void>();
-}
-
-Task<Result<void>> GatewayProcess::open_monitor() { co_return monitor_front_->open(admin_port_.address()); }
-
 Result<void> GatewayProcess::serve() {
-  Worker& first = parts_.front()->worker();
-  for (const auto& part : parts_) TRY(wait_for(part->worker().call(&GatewayPart::open, part.get())));
-  if (auto opened = wait_for(first.call(&GatewayProcess::open_monitor, this)); !opened) {
+  const auto run_on = [this](GatewayPart& part, auto step) { return wait_for(part.worker().call_plain(step)); };
+  for (const auto& part : parts_) run_on(*part, [&] { part->open(); });
+  if (auto opened = run_on(first(), [this] { return monitor_front_->open(admin_port_.address()); }); !opened)
     return listen_error(opened.error(), Service::admin, admin_port_.address());
-  }
-  TRY(wait_for(first.call(&GatewayProcess::join, this)));
+  TRY(wait_for(first().worker().call(&GatewayProcess::join, this)));
   for (const auto& part : parts_) {
-    const auto listen = [&](Service service, const Address& at) {
-      return wait_for(part->worker().call(&GatewayPart::listen, part.get(), service, at));
-    };
-    TRY(listen(Service::nvmf, nvmf_port_.address()));
-    TRY(listen(Service::iscsi, iscsi_port_.address()));
+    for (const Service service : {Service::nvmf, Service::iscsi}) {
+      const Address& at = (service == Service::nvmf ? nvmf_port_ : iscsi_port_).address();
+      const Result<void> opened = run_on(*part, [&] { return part->volumes().front().open(service, at); });
+      if (!opened) return listen_error(opened.error(), service, at);
+    }
   }
-  return wait_for(first.call(&GatewayPart::listen_rdma, parts_.front().get(), nvmf_port_.address()));
+  run_on(first(), [this] { first().volumes().front().listen_rdma(nvmf_port_.address()); });
+  return {};
 }
 
 Result<void> GatewayProcess::announce() {
@@ -353,54 +295,53 @@ std::string GatewayProcess::metrics() {
 
 // --- For the link, on the first part's reactor ---
 
-template <typename... Arguments>
-Task<Result<void>> GatewayProcess::ask_all(Task<Result<void>> (GatewayPart::*method)(Arguments...),
-                                           std::type_identity_t<Arguments>... arguments) {
-  Reactor& home = parts_.front()->worker().reactor();
-  Result<void> first;
-  for (const auto& part : parts_) {
-    auto done = co_await part->worker().ask(home, method, part.get(), arguments...);
-    if (first) first = std::move(done);
-  }
-  co_return first;
+Task<void> GatewayProcess::visit(std::function<void(GatewayPart&)> step) {
+  for (const auto& part : parts_) co_await part->worker().ask_plain(first().reactor(), [&] { step(*part); });
 }
 
-Task<Result<void>> GatewayProcess::on_all(Step step) { return ask_all(&GatewayPart::run_volumes, std::move(step)); }
-Task<void> GatewayProcess::begin(Id128 client) { (void)co_await ask_all(&GatewayPart::begin, client); }
+Task<Result<void>> GatewayProcess::on_all(Step step) {
+  return on_each([step = std::move(step)](block::VolumeHost& host, block::LeasedClient&) { return step(host); });
+}
+
+Task<void> GatewayProcess::begin(Id128 client) {
+  return visit([client](GatewayPart& part) { part.client().open_again(client); });
+}
+
 // Side by side: a channel that nobody answers takes its time to close.
 Task<void> GatewayProcess::lose() {
-  Scope all(parts_.front()->worker().reactor());
-  for (const auto& part : parts_) all.spawn(&GatewayProcess::lose_on, this, part.get());
+  Scope all(first().reactor());
+  const auto ask = [this](GatewayPart* part) {
+    return part->worker().ask(first().reactor(), &GatewayPart::lose, part);
+  };
+  for (const auto& part : parts_) all.spawn(ask, part.get());
   co_await all.join();
 }
-Task<void> GatewayProcess::lose_on(GatewayPart* part) {
-  (void)co_await part->worker().ask(parts_.front()->worker().reactor(), &GatewayPart::lose, part);
-}
-Task<void> GatewayProcess::bar() { (void)co_await ask_all(&GatewayPart::bar); }
 
-Task<Result<void>> GatewayProcess::leave() {
+Task<void> GatewayProcess::bar() {
+  return visit([](GatewayPart& part) { part.volumes().host().bar(); });
+}
+
+Task<void> GatewayProcess::leave() {
   co_await monitor_front_->close(seconds(1));
   co_await converting_->close();
   co_await link_->close();
   if (in_cluster_) co_await cluster_->close();
-  co_return Result<void>();
 }
 
 void GatewayProcess::stop() {
   serving_.store(false);
   if (!line_.ready_file.empty()) remove_file(line_.ready_file);
   if (directory_) remove_file(endpoints_path(directory_->path()));
-  const auto all = [this]<typename... Arguments>(Task<Result<void>> (GatewayPart::*method)(Arguments...),
-                                                 std::type_identity_t<Arguments>... arguments) {
-    std::vector<std::future<Result<void>>> running;
+  const auto all = [this](auto method, auto... arguments) {
+    std::vector<std::future<void>> running;
     running.reserve(parts_.size());
     for (const auto& part : parts_) running.push_back(part->worker().call(method, part.get(), arguments...));
-    for (auto& one : running) (void)one.get();
+    for (auto& one : running) one.get();
   };
   if (link_) {
-    (void)parts_.front()->worker().call(&GatewayProcess::hurry, this).get();
+    first().worker().call_plain([this] { cluster_->hurry(); }).get();
     all(&GatewayPart::stop_serving, settings().stop_timeout);
-    (void)parts_.front()->worker().call(&GatewayProcess::leave, this).get();
+    first().worker().call(&GatewayProcess::leave, this).get();
     all(&GatewayPart::close);
   }
   for (const auto& part : parts_) part->worker().stop();

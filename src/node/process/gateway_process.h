@@ -18,7 +18,6 @@
 #include "block/cluster_gateway.h"
 #include "block/gateway_link.h"
 #include "gateway/http/server.h"
-#include "mem/arena.h"
 #include "node/config/command_line.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/ready_file.h"
@@ -26,13 +25,14 @@
 #include "node/monitoring/monitor.h"
 #include "node/monitoring/process_metrics.h"
 #include "node/network/front.h"
+#include "node/process/setup_reactor.h"
 #include "node/reactors/gateway_part.h"
 #include "reactor/held_port.h"
 #include "reactor/stop_signals.h"
 
 namespace cairn::node {
 
-class GatewayProcess final : private block::GatewayReactors, private block::LeasedReactors {
+class GatewayProcess final : private block::GatewayReactors, private block::LeasedReactors, private VolumeControl {
  public:
   // Both outlive the process.
   GatewayProcess(const CommandLine& line, StopSignals& signals);
@@ -50,6 +50,7 @@ class GatewayProcess final : private block::GatewayReactors, private block::Leas
   const NodeSettings& settings() const { return line_.settings.values(); }
   Result<void> take_ports();
   Result<void> find_place();
+  Task<Result<block::GatewayLink::Place>> ask_for_place(SetupReactor* setup);
   Result<void> make_parts();
   Result<void> serve();
   Result<void> announce();
@@ -57,32 +58,29 @@ class GatewayProcess final : private block::GatewayReactors, private block::Leas
 
   template <typename T>
   T wait_for(std::future<T> future);
+  GatewayPart& first() const { return *parts_.front(); }
   // On all parts, one after the other, from the first one's reactor.
-  template <typename... Arguments>
-  Task<Result<void>> ask_all(Task<Result<void>> (GatewayPart::*method)(Arguments...),
-                             std::type_identity_t<Arguments>... arguments);
+  Task<void> visit(std::function<void(GatewayPart&)> step);
   Task<Result<void>> on_all(Step step) override;
   Task<void> begin(Id128 client) override;
   Task<void> lose() override;
-  Task<void> lose_on(GatewayPart* part);
   Task<void> bar() override;
 
   Task<Result<void>> on_each(ReactorStep step) override;
   Task<void> set_map(control::ClusterMap map);
-  Task<void> note_served();
+  Task<void> note_served() { co_return served_->set(); }
 
   void make_links();
   block::Gateway own() const;
   bool joined() const { return in_cluster_ ? cluster_->health().has_value() : link_->joined(); }
-  Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, Time deadline);
-  Task<Result<void>> join_family(Id128 volume, Id128 relative, Time deadline);
+  Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, Time deadline) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, Time deadline) override;
+  void retire_name(Id128 name) override { cluster_->retire_name(name); }
   // When the node has formed a cluster.
   Task<void> follow_into_cluster();
   Task<void> enter_cluster(control::ClusterMap map);
-  Task<Result<void>> hurry();
   Task<Result<void>> join();
-  Task<Result<void>> open_monitor();
-  Task<Result<void>> leave();
+  Task<void> leave();
 
   const CommandLine& line_;
   StopSignals& signals_;
@@ -100,12 +98,8 @@ class GatewayProcess final : private block::GatewayReactors, private block::Leas
   HeldPort iscsi_port_;
   VolumeAccess volume_access_;
   block::GatewayLink::Place place_;
-  std::optional<mem::Arena> arena_;
-  std::unique_ptr<srpc::rdma::ConnectionManager> connection_manager_;
-  std::unique_ptr<srpc::rdma::Verbs> verbs_;
-  srpc::rdma::Rails rails_;
+  std::optional<Platform> platform_;
   std::optional<VolumeFront::Shared> volume_front_;
-  std::optional<GatewayPart::Shared> shared_;
   std::vector<std::unique_ptr<GatewayPart>> parts_;
   std::optional<srpc::ChannelMetrics> channel_metrics_;
   std::optional<block::GatewayLink> link_;

@@ -19,13 +19,10 @@
 #include "node/directory/last_run.h"
 #include "node/groups/node_map.h"
 #include "node/machine/host_checks.h"
-#include "node/machine/numa_placement.h"
 #include "node/network/ports.h"
 #include "node/network/srpc_transports.h"
 #include "node/process/waiting.h"
 #include "node/store/incarnation.h"
-#include "srpc/verbs/system_connection_manager.h"
-#include "srpc/verbs/system_verbs.h"
 #include "version/build_version.h"
 
 namespace cairn::node {
@@ -232,30 +229,22 @@ uint32_t Process::shard_count() const {
 Result<void> Process::make_parts() {
   warn_of_memory_high(resources_, machine_);
   const uint32_t count = resources_.reactors;
-  TRY(arena_, mem::Arena::create(resources_.arena_bytes));
-  const auto numa = NumaPlacement::of_machine(line_.settings.values(), count);
-  numa.move(*arena_);
-  connection_manager_ = srpc::rdma::system_connection_manager();
-  verbs_ = srpc::rdma::system_verbs();
-  rails_ = open_srpc_rails(line_.settings.values(), *verbs_, *arena_);
-  shared_.emplace(Part::Shared{.settings = line_.settings.values(),
+  TRY(mem::Arena arena, mem::Arena::create(resources_.arena_bytes));
+  shared_.emplace(Part::Shared{.platform = platform_.emplace(line_.settings.values(), std::move(arena), count),
                                .resources = resources_,
                                .directory = *directory_,
                                .map = map_,
                                .store = *store_,
                                .helpers = *helpers_,
-                               .arena = *arena_,
-                               .rails = rails_,
-                               .connection_manager = *connection_manager_,
                                .wall_clock = wall_clock_,
                                .file_cache = file_cache_.emplace(resources_.file_cache_bytes),
                                .index_quota = index_quota_.emplace(resources_.index_limit_bytes),
                                .copying_reactors = copying_reactors_,
                                .remote_transfers = remote_transfers_,
                                .life = Id128::random(rng_)});
-  TRY(parts_, Parts::create(*shared_, numa));
+  TRY(parts_, Parts::create(*shared_));
   LOG(info, "{} reactors, {} of memory{}", count, format_size(resources_.arena_bytes),
-      arena_->huge() ? " in huge pages" : "");
+      platform_->arena.huge() ? " in huge pages" : "");
   LOG(info, "cache limits: {} for chunk maps, {} for metadata stores", format_size(resources_.engine_map_bytes),
       format_size(resources_.store_cache_bytes));
   return {};

@@ -112,10 +112,7 @@ class Process {
   remote::TransferPool remote_transfers_;
   std::optional<OffloadPool> helpers_;
   std::unique_ptr<kv::RocksStore> store_;
-  std::optional<mem::Arena> arena_;
-  std::unique_ptr<srpc::rdma::ConnectionManager> connection_manager_;
-  std::unique_ptr<srpc::rdma::Verbs> verbs_;
-  srpc::rdma::Rails rails_;
+  std::optional<Platform> platform_;
   std::optional<Part::Shared> shared_;
   std::unique_ptr<Parts> parts_;
   std::optional<NodeContext> context_;

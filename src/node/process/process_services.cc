@@ -40,7 +40,7 @@ void Process::add_services(ServiceList& services, const NodeContext& node) {
   });
   access_key_ = &services.add<FirstAccessKey>(node, incarnation_ == 1);
 
-  auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_, *verbs_);
+  auto& volumes = services.add<VolumeKeeper>(node, *shared_, cluster, ports_);
   key_gates.use_volumes(volumes);
   services.add<ClientKeyMonitor>(node, cluster, volumes);
   auto& web = services.add<WebService>(node, *web_, ports_.s3.address());

@@ -5,32 +5,17 @@
 #include "reactor/scope.h"
 
 namespace cairn::node {
-namespace {
 
-Task<Result<void>> run_part_step(const Parts::PartStep* step, Part* part) { return (*step)(*part); }
-
-Task<Result<void>> completed_with(Result<void> result) { co_return result; }
-
-Task<Result<void>> run_infallible(const std::function<Task<void>(Part&)>* step, Part* part) {
-  co_await (*step)(*part);
-  co_return Result<void>();
-}
-
-Task<void> run_infallible_on(const Parts* parts, Part* part, const std::function<Task<void>(Part&)>* step) {
-  (void)co_await parts->on_part(part, [step](Part& there) { return run_infallible(step, &there); });
-}
-
-}  // namespace
-
-Result<std::unique_ptr<Parts>> Parts::create(const Part::Shared& shared, NumaPlacement numa) {
-  std::unique_ptr<Parts> parts(new Parts(std::move(numa)));
+Result<std::unique_ptr<Parts>> Parts::create(const Part::Shared& shared) {
+  std::unique_ptr<Parts> parts(new Parts(shared.platform.numa));
   const uint32_t count = shared.resources.reactors;
   ASSERT(count > 0);
   std::vector<Reactor*> reactors;
   std::vector<SrpcTransports*> transports;
   for (uint32_t i = 0; i < count; ++i) {
     const NumaPlacement::Visit near(parts->numa_, i);
-    TRY(auto part, Part::create(shared, i, shared.arena.part(i, count)));
+    TRY(auto core, Part::Core::create(shared.platform, i));
+    auto part = std::make_unique<Part>(shared, std::move(core));
     reactors.push_back(&part->reactor());
     transports.push_back(&part->transports());
     for (const auto& other : parts->parts_) {
@@ -74,7 +59,7 @@ void Parts::stop_threads() {
 }
 
 Task<Result<void>> Parts::on_part(Part* part, PartStep step) const {
-  co_return co_await part->worker().ask(home(), &run_part_step, &step, part);
+  co_return co_await part->worker().ask(home(), std::cref(step), std::ref(*part));
 }
 
 Task<Result<void>> Parts::on(uint16_t poll_group, Step step) {
@@ -88,19 +73,18 @@ Task<Result<void>> Parts::in_turn(PartStep step) const {
 }
 
 Task<Result<void>> Parts::try_each(std::function<Result<void>(Part&)> step) const {
-  co_return co_await in_turn([&step](Part& part) { return completed_with(step(part)); });
+  for (const auto& part : parts_) CO_TRY(co_await part->worker().ask_plain(home(), [&] { return step(*part); }));
+  co_return Result<void>();
 }
 
 Task<void> Parts::visit(std::function<void(Part&)> step) const {
-  (void)co_await try_each([&step](Part& part) {
-    step(part);
-    return Result<void>();
-  });
+  for (const auto& part : parts_) co_await part->worker().ask_plain(home(), [&] { step(*part); });
 }
 
 Task<void> Parts::in_parallel(std::function<Task<void>(Part&)> step) const {
   Scope running(home());
-  for (const auto& part : parts_) running.spawn(&run_infallible_on, this, part.get(), &step);
+  const auto ask = [&](Part* part) { return part->worker().ask(home(), std::cref(step), std::ref(*part)); };
+  for (const auto& part : parts_) running.spawn(ask, part.get());
   co_await running.join();
 }
 

@@ -36,7 +36,7 @@ class Parts final : public Reactors {
   using PartStep = std::function<Task<Result<void>>(Part&)>;
 
   // These on the main thread.
-  static Result<std::unique_ptr<Parts>> create(const Part::Shared& shared, NumaPlacement numa);
+  static Result<std::unique_ptr<Parts>> create(const Part::Shared& shared);
   ~Parts();
   // `make(part)` returns a std::unique_ptr, and runs on the NUMA node of the part.
   template <typename Make>
@@ -70,9 +70,9 @@ class Parts final : public Reactors {
   Task<void> in_parallel(std::function<Task<void>(Part&)> step) const;
 
  private:
-  explicit Parts(NumaPlacement numa) : numa_(std::move(numa)) {}
+  explicit Parts(const NumaPlacement& numa) : numa_(numa) {}
 
-  const NumaPlacement numa_;
+  const NumaPlacement& numa_;
   HeapPages heap_pages_;
   std::optional<srpc::inproc::Hub> hub_;
   std::optional<srpc::ReactorPlacement> placement_;

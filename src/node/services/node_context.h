@@ -18,7 +18,16 @@ namespace cairn::node {
 
 struct NodeContext {
   Id128 id() const { return directory.identity().node_id; }
+  // The next five are for reactor 0.
   Reactor& home() const { return parts.home(); }
+  StorageNode& storage() const { return parts.first().storage(); }
+  Alarms& alarms() const { return storage().alarms(); }
+  const control::ClusterMap& map() const { return storage().groups().map(); }
+  // Runs a function that may block on a helper thread.
+  template <typename Function>
+  auto blocking(Function function) const {
+    return offload(helpers, home(), std::move(function));
+  }
 
   const NodeSettings& settings;
   const Machine& machine;

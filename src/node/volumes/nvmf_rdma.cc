@@ -8,10 +8,9 @@
 
 namespace cairn::node {
 
-std::unique_ptr<NvmfRdma> NvmfRdma::open(const NodeSettings& settings, const Address& at, srpc::rdma::Verbs& verbs,
-                                         std::span<std::byte> memory) {
+std::unique_ptr<NvmfRdma> NvmfRdma::open(const NodeSettings& settings, const Address& at, const Platform& platform) {
   if (settings.nvmf_rdma == "off") return nullptr;
-  const auto found = verbs.devices();
+  const auto found = platform.verbs->devices();
   // A machine without RDMA has nothing to say.
   if (!found || found->empty()) return nullptr;
   if (at.is_loopback()) {
@@ -19,7 +18,9 @@ std::unique_ptr<NvmfRdma> NvmfRdma::open(const NodeSettings& settings, const Add
         at.to_string());
     return nullptr;
   }
-  srpc::rdma::Rails rails = srpc::rdma::open_rails(verbs, {}, {&memory, 1}, {.client = false, .server = true});
+  const std::span<std::byte> memory = platform.arena.memory();
+  srpc::rdma::Rails rails =
+      srpc::rdma::open_rails(*platform.verbs, {}, {&memory, 1}, {.client = false, .server = true});
   for (const std::string& problem : rails.problems) LOG(warn, "nvmf: skipping an RDMA rail: {}", problem);
   if (rails.devices.empty()) return nullptr;
   std::unique_ptr<NvmfRdma> self(new NvmfRdma);

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <memory>
-#include <span>
 #include <vector>
 
 #include "gateway/nvmf/rdma/rdma_group.h"
@@ -15,6 +14,7 @@
 #include "gateway/nvmf/server.h"
 #include "gateway/nvmf/server_group.h"
 #include "node/config/settings.h"
+#include "node/reactors/part_base.h"
 #include "reactor/address.h"
 #include "srpc/rdma/connection_manager.h"
 #include "srpc/rdma/device.h"
@@ -25,8 +25,7 @@ class NvmfRdma {
  public:
   // Null where hosts can't come over RDMA: it is off, there is no device, or `at` is a loopback address, which none
   // has. What doesn't work is logged.
-  static std::unique_ptr<NvmfRdma> open(const NodeSettings& settings, const Address& at, srpc::rdma::Verbs& verbs,
-                                        std::span<std::byte> memory);
+  static std::unique_ptr<NvmfRdma> open(const NodeSettings& settings, const Address& at, const Platform& platform);
 
   srpc::rdma::ConnectionManager& manager() const { return *manager_; }
   const std::vector<std::unique_ptr<srpc::rdma::Device>>& devices() const { return devices_; }

@@ -4,19 +4,18 @@
 
 namespace cairn::node {
 
-ReactorVolumes::ReactorVolumes(Part& part, const Part::Shared& shared, VolumeFront::Shared& fronts,
-                               VolumeControl& control)
-    : reactor_(part.reactor()),
-      control_(control),
+ReactorVolumes::ReactorVolumes(const Context& context)
+    : reactor_(context.part.reactor()),
+      first_(context.first),
+      control_(context.control),
       client_(
-          part.storage().client(),
-          {reactor_, part.registry(), part.pool(), part.storage().connectors(), shared.life, &part.storage().groups()},
-          shared.map, &part.keys(), [&control](Id128 name) { control.retire_name(name); }),
+          context.direct, context.leased, context.direct.map(), context.part.key_ring(),
+          [this](Id128 name) { first_.reactor().post_from_any_thread([this, name] { control_.retire_name(name); }); }),
       voider_(reactor_, client_),
-      host_({reactor_, client_, part.pool(), *this, nullptr, fronts.write_order, shared.directory.identity().node_id,
+      host_({reactor_, client_, context.part.pool(), *this, context.doubts, context.fronts.write_order, context.node,
              &voider_}),
-      front_(fronts, part.index(), reactor_, part.pool(), part.zero_copy(), part.registry(), host_, part.rng()) {
-  fronts.nvmf.set_reactor(part.index(), reactor_);
+      front_(context.fronts, context.part, host_) {
+  context.fronts.nvmf.set_reactor(context.part.index(), reactor_);
 }
 
 Task<void> ReactorVolumes::close() {
@@ -27,11 +26,12 @@ Task<void> ReactorVolumes::close() {
 
 Task<Result<void>> ReactorVolumes::reserve(Id128 volume, block::ReservationCommand command,
                                            client::CallContext context) {
-  return control_.reserve(reactor_, volume, std::move(command), context.deadline);
+  // A token belongs to its thread, so the deadline alone goes with the command.
+  return first_.ask(reactor_, &VolumeControl::reserve, &control_, volume, std::move(command), context.deadline);
 }
 
 Task<Result<void>> ReactorVolumes::join_family(Id128 volume, Id128 relative, client::CallContext context) {
-  return control_.join_family(reactor_, volume, relative, context.deadline);
+  return first_.ask(reactor_, &VolumeControl::join_family, &control_, volume, relative, context.deadline);
 }
 
 }  // namespace cairn::node

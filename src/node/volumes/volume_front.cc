@@ -49,17 +49,15 @@ block::Gateway VolumeAccess::gateway(uint16_t number, const Address& nvmf, const
   return {.number = number, .nvmf = reached(public_nvmf, nvmf), .iscsi = reached(public_iscsi, iscsi)};
 }
 
-VolumeFront::VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, mem::ZeroCopy& zero_copy,
-                         Registry& registry, block::Exports& exports, Rng& secrets)
-    : dh_helper_(*shared.dh_thread, reactor),
-      nvmf_(reactor, nvmf::Server::Context{reactor, pool, registry, exports, &dh_helper_},
-            nvmf_options(shared, zero_copy), shared.nvmf, index),
-      iscsi_peers_(reactor),
-      iscsi_(reactor, iscsi::Server::Context{reactor, pool, registry, exports, secrets},
-             iscsi_options(shared, zero_copy)) {
-  if (shared.nvmf_rdma != nullptr) {
-    nvmf_rdma_.emplace(*shared.nvmf_rdma, reactor, pool, registry, nvmf_.server(), shared.nvmf);
-  }
+VolumeFront::VolumeFront(Shared& shared, PartBase& part, block::Exports& exports)
+    : dh_helper_(*shared.dh_thread, part.reactor()),
+      nvmf_(part.reactor(), nvmf::Server::Context{part.reactor(), part.pool(), part.registry(), exports, &dh_helper_},
+            nvmf_options(shared, part.zero_copy()), shared.nvmf, part.index()),
+      iscsi_peers_(part.reactor()),
+      iscsi_(part.reactor(), iscsi::Server::Context{part.reactor(), part.pool(), part.registry(), exports, part.rng()},
+             iscsi_options(shared, part.zero_copy())) {
+  if (shared.nvmf_rdma != nullptr)
+    nvmf_rdma_.emplace(*shared.nvmf_rdma, part.reactor(), part.pool(), part.registry(), nvmf_.server(), shared.nvmf);
   iscsi_.server().set_peers(&iscsi_peers_);
 }
 

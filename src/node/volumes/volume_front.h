@@ -20,6 +20,7 @@
 #include "node/config/settings.h"
 #include "node/network/front.h"
 #include "node/network/ports.h"
+#include "node/reactors/part_base.h"
 #include "node/volumes/nvmf_rdma.h"
 #include "reactor/network.h"
 #include "reactor/offload.h"
@@ -54,9 +55,8 @@ class VolumeFront {
     std::shared_ptr<block::WriteOrder> write_order = std::make_shared<block::WriteOrder>();
   };
 
-  // Before the reactor runs. All outlive the front; `secrets`: fit for them.
-  VolumeFront(Shared& shared, uint32_t index, Reactor& reactor, mem::Pool& pool, mem::ZeroCopy& zero_copy,
-              Registry& registry, block::Exports& exports, Rng& secrets);
+  // Before the reactor runs. All outlive the front.
+  VolumeFront(Shared& shared, PartBase& part, block::Exports& exports);
 
   // Another reactor's. Before any of them runs.
   void add_peer(Worker& worker, VolumeFront& front) { iscsi_peers_.add(worker, front.iscsi_.server()); }

@@ -1,11 +1,9 @@
 // VolumeKeeper: the node's volumes. Their manager lives on reactor 0, like the admin API that asks for it; each reactor
 // has a VolumeHost, which its gateways use.
 //
-// A single node's manager steers these hosts directly. In a cluster the node is a gateway like any other, and its
-// manager works only while it is elected. The keeper goes from the one to the other when the map says so.
+// The map says which Admission the node uses. That changes once, when a single node forms a cluster.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,14 +11,12 @@
 #include "admin/volume_forwarder.h"
 #include "base/alarms.h"
 #include "block/cluster_gateway.h"
-#include "block/cluster_manager.h"
-#include "block/gateway_service.h"
-#include "block/lease_service.h"
 #include "block/volume_manager.h"
 #include "node/cluster/agent.h"
 #include "node/network/node_ports.h"
 #include "node/services/node_context.h"
 #include "node/services/node_service.h"
+#include "node/volumes/admission.h"
 #include "node/volumes/reactor_volumes.h"
 #include "node/volumes/volume_placer.h"
 #include "reactor/scope.h"
@@ -33,10 +29,9 @@ class VolumeKeeper final : public NodeService,
                            private block::VolumeHosts,
                            private block::LeasedReactors {
  public:
-  using AdminHandler = std::function<Task<std::string>(std::string)>;
+  using AdminHandler = ClusterAdmission::AdminHandler;
 
-  VolumeKeeper(const NodeContext& node, const Part::Shared& shared, ClusterAgent& cluster, const NodePorts& ports,
-               srpc::rdma::Verbs& verbs);
+  VolumeKeeper(const NodeContext& node, const Part::Shared& shared, ClusterAgent& cluster, const NodePorts& ports);
   // For the admin requests that other nodes send to the elected manager. Before start().
   void handle_forwarded_with(AdminHandler handler) { admin_ = std::move(handler); }
 
@@ -50,57 +45,47 @@ class VolumeKeeper final : public NodeService,
   block::VolumeHost& first_host() { return reactors_.first().host(); }
   block::VolumeHost& host_of(Part& part) { return reactors_.of(part).host(); }
   // Whether this node's manager accepts changes.
-  bool is_managing() const { return running_ && (in_cluster_ ? election_.managing() : manager_.known().has_value()); }
+  bool is_managing() const { return running_ && admission_->is_managing(); }
 
-  bool forwards() const override { return in_cluster_; }
+  bool forwards() const override { return admission_->forwards(); }
   Task<Result<std::string>> forward(std::string request, bool read_only) override {
-    return gateway_.ask_manager(std::move(request), read_only);
+    return cluster_.gateway().ask_manager(std::move(request), read_only);
   }
   std::string node_name(Id128 gateway) const override;
   Id128 own_node() const override { return node_.id(); }
 
  private:
-  const control::ClusterMap& map() const { return storage_.groups().map(); }
   Task<Result<void>> on_all(Step step) override;
   Task<Result<void>> on_each(ReactorStep step) override;
-  Task<Result<void>> reserve(Reactor& home, Id128 volume, block::ReservationCommand command, Time deadline) override;
-  Task<Result<void>> join_family(Reactor& home, Id128 volume, Id128 relative, Time deadline) override;
-  void retire_name(Id128 name) override;
+  Task<Result<void>> reserve(Id128 volume, block::ReservationCommand command, Time deadline) override;
+  Task<Result<void>> join_family(Id128 volume, Id128 relative, Time deadline) override {
+    return admission_->join_family(volume, relative, deadline);
+  }
+  void retire_name(Id128 name) override { cluster_.gateway().retire_name(name); }
 
   void connect_reactors();
   void on_map();
   void add_health(cluster::NodeReport& report) const;
   // Only the node that manages the volumes has it.
   std::optional<Alarm> loss_alarm() const;
-  // See block::GatewayService.
-  Task<void> serve_until(Id128 client, Time until);
-  Task<void> expel(Id128 client);
   Task<Result<void>> listen(Service service, Address at);
-  Task<void> hold_fronts();
-  Task<Result<void>> start_alone();
-  // Hosts retry a closed port, but give up on a target that is not found.
-  Task<void> open_with_catalog();
-  Task<void> enter_cluster(block::ClusterGateway::Hosts hosts);
+  Admission::Context admission_context();
+  Admission* admission_by_map();
+  Task<void> enter_cluster();
   Task<void> open_fronts(uint16_t number);
-  Task<Result<void>> reserve_here(Id128 volume, block::ReservationCommand command, Time deadline);
-  Task<Result<void>> join_family_here(Id128 volume, Id128 relative, Time deadline);
 
   const NodeContext& node_;
   const NodePorts& ports_;
   StorageNode& storage_;  // of reactor 0
   AdminHandler admin_;
   bool running_ = false;
-  bool in_cluster_ = false;
-  Result<void> alone_health_;
   VolumeFront::Shared fronts_;
   PerReactor<ReactorVolumes> reactors_;
   VolumePlacer placer_;
   block::VolumeManager manager_;
-  block::GatewayService gateway_service_;
-  srpc::ChannelMetrics channel_metrics_;
-  block::LeaseService leases_;
-  block::ClusterManager election_;
-  block::ClusterGateway gateway_;
+  LocalAdmission local_{admission_context()};
+  ClusterAdmission cluster_;
+  Admission* admission_ = admission_by_map();
   Scope converting_;
 };
 
