@@ -17,111 +17,64 @@ constexpr uint64_t kLittleBytes = uint64_t{8} << 20;
 constexpr size_t kFewBatches = 1;
 constexpr Duration kStorePause = milliseconds(200);
 
-// What runs on the reactors of source and target. Results go where the mover waits for them.
-struct MoveSteps {
-  using Outcome = Task<Result<void>>;
+class MovedGroup final : public replica::CopySource {
+ public:
+  MovedGroup(StorageNode& node, engine::GroupId id) : CopySource(node.groups(), id, node.stopping()) {}
 
-  static replica::CopySource source_of(StorageNode* node, engine::GroupId group) {
-    return {node->groups(), group, node->stopping()};
+  Task<Result<engine::Index>> last_change() { co_return position(); }
+  Task<Result<replica::ChunkList>> list_checked(engine::ChunkId after, engine::Index since, bool accepts_loss) {
+    CO_TRY(replica::ChunkList listed, co_await list(after, since));
+    CO_TRY(co_await check_maps(&listed, since, accepts_loss));
+    co_return listed;
   }
-
-  static Outcome receive(StorageNode* node, control::Move move) {
-    CO_TRY(co_await node->groups().receive(move.group, move.to, node->stopping()));
-    co_return Result<void>{};
-  }
-  static Outcome drop(StorageNode* node, engine::GroupId group) {
-    node->groups().drop_received(group);
-    co_return Result<void>{};
-  }
-  static Outcome position(StorageNode* node, engine::GroupId group, engine::Index* out) {
-    CO_TRY(*out, source_of(node, group).position());
-    co_return Result<void>{};
-  }
-  static Outcome list(StorageNode* node, engine::GroupId group, engine::ChunkId after, engine::Index since,
-                      bool accepts_loss, replica::ChunkList* out) {
-    replica::CopySource source = source_of(node, group);
-    CO_TRY(*out, co_await source.list(after, since));
-    co_return co_await source.check_maps(out, since, accepts_loss);
-  }
-  static Outcome take(StorageNode* node, engine::GroupId group, const replica::ChunkList* list, engine::Index since,
-                      replica::CopyPace* pace, uint64_t* taken, uint64_t* stored) {
-    ReceivedCopy target(*node, group);
-    CO_TRY(*taken, co_await target.take(*list, since, pace));
-    CO_TRY(*stored, target.stored_bytes());
-    co_return Result<void>{};
-  }
-  static Outcome watch(StorageNode* node, engine::GroupId group, size_t most_bytes) {
-    replica::CopySource source = source_of(node, group);
-    co_return co_await source.watch_keys(most_bytes);
-  }
-  static Outcome scan(StorageNode* node, engine::GroupId group, std::string begin, kv::ScanResult* out) {
-    replica::CopySource source = source_of(node, group);
-    CO_TRY(*out, co_await source.scan(std::move(begin)));
-    co_return Result<void>{};
-  }
-  static Outcome put(StorageNode* node, engine::GroupId group, std::vector<kv::Mutation>* mutations) {
-    ReceivedCopy target(*node, group);
-    co_return co_await target.put(std::move(*mutations));
-  }
-  static Outcome clear_keys(StorageNode* node, engine::GroupId group) {
-    ReceivedCopy target(*node, group);
-    co_return co_await target.clear_keys();
-  }
-  static Outcome changed(StorageNode* node, engine::GroupId group,
-                         std::optional<std::vector<std::vector<kv::Mutation>>>* out) {
-    replica::CopySource source = source_of(node, group);
-    CO_TRY(*out, co_await source.changed_keys());
-    co_return Result<void>{};
-  }
-  static Outcome freeze(StorageNode* node, engine::GroupId group) {
-    replica::CopySource source = source_of(node, group);
-    co_return co_await source.freeze();
-  }
-  static Outcome thaw(StorageNode* node, engine::GroupId group) {
-    source_of(node, group).thaw();
-    co_return Result<void>{};
-  }
-  static Outcome set_map(StorageNode* node, control::ClusterMap map) {
-    node->set_map(std::move(map));
-    co_return Result<void>{};
-  }
-  static Outcome measure(StorageNode* node, control::Load* load) {
-    for (const auto& own : node->shards()) {
-      const engine::SpaceUsage usage = own.usage();
-      load->shards.push_back({.place = {.device = own.device, .shard = own.number},
-                              .total_bytes = usage.total_bytes,
-                              .free_bytes = usage.free_bytes - std::min(usage.free_bytes, usage.reserve_bytes),
-                              .healthy = own.shard->health().has_value()});
-    }
-    load->narrow_bytes.resize(load->group_bytes.size());
-    for (uint32_t number = 0; number < load->group_bytes.size(); ++number) {
-      const auto group = node->groups().find(engine::GroupId(number));
-      if (!group) continue;
-      load->group_bytes[number] = (*group)->stored_bytes();
-      load->narrow_bytes[number] = (*group)->meter().usage().narrow_bytes;
-    }
+  Task<Result<void>> stay() {
+    thaw();
     co_return Result<void>{};
   }
 };
+
+Task<Result<void>> run_plain_step(const std::function<void(StorageNode&)>* step, StorageNode* node) {
+  (*step)(*node);
+  co_return Result<void>{};
+}
+
+void add_reactor_load(StorageNode* node, control::Load* load) {
+  for (const auto& own : node->shards()) {
+    const engine::SpaceUsage usage = own.usage();
+    load->shards.push_back({.place = {.device = own.device, .shard = own.number},
+                            .total_bytes = usage.total_bytes,
+                            .free_bytes = usage.free_bytes - std::min(usage.free_bytes, usage.reserve_bytes),
+                            .healthy = own.shard->health().has_value()});
+  }
+  load->narrow_bytes.resize(load->group_bytes.size());
+  for (uint32_t number = 0; number < load->group_bytes.size(); ++number) {
+    const auto group = node->groups().find(engine::GroupId(number));
+    if (!group) continue;
+    load->group_bytes[number] = (*group)->stored_bytes();
+    load->narrow_bytes[number] = (*group)->meter().usage().narrow_bytes;
+  }
+}
 
 }  // namespace
 
 // One move.
 struct GroupMover::Way {
-  control::Move move;
-  uint16_t source = 0;  // poll groups
-  uint16_t target = 0;
+  RemoteEnd<MovedGroup> source;
+  RemoteEnd<ReceivedCopy> target;
+  control::ReplicaEntry to;
   Progress& progress;
   CancelToken cancel;
   replica::CopyPace pace{};
-  engine::Index copied_to{};  // chunks that changed later are still to copy
-  bool frozen = false;
+  engine::Index copied_to{};    // chunks that changed later are still to copy
   bool keys_forgotten = false;  // more changed than the source remembers: what is copied is no base to build on
 };
 
-Task<Result<void>> GroupMover::tell(uint16_t poll_group, control::ClusterMap map) {
-  co_return co_await reactors_.on(
-      poll_group, [&map](StorageNode& node) { return MoveSteps::set_map(&node, control::ClusterMap(map)); });
+Task<void> Reactors::visit_one(uint16_t poll_group, std::function<void(StorageNode&)> step) {
+  (void)co_await on(poll_group, [&step](StorageNode& node) { return run_plain_step(&step, &node); });
+}
+
+Task<void> GroupMover::tell(uint16_t poll_group, const control::ClusterMap& map) {
+  return reactors_.visit_one(poll_group, [&map](StorageNode& node) { node.set_map(map); });
 }
 
 Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap&)> change, CancelToken cancel) {
@@ -151,11 +104,11 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
     for (uint32_t group = 0; group < map_.group_count(); ++group) {
       if (map_.groups[group].replicas == next.groups[group].replicas) continue;
       const uint16_t source = map_.locate(engine::GroupId(group))->poll_group;
-      if (!told[source]) (void)co_await tell(source, next);
+      if (!told[source]) co_await tell(source, next);
       told[source] = true;
     }
     for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) {
-      if (!told[poll_group]) (void)co_await tell(poll_group, next);
+      if (!told[poll_group]) co_await tell(poll_group, next);
     }
     map_ = std::move(next);
   }
@@ -169,7 +122,7 @@ Task<Result<void>> GroupMover::adopt(control::ClusterMap map) {
   if (map.epoch <= map_.epoch) co_return Result<void>{};
   // Durable first: a restart with an older map would erase the replicas that this one has put here.
   CO_TRY(co_await maps_.replace(map));
-  for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) (void)co_await tell(poll_group, map);
+  for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) co_await tell(poll_group, map);
   map_ = std::move(map);
   co_return Result<void>{};
 }
@@ -178,7 +131,11 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
   const auto from = map_.locate(move.group);
   const auto to = map_.locate(move.to);
   if (!from || !to) co_return Error(Errc::invalid_argument, "no such group or shard");
-  Way way{.move = move, .source = from->poll_group, .target = to->poll_group, .progress = *progress, .cancel = cancel};
+  Way way{.source = {reactors_, from->poll_group, move.group},
+          .target = {reactors_, to->poll_group, move.group},
+          .to = move.to,
+          .progress = *progress,
+          .cancel = cancel};
   Result<void> result = co_await copy(&way);
   if (result) {
     LOG(debug, "copied group {} ({} bytes)", move.group.value, progress->copied_bytes);
@@ -196,50 +153,45 @@ Task<Result<void>> GroupMover::move(control::Move move, Progress* progress, Canc
     if (result.code() == Errc::closed) co_return result;
   }
   if (result) co_return result;
-  const engine::GroupId group = move.group;
-  (void)co_await reactors_.on(way.source, [group](StorageNode& node) { return MoveSteps::thaw(&node, group); });
-  (void)co_await reactors_.on(way.target, [group](StorageNode& node) { return MoveSteps::drop(&node, group); });
-  co_return std::move(result).error().with_context(fmt::format("group {} was not moved", group.value));
+  (void)co_await way.source.call(&MovedGroup::stay);
+  (void)co_await way.target.call(&ReceivedCopy::drop);
+  co_return std::move(result).error().with_context(fmt::format("group {} was not moved", move.group.value));
 }
 
 Task<Result<void>> GroupMover::copy(Way* way) {
-  const control::Move move = way->move;
-  CO_TRY(co_await reactors_.on(way->target, [move](StorageNode& node) { return MoveSteps::receive(&node, move); }));
-  CO_TRY(co_await copy_all_chunks(way));
-  CO_TRY(co_await copy_keys(way));
-  co_return co_await finish_frozen(way);
-}
-
-Task<Result<void>> GroupMover::copy_all_chunks(Way* way) {
+  CO_TRY(co_await way->target.call(&ReceivedCopy::receive, way->to));
   uint64_t before = UINT64_MAX;
   for (int round = 0; round < kRounds; ++round) {
-    CO_TRY(const uint64_t bytes, co_await copy_chunks(way, way->copied_to));
+    CO_TRY(const uint64_t bytes, co_await copy_chunks(way));
     if (bytes <= kLittleBytes || bytes >= before) break;
     before = bytes;
   }
-  co_return Result<void>{};
+  CO_TRY(co_await way->source.call(&MovedGroup::watch_keys, options_.watched_key_bytes));
+  CO_TRY(co_await copy_keys(way));
+  for (int round = 0; round < kRounds; ++round) {
+    CO_TRY(const size_t batches, co_await copy_changed_keys(way));
+    if (batches <= kFewBatches) break;
+  }
+  CO_TRY(co_await way->source.call(&MovedGroup::freeze));
+  CO_TRY(co_await copy_chunks(way));
+  CO_TRY(co_await copy_changed_keys(way));
+  if (!way->keys_forgotten) co_return Result<void>{};
+  CO_TRY(co_await way->target.call(&ReceivedCopy::clear_keys));
+  co_return co_await copy_keys(way);
 }
 
-// Those that changed after `since`.
-Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way, engine::Index since) {
-  const engine::GroupId group = way->move.group;
-  engine::Index position;
-  CO_TRY(co_await reactors_.on(way->source,
-                               [&](StorageNode& node) { return MoveSteps::position(&node, group, &position); }));
+// Those that changed since the last call.
+Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way) {
+  CO_TRY(const engine::Index position, co_await way->source.call(&MovedGroup::last_change));
   uint64_t taken = 0;
   replica::ChunkList list;
   do {
     if (way->cancel.cancelled()) co_return Error(way->cancel.reason());
-    const engine::ChunkId after = list.until;
-    const bool accepts_loss = accepts_loss_ && accepts_loss_(map_.locate(group)->device);
-    CO_TRY(co_await reactors_.on(way->source, [&](StorageNode& node) {
-      return MoveSteps::list(&node, group, after, since, accepts_loss, &list);
-    }));
-    uint64_t bytes = 0;
+    const bool accepts_loss = accepts_loss_ && accepts_loss_(map_.locate(way->source.group)->device);
+    CO_TRY(list, co_await way->source.call(&MovedGroup::list_checked, list.until, way->copied_to, accepts_loss));
     uint64_t stored = 0;
-    CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) {
-      return MoveSteps::take(&node, group, &list, since, &way->pace, &bytes, &stored);
-    }));
+    CO_TRY(const uint64_t bytes,
+           co_await way->target.call(&ReceivedCopy::take, &list, way->copied_to, &way->pace, &stored));
     taken += bytes;
     way->progress.copied_bytes = stored;
   } while (list.more);
@@ -248,64 +200,30 @@ Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way, engine::Index since) {
 }
 
 Task<Result<void>> GroupMover::copy_keys(Way* way) {
-  const engine::GroupId group = way->move.group;
-  if (!way->frozen) {
-    CO_TRY(co_await reactors_.on(
-        way->source, [&](StorageNode& node) { return MoveSteps::watch(&node, group, options_.watched_key_bytes); }));
-  }
-  kv::ScanResult page;
-  std::string begin;
-  do {
-    if (way->cancel.cancelled()) co_return Error(way->cancel.reason());
-    CO_TRY(co_await reactors_.on(way->source,
-                                 [&](StorageNode& node) { return MoveSteps::scan(&node, group, begin, &page); }));
-    if (page.items.empty()) break;
+  for (std::string begin; !way->cancel.cancelled();) {
+    CO_TRY(kv::ScanResult page, co_await way->source.call(&MovedGroup::scan, begin));
+    if (page.items.empty()) co_return Result<void>{};
     begin = page.items.back().key + '\0';
-    std::vector<kv::Mutation> mutations;
-    mutations.reserve(page.items.size());
-    for (auto& item : page.items) mutations.push_back({.key = std::move(item.key), .value = std::move(item.value)});
-    CO_TRY(co_await reactors_.on(way->target,
-                                 [&](StorageNode& node) { return MoveSteps::put(&node, group, &mutations); }));
-  } while (page.more);
-  for (int round = 0; round < kRounds && !way->frozen; ++round) {
-    CO_TRY(const auto batches, co_await copy_changed_keys(way));
-    if (!batches || *batches <= kFewBatches) break;
+    CO_TRY(co_await way->target.call(&ReceivedCopy::put_items, std::move(page.items)));
+    if (!page.more) co_return Result<void>{};
   }
-  co_return Result<void>{};
+  co_return Error(way->cancel.reason());
 }
 
-Task<Result<std::optional<size_t>>> GroupMover::copy_changed_keys(Way* way) {
-  const engine::GroupId group = way->move.group;
-  std::optional<std::vector<std::vector<kv::Mutation>>> batches;
-  CO_TRY(co_await reactors_.on(way->source,
-                               [&](StorageNode& node) { return MoveSteps::changed(&node, group, &batches); }));
+Task<Result<size_t>> GroupMover::copy_changed_keys(Way* way) {
+  CO_TRY(auto batches, co_await way->source.call(&MovedGroup::changed_keys));
   if (!batches) {
-    way->keys_forgotten = true;
-    way->progress.keys_twice = true;
-    co_return std::optional<size_t>();
+    way->keys_forgotten = way->progress.keys_twice = true;
+    co_return 0;
   }
-  for (auto& batch : *batches) {
-    CO_TRY(co_await reactors_.on(way->target, [&](StorageNode& node) { return MoveSteps::put(&node, group, &batch); }));
-  }
-  co_return std::optional(batches->size());
-}
-
-Task<Result<void>> GroupMover::finish_frozen(Way* way) {
-  const engine::GroupId group = way->move.group;
-  CO_TRY(co_await reactors_.on(way->source, [group](StorageNode& node) { return MoveSteps::freeze(&node, group); }));
-  way->frozen = true;
-  CO_TRY(co_await copy_chunks(way, way->copied_to));
-  CO_TRY(co_await copy_changed_keys(way));
-  if (!way->keys_forgotten) co_return Result<void>{};
-  CO_TRY(
-      co_await reactors_.on(way->target, [group](StorageNode& node) { return MoveSteps::clear_keys(&node, group); }));
-  co_return co_await copy_keys(way);
+  for (auto& batch : *batches) CO_TRY(co_await way->target.call(&ReceivedCopy::put, std::move(batch)));
+  co_return batches->size();
 }
 
 Task<Result<control::Load>> GroupMover::load() {
   control::Load load{.shards = {}, .group_bytes = std::vector<uint64_t>(map_.groups.size())};
   for (uint16_t poll_group = 0; poll_group < reactors_.count(); ++poll_group) {
-    CO_TRY(co_await reactors_.on(poll_group, [&](StorageNode& node) { return MoveSteps::measure(&node, &load); }));
+    co_await reactors_.visit_one(poll_group, [&](StorageNode& node) { add_reactor_load(&node, &load); });
   }
   co_return load;
 }

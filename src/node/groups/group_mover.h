@@ -35,6 +35,8 @@ class Reactors {
   // Runs `step` on the reactor of the poll group and returns what it says.
   virtual Task<Result<void>> on(uint16_t poll_group, Step step) = 0;
   virtual uint16_t count() const = 0;
+  // The same for a step that neither waits nor fails.
+  Task<void> visit_one(uint16_t poll_group, std::function<void(StorageNode&)> step);
 
  protected:
   ~Reactors() = default;
@@ -84,13 +86,11 @@ class GroupMover {
  private:
   struct Way;
   Task<Result<void>> copy(Way* way);
-  Task<Result<uint64_t>> copy_chunks(Way* way, engine::Index since);
-  Task<Result<void>> copy_all_chunks(Way* way);
+  Task<Result<uint64_t>> copy_chunks(Way* way);
   Task<Result<void>> copy_keys(Way* way);
-  // How many there were; none: too many.
-  Task<Result<std::optional<size_t>>> copy_changed_keys(Way* way);
-  Task<Result<void>> finish_frozen(Way* way);
-  Task<Result<void>> tell(uint16_t poll_group, control::ClusterMap map);
+  // How many batches there were; 0 also if too many keys have changed.
+  Task<Result<size_t>> copy_changed_keys(Way* way);
+  Task<void> tell(uint16_t poll_group, const control::ClusterMap& map);
 
   std::function<bool(engine::GroupId)> has_lost_keys_;
   std::function<bool(Id128)> accepts_loss_;

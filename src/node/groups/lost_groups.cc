@@ -9,32 +9,10 @@
 #include "object/session_numbers.h"
 
 namespace cairn::node {
-namespace {
-
-// On the reactor of the new shard.
-struct GiveUpSteps {
-  static Task<Result<void>> receive(StorageNode* node, control::Move home) {
-    CO_TRY(co_await node->groups().receive(home.group, home.to, node->stopping()));
-    co_return Result<void>{};
-  }
-  static Task<Result<void>> put(StorageNode* node, engine::GroupId group, std::vector<kv::Mutation>* mutations) {
-    ReceivedCopy target(*node, group);
-    co_return co_await target.put(std::move(*mutations));
-  }
-  static Task<Result<void>> drop(StorageNode* node, engine::GroupId group) {
-    node->groups().drop_received(group);
-    co_return Result<void>{};
-  }
-};
-
-}  // namespace
 
 Task<Result<void>> LostGroups::copy_keys(control::Move home, uint32_t old_shard) {
-  const auto put = [&](std::vector<kv::Mutation>* mutations) {
-    return context_.reactors.on(poll_group_of(home), [&, mutations](StorageNode& node) {
-      return GiveUpSteps::put(&node, home.group, mutations);
-    });
-  };
+  const RemoteEnd<ReceivedCopy> copy = copy_at(home);
+  CO_TRY(co_await copy.call(&ReceivedCopy::receive, home.to));
   const auto store = context_.store_of(old_shard);
   CO_TRY(const auto keys,
          co_await kv::KvMachine::open(context_.loop, *store, {.prefix = replica::Group::store_prefix(home.group)}));
@@ -44,28 +22,12 @@ Task<Result<void>> LostGroups::copy_keys(control::Move home, uint32_t old_shard)
     if (page.items.empty()) break;
     more = page.more;
     begin = page.items.back().key + '\0';
-    std::vector<kv::Mutation> mutations;
-    mutations.reserve(page.items.size());
-    for (auto& item : page.items) mutations.push_back({.key = std::move(item.key), .value = std::move(item.value)});
-    CO_TRY(co_await put(&mutations));
+    CO_TRY(co_await copy.call(&ReceivedCopy::put_items, std::move(page.items)));
   }
   if (home.group != control::kSystemGroup) co_return Result<void>{};
   CO_TRY(const auto counter, co_await keys->get(object::session_counter_key()));
   CO_TRY(auto skipped, object::skip_session_numbers(counter, context_.node));
-  co_return co_await put(&skipped);
-}
-
-Task<Result<void>> LostGroups::fill(control::Move home, uint32_t old_shard) {
-  CO_TRY(co_await context_.reactors.on(poll_group_of(home),
-                                       [home](StorageNode& node) { return GiveUpSteps::receive(&node, home); }));
-  Result<void> copied = co_await copy_keys(home, old_shard);
-  if (!copied) co_await drop(home);
-  co_return copied;
-}
-
-Task<void> LostGroups::drop(control::Move home) {
-  (void)co_await context_.reactors.on(poll_group_of(home),
-                                      [home](StorageNode& node) { return GiveUpSteps::drop(&node, home.group); });
+  co_return co_await copy.call(&ReceivedCopy::put, std::move(skipped));
 }
 
 Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control::Move>& homes, CancelToken cancel) {
@@ -75,11 +37,9 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
   size_t filled = 0;
   for (; filled < homes.size() && result; ++filled) {
     const control::Move& home = homes[filled];
-    result = co_await fill(home, first_shard + map.locate(home.group)->shard);
-    if (!result) {
+    result = co_await copy_keys(home, first_shard + map.locate(home.group)->shard);
+    if (!result)
       result = std::move(result).error().with_context(fmt::format("can't recreate group {}", home.group.value));
-      break;
-    }
   }
   if (result) {
     result = co_await context_.mover.change_map(
@@ -108,7 +68,7 @@ Task<Result<void>> LostGroups::begin_anew(Id128 lost, const std::vector<control:
     // Whether the map is durable will be known at the next start.
     if (result || result.code() == Errc::closed) co_return result;
   }
-  for (size_t i = 0; i < filled; ++i) co_await drop(homes[i]);
+  for (size_t i = 0; i < filled; ++i) (void)co_await copy_at(homes[i]).call(&ReceivedCopy::drop);
   co_return result;
 }
 

@@ -14,6 +14,7 @@
 #include "control/cluster_map.h"
 #include "kv/ordered_store.h"
 #include "node/groups/group_mover.h"
+#include "node/groups/received_copy.h"
 
 namespace cairn::node {
 
@@ -35,9 +36,9 @@ class LostGroups {
 
  private:
   Task<Result<void>> copy_keys(control::Move home, uint32_t old_shard);
-  Task<Result<void>> fill(control::Move home, uint32_t old_shard);
-  Task<void> drop(control::Move home);
-  uint16_t poll_group_of(const control::Move& home) const { return context_.mover.map().locate(home.to)->poll_group; }
+  RemoteEnd<ReceivedCopy> copy_at(const control::Move& home) const {
+    return {context_.reactors, context_.mover.map().locate(home.to)->poll_group, home.group};
+  }
 
   const Context context_;
 };

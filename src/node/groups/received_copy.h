@@ -1,6 +1,8 @@
 // ReceivedCopy: a copy of a group that this node is being given (GroupHost::receive), and how it is filled.
 #pragma once
 
+#include <optional>
+#include "node/groups/group_mover.h"
 #include "node/storage_node.h"
 #include "replica/group_copy.h"
 
@@ -10,19 +12,34 @@ class ReceivedCopy final : private replica::ChunkReader {
  public:
   ReceivedCopy(StorageNode& node, engine::GroupId group) : node_(node), group_(group) {}
 
-  Task<Result<uint64_t>> take(const replica::ChunkList& list, engine::Index since, replica::CopyPace* pace) {
+  Task<Result<void>> receive(control::ReplicaEntry place) {
+    CO_TRY(co_await node_.groups().receive(group_, place, node_.stopping()));
+    co_return Result<void>{};
+  }
+  Task<Result<void>> drop() {
+    node_.groups().drop_received(group_);
+    co_return Result<void>{};
+  }
+  // Returns the bytes that it has copied, and sets those that the copy has now.
+  Task<Result<uint64_t>> take(const replica::ChunkList* list, engine::Index since, replica::CopyPace* pace,
+                              uint64_t* stored_bytes) {
     CO_TRY(replica::Group * copy, find());
     replica::CopyTarget target(context(), *copy);
-    co_return co_await target.take(list, since, pace);
-  }
-  Result<uint64_t> stored_bytes() {
-    TRY(const replica::Group* copy, find());
-    return copy->stored_bytes();
+    CO_TRY(const uint64_t taken, co_await target.take(*list, since, pace));
+    CO_TRY(copy, find());
+    *stored_bytes = copy->stored_bytes();
+    co_return taken;
   }
   Task<Result<void>> put(std::vector<kv::Mutation> mutations) {
     CO_TRY(replica::Group * copy, find());
     replica::CopyTarget target(context(), *copy);
     co_return co_await target.put(std::move(mutations));
+  }
+  Task<Result<void>> put_items(std::vector<kv::KeyValue> items) {
+    std::vector<kv::Mutation> mutations;
+    mutations.reserve(items.size());
+    for (auto& item : items) mutations.push_back({.key = std::move(item.key), .value = std::move(item.value)});
+    return put(std::move(mutations));
   }
   Task<Result<void>> clear_keys() {
     CO_TRY(replica::Group * copy, find());
@@ -43,6 +60,27 @@ class ReceivedCopy final : private replica::ChunkReader {
 
   StorageNode& node_;
   engine::GroupId group_;
+};
+
+// One end of a copy, as control work sees it. Each call makes an `End` on the reactor of the poll group.
+template <typename End>
+struct RemoteEnd {
+  template <typename T, typename Class, typename... Parameters, typename... Arguments>
+  Task<Result<T>> call(Task<Result<T>> (Class::*method)(Parameters...), Arguments... arguments) const {
+    const auto step = [&](End& end) { return (end.*method)(std::move(arguments)...); };
+    std::optional<Result<T>> result;
+    CO_TRY(co_await reactors.on(poll_group, [&](StorageNode& node) { return run(&node, &step, &result); }));
+    co_return *std::move(result);
+  }
+  Task<Result<void>> run(StorageNode* node, const auto* step, auto* result) const {
+    End end(*node, group);
+    result->emplace(co_await (*step)(end));
+    co_return Result<void>{};
+  }
+
+  Reactors& reactors;
+  uint16_t poll_group = 0;
+  engine::GroupId group;
 };
 
 }  // namespace cairn::node
