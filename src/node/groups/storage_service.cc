@@ -15,7 +15,7 @@ constexpr Duration kHealthInterval = milliseconds(500);
 }  // namespace
 
 StorageService::StorageService(const NodeContext& node, const DeviceSet& devices, const Address& srpc,
-                               OffloadPool& webhook_threads)
+                               CallerThreads& webhook_threads)
     : node_(node), devices_(devices), srpc_(srpc), background_(node.parts.make_each([&](Part& part) {
         return std::make_unique<Background>(part.reactor(), webhook_threads);
       })) {}

@@ -11,7 +11,8 @@ namespace cairn::node {
 
 class StorageService final : public NodeService {
  public:
-  StorageService(const NodeContext& node, const DeviceSet& devices, const Address& srpc, OffloadPool& webhook_threads);
+  StorageService(const NodeContext& node, const DeviceSet& devices, const Address& srpc,
+                 CallerThreads& webhook_threads);
 
   Task<Result<void>> start() override;
   // Other nodes take over the groups that this one leads.
@@ -22,7 +23,7 @@ class StorageService final : public NodeService {
 
  private:
   struct Background {
-    Background(Reactor& reactor, OffloadPool& webhook_threads) : webhooks(webhook_threads, reactor), scope(reactor) {}
+    Background(Reactor& reactor, CallerThreads& webhook_threads) : webhooks(webhook_threads, reactor), scope(reactor) {}
 
     CurlCaller webhooks;
     Scope scope;

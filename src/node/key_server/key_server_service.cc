@@ -61,15 +61,9 @@ Alarm unreadable_master_keys_alarm(size_t count) {
 KeyServerService::KeyServerService(const NodeContext& node)
     : node_(node), callers_(node.parts.make_each([](Part& part) {
         auto caller = std::make_unique<Caller>(part.reactor());
-        part.storage().objects().directory().master_keys().set_caller(caller.get());
+        part.storage().objects().directory().master_keys().set_caller(&caller->curl);
         return caller;
       })) {}
-
-Task<Result<object::HttpCaller::Response>> KeyServerService::Caller::call(Request request) {
-  CO_TRY(start_offload_pool(thread_, "cairn-kms", 1));
-  if (!curl_) curl_.emplace(*thread_, reactor_);
-  co_return co_await curl_->call(std::move(request));
-}
 
 Task<Result<void>> KeyServerService::start() {
   scope_.spawn(&KeyServerService::watch, this);

@@ -19,15 +19,10 @@ class KeyServerService final : public NodeService {
 
  private:
   // It has a thread of its own from the first call on, so that a webhook that hangs delays no object.
-  class Caller final : public object::HttpCaller {
-   public:
-    explicit Caller(Reactor& reactor) : reactor_(reactor) {}
-    Task<Result<Response>> call(Request request) override;
-
-   private:
-    Reactor& reactor_;
-    std::optional<OffloadPool> thread_;
-    std::optional<CurlCaller> curl_;
+  struct Caller {
+    explicit Caller(Reactor& reactor) : curl(thread, reactor) {}
+    CallerThreads thread{"cairn-kms", 1};
+    CurlCaller curl;
   };
 
   Task<void> watch();

@@ -26,7 +26,7 @@ namespace cairn::node {
 void Process::add_services(ServiceList& services, const NodeContext& node) {
   auto& map = services.add<NodeMap>(node, map_, node_record(), devices_);
   auto& devices = services.add<DeviceSet>(node, map, devices_, std::move(missing_devices_), progress_);
-  auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), *web_->webhook_threads);
+  auto& storage = services.add<StorageService>(node, devices, ports_.srpc.address(), web_->webhook_threads);
   auto& key_gates = services.add<ClientKeyService>(node);
   services.add<KeyServerService>(node);
   auto& keeper = services.add<DeviceKeeper>(node, map, devices);

@@ -7,6 +7,7 @@
 #include "base/printable.h"
 #include "base/time.h"
 #include "base/units.h"
+#include "reactor/offload_start.h"
 #include "system/http_client.h"
 
 namespace cairn::node {
@@ -42,11 +43,20 @@ Result<CurlCaller::Response> perform_call(const CurlCaller::Request& request, Ti
 
 }  // namespace
 
+Result<OffloadPool*> CallerThreads::start() {
+  const std::scoped_lock lock(mutex_);
+  TRY(start_offload_pool(pool_, name_, count_));
+  return &*pool_;
+}
+
 Task<Result<object::HttpCaller::Response>> CurlCaller::call(Request request) {
+  if (pool_ == nullptr) {
+    CO_TRY(pool_, threads_.start());
+  }
   if (in_flight_ >= kMaxCallsInFlight) co_return Error(Errc::busy, "too many calls are in flight");
   const Time deadline = SystemClock().now() + kHttpCallTime;
   ++in_flight_;
-  auto response = co_await offload(threads_, reactor_, [&] { return perform_call(request, deadline); });
+  auto response = co_await offload(*pool_, reactor_, [&] { return perform_call(request, deadline); });
   --in_flight_;
   co_return response;
 }

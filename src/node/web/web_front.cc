@@ -10,7 +10,6 @@ namespace {
 
 constexpr Duration kCertificateInterval = milliseconds(500);
 constexpr Duration kAccessLogInterval = milliseconds(200);
-constexpr size_t kCallerThreads = 4;
 
 s3::Settings s3_settings(const NodeSettings& settings) {
   return {.region = settings.s3_region,
@@ -45,11 +44,6 @@ std::unique_ptr<AccessLogFile> access_log_of(const WebFront::Context& context) {
                                          dropped);
 }
 
-std::unique_ptr<CurlCaller> keystone_caller_of(const WebFront::Context& context) {
-  if (!context.shared.keystone_threads) return nullptr;
-  return std::make_unique<CurlCaller>(*context.shared.keystone_threads, context.reactor);
-}
-
 }  // namespace
 
 Result<void> check_web_settings(const NodeSettings& settings) {
@@ -77,23 +71,22 @@ Result<std::unique_ptr<WebFront::Shared>> WebFront::Shared::create(const NodeSet
   }
   if (shared->tls || !settings.s3_access_log.empty())
     shared->file_thread = std::make_unique<OffloadPool>("cairn-files", 1);
-  shared->webhook_threads = std::make_unique<OffloadPool>("cairn-webhook", kCallerThreads);
-  shared->oidc_threads = std::make_unique<LazyThreads>("cairn-oidc", kCallerThreads);
-  if (!settings.swift_keystone_url.empty())
-    shared->keystone_threads = std::make_unique<OffloadPool>("cairn-keystone", kCallerThreads);
+  // Now, so that they don't inherit the CPUs of a reactor, and work at the task limit.
+  TRY(shared->webhook_threads.start());
+  if (!settings.swift_keystone_url.empty()) TRY(shared->keystone_threads.start());
   return shared;
 }
 
 WebFront::WebFront(const Context& context)
     : context_(context),
       access_log_(access_log_of(context)),
-      keystone_(keystone_caller_of(context)),
-      oidc_caller_(*context.shared.oidc_threads, context.reactor),
+      keystone_(context.shared.keystone_threads, context.reactor),
+      oidc_caller_(context.shared.oidc_threads, context.reactor),
       federation_(context.reactor, context.wall_clock, context.store, oidc_caller_),
       s3_({context.reactor, context.wall_clock, context.store, context.registry, access_log_.get(), &federation_},
           s3_settings(context.settings)),
-      swift_({context.reactor, context.wall_clock, context.store, context.registry, s3_, keystone_.get(),
-              access_log_.get()},
+      swift_({context.reactor, context.wall_clock, context.store, context.registry, s3_,
+              context.settings.swift_keystone_url.empty() ? nullptr : &keystone_, access_log_.get()},
              swift_settings(context.settings)),
       front_(context.reactor,
              http::Server::Context{context.reactor, context.pool, context.registry, context.wall_clock},
@@ -108,7 +101,7 @@ Result<void> WebFront::open(const Address& at) {
   }
   if (access_log_) background_.spawn(&WebFront::write_access_log, this);
   // A login can fail on any reactor.
-  if (keystone_) background_.spawn(&WebFront::watch_keystone, this);
+  if (!context_.settings.swift_keystone_url.empty()) background_.spawn(&WebFront::watch_keystone, this);
   Loop* const loop = &context_.reactor;
   background_.spawn(&oidc::watch_providers, &federation_, loop, &context_.alarms, context_.first, background_.token());
   return front_.open(at);

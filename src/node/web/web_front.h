@@ -13,7 +13,6 @@
 #include "node/network/front.h"
 #include "node/web/access_log_file.h"
 #include "node/web/curl_caller.h"
-#include "node/web/lazy_caller.h"
 #include "node/web/tls_files.h"
 #include "oidc/federation.h"
 #include "reactor/offload.h"
@@ -31,12 +30,12 @@ class WebFront {
 
     std::unique_ptr<TlsFiles> tls{};  // null: no TLS
     std::unique_ptr<OffloadPool> file_thread{};
-    std::unique_ptr<OffloadPool> webhook_threads{};
-    std::unique_ptr<OffloadPool> keystone_threads{};
-    std::unique_ptr<LazyThreads> oidc_threads{};
+    CallerThreads webhook_threads{"cairn-webhook", 4};
+    CallerThreads keystone_threads{"cairn-keystone", 4};
+    CallerThreads oidc_threads{"cairn-oidc", 4};
   };
   struct Context {
-    const Shared& shared;
+    Shared& shared;
     const NodeSettings& settings;
     Reactor& reactor;
     mem::Pool& pool;
@@ -69,8 +68,8 @@ class WebFront {
 
   Context context_;
   std::unique_ptr<AccessLogFile> access_log_;
-  std::unique_ptr<CurlCaller> keystone_;
-  LazyCaller oidc_caller_;
+  CurlCaller keystone_;
+  CurlCaller oidc_caller_;
   oidc::Federation federation_;
   s3::Handler s3_;
   swift::Handler swift_;

@@ -4,7 +4,7 @@
 
 namespace cairn::node {
 
-WebService::WebService(const NodeContext& node, const WebFront::Shared& shared, const Address& address)
+WebService::WebService(const NodeContext& node, WebFront::Shared& shared, const Address& address)
     : node_(node), address_(address), fronts_(node.parts.make_each([&](Part& part) {
         return std::make_unique<WebFront>(WebFront::Context{.shared = shared,
                                                             .settings = node.settings,

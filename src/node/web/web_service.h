@@ -9,7 +9,7 @@ namespace cairn::node {
 
 class WebService final : public NodeService {
  public:
-  WebService(const NodeContext& node, const WebFront::Shared& shared, const Address& address);
+  WebService(const NodeContext& node, WebFront::Shared& shared, const Address& address);
 
   Task<Result<void>> start() override;
   Task<void> drain() override;
