@@ -36,6 +36,10 @@ class Alarms {
   void raise(const std::string& key, Alarm alarm) {
     raised_.try_emplace(key, Raised{.at = clock_.now()}).first->second.alarm = std::move(alarm);
   }
+  // Raises it if the cause is present, and clears it otherwise.
+  void set(const std::string& key, bool is_present, Alarm alarm) {
+    is_present ? raise(key, std::move(alarm)) : clear(key);
+  }
   void clear(const std::string& key) { raised_.erase(key); }
 
   std::vector<Alarm> list() const {
