@@ -211,8 +211,8 @@ Task<Result<admin::NodeStatus>> AdminView::status() {
   }
   std::ranges::sort(status.groups, {}, &admin::GroupStatus::id);
   for (const auto& [service, address] : node_.endpoints) status.gateways.push_back({service, address});
-  status.network_encryption = network_encryption(node_.settings, node_.parts.first().storage().client().map());
-  status.links = node_.parts.first().storage().faults().links();
+  status.network_encryption = network_encryption(node_.settings, node_.storage().client().map());
+  status.links = node_.storage().faults().links();
   co_return status;
 }
 
@@ -250,7 +250,7 @@ uint64_t AdminView::uptime_seconds() const {
 
 Result<void> AdminView::ready() const {
   if (!node_.serving.load()) return Error(Errc::unavailable, "starting or stopping");
-  return node_.parts.first().storage().faults().serves();
+  return node_.storage().faults().serves();
 }
 
 Task<Result<void>> AdminView::checkpoint() {
@@ -261,7 +261,7 @@ Task<Result<admin::ScrubReport>> AdminView::scrub(bool start) { co_return co_awa
 
 Task<void> AdminView::follow_requested_scrubs() {
   const std::string path = node_.directory.path() + "/owed_scrubs";
-  std::set<Id128> stored = co_await offload(node_.helpers, node_.home(), [&] { return load_owed_scrubs(path); });
+  std::set<Id128> stored = co_await node_.blocking([&] { return load_owed_scrubs(path); });
   if (!stored.empty() && scrub_.number == 0)
     scrub_ = {.number = 1, .is_pending = true, .wanted_passes = {}, .owed_devices = stored, .is_restored = true};
   for (bool is_running = true; is_running;) {
@@ -269,7 +269,7 @@ Task<void> AdminView::follow_requested_scrubs() {
     if (is_running && scrub_.is_pending && node_.serving.load()) (void)co_await advance_scrub(false, false);
     const std::set<Id128> owed = scrub_.owed_devices;
     if (owed == stored) continue;
-    if (co_await offload(node_.helpers, node_.home(), [&] { return store_owed_scrubs(path, owed); })) stored = owed;
+    if (co_await node_.blocking([&] { return store_owed_scrubs(path, owed); })) stored = owed;
   }
 }
 
@@ -323,7 +323,7 @@ Task<admin::ScrubReport> AdminView::advance_scrub(bool start, bool is_shown) {
 
 Task<Result<object::OrphanReport>> AdminView::check_orphans(bool deletes, CancelToken cancel) {
   const object::CallContext context{.deadline = node_.home().now() + kOrphanTime, .cancel = cancel};
-  object::Janitor& janitor = node_.parts.first().storage().janitor();
+  object::Janitor& janitor = node_.storage().janitor();
   if (!deletes) co_return co_await janitor.check_orphans(context);
   CO_TRY(cluster::check_no_hidden_writes(co_await cluster_.operations().survey()));
   CO_TRY(object::OrphanReport report, co_await janitor.delete_orphans(context));
@@ -333,13 +333,12 @@ Task<Result<object::OrphanReport>> AdminView::check_orphans(bool deletes, Cancel
 }
 
 Task<Result<object::LostReport>> AdminView::find_lost(CancelToken cancel) {
-  co_return co_await node_.parts.first().storage().janitor().find_lost(
+  co_return co_await node_.storage().janitor().find_lost(
       {.deadline = node_.home().now() + kOrphanTime, .cancel = cancel});
 }
 
 Task<std::set<engine::ChunkId>> AdminView::corrupt_chunks() {
-  std::set<engine::ChunkId> found =
-      co_await node_.parts.first().storage().fragment_client().all_corrupt_chunks(cancel_);
+  std::set<engine::ChunkId> found = co_await node_.storage().fragment_client().all_corrupt_chunks(cancel_);
   std::erase_if(found, [](const engine::ChunkId& chunk) { return !control::VersionedChunk::is(chunk); });
   co_return found;
 }

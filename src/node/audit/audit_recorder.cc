@@ -15,7 +15,7 @@ AuditRecorder::AuditRecorder(const NodeContext& node)
 
 Task<Result<void>> AuditRecorder::start() {
   file_thread_.emplace("cairn-audit", 1);
-  copier_.emplace(node_.home(), node_.parts.first().storage().client(), node_.id());
+  copier_.emplace(node_.home(), node_.storage().client(), node_.id());
   scope_.emplace(node_.home());
   scope_->spawn(&AuditRecorder::keep_storing, this);
   co_return Result<void>();

@@ -27,7 +27,7 @@ class BackgroundExecutor final : public backup::Executor {
   Task<void> run(std::function<void()> work) override {
     if (!start_offload_pool(pool_, "backup", std::clamp<size_t>(node_.machine.cores / 2, 2, 8))) {
       // The process is at its task limit.
-      co_await offload(node_.helpers, node_.home(), std::move(work));
+      co_await node_.blocking(std::move(work));
       co_return;
     }
     co_await offload(*pool_, node_.home(), [&] {

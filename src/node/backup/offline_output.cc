@@ -38,27 +38,17 @@ Result<void> OfflineOutput::open(const std::string& path) {
   return {};
 }
 
-Result<void> OfflineOutput::write_blocking(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = file_ ? ::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(size_))
-                                  : ::write(STDOUT_FILENO, bytes.data(), bytes.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) return file_error(errno, "write", path_);
-    bytes.remove_prefix(static_cast<size_t>(written));
-    size_ += static_cast<uint64_t>(written);
-  }
-  return {};
-}
-
 Task<Result<void>> OfflineOutput::write(std::string bytes) {
   Result<void> written;
-  co_await executor_.run([&] { written = write_blocking(bytes); });
+  co_await executor_.run([&] { written = write_all(file_ ? file_.get() : STDOUT_FILENO, bytes, path_); });
+  size_ += bytes.size();
   co_return written;
 }
 
 Task<Result<void>> OfflineOutput::write_zeroes(uint64_t bytes) {
   const uint64_t end = size_ + bytes;
   // The standard output gets no holes, since it may be a disk with old data.
+  if (file_ && ::lseek(file_.get(), static_cast<off_t>(end), SEEK_SET) < 0) co_return file_error(errno, "write", path_);
   if (file_) size_ = end;
   while (size_ < end) CO_TRY(co_await write(std::string(std::min(end - size_, kMiB), '\0')));
   co_return Result<void>();

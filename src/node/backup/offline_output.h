@@ -28,8 +28,6 @@ class OfflineOutput final : public backup::Output {
   uint64_t size() const { return size_; }
 
  private:
-  Result<void> write_blocking(std::string_view bytes);
-
   backup::Executor& executor_;
   std::string path_;
   std::string partial_path_;  // empty: there is nothing to delete

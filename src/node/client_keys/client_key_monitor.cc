@@ -28,10 +28,9 @@ Task<void> ClientKeyMonitor::watch() {
       alarms_.clear();
       continue;
     }
-    client_keys::KeyStore store(node_.home(), node_.parts.first().storage().files().client(),
-                                {.cancel = scope_.token()});
+    client_keys::KeyStore store(node_.home(), node_.storage().files().client(), {.cancel = scope_.token()});
     const auto keys = co_await store.list();
-    admin::TokenStore token_store(node_.parts.first().storage().files().client(), node_.home().now() + seconds(2));
+    admin::TokenStore token_store(node_.storage().files().client(), node_.home().now() + seconds(2));
     const auto tokens = co_await token_store.list();
     if (!keys || !tokens) continue;
     alarms_ = client_keys::key_alarms(*keys, node_.wall_clock.unix_ns(), store.last_loss());

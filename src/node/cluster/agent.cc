@@ -83,7 +83,7 @@ ClusterAgent::ClusterAgent(const NodeContext& node, Enrolment& enrolment, NodeMa
       map_(map),
       storage_(storage),
       remover_(remover),
-      clock_({reactor(), node.parts.first().storage(), enrolment_.thread(), node.wall_clock, node.directory.path()}),
+      clock_({reactor(), node.storage(), enrolment_.thread(), node.wall_clock, node.directory.path()}),
       member_({.reactor = reactor(),
                .control_thread = enrolment_.thread(),
                .founder = *this,
@@ -98,10 +98,10 @@ ClusterAgent::ClusterAgent(const NodeContext& node, Enrolment& enrolment, NodeMa
                          .rebuild_after = node.settings.cluster_rebuild_after,
                          .clock = &node.wall_clock},
                .witnessed = *this,
-               .alarms = node.parts.first().storage().alarms(),
+               .alarms = node.alarms(),
                .stop_node = &stop_process,
-               .read_bucket_indexes = [this] { return read_bucket_indexes(&node_.parts.first().storage()); }}) {
-  member_.register_with(node.parts.first().storage().server());
+               .read_bucket_indexes = [this] { return read_bucket_indexes(&node_.storage()); }}) {
+  member_.register_with(node.storage().server());
   // Any reactor may lead the system group, and then sweeps for removed nodes.
   for (const auto& part : node.parts.all()) {
     part->storage().janitor().set_sweep_gate(
@@ -116,8 +116,7 @@ Task<void> ClusterAgent::on_other_reactors(Reactors::Step step) {
 }
 
 Task<Result<void>> ClusterAgent::start() {
-  node_.parts.first().storage().faults().start(
-      [this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
+  node_.storage().faults().start([this](Reactors::Step step) { return on_other_reactors(std::move(step)); });
   map_.connect({.change = [this](cluster::MapChange change) { return member_.change(std::move(change)); },
                 .survey = [this] { return member_.survey(); },
                 .write_off = [this](Id128 device, bool lost) { return write_off_device(&member_, device, lost); }});
@@ -155,7 +154,7 @@ Task<Result<admin::DeviceRemoved>> ClusterAgent::remove_device(Id128 device, boo
 const control::ClusterMap& ClusterAgent::map() const { return map_.current(); }
 
 std::string ClusterAgent::map_update_for(uint64_t epoch) {
-  return node_.parts.first().storage().groups().map_source().update_for(epoch);
+  return node_.storage().groups().map_source().update_for(epoch);
 }
 
 Task<Result<void>> ClusterAgent::adopt(control::ClusterMap next) {
@@ -203,7 +202,7 @@ Task<cluster::NodeReport> ClusterAgent::report() {
   // Before the alarms are read, so that a report can't miss both a witness and the rollback that it reveals.
   report.unheard.assign(member_.unheard_witnesses().begin(), member_.unheard_witnesses().end());
   const Reactors::Step step = [&report](StorageNode& node) { return add_to_report(&node, &report); };
-  StorageNode& first = node_.parts.first().storage();
+  StorageNode& first = node_.storage();
   (void)co_await step(first);
   co_await on_other_reactors(step);
   first.faults().add_to(report);
@@ -232,7 +231,7 @@ void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
 }
 
 Task<void> ClusterAgent::visit_hosts(std::function<void(replica::GroupHost&)> visit) {
-  visit(node_.parts.first().storage().groups());
+  visit(node_.storage().groups());
   co_await on_other_reactors([&visit](StorageNode& node) { return visit_host(&node, &visit); });
 }
 

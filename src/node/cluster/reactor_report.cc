@@ -92,28 +92,22 @@ Task<Result<void>> add_to_report(StorageNode* node, cluster::NodeReport* report)
   });
   for (const replica::KeptCopy& copy : node->groups().kept_copies())
     report->dropped.push_back(cluster::report_of(copy));
-  for (Alarm& alarm : node->alarms().list()) {
-    // Every reactor with a parity position raises this one.
-    if (alarm.code == health_code::kSetsUnchecked && std::ranges::count(report->alarms, alarm.code, &Alarm::code) > 0)
-      continue;
-    report->alarms.push_back(std::move(alarm));
-  }
+  // For those that several reactors raise.
+  const auto add_once = [report](std::optional<Alarm> alarm) {
+    if (alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0)
+      report->alarms.push_back(*std::move(alarm));
+  };
+  for (const Alarm& alarm : node->alarms().list())
+    alarm.code == health_code::kSetsUnchecked ? add_once(alarm) : report->alarms.push_back(alarm);
   if (std::optional<Alarm> lost = loss_alarm_of(*node, leads_system_group)) report->alarms.push_back(*std::move(lost));
   for (const Alarm& lost : node->janitor().losses().other_alarms()) report->alarms.push_back(lost);
-  if (auto alarm = node->index_quota() != nullptr ? index_alarm(*node->index_quota()) : std::nullopt;
-      alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0) {
-    report->alarms.push_back(*std::move(alarm));
-  }
-  if (auto alarm = buffer_alarm(node->pool());
-      alarm && std::ranges::count(report->alarms, alarm->code, &Alarm::code) == 0) {
-    report->alarms.push_back(*std::move(alarm));
-  }
-  if (has_met_lost_data(node->client(), node->groups()) &&
-      std::ranges::count(report->alarms, health_code::kDataLost, &Alarm::code) == 0) {
-    report->alarms.push_back({.code = health_code::kDataLost,
-                              .what = "requests fail because their data was lost",
-                              .danger = "they fail until that data is replaced or deleted",
-                              .cure = "replace or delete what this lists: cairn check lost"});
+  if (node->index_quota() != nullptr) add_once(index_alarm(*node->index_quota()));
+  add_once(buffer_alarm(node->pool()));
+  if (has_met_lost_data(node->client(), node->groups())) {
+    add_once(Alarm{.code = health_code::kDataLost,
+                   .what = "requests fail because their data was lost",
+                   .danger = "they fail until that data is replaced or deleted",
+                   .cure = "replace or delete what this lists: cairn check lost"});
   }
   for (std::string& client : node->old_clients().addresses()) report->old_clients.push_back(std::move(client));
   if (const replica::CopyStatus copies = node->groups().copies(); copies.groups > 0 && copies.began != Time{}) {

@@ -108,24 +108,18 @@ Task<void> DeviceKeeper::update_encryption() {
   bool has_encrypted_disk = false;
   for (const auto& own : devices_.open()) {
     const dev_t number = own->disk.backing_device();
-    if (!own->encrypted)
-      own->encrypted = co_await offload(node_.helpers, node_.home(), [number] { return is_on_dm_crypt(number); });
+    if (!own->encrypted) own->encrypted = co_await node_.blocking([number] { return is_on_dm_crypt(number); });
     has_encrypted_disk = has_encrypted_disk || (*own->encrypted && own->disk.is_block_device());
   }
   std::string plain;
   if (has_encrypted_disk) {
-    plain = co_await offload(node_.helpers, node_.home(),
-                             [this] { return find_unencrypted_host_storage(node_.directory.absolute_path()); });
+    plain = co_await node_.blocking([this] { return find_unencrypted_host_storage(node_.directory.absolute_path()); });
   }
-  Alarms& alarms = node_.parts.first().storage().alarms();
-  if (plain.empty()) {
-    alarms.clear("encryption");
-    co_return;
-  }
-  alarms.raise("encryption", {.code = health_code::kEncryptionIncomplete,
-                              .what = fmt::format("it has encrypted devices, but {} is not on dm-crypt", plain),
-                              .danger = "that disk may expose the cluster's secrets",
-                              .cure = "move it to an encrypted device, then run cairn cluster rotate-keys"});
+  node_.alarms().set("encryption", !plain.empty(),
+                     {.code = health_code::kEncryptionIncomplete,
+                      .what = fmt::format("it has encrypted devices, but {} is not on dm-crypt", plain),
+                      .danger = "that disk may expose the cluster's secrets",
+                      .cure = "move it to an encrypted device, then run cairn cluster rotate-keys"});
 }
 
 Task<void> DeviceKeeper::watch_missing() {

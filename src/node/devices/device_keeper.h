@@ -54,7 +54,7 @@ class DeviceKeeper final : public NodeService {
   WipeDetector wipes_{node_, map_, devices_};
   DeviceRebuilder rebuilder_{node_, map_, devices_, search_};
   CorruptionWatch corruption_{node_, map_, devices_, rebuilder_};
-  DeviceSalvager salvager_{node_.parts.first().storage(), node_.helpers};
+  DeviceSalvager salvager_{node_.storage(), node_.helpers};
   DeviceGrowth growth_{node_, map_, devices_};
   DeviceMoves moves_{node_, map_, devices_, search_};
   SharedDiskWatch shared_disks_{node_, devices_};

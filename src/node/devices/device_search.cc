@@ -3,9 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
-#include <thread>
 
+#include "base/blocking_backoff.h"
 #include "node/devices/concurrently.h"
 #include "node/devices/device_file.h"
 #include "node/devices/outdated_copies.h"
@@ -47,12 +46,7 @@ Task<DeviceSearch::Outcome> DeviceSearch::run() {
 std::vector<std::string> DeviceSearch::skip_hung(std::vector<std::string> paths) {
   std::erase_if(
       paths, [this](const std::string& path) { return std::ranges::count(candidates_, path, &Candidate::path) > 0; });
-  setup_.progress->begin("probing devices", paths, StartProgress::Announce::if_slow);
-  StepResults results(paths.size());
-  run_on_threads(paths.size(), [&](size_t i) {
-    results[i] = setup_.hung_disks.probe(paths[i]);
-    setup_.progress->finish(paths[i]);
-  });
+  const StepResults results = DiskMonitors{*setup_.progress, setup_.hung_disks}.probe(paths);
   for (size_t i = 0; i < paths.size(); ++i) {
     hung_.erase(paths[i]);
     if (!results[i]) hung_.emplace(paths[i], results[i].error());
@@ -67,7 +61,8 @@ std::vector<std::string> DeviceSearch::wait_for_any_hung() {
   for (const auto& [path, why] : hung_) paths.push_back(path);
   setup_.progress->begin("probing devices", paths);
   const auto hangs = [this](const std::string& path) { return !setup_.hung_disks.check(path); };
-  while (std::ranges::all_of(paths, hangs)) std::this_thread::sleep_for(std::chrono::seconds(1));
+  for (BlockingBackoff backoff({seconds(1)}, BlockingBackoff::kForever); std::ranges::all_of(paths, hangs);)
+    backoff.wait();
   std::erase_if(paths, hangs);
   for (const std::string& path : paths) hung_.erase(path);
   return paths;

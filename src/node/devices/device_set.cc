@@ -257,8 +257,8 @@ Task<Result<void>> DeviceSet::take_back(std::unique_ptr<OwnDevice> own) {
     co_await add_placeholders(gone);
     co_return opened;
   }
-  const Result<void> noted = co_await offload(
-      node_.helpers, node_.home(), [&] { return node_.directory.remember_device({id, device->disk.path()}); });
+  const Result<void> noted =
+      co_await node_.blocking([&] { return node_.directory.remember_device({id, device->disk.path()}); });
   if (!noted) LOG(warn, "device {}: {}", device->disk.path(), noted.error().message());
   co_await store_journal_positions(node_, map_.current());  // a rebuild resets them
   LOG(info, "device {} ({}) is back", device->disk.path(), id.to_string());
@@ -296,7 +296,7 @@ Task<Result<void>> DeviceSet::bring_online(Id128 device) {
 Task<void> DeviceSet::close_store(OwnDevice* device) {
   co_await map_.records().remove(device);
   std::unique_ptr<DeviceStore> store = std::move(device->store);
-  co_await offload(node_.helpers, node_.home(), [&store] { store.reset(); });
+  co_await node_.blocking([&store] { store.reset(); });
 }
 
 Task<Result<void>> DeviceSet::erase(const OwnDevice* device) const {
@@ -309,7 +309,7 @@ Task<Result<void>> DeviceSet::erase(const OwnDevice* device) const {
 Task<Result<void>> DeviceSet::wait_until_released(std::string path) const {
   CO_TRY(node_.hung_disks.check(path));
   if (!exists(path)) co_return Result<void>{};
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [&] { return find_or_create_device(path, node_.settings); }));
+  CO_TRY(co_await node_.blocking([&] { return find_or_create_device(path, node_.settings); }));
   co_return Result<void>{};
 }
 

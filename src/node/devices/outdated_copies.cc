@@ -12,7 +12,6 @@
 #include "engine/journal_reach.h"
 #include "engine/uring_device.h"
 #include "node/directory/files.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -51,7 +50,7 @@ Task<void> store_journal_positions(const NodeContext& node, const control::Clust
       --sum->second.unread_shards;
     }
   });
-  const Result<void> stored = co_await offload(node.helpers, node.home(), [&]() -> Result<void> {
+  const Result<void> stored = co_await node.blocking([&]() -> Result<void> {
     const cluster::JournalMarks before = load_journal_marks(node.directory);
     cluster::JournalMarks marks{.node = node.id(), .own = before.own};
     std::erase_if(marks.own, [&sums](const auto& item) { return !sums.contains(item.first); });

@@ -33,6 +33,8 @@ Errc kind_of(int errno_value) {
   }
 }
 
+}  // namespace
+
 Result<void> write_all(int fd, std::string_view content, const std::string& path) {
   while (!content.empty()) {
     const ssize_t n = ::write(fd, content.data(), content.size());
@@ -42,8 +44,6 @@ Result<void> write_all(int fd, std::string_view content, const std::string& path
   }
   return {};
 }
-
-}  // namespace
 
 Error file_error(int errno_value, std::string_view doing, std::string_view path) {
   return Error(kind_of(errno_value), errno_value == EIO ? Reason::media_error : Reason::none,

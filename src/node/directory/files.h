@@ -14,6 +14,8 @@ namespace cairn::node {
 Error file_error(int errno_value, std::string_view doing, std::string_view path);
 
 bool exists(const std::string& path);
+// `path` is for the error.
+Result<void> write_all(int fd, std::string_view content, const std::string& path);
 // At most 1 MiB: too_large beyond it.
 Result<std::string> read_small_file(const std::string& path);
 // Writes a temporary file beside it, syncs it, renames it over `path` and syncs the directory.

@@ -42,11 +42,7 @@ Task<void> RepairWatch::run() {
   if (page.code() == Errc::corrupt) retry_at_ = host_.loop().now() + kRepairKeysRetry;
   if (!page) co_return;
   read_at_ = version;
-  if (page->items.empty()) {
-    alarms_.clear(kStoredRepairsCause);
-  } else {
-    alarms_.raise(kStoredRepairsCause, replica::UnconfirmedRepair::alarm());
-  }
+  alarms_.set(kStoredRepairsCause, !page->items.empty(), replica::UnconfirmedRepair::alarm());
 }
 
 Task<Result<void>> RepairWatch::publish() {

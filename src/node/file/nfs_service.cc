@@ -2,7 +2,6 @@
 
 #include "gateway/smb/unix_groups.h"
 #include "node/network/listen_error.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -47,16 +46,15 @@ Task<Result<void>> NfsService::start() {
   // In the order of the reactors, on which the steering of connections relies.
   const Result<void> opened = co_await node_.parts.try_each([&](Part& part) { return fronts_.of(part).open(at); });
   if (!opened) co_return listen_error(opened.error(), Service::nfs, at);
-  floating_.emplace(node_.home(), node_.parts.first().storage(), node_.wall_clock, node_.id(), at).start();
-  CO_TRY(co_await offload(node_.helpers, node_.home(),
-                          [this] { return port_.announce(node_.settings, node_.parts.count()); }));
+  floating_.emplace(node_.home(), node_.storage(), node_.wall_clock, node_.id(), at).start();
+  CO_TRY(co_await node_.blocking([this] { return port_.announce(node_.settings, node_.parts.count()); }));
   fronts_.first().server().start_node_services(at, port_.needs_port_mapper());
   node_.endpoints["nfs"] = at.to_string();
   co_return Result<void>();
 }
 
 Task<void> NfsService::drain() {
-  co_await offload(node_.helpers, node_.home(), [this] { port_.withdraw(); });
+  co_await node_.blocking([this] { port_.withdraw(); });
   // Clients return their delegations through the floating addresses.
   co_await node_.parts.in_parallel([this](Part& part) { return fronts_.of(part).server().recall_delegations(); });
   // SMB clients must see their connections close, and find their locks released at the address's next node.

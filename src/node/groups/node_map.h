@@ -34,7 +34,6 @@ class NodeMap final : public NodeService {
 
   NodeMap(const NodeContext& node, control::ClusterMap map, NodeRecord record, const OwnDevices& devices);
 
-  Task<Result<void>> start() override { co_return Result<void>(); }
   // Waits for the records that are being written to devices.
   Task<void> stop() override { return records_.close(); }
   // Ends the changes in flight, and all else that waits with stopping().

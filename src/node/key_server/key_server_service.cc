@@ -19,13 +19,9 @@ namespace {
 constexpr Duration kKeyServerInterval = seconds(30);
 constexpr Duration kKeyServerStartInterval = milliseconds(250);
 constexpr Duration kKeyServerRepairPoll = milliseconds(500);
-constexpr const char* kKeyServerTokenExpiring = health_code::kKeyServerTokenExpiring;
-constexpr const char* kMasterKeysUnreadable = health_code::kMasterKeysUnreadable;
-constexpr const char* kKeyServerFailing = health_code::kKeyServerFailing;
-constexpr const char* kKeyServerUnfinished = health_code::kKeyServerUnfinished;
 
 Alarm failing_key_server_alarm(const Error& error) {
-  return {.code = kKeyServerFailing,
+  return {.code = health_code::kKeyServerFailing,
           .what = error.message(),
           .danger = "within five minutes, objects with SSE-S3 or SSE-KMS can't be read or written",
           .cure =
@@ -34,23 +30,24 @@ Alarm failing_key_server_alarm(const Error& error) {
 }
 
 Alarm expiring_transit_token_alarm(const std::string& why) {
-  return {.code = kKeyServerTokenExpiring,
+  return {.code = health_code::kKeyServerTokenExpiring,
           .what = why,
           .danger = "once it has ended, objects with SSE-S3 or SSE-KMS can't be read or written",
           .cure = "give an AppRole or a periodic orphan token with cairn kms server set"};
 }
 
 Alarm unfinished_key_server_alarm(const object::KeyServerStatus& status) {
-  return {.code = kKeyServerUnfinished,
+  return {.code = health_code::kKeyServerUnfinished,
           .what = fmt::format("a change of the key server is unfinished; {} of {} master keys are stored unencrypted",
                               status.plain_keys(), status.keys.size()),
           .danger = "a stolen disk may expose those keys, and the others may still need the old key server",
-          .cure = status.server->removing ? "run cairn kms server remove again, or undo it: cairn kms server rewrap"
-                                          : "cairn kms server rewrap"};
+          .cure = status.server && status.server->removing
+                      ? "run cairn kms server remove again, or undo it: cairn kms server rewrap"
+                      : "cairn kms server rewrap"};
 }
 
 Alarm unreadable_master_keys_alarm(size_t count) {
-  return {.code = kMasterKeysUnreadable,
+  return {.code = health_code::kMasterKeysUnreadable,
           .what = fmt::format("{} master keys have versions that the key server could not decrypt", count),
           .danger = "objects that were written with those versions fail with 503",
           .cure = "restore the old transit key, and run cairn kms server set for the server that has it"};
@@ -78,7 +75,7 @@ Task<void> KeyServerService::watch() {
       Alarm alarm = failing_key_server_alarm(updated.error());
       alarm.what = "the records of the master keys can't be read: " + alarm.what;
       alarm.cure = "repair the other problems that health reports, or upgrade this node";
-      node_.parts.first().storage().alarms().raise(kKeyServerFailing, std::move(alarm));
+      node_.alarms().raise(health_code::kKeyServerFailing, std::move(alarm));
     }
   } while (co_await wait_for_next_probe());
 }
@@ -87,7 +84,7 @@ Task<void> KeyServerService::watch() {
 Task<bool> KeyServerService::wait_for_next_probe() {
   const Duration interval = has_probed_ ? kKeyServerInterval : kKeyServerStartInterval;
   const Duration step = faulty_revision_ ? kKeyServerRepairPoll : interval;
-  object::KeyServerControl server(node_.parts.first().storage().objects().directory().master_keys(), scope_.token());
+  object::KeyServerControl server(node_.storage().objects().directory().master_keys(), scope_.token());
   Backoff backoff(node_.home(), {step}, node_.home().now() + interval, scope_.token());
   while (co_await backoff.wait() && faulty_revision_) {
     const Result<uint64_t> revision = co_await server.revision();
@@ -97,37 +94,24 @@ Task<bool> KeyServerService::wait_for_next_probe() {
 }
 
 Task<Result<void>> KeyServerService::update_alarms() {
-  StorageNode& storage = node_.parts.first().storage();
+  StorageNode& storage = node_.storage();
   object::KeyServerControl server(storage.objects().directory().master_keys(), scope_.token());
   CO_TRY(const object::KeyServerStatus status, co_await server.status());
-  if (const size_t count = status.unreadable_keys(); count > 0) {
-    storage.alarms().raise(kMasterKeysUnreadable, unreadable_master_keys_alarm(count));
-  } else {
-    storage.alarms().clear(kMasterKeysUnreadable);
-  }
-  if (status.is_unfinished()) {
-    storage.alarms().raise(kKeyServerUnfinished, unfinished_key_server_alarm(status));
-  } else {
-    storage.alarms().clear(kKeyServerUnfinished);
-  }
+  Alarms& alarms = storage.alarms();
+  alarms.set(health_code::kMasterKeysUnreadable, status.unreadable_keys() > 0,
+             unreadable_master_keys_alarm(status.unreadable_keys()));
+  alarms.set(health_code::kKeyServerUnfinished, status.is_unfinished(), unfinished_key_server_alarm(status));
   // No key is cached after a start, so requests already fail while the probe of a silent server waits.
   if (!std::exchange(has_probed_, true) && status.server) {
     const Error silent(Errc::unavailable, "the key server has not responded since this node started");
-    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(silent));
+    alarms.raise(health_code::kKeyServerFailing, failing_key_server_alarm(silent));
   }
   std::string token_warning;
   if (status.server) token_warning = co_await server.renew_token();
   const Result<void> probed = co_await server.probe(status);
-  if (probed) {
-    storage.alarms().clear(kKeyServerFailing);
-  } else {
-    storage.alarms().raise(kKeyServerFailing, failing_key_server_alarm(probed.error()));
-  }
-  if (probed && !token_warning.empty()) {
-    storage.alarms().raise(kKeyServerTokenExpiring, expiring_transit_token_alarm(token_warning));
-  } else {
-    storage.alarms().clear(kKeyServerTokenExpiring);
-  }
+  alarms.set(health_code::kKeyServerFailing, !probed, probed ? Alarm() : failing_key_server_alarm(probed.error()));
+  alarms.set(health_code::kKeyServerTokenExpiring, probed && !token_warning.empty(),
+             expiring_transit_token_alarm(token_warning));
   faulty_revision_.reset();
   if (!probed || !token_warning.empty() || status.is_unfinished() || status.unreadable_keys() > 0)
     faulty_revision_ = status.server ? status.server->revision : uint64_t{0};

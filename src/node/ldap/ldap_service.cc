@@ -27,12 +27,11 @@ LdapService::LdapService(const NodeContext& node, ClusterAgent& cluster, VolumeK
     : home_(node.home()),
       secrets_(node.parts.first().rng()),
       volumes_(volumes),
-      service_(ldap::Service::Context{home_, node.wall_clock, secrets_,
-                                      node.parts.first().storage().objects().directory(),
+      service_(ldap::Service::Context{home_, node.wall_clock, secrets_, node.storage().objects().directory(),
                                       [&volumes] { return volumes.is_managing(); },
-                                      std::bind_front(&read_groups_of_shares, &node.parts.first().storage().files())}),
+                                      std::bind_front(&read_groups_of_shares, &node.storage().files())}),
       attempts_(home_, admin::LoginLimiter::kBurst / 2),
-      password_(&node.parts.first().storage().files(), &service_, node.wall_clock),
+      password_(&node.storage().files(), &service_, node.wall_clock),
       alarms_(home_),
       background_(home_) {
   cluster.add_health_source([this](cluster::NodeReport& report) {

@@ -31,27 +31,22 @@ int64_t open_files() {
 
 }  // namespace
 
-ProcessMetrics::ProcessMetrics(const std::string& labels)
-    : uptime_(registry_.gauge("node_uptime_seconds", "Time since the process started")),
-      ready_(registry_.gauge("node_ready", "1 while the node is ready to serve requests")),
-      resident_(registry_.gauge("node_resident_memory_bytes", "Resident memory of the process")),
-      open_files_(registry_.gauge("node_open_files", "Open file descriptors of the process")),
-      store_memory_(
-          registry_.gauge("node_store_memory_bytes", "Memory used by the metadata store's caches and memtables")),
-      store_disk_(registry_.gauge("node_store_disk_bytes", "Disk space used by the metadata store")),
-      store_available_(
-          registry_.gauge("node_store_available_bytes", "Free space on the file system of the data directory")) {
+ProcessMetrics::ProcessMetrics(const std::string& labels) {
   registry_.gauge("node_info", "Always 1; the labels describe this node", labels).set(1);
 }
 
 const Registry& ProcessMetrics::update(const Values& values) {
-  uptime_.set(static_cast<int64_t>(values.uptime_seconds));
-  ready_.set(values.ready ? 1 : 0);
-  resident_.set(resident_bytes());
-  open_files_.set(open_files());
-  store_memory_.set(static_cast<int64_t>(values.store_memory_bytes));
-  store_disk_.set(static_cast<int64_t>(values.store_disk_bytes));
-  store_available_.set(static_cast<int64_t>(values.store_available_bytes));
+  const auto set = [this](const char* name, const char* help, uint64_t value) {
+    registry_.gauge(name, help).set(static_cast<int64_t>(value));
+  };
+  set("node_uptime_seconds", "Time since the process started", values.uptime_seconds);
+  set("node_ready", "1 while the node is ready to serve requests", values.ready ? 1 : 0);
+  set("node_resident_memory_bytes", "Resident memory of the process", resident_bytes());
+  set("node_open_files", "Open file descriptors of the process", open_files());
+  set("node_store_memory_bytes", "Memory used by the metadata store's caches and memtables", values.store_memory_bytes);
+  set("node_store_disk_bytes", "Disk space used by the metadata store", values.store_disk_bytes);
+  set("node_store_available_bytes", "Free space on the file system of the data directory",
+      values.store_available_bytes);
   return registry_;
 }
 

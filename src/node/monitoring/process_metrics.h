@@ -25,13 +25,6 @@ class ProcessMetrics {
 
  private:
   Registry registry_;
-  Gauge& uptime_;
-  Gauge& ready_;
-  Gauge& resident_;
-  Gauge& open_files_;
-  Gauge& store_memory_;
-  Gauge& store_disk_;
-  Gauge& store_available_;
 };
 
 }  // namespace cairn::node

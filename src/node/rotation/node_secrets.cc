@@ -56,7 +56,7 @@ void NodeSecrets::publish() {
   if (completed_ && completed_->phase >= cluster::RotationPhase::switched) own.swap(other);
   token_sink_(std::move(own), std::move(other));
   agent_.set_rotating_keys(completed_.has_value());
-  Alarms& alarms = node_.parts.first().storage().alarms();
+  Alarms& alarms = node_.alarms();
   if (!completed_ && !pending_.unfinished) return alarms.clear(kRotationAlarm);
   alarms.raise(kRotationAlarm, {.code = kRotationAlarm,
                                 .what = "a rotation of the keys has not finished",
@@ -71,8 +71,7 @@ Task<Result<cluster::Rotation>> NodeSecrets::generate() {
   const uint64_t generation =
       co_await offload(enrolment_.thread(), node_.home(), [this] { return enrolment_.key_generation(); });
   // Also on a single node, which may form a cluster before the rotation ends.
-  CO_TRY(cluster::Certificate authority,
-         co_await offload(node_.helpers, node_.home(), [] { return cluster::make_authority(); }));
+  CO_TRY(cluster::Certificate authority, co_await node_.blocking([] { return cluster::make_authority(); }));
   co_return cluster::Rotation{.generation = generation + 1,
                               .cluster_key = srpc::SharedKey::random(node_.rng),
                               .admin_token = admin::random_token(node_.rng),
@@ -95,7 +94,7 @@ Task<Result<cluster::RotationMessage>> NodeSecrets::serve(cluster::RotationMessa
 
 // A new device may leave again before the rotation continues, and the map would then show no trace of it.
 Task<Result<void>> NodeSecrets::note_device(Id128 device) {
-  if (node_.parts.first().storage().groups().map().find_device(device) != nullptr) co_return Result<void>();
+  if (node_.map().find_device(device) != nullptr) co_return Result<void>();
   CO_TRY(co_await serving_.take(1, stopping_));
   const Turn turn(serving_);
   if (!completed_ || pending_.repeat) co_return Result<void>();
@@ -133,7 +132,7 @@ Task<Result<void>> NodeSecrets::take_step(cluster::Rotation step) {
 Task<Result<void>> NodeSecrets::save(std::optional<cluster::Rotation> completed, cluster::PendingWork pending) {
   const cluster::RotationMessage record{.rotation = completed, .pending = pending, .sequence = ++sequence_};
   const auto store = [&] { return write_file_durably(node_.directory.rotation_path(), record.encode(), 0600); };
-  CO_TRY(co_await offload(node_.helpers, node_.home(), store));
+  CO_TRY(co_await node_.blocking(store));
   CO_TRY(co_await records_.rewrite());
   completed_ = std::move(completed);
   pending_ = pending;

@@ -18,7 +18,6 @@ class RotationCoordinator final : public NodeService, public admin::KeyRotator {
  public:
   RotationCoordinator(const NodeContext& node, NodeSecrets& secrets);
 
-  Task<Result<void>> start() override { co_return Result<void>(); }
   Task<void> drain() override;
 
   std::string first_access_key() const override { return node_.directory.credentials().access_key; }

@@ -17,7 +17,7 @@ class NodeService {
   virtual ~NodeService() = default;
 
   // All four run on reactor 0, and may take any time.
-  virtual Task<Result<void>> start() = 0;
+  virtual Task<Result<void>> start() { co_return Result<void>(); }
 
   // The phases of a stop. Each ends on all services before the next begins. They also run on a service whose start has
   // failed or was not reached.

@@ -18,6 +18,7 @@
 #include "node/rotation/rotation_file.h"
 #include "node/store/device_store.h"
 #include "node/store/directory_repair.h"
+#include "node/store/header_check.h"
 #include "upgrade/migration.h"
 
 namespace cairn::node {
@@ -36,19 +37,13 @@ Result<std::optional<RecordOnDevice>> look_for_record(const std::string& path) {
   if (disk.code() == Errc::busy || disk.code() == Errc::permission_denied) return std::move(disk).error();
   if (!disk || disk->size_bytes() < engine::kDeviceHeaderBytes) return Found();
   kv::PosixDevice raw(disk->fd());
-  const kv::PageBuffer page(engine::kPageBytes);
-  for (const uint64_t offset : engine::kDeviceHeaderCopies) {
-    const auto block = std::as_bytes(page.span()).first<engine::kPageBytes>();
-    if (!raw.read(offset, page.span()) || engine::classify(block) != engine::HeaderKind::valid) continue;
-    const auto header = engine::load<engine::DeviceHeader>(block);
-    if (header.version < engine::DeviceHeader::kStoreVersion || header.state != engine::DeviceHeader::ready)
-      return Found();
-    auto record = DeviceStore::read_record(*disk, header.device);
-    if (!record) return std::move(record).error().with_context(fmt::format("device {}", path));
-    if (!*record) return Found();
-    return std::optional(RecordOnDevice{header.device, **std::move(record)});
-  }
-  return Found();
+  const auto header = read_header(raw).value_or(std::nullopt);
+  if (!header || header->version < engine::DeviceHeader::kStoreVersion || header->state != engine::DeviceHeader::ready)
+    return Found();
+  auto record = DeviceStore::read_record(*disk, header->device);
+  if (!record) return std::move(record).error().with_context(fmt::format("device {}", path));
+  if (!*record) return Found();
+  return std::optional(RecordOnDevice{header->device, **std::move(record)});
 }
 
 // Waits for the probe, because a thread that reads a hung disk itself can't be killed.
@@ -148,18 +143,6 @@ Result<std::vector<KnownDevice>> look_at_last_paths(DiskMonitors monitors, std::
   }
 }
 
-// The disks behind a hung controller then take one timeout in all.
-void probe_together(DiskMonitors monitors, const std::vector<KnownDevice>& devices) {
-  std::vector<std::string> paths;
-  paths.reserve(devices.size());
-  for (const KnownDevice& device : devices) paths.push_back(device.path);
-  monitors.progress.begin("probing devices", paths, StartProgress::Announce::if_slow);
-  run_on_threads(paths.size(), [&](size_t i) {
-    (void)monitors.hung_disks.probe(paths[i]);
-    monitors.progress.finish(paths[i]);
-  });
-}
-
 // Whatever keeps it from reading the devices, the start that follows reports.
 Result<void> repair_data_directory(DiskMonitors monitors, const std::string& directory,
                                    std::vector<std::string> paths) {
@@ -169,7 +152,9 @@ Result<void> repair_data_directory(DiskMonitors monitors, const std::string& dir
   if (!found || !*found || !identity().contains((*found)->record.node.to_string())) {
     // The configured devices may have been replaced by others.
     const std::vector<KnownDevice> devices = devices_in(identity()).value_or(std::vector<KnownDevice>());
-    probe_together(monitors, devices);
+    std::vector<std::string> known_paths(devices.size());
+    std::ranges::transform(devices, known_paths.begin(), &KnownDevice::path);
+    monitors.probe(known_paths);
     for (const KnownDevice& known : devices) {
       if (std::ranges::find(paths, known.path) != paths.end()) continue;
       auto there = find_node(monitors, {known.path}, {}, true);
@@ -188,6 +173,16 @@ Result<void> repair_data_directory(DiskMonitors monitors, const std::string& dir
 }
 
 }  // namespace
+
+StepResults DiskMonitors::probe(const std::vector<std::string>& paths) const {
+  progress.begin("probing devices", paths, StartProgress::Announce::if_slow);
+  StepResults results(paths.size());
+  run_on_threads(paths.size(), [&](size_t i) {
+    results[i] = hung_disks.probe(paths[i]);
+    progress.finish(paths[i]);
+  });
+  return results;
+}
 
 Result<std::optional<FoundNode>> find_node(DiskMonitors monitors, std::vector<std::string> paths, Id128 node,
                                            bool allow_missing) {

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "node/config/command_line.h"
+#include "node/devices/concurrently.h"
 #include "node/devices/hung_disks.h"
 #include "node/directory/data_directory.h"
 #include "node/process/start_progress.h"
@@ -23,6 +24,9 @@ struct FoundNode {
 };
 
 struct DiskMonitors {
+  // All at once, so that the disks behind a hung controller take one timeout in all.
+  StepResults probe(const std::vector<std::string>& paths) const;
+
   StartProgress& progress;
   HungDisks& hung_disks;
 };

@@ -42,18 +42,24 @@ Result<void> zero_unused_pages(kv::RawDevice& device) {
 
 }  // namespace
 
-Result<Id128> read_device_id(kv::RawDevice& device) {
-  if (has_foreign_format(device)) return Id128{};
+Result<std::optional<engine::DeviceHeader>> read_header(kv::RawDevice& device) {
   const kv::PageBuffer page(engine::kPageBytes);
   const auto block = std::as_bytes(page.span()).first<engine::kPageBytes>();
   bool is_readable = false;
   for (const uint64_t offset : engine::kDeviceHeaderCopies) {
     if (!device.read(offset, page.span())) continue;
     is_readable = true;
-    if (engine::classify(block) == engine::HeaderKind::valid) return engine::load<engine::DeviceHeader>(block).device;
+    if (engine::classify(block) == engine::HeaderKind::valid)
+      return std::optional(engine::load<engine::DeviceHeader>(block));
   }
   if (!is_readable) return Error(Errc::io_error, "the device header can't be read");
-  return Id128{};
+  return std::optional<engine::DeviceHeader>();
+}
+
+Result<Id128> read_device_id(kv::RawDevice& device) {
+  if (has_foreign_format(device)) return Id128{};
+  TRY(const auto header, read_header(device));
+  return header ? header->device : Id128{};
 }
 
 Result<Id128> read_device_id(const std::string& path) {

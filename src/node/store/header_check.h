@@ -7,6 +7,7 @@
 
 #include "base/id.h"
 #include "engine/device.h"
+#include "engine/device_header.h"
 #include "kv/device_files.h"
 #include "kv/raw_device.h"
 
@@ -20,6 +21,8 @@ struct HeaderCheck {
   kv::FileDamage left{};
 };
 
+// The first valid copy; none: there is none. Fails if neither can be read. Blocks.
+Result<std::optional<engine::DeviceHeader>> read_header(kv::RawDevice& device);
 // Zero: it has no valid header, or another program has formatted it. Fails if neither copy can be read. Blocks.
 Result<Id128> read_device_id(kv::RawDevice& device);
 // The same without claiming the device, so it may be mounted or in use.

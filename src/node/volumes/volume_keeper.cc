@@ -15,7 +15,7 @@ VolumeKeeper::VolumeKeeper(const NodeContext& node, const Part::Shared& shared, 
                            const NodePorts& ports)
     : node_(node),
       ports_(ports),
-      storage_(node.parts.first().storage()),
+      storage_(node.storage()),
       fronts_{.settings = node.settings,
               .access = ports.volume_access,
               .nvmf = nvmf::ServerGroup(node.parts.count()),

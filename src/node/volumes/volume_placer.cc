@@ -46,7 +46,7 @@ void VolumePlacer::start(const block::VolumeManager& manager) {
 
 Task<void> VolumePlacer::refresh_outlook(Duration max_age) {
   const Time asked = node_.home().now();
-  const uint64_t epoch = node_.parts.first().storage().groups().map().epoch;
+  const uint64_t epoch = node_.map().epoch;
   (void)co_await surveying_.take();
   const Turn turn(surveying_);
   if (outlook_ != nullptr && outlook_->epoch() >= epoch && surveyed_ + max_age > asked) co_return;
@@ -63,7 +63,7 @@ uint64_t VolumePlacer::widths_epoch(const block::VolumeManager& manager) const {
   if (manager.catalog().windows().empty()) return 0;
   // Groups never merge, so nobody must wait for a width that would need too many.
   if (widening_result_ != Errc::no_space && !manager.missing_widths().empty()) return UINT64_MAX;
-  return node_.parts.first().storage().groups().map().epoch;
+  return node_.map().epoch;
 }
 
 // It also looks unasked: a new manager inherits widths, and a restored map may have lost some.

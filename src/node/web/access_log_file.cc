@@ -1,12 +1,12 @@
 #include "node/web/access_log_file.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/units.h"
 #include "node/directory/files.h"
@@ -19,20 +19,9 @@ constexpr size_t kMaxUnwrittenLogBytes = 32 * kMiB;
 }  // namespace
 
 Result<void> append_to_access_log(const std::string& path, std::string_view lines) {
-  const int file = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-  if (file < 0) return file_error(errno, "open", path);
-  int failure = 0;
-  while (!lines.empty() && failure == 0) {
-    const ssize_t written = ::write(file, lines.data(), lines.size());
-    if (written >= 0) {
-      lines.remove_prefix(static_cast<size_t>(written));
-    } else if (errno != EINTR) {
-      failure = errno;
-    }
-  }
-  ::close(file);
-  if (failure != 0) return file_error(failure, "write", path);
-  return {};
+  const Fd file(::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640));
+  if (!file) return file_error(errno, "open", path);
+  return write_all(file.get(), lines, path);
 }
 
 AccessLogFile::AccessLogFile(std::string path, OffloadPool& thread, Reactor& reactor, Counter& dropped)

@@ -36,7 +36,7 @@ Task<void> FirstAccessKey::ensure_later() {
 }
 
 Task<Result<bool>> FirstAccessKey::ensure() {
-  StorageNode& storage = node_.parts.first().storage();
+  StorageNode& storage = node_.storage();
   const control::ClusterMap& map = storage.groups().map();
   const Credentials& credentials = node_.directory.credentials();
   // A cluster has got its key from its founder, and must start without a quorum: this node may be the missing one.

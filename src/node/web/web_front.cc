@@ -122,11 +122,8 @@ Task<void> WebFront::follow_certificate() {
   while (co_await context_.reactor.sleep(kCertificateInterval, background_.token())) {
     if (context_.first) {
       co_await offload(*context_.shared.file_thread, context_.reactor, [this] { context_.shared.tls->reload(); });
-      if (auto alarm = context_.shared.tls->expiry_alarm(context_.wall_clock)) {
-        context_.alarms.raise("certificate", *std::move(alarm));
-      } else {
-        context_.alarms.clear("certificate");
-      }
+      const std::optional<Alarm> alarm = context_.shared.tls->expiry_alarm(context_.wall_clock);
+      context_.alarms.set("certificate", alarm.has_value(), alarm.value_or(Alarm()));
     }
     use_certificate();
   }
@@ -136,14 +133,12 @@ Task<void> WebFront::watch_keystone() {
   while (co_await context_.reactor.sleep(seconds(1), background_.token())) {
     const std::optional<Time> failed_at = swift_.keystone().failed_at();
     // This reactor may get no further request that would show a recovery.
-    if (!failed_at || context_.reactor.now() - *failed_at > seconds(60)) {
-      context_.alarms.clear("keystone");
-      continue;
-    }
-    context_.alarms.raise("keystone", {.code = health_code::kKeystoneUnavailable,
-                                       .what = "Keystone does not validate tokens",
-                                       .danger = "Swift requests with its tokens fail",
-                                       .cure = "repair Keystone or swift.keystone_url; the node's log has the cause"});
+    const bool has_failed = failed_at && context_.reactor.now() - *failed_at <= seconds(60);
+    context_.alarms.set("keystone", has_failed,
+                        {.code = health_code::kKeystoneUnavailable,
+                         .what = "Keystone does not validate tokens",
+                         .danger = "Swift requests with its tokens fail",
+                         .cure = "repair Keystone or swift.keystone_url; the node's log has the cause"});
   }
 }
 

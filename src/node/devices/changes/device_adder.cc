@@ -26,7 +26,6 @@
 #include "node/store/directory_keys.h"
 #include "node/store/header_check.h"
 #include "node/store/headerless_device.h"
-#include "reactor/offload.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -52,16 +51,10 @@ Error lost_header_error(const std::string& path, Id128 device, bool is_blank) {
 // Identifies a device of `cluster` that is too small for its shards. The result has no geometry. Blocks.
 std::optional<engine::DeviceInfo> identify_truncated(const engine::DiskFile& disk, Id128 cluster) {
   kv::PosixDevice raw(disk.fd());
-  const kv::PageBuffer page(engine::kPageBytes);
-  const auto block = std::as_bytes(page.span()).first<engine::kPageBytes>();
-  for (const uint64_t offset : engine::kDeviceHeaderCopies) {
-    if (!raw.read(offset, page.span()) || engine::classify(block) != engine::HeaderKind::valid) continue;
-    const auto header = engine::load<engine::DeviceHeader>(block);
-    const bool is_truncated = engine::geometry_of(header, disk.size_bytes()).code() == Errc::invalid_argument;
-    if (!is_truncated || header.cluster != cluster) return std::nullopt;
-    return engine::DeviceInfo{.device = header.device, .cluster = cluster, .geometry = {}};
-  }
-  return std::nullopt;
+  const auto header = read_header(raw).value_or(std::nullopt);
+  if (!header || header->cluster != cluster) return std::nullopt;
+  if (engine::geometry_of(*header, disk.size_bytes()).code() != Errc::invalid_argument) return std::nullopt;
+  return engine::DeviceInfo{.device = header->device, .cluster = cluster, .geometry = {}};
 }
 
 }  // namespace
@@ -73,8 +66,8 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
   CO_TRY(co_await node_.hung_disks.probe_async(&node_.home(), path, map_.stopping()));
   CO_TRY(co_await devices_.lock());
   const Turn turn(devices_.changing());
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [] { return check_threads_for_device(); }));
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [&] { return check_device_encryption(node_.settings, path); }));
+  CO_TRY(co_await node_.blocking([] { return check_threads_for_device(); }));
+  CO_TRY(co_await node_.blocking([&] { return check_device_encryption(node_.settings, path); }));
   for (const auto& own : devices_.open()) {
     if (!is_path_of(own->disk, path)) continue;
     if (format)
@@ -109,7 +102,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add(std::string path, bool format)
 
 // A disk that is plugged in again gets a new device number, while the node still has the dead one open.
 Task<Result<void>> DeviceAdder::close_if_replugged(std::string path) {
-  const Result<Id128> id = co_await offload(node_.helpers, node_.home(), [&] { return read_device_id(path); });
+  const Result<Id128> id = co_await node_.blocking([&] { return read_device_id(path); });
   OwnDevice* own = id ? devices_.find(*id).value_or(nullptr) : nullptr;
   if (own == nullptr) co_return Result<void>{};
   if ((co_await devices_.condition_of(*id)).hangs) {
@@ -117,7 +110,7 @@ Task<Result<void>> DeviceAdder::close_if_replugged(std::string path) {
                                                       "hung disk so that they fail, then add it again",
                                                       path, id->to_string().substr(0, 8), own->disk.path()));
   }
-  const bool is_readable = co_await offload(node_.helpers, node_.home(), [own] {
+  const bool is_readable = co_await node_.blocking([own] {
     kv::PosixDevice raw(own->disk.fd());
     return read_device_id(raw).has_value();
   });
@@ -143,7 +136,7 @@ Task<Result<std::string>> DeviceAdder::check_separate_disk(std::string path, std
 }
 
 Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool format) {
-  const auto hardware = co_await offload(node_.helpers, node_.home(), [&] { return SysfsDisk::at(path); });
+  const auto hardware = co_await node_.blocking([&] { return SysfsDisk::at(path); });
   std::string sharing;
   if (hardware) {
     CO_TRY(hardware->check_usable(path));
@@ -154,8 +147,7 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool for
   CO_TRY(co_await clear_directory_keys(node_, own->first_shard, own->info.geometry.shard_count));
   const Id128 id = own->info.device;
   const uint32_t shards = own->info.geometry.shard_count;
-  CO_TRY(co_await offload(node_.helpers, node_.home(),
-                          [&] { return node_.directory.remember_device({id, own->disk.path()}); }));
+  CO_TRY(co_await node_.blocking([&] { return node_.directory.remember_device({id, own->disk.path()}); }));
   OwnDevice* device = own.get();
   // Its shards are there before any map sends somebody to them.
   Result<void> joined = co_await devices_.attach(std::move(own));
@@ -184,12 +176,11 @@ Task<Result<admin::DeviceAdded>> DeviceAdder::add_new(std::string path, bool for
 
 // Opened, and formatted when nobody needs what is on it.
 Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, bool format) {
-  CO_TRY(auto disk,
-         co_await offload(node_.helpers, node_.home(), [&] { return find_or_create_device(path, node_.settings); }));
+  CO_TRY(auto disk, co_await node_.blocking([&] { return find_or_create_device(path, node_.settings); }));
   auto own = std::make_unique<OwnDevice>(std::move(disk), engine::DeviceInfo{});
   const DeviceSetup with = devices_.setup();
   auto recognised = co_await recognise_device(with, own->disk);
-  const auto shard = co_await offload(node_.helpers, node_.home(), [&own] {
+  const auto shard = co_await node_.blocking([&own] {
     kv::PosixDevice raw(own->disk.fd());
     return shard_behind_lost_header(raw);
   });
@@ -201,13 +192,11 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
   }
   const Id128 cluster = node_.directory.identity().cluster_id;
   if (format && recognised.code() == Errc::invalid_argument) {
-    const auto truncated =
-        co_await offload(node_.helpers, node_.home(), [&] { return identify_truncated(own->disk, cluster); });
+    const auto truncated = co_await node_.blocking([&] { return identify_truncated(own->disk, cluster); });
     if (truncated && map_.current().find_device(truncated->device) == nullptr) recognised = truncated;
   }
   if (shard && map_.current().find_device(shard->device) == nullptr) {
-    const auto former =
-        co_await offload(node_.helpers, node_.home(), [&] { return identify_by_store(own->disk, cluster); });
+    const auto former = co_await node_.blocking([&] { return identify_by_store(own->disk, cluster); });
     if (former) recognised = former;
   }
   CO_TRY(const auto found, std::move(recognised));
@@ -223,8 +212,7 @@ Task<Result<std::unique_ptr<OwnDevice>>> DeviceAdder::prepare(std::string path, 
                     "what coded pools lack: cairn device salvage {0}. To erase it: cairn device add {0} --format",
                     path, found->device.to_string().substr(0, 8)));
   }
-  if (shard && !format &&
-      co_await offload(node_.helpers, node_.home(), [&] { return has_unidentified_data(own->disk); })) {
+  if (shard && !format && co_await node_.blocking([&] { return has_unidentified_data(own->disk); })) {
     co_return Error(Errc::condition_failed,
                     fmt::format("{0} was Cairn's device {1} and may still hold its data, but has neither a header nor "
                                 "readable metadata. To erase it: cairn device add {0} --format",
@@ -244,7 +232,7 @@ Task<void> DeviceAdder::undo_add(Id128 device) {
   const std::unique_ptr<OwnDevice> closed = co_await devices_.detach(device);
   ASSERT(closed != nullptr);
   if (map_.current().find_device(device) == nullptr) (void)co_await devices_.erase(closed.get());
-  (void)co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.forget_device(device); });
+  (void)co_await node_.blocking([&] { return node_.directory.forget_device(device); });
 }
 
 }  // namespace cairn::node

@@ -56,8 +56,7 @@ void finish_erasures(const std::string& directory, const OwnDevices& current) {
 }
 
 Task<void> DeviceEraser::start() {
-  const auto markers = co_await offload(node_.helpers, node_.home(),
-                                        [this] { return read_erase_markers(node_.directory.absolute_path()); });
+  const auto markers = co_await node_.blocking([this] { return read_erase_markers(node_.directory.absolute_path()); });
   for (const auto& [id, path] : markers) {
     // The stored map may be older than the cluster's.
     if (map_.current().find_device(id) != nullptr) {
@@ -92,7 +91,7 @@ Task<Result<void>> DeviceEraser::mark(Id128 device, std::string path) {
     std::error_code ignored;
     return write_file_durably(marker_of(device), std::filesystem::absolute(path, ignored).string(), 0600);
   };
-  CO_TRY(co_await offload(node_.helpers, node_.home(), write_marker));
+  CO_TRY(co_await node_.blocking(write_marker));
   watched_.erase(device);
   co_return Result<void>();
 }
@@ -136,8 +135,8 @@ Task<admin::DeviceErasure> DeviceEraser::erase(std::unique_ptr<OwnDevice> device
 Task<void> DeviceEraser::forget(Id128 device) {
   watched_.erase(device);
   const std::string marker = marker_of(device);
-  co_await offload(node_.helpers, node_.home(), [&marker] { remove_file(marker); });
-  alarms().clear(marker);
+  co_await node_.blocking([&marker] { remove_file(marker); });
+  node_.alarms().clear(marker);
 }
 
 Task<Id128> DeviceEraser::interrupt(std::string path) {
@@ -175,7 +174,7 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
   const std::string marker = marker_of(job->id);
   while (!job->has_ended) {
     const uint64_t left = job->progress.left_bytes.load();
-    alarms().raise(
+    node_.alarms().raise(
         marker, {.code = health_code::kDeviceErasing,
                  .what = fmt::format("the removed device {} is being zeroed, {} to go", job->path, format_size(left)),
                  .danger = kUnerasedDanger,
@@ -183,7 +182,7 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
     Deadline next(node_.home(), node_.home().now() + kEraseReportInterval);
     (void)co_await job->ended.wait(next.token());
   }
-  alarms().clear(marker);
+  node_.alarms().clear(marker);
   if (job->is_erased) {
     co_await forget(job->id);
   } else {
@@ -192,16 +191,17 @@ Task<void> DeviceEraser::report_progress(std::shared_ptr<Job> job) {
 }
 
 Task<void> DeviceEraser::report_unerased(std::string path, std::string marker) {
-  alarms().raise(marker, {.code = health_code::kDeviceNotErased,
-                          .what = fmt::format("the removed device that was at {} is not completely zeroed", path),
-                          .danger = kUnerasedDanger,
-                          .cure = fmt::format(
-                              "delete {} on that node to end this report. First, unless the disk is in use again, {}",
-                              marker, kUnerasedDeviceCure)});
+  node_.alarms().raise(
+      marker,
+      {.code = health_code::kDeviceNotErased,
+       .what = fmt::format("the removed device that was at {} is not completely zeroed", path),
+       .danger = kUnerasedDanger,
+       .cure = fmt::format("delete {} on that node to end this report. First, unless the disk is in use again, {}",
+                           marker, kUnerasedDeviceCure)});
   while (co_await node_.home().sleep(kEraseReportInterval, scope_.token())) {
-    if (!co_await offload(node_.helpers, node_.home(), [&marker] { return exists(marker); })) break;
+    if (!co_await node_.blocking([&marker] { return exists(marker); })) break;
   }
-  alarms().clear(marker);
+  node_.alarms().clear(marker);
 }
 
 }  // namespace cairn::node

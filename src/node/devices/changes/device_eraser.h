@@ -58,7 +58,6 @@ class DeviceEraser {
   Task<void> report_once_removed(Id128 device, std::string path);
   Task<void> report_unerased(std::string path, std::string marker);
   std::string marker_of(Id128 device) const;
-  Alarms& alarms() const { return node_.parts.first().storage().alarms(); }
 
   const NodeContext& node_;
   const NodeMap& map_;

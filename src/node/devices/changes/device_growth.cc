@@ -13,7 +13,6 @@
 #include "node/groups/complete_keys.h"
 #include "node/machine/task_limit.h"
 #include "node/store/directory_keys.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -77,7 +76,7 @@ Task<Result<void>> DeviceGrowth::extend_shard(OwnDevice* device, uint64_t bytes)
 
 Task<Result<void>> DeviceGrowth::grow(OwnDevice* device) {
   // Without these threads, the device would stay closed.
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [] { return check_threads_for_device(); }));
+  CO_TRY(co_await node_.blocking([] { return check_threads_for_device(); }));
   if (const uint64_t bytes = extended_shard_bytes(map_.current(), *device, device->disk.size_bytes()); bytes > 0) {
     co_return co_await extend_shard(device, bytes);
   }

@@ -13,7 +13,6 @@
 #include "node/devices/outdated_copies.h"
 #include "node/directory/files.h"
 #include "reactor/backoff.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -91,7 +90,7 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
   const std::optional<Id128> none;
   if (map_.current().nodes.size() == 1 || !exists(path)) co_return none;
   // Whatever is wrong with it, the ordinary add says so.
-  const auto disk = co_await offload(node_.helpers, node_.home(), [&] { return engine::DiskFile::open(path); });
+  const auto disk = co_await node_.blocking([&] { return engine::DiskFile::open(path); });
   if (!disk) co_return none;
   const auto info = co_await recognise_device(devices_.setup(), *disk);
   const control::DeviceEntry* found = info && *info ? map_.current().find_device((*info)->device) : nullptr;
@@ -99,8 +98,7 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
   const control::DeviceEntry entry = *found;
   std::optional<NodeRecord> record;
   if ((*info)->has_store) {
-    CO_TRY(record,
-           co_await offload(node_.helpers, node_.home(), [&] { return DeviceStore::read_record(*disk, entry.id); }));
+    CO_TRY(record, co_await node_.blocking([&] { return DeviceStore::read_record(*disk, entry.id); }));
   }
   if (!record) {
     co_return Error(
@@ -111,8 +109,7 @@ Task<Result<std::optional<Id128>>> DeviceMoves::find_movable(std::string path) {
   }
   CO_TRY(check_not_given_up(map_.current(), entry, record->map_epoch, path));
   CO_TRY(check_unused(co_await map_.survey(), entry, path));
-  const uint64_t position =
-      co_await offload(node_.helpers, node_.home(), [&] { return stored_journal_position(node_.directory, entry.id); });
+  const uint64_t position = co_await node_.blocking([&] { return stored_journal_position(node_.directory, entry.id); });
   if (!co_await check_not_outdated(devices_.setup(), *disk, **info, position)) {
     co_return Error(
         Errc::condition_failed,
@@ -128,8 +125,7 @@ Task<Result<admin::DeviceAdded>> DeviceMoves::move_here(Id128 device, std::strin
   ASSERT(devices_.is_locked());
   const uint32_t had = map_.groups_on(device);
   CO_TRY(co_await wait_until_movable(&node_, &map_, device, path));
-  CO_TRY(
-      co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.remember_device({device, path}); }));
+  CO_TRY(co_await node_.blocking([&] { return node_.directory.remember_device({device, path}); }));
   const control::ClusterMap before = map_.current();
   if (const Result<void> moved = co_await reassign_device(&node_, &map_, device, path); !moved) {
     const Result<void> cancelled =
@@ -169,7 +165,7 @@ Task<void> DeviceMoves::follow_moves() {
     co_await devices_.detach(device.id);
     // A data directory without devices would be taken for a new one.
     if (node_.directory.devices().size() == 1) continue;
-    (void)co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.forget_device(device.id); });
+    (void)co_await node_.blocking([&] { return node_.directory.forget_device(device.id); });
   }
 }
 

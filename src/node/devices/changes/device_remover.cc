@@ -15,7 +15,6 @@
 #include "node/groups/lost_groups.h"
 #include "node/store/directory_keys.h"
 #include "reactor/backoff.h"
-#include "reactor/offload.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -31,7 +30,7 @@ Task<Result<void>> DeviceRemover::drain(Id128 device, bool on) {
   const Turn turn(devices_.changing());
   CO_TRY(devices_.find(device));
   // Uploads look for wiped devices only among those that are draining.
-  if (!on && node_.parts.first().storage().groups().fitness().wiped_devices.contains(device)) {
+  if (!on && node_.storage().groups().fitness().wiped_devices.contains(device)) {
     co_return Error(Errc::invalid_argument,
                     "the device is wiped and will not open again, so its drain can't be stopped; see cairn health");
   }
@@ -131,12 +130,11 @@ Task<admin::DeviceRemoved> DeviceRemover::release(control::DeviceEntry entry, st
   (void)co_await CompleteKeys(map_.control_store()).withdraw({device});
   (void)co_await NoKeyCopy(map_.control_store()).withdraw({device});
   bool zeroes = false;
-  if (erases) zeroes = co_await offload(node_.helpers, node_.home(), [&own] { return has_own_header(*own); });
-  if (zeroes) co_await offload(node_.helpers, node_.home(), [&own] { stamp_for_zeroing(*own); });
+  if (erases) zeroes = co_await node_.blocking([&own] { return has_own_header(*own); });
+  if (zeroes) co_await node_.blocking([&own] { stamp_for_zeroing(*own); });
   const Result<void> blank = erases ? co_await devices_.erase(own.get()) : Result<void>();
   if (!blank) LOG(warn, "can't erase device {}: {}", path, blank.error().message());
-  const Result<void> forgotten =
-      co_await offload(node_.helpers, node_.home(), [&] { return node_.directory.forget_device(device); });
+  const Result<void> forgotten = co_await node_.blocking([&] { return node_.directory.forget_device(device); });
   if (!forgotten) LOG(warn, "device {}: {}", path, forgotten.error().message());
   admin::DeviceRemoved removed{.blank = blank.has_value() && erases};
   if (removed.blank && zeroes) {

@@ -78,13 +78,13 @@ Task<void> HardwareMonitor::forget_removed_devices() {
   for (auto& [device, watched] : watched_) {
     if (devices_.find(device)) continue;
     // A missing device has a problem of its own in health, with another cure.
-    node_.parts.first().storage().alarms().clear(smart_alarm_key(device));
+    node_.alarms().clear(smart_alarm_key(device));
     watched.due = {};
     if (devices_.find_missing(device) == nullptr) removed.push_back(device);
   }
   for (const Id128& device : removed) {
     watched_.erase(device);
-    co_await offload(node_.helpers, node_.home(), [&] { remove_file(smart_warning_path(node_.directory, device)); });
+    co_await node_.blocking([&] { remove_file(smart_warning_path(node_.directory, device)); });
   }
 }
 
@@ -161,7 +161,7 @@ Task<Result<std::string>> HardwareMonitor::run_smartctl(SysfsDisk disk) {
 
 void HardwareMonitor::update_alarm(Id128 device, const std::string& path, const admin::DeviceHardware& hardware) {
   using State = admin::SmartStatus::State;
-  Alarms& alarms = node_.parts.first().storage().alarms();
+  Alarms& alarms = node_.alarms();
   const State state = hardware.smart.state;
   if (state <= State::ok) return alarms.clear(smart_alarm_key(device));
   const std::string id = device.to_string().substr(0, 8);

@@ -12,7 +12,6 @@
 #include "cluster/report.h"
 #include "node/devices/device_file.h"
 #include "node/devices/hardware/sysfs_disk.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -59,7 +58,7 @@ Task<void> SharedDiskWatch::update() {
   next_read_ = node_.home().now() + kDriveRefreshInterval;
   DevicesByDisk disks;
   std::vector<DriveDomain> domains;
-  co_await offload(node_.helpers, node_.home(), [&] {
+  co_await node_.blocking([&] {
     for (const auto& [device, number] : numbers) {
       const auto disk = SysfsDisk::with_number(number);
       if (!disk) continue;
@@ -68,7 +67,7 @@ Task<void> SharedDiskWatch::update() {
       add_drive_domain(domains, {.drives = disk->drives, .devices = {id}});
     }
   });
-  Alarms& alarms = node_.parts.first().storage().alarms();
+  Alarms& alarms = node_.alarms();
   std::vector<std::string> stale_keys = std::exchange(alarm_keys_, {});
   for (const DriveDomain& domain : domains) {
     if (domain.devices.size() < 2) continue;

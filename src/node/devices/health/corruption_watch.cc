@@ -12,7 +12,6 @@
 #include "node/directory/files.h"
 #include "node/store/directory_repair.h"
 #include "node/store/header_check.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -142,7 +141,7 @@ void CorruptionWatch::raise_alarms() {
                     ? fmt::format("add a node, then: cairn node remove {}", node_.id().to_string().substr(0, 8))
                     : "copy the readable data to a new node; cairn check lost names the rest"};
   }
-  Alarms& alarms = node_.parts.first().storage().alarms();
+  Alarms& alarms = node_.alarms();
   for (const auto& [key, alarm] : raised_) {
     if (!found.contains(key)) alarms.clear(key);
   }
@@ -160,8 +159,8 @@ std::vector<std::string> CorruptionWatch::describe() const {
 Task<void> CorruptionWatch::poll() {
   raise_alarms();
   if (check_requested_ || node_.store.corrupt_tables().empty()) co_return;
-  check_requested_ = co_await offload(node_.helpers, node_.home(),
-                                      [this] { return request_store_check(node_.directory.path()).has_value(); });
+  check_requested_ =
+      co_await node_.blocking([this] { return request_store_check(node_.directory.path()).has_value(); });
 }
 
 }  // namespace cairn::node

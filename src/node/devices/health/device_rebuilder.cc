@@ -11,7 +11,6 @@
 #include "node/machine/task_limit.h"
 #include "node/store/rebuild_check.h"
 #include "reactor/backoff.h"
-#include "reactor/offload.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -199,7 +198,7 @@ Task<Result<void>> DeviceRebuilder::reformat(Id128 device) {
   const MissingDevice* gone = devices_.find_missing(device);
   if (gone == nullptr) co_return devices_.find(device).error();
   search_.postpone(device, {});
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [] { return check_threads_for_device(); }));
+  CO_TRY(co_await node_.blocking([] { return check_threads_for_device(); }));
   CO_TRY(co_await devices_.wait_until_released(gone->path));
   CO_TRY(auto own, co_await open_without_store(devices_.setup(), node_.helpers, *gone));
   CO_TRY(co_await check_no_signature(node_.home(), own->disk, SignatureRange::whole_device));

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -59,11 +58,11 @@ Task<Result<std::optional<admin::DeviceAdded>>> MissingDeviceSearch::take_back_f
     wanted.push_back({.id = gone.id, .node = node_.id(), .shards = gone.shards});
   const DeviceSetup setup = devices_.setup();
   if (!wanted.empty()) {
-    auto disk = co_await offload(node_.helpers, node_.home(), [&] { return engine::DiskFile::open(path); });
+    auto disk = co_await node_.blocking([&] { return engine::DiskFile::open(path); });
     if (disk) {
       co_await restore_lost_header(setup, *disk, std::move(wanted));
       // Closing a block device may block.
-      co_await offload(node_.helpers, node_.home(), [&] { *disk = engine::DiskFile(); });
+      co_await node_.blocking([&] { *disk = engine::DiskFile(); });
     }
   }
   for (MissingDevice there : devices_.missing()) {

@@ -18,7 +18,6 @@
 #include "node/directory/files.h"
 #include "node/store/header_check.h"
 #include "node/store/rebuild_check.h"
-#include "reactor/offload.h"
 
 namespace cairn::node {
 namespace {
@@ -185,7 +184,7 @@ Task<Result<std::optional<admin::DeviceAdded>>> WipeDetector::restore_header(con
   if (!reported_.contains(id) && !co_await is_header_gone(device)) co_return none;
   engine::DeviceInfo info = device->info;
   info.has_store = device->is_self_contained();
-  CO_TRY(co_await offload(node_.helpers, node_.home(), [&] {
+  CO_TRY(co_await node_.blocking([&] {
     if (info.has_store) device->store->files().scrub_table();
     SharedDisk raw(device->disk);
     return rewrite_header(raw, info, device->disk.size_bytes());
@@ -236,7 +235,7 @@ Task<void> WipeDetector::start_drain(Id128 device) {
 
 Task<void> WipeDetector::forget(Id128 device) {
   reported_.erase(device);
-  node_.parts.first().storage().alarms().clear(wipe_alarm_key(device));
+  node_.alarms().clear(wipe_alarm_key(device));
   co_await set_wiped(&node_, device, false);
 }
 
@@ -249,15 +248,14 @@ Task<void> WipeDetector::report(const OwnDevice* device, Error why) {
     co_await set_wiped(&node_, id, true);
   }
   const std::string name = id.to_string().substr(0, 8);
-  const bool has_directory =
-      co_await offload(node_.helpers, node_.home(), [this] { return exists(node_.directory.store_path()); });
-  node_.parts.first().storage().alarms().raise(
-      wipe_alarm_key(id), {.code = cluster::kWipeAlarm,
-                           .what = fmt::format("device {} will not open again: {}", name, why.message()),
-                           .danger = fmt::format("all that it holds {} gone when its node stops",
-                                                 can_restore_header(*device) ? "may be" : "is"),
-                           .cure = cure_of_wiped(*device, node_.id(), has_directory),
-                           .device = name});
+  const bool has_directory = co_await node_.blocking([this] { return exists(node_.directory.store_path()); });
+  node_.alarms().raise(wipe_alarm_key(id),
+                       {.code = cluster::kWipeAlarm,
+                        .what = fmt::format("device {} will not open again: {}", name, why.message()),
+                        .danger = fmt::format("all that it holds {} gone when its node stops",
+                                              can_restore_header(*device) ? "may be" : "is"),
+                        .cure = cure_of_wiped(*device, node_.id(), has_directory),
+                        .device = name});
 }
 
 }  // namespace cairn::node
