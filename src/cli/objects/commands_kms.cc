@@ -23,8 +23,9 @@ Printed remove_encryption_key(Session& session, const Noun& noun) {
       noun.name());
   if (session.asks) {
     TRY(confirm(fmt::format("This makes {}. Remove the key?", loss)));
-  } else if (!session.agreed)
+  } else if (!session.agreed) {
     return wrong_usage(fmt::format("this would make {}; add --yes to confirm", loss));
+  }
   return noun.remove(render_deleted("encryption key"))(session);
 }
 

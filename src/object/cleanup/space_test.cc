@@ -289,7 +289,6 @@ TEST_F(SpaceTest, ManyRangesSweepTheSame) {
   world.client.power_off();
   writer.reset();
   die();
-  Metrics unused(world.registry);
   JanitorMetrics metrics(world.registry);
   Scope scope(loop);
   const Base base{.loop = loop, .client = world.client, .wall = world.wall, .background = scope};
