@@ -17,7 +17,7 @@ namespace {
 
 // It had no pools. Formats 3 and 4 only added fields to the map, which are zero in the earlier ones.
 constexpr uint32_t kFirstFormat = 1;
-constexpr std::string_view kPreviousRelease = "fae73c7e";
+constexpr std::string_view kPreviousRelease = "0.4.0 (commit fae73c7e)";
 
 std::string stored_map_key() { return std::string(control::EmbeddedMapStore::kDefaultKey); }
 

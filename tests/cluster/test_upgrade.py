@@ -88,7 +88,7 @@ class Clusters(unittest.TestCase):
         self.assertEqual(len(archives.names("cluster")), 3)
         for name in archives.names("cluster"):
             with self.subTest(name), Archive(name) as archive:
-                self.assertRegex(self.refusal(archive.node, NEW), "fae73c7e .*cairn cluster upgrade.*cairnd --migrate")
+                self.assertRegex(self.refusal(archive.node, NEW), "0.4.0 .*cairn cluster upgrade.*cairnd --migrate")
                 start_all(archive.nodes, NEW, "--migrate")
                 self.wait_healthy(archive)
                 check_cluster(archive.content, *archive.nodes)
