@@ -10,6 +10,7 @@
 #include "object/keys.h"
 #include "object/lost_keys.h"
 #include "object/placement/groups.h"
+#include "reactor/backoff.h"
 
 namespace cairn::object {
 namespace {
@@ -137,6 +138,7 @@ Task<Result<BucketInfo>> Buckets::head(std::string name, CallContext context) {
 
 Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
   using Verdict = Emptiness::Verdict;
+  Backoff split(core_.loop, {kSplitWait}, context.deadline, context.cancel);
   for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
     CO_TRY(const auto listed, co_await find(name, context));
     // A note beside an entry is about an earlier bucket of this name, and stays until that loss is accepted.
@@ -169,7 +171,7 @@ Task<Result<void>> Buckets::remove(std::string name, CallContext context) {
       if (!frozen) co_return frozen.error();
       if (frozen->verdict == Verdict::not_empty) co_return Error(Errc::condition_failed, "bucket");
       // A split ends as soon as it finds no more keys to move.
-      CO_TRY(co_await core_.loop.sleep(kSplitWait, context.cancel));
+      CO_TRY(co_await split.wait());
       continue;
     }
     Commit decide;
