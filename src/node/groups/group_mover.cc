@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "reactor/backoff.h"
 #include "reactor/turn.h"
 
 namespace cairn::node {
@@ -84,7 +85,7 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
   change(next);
   Result<void> result =
       map_.is_cluster() ? Error(Errc::busy, "the node has just formed a cluster; try again") : next.check();
-  while (result) {
+  for (Backoff backoff(loop_, {kStorePause}, Time::never(), cancel); result;) {
     Result<void> replaced = co_await maps_.replace(next);
     if (replaced) break;
     // It may be in the store and not durable: then it can be neither used nor forgotten before it is.
@@ -95,7 +96,7 @@ Task<Result<void>> GroupMover::change_map(std::function<void(control::ClusterMap
     }
     LOG(error, "can't persist the cluster map; retrying: {}", replaced.error().to_string());
     if (stored && *stored) next.epoch = (*stored)->epoch + 1;
-    if (!co_await loop_.sleep(kStorePause, cancel)) result = Error(Errc::closed, "the node is stopping");
+    if (!co_await backoff.wait()) result = Error(Errc::closed, "the node is stopping");
   }
   if (result) {
     // Who no longer has a group must know before who has it now: a reader with the old map must not find old data

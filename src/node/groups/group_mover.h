@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include "control/balance.h"
 #include "control/cluster_map.h"
@@ -40,6 +41,27 @@ class Reactors {
 
  protected:
   ~Reactors() = default;
+};
+
+// One end of a copy, as control work sees it. Each call makes an `End` on the reactor of the poll group.
+template <typename End>
+struct RemoteEnd {
+  template <typename T, typename Class, typename... Parameters, typename... Arguments>
+  Task<Result<T>> call(Task<Result<T>> (Class::*method)(Parameters...), Arguments... arguments) const {
+    const auto step = [&](End& end) { return (end.*method)(std::move(arguments)...); };
+    std::optional<Result<T>> result;
+    CO_TRY(co_await reactors.on(poll_group, [&](StorageNode& node) { return run(&node, &step, &result); }));
+    co_return *std::move(result);
+  }
+  Task<Result<void>> run(StorageNode* node, const auto* step, auto* result) const {
+    End end(*node, group);
+    result->emplace(co_await (*step)(end));
+    co_return Result<void>{};
+  }
+
+  Reactors& reactors;
+  uint16_t poll_group = 0;
+  engine::GroupId group;
 };
 
 class GroupMover {

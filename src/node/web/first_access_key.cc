@@ -29,9 +29,8 @@ Task<Result<void>> FirstAccessKey::start() {
 }
 
 Task<void> FirstAccessKey::ensure_later() {
-  while (co_await node_.home().sleep(seconds(1), scope_.token())) {
-    const Result<bool> checked = co_await ensure();
-    if (checked && !awaits_quorum_) break;
+  for (Backoff backoff(node_.home(), {seconds(1)}, Time::never(), scope_.token()); co_await backoff.wait();) {
+    if (co_await ensure() && !awaits_quorum_) break;
   }
 }
 
