@@ -372,6 +372,14 @@ Task<Result<void>> StoredVolume::for_each_piece(Range range, F what, CallContext
 }
 
 Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
+  return clear(&StoredVolume::zero_piece, range, context);
+}
+
+Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
+  return clear(&StoredVolume::discard_piece, range, context);
+}
+
+Task<Result<void>> StoredVolume::clear(ClearPiece how, Range range, CallContext context) {
   Counted counted(*this, Operation::discard, range.length);
   limit_age(context_, range.length, context);
   WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, range, context.cancel);
@@ -380,8 +388,7 @@ Task<Result<void>> StoredVolume::zero(Range range, CallContext context) {
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(commit_to(context));
   CO_TRY(begin_change(range, UINT64_MAX));
-  auto done =
-      co_await for_each_piece(range, [this, context](Piece piece) { return zero_piece(piece, context); }, context);
+  auto done = co_await for_each_piece(range, [=, this](Piece piece) { return (this->*how)(piece, context); }, context);
   if (!done) co_return co_await answer(std::move(done).error(), &pass);
   counted.succeeded();
   co_return Result<void>{};
@@ -393,22 +400,6 @@ Task<Result<void>> StoredVolume::zero_piece(Piece piece, CallContext context) {
   if (!turn.granted()) CO_TRY(co_await turn.wait(context.abandoned));
   CO_TRY(const engine::ChunkId own, co_await data_.own_chunk(piece.chunk, context));
   co_return co_await context_.client.chunk_zero(own, piece.extent, context);
-}
-
-Task<Result<void>> StoredVolume::discard(Range range, CallContext context) {
-  Counted counted(*this, Operation::discard, range.length);
-  limit_age(context_, range.length, context);
-  WriteOrder::Write ordered(*context_.order, *context_.recent_writes, info_.id, range, context.cancel);
-  if (ordered.must_wait()) CO_TRY(co_await wait(&ordered, &context_.client, context));
-  Gate::Pass pass(gate_);
-  if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
-  CO_TRY(commit_to(context));
-  CO_TRY(begin_change(range, UINT64_MAX));
-  auto done =
-      co_await for_each_piece(range, [this, context](Piece piece) { return discard_piece(piece, context); }, context);
-  if (!done) co_return co_await answer(std::move(done).error(), &pass);
-  counted.succeeded();
-  co_return Result<void>{};
 }
 
 Task<Result<void>> StoredVolume::discard_piece(Piece piece, CallContext context) {

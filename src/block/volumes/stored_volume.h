@@ -147,6 +147,8 @@ class StoredVolume final : public Volume {
   Task<Result<void>> in_batches(Range range, size_t count, ChunkAt chunk_at, F what);
   template <typename F>
   Task<Result<void>> run_piece(Piece piece, F* what);
+  using ClearPiece = Task<Result<void>> (StoredVolume::*)(Piece, CallContext);
+  Task<Result<void>> clear(ClearPiece how, Range range, CallContext context);
   Task<Result<void>> zero_piece(Piece piece, CallContext context);
   Task<Result<void>> discard_piece(Piece piece, CallContext context);
   uint64_t family() const { return data_.layers().front().id.family; }
