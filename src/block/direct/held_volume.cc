@@ -1,4 +1,5 @@
 #include "block/held_volume.h"
+#include "reactor/backoff.h"
 
 namespace cairn::block {
 namespace {
@@ -19,12 +20,12 @@ Result<void> HeldVolume::check(Access access) const {
 
 template <typename T, typename Attempt>
 Task<Result<T>> HeldVolume::hold(Access access, Attempt attempt, CancelToken cancel) {
-  for (;;) {
+  for (Backoff backoff(loop_, {kHeldRetryPause}, Time::never(), cancel);;) {
     CO_TRY(check(access));
     Result<T> done = co_await attempt(client::CallContext{.cancel = cancel});
     if (!is_outage(done.code())) co_return done;
     if (access == Access::change && client::outcome_unknown(done.code())) CO_TRY(co_await fence_(done.code(), cancel));
-    CO_TRY(co_await loop_.sleep(kHeldRetryPause, cancel));
+    CO_TRY(co_await backoff.wait());
   }
 }
 

@@ -110,7 +110,8 @@ Task<Result<void>> Member::write_off(std::set<Id128> owners, bool lost) {
 }
 
 Task<Result<Survey>> Member::try_write_off(std::set<Id128> owners, bool lost) {
-  for (const Time until = context_.reactor.now() + kElectionTime;;) {
+  const Time until = context_.reactor.now() + kElectionTime;
+  for (Backoff backoff(context_.reactor, {kSurveyPause}, Time::never(), {});;) {
     CO_TRY(require_planner());
     Survey survey = co_await controller_.survey();
     if (context_.reactor.now() >= until) co_return survey;
@@ -121,7 +122,7 @@ Task<Result<Survey>> Member::try_write_off(std::set<Id128> owners, bool lost) {
     } else if (check_written_off(survey, owners)) {
       co_return survey;
     }
-    CO_TRY(co_await context_.reactor.sleep(kSurveyPause));
+    CO_TRY(co_await backoff.wait());
   }
 }
 
