@@ -72,13 +72,13 @@ install(FILES "${made}/srpc-config.cmake" "${made}/srpc-config-version.cmake" DE
 install(TARGETS srpc-ping srpc-perf srpc-doctor RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}" COMPONENT srpc)
 install(FILES man/srpc-ping.1 man/srpc-perf.1 man/srpc-doctor.1 DESTINATION "${CMAKE_INSTALL_MANDIR}/man1" COMPONENT srpc)
 install(DIRECTORY docs/srpc/ DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/srpc/manual" COMPONENT srpc)
-# The decisions that the manual links to.
+# The design pages that the manual links to.
 file(GLOB srpc_pages "${PROJECT_SOURCE_DIR}/docs/srpc/*.md")
 foreach(page ${srpc_pages})
   file(READ "${page}" page_text)
-  string(REGEX MATCHALL "decisions/[a-z0-9-]+\\.md" linked_decisions "${page_text}")
-  foreach(decision ${linked_decisions})
-    install(FILES "docs/${decision}" DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/srpc/decisions" COMPONENT srpc)
+  string(REGEX MATCHALL "design/[a-z0-9-]+\\.md" linked_pages "${page_text}")
+  foreach(linked ${linked_pages})
+    install(FILES "docs/${linked}" DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/srpc/design" COMPONENT srpc)
   endforeach()
 endforeach()
 install(DIRECTORY examples/srpc/ DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/srpc/examples" COMPONENT srpc)
