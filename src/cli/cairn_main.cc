@@ -14,10 +14,7 @@
 #include "cli/cluster/pools.h"
 #include "cli/command_words.h"
 #include "cli/commands.h"
-#include "cli/console.h"
 #include "cli/files/file_systems.h"
-#include "cli/files/shares.h"
-#include "cli/migration/command.h"
 #include "cli/node_program.h"
 #include "cli/request_options.h"
 #include "cli/stop_signals.h"
@@ -25,7 +22,6 @@
 #include "cli/users/client_keys.h"
 #include "cli/users/commands.h"
 #include "cli/users/tokens.h"
-#include "cli/volumes/load.h"
 #include "system/terminal.h"
 #include "version/build_version.h"
 

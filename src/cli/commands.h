@@ -14,6 +14,8 @@
 
 namespace cairn::cli {
 
+using nlohmann::json;
+
 struct Session {
   AdminClient client;
   bool json = false;
@@ -52,6 +54,14 @@ void add_volume_commands(CLI::App& app, Action& chosen);
 void add_snapshot_commands(CLI::App& app, Action& chosen);
 void add_target_commands(CLI::App& app, Action& chosen);
 void add_gateway_commands(CLI::App& app, Action& chosen);
+void add_console_commands(CLI::App& app, Action& chosen);
+void add_migrate_commands(CLI::App& app, Action& chosen);
+// "load" and "volume latency". After add_volume_commands().
+void add_load_commands(CLI::App& app, Action& chosen);
+// "share", and "password" below "user". After add_user_commands().
+void add_share_commands(CLI::App& app, Action& chosen);
+// "cluster recover" and "cluster readdress", below "cluster".
+void add_recovery_commands(CLI::App& cluster, Action& chosen);
 // "show" for the nouns whose list says all there is. After the others.
 void add_show_commands(CLI::App& app, Action& chosen);
 // "cluster rotate-keys", below "cluster".

@@ -2,21 +2,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 #include <tuple>
 
+#include "base/blocking_backoff.h"
 #include "base/units.h"
 #include "cli/commands.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
-using Align = Table::Align;
 
 constexpr const char* kPath = "/v1/activity/volumes";
 
@@ -75,22 +71,20 @@ Printed watch(const Session& session, const Watch& wanted) {
   if (interval < milliseconds(100) || interval > seconds(3600)) {
     return wrong_usage("--interval: it must be from 100ms to 1h");
   }
-  auto before = session.client.get(path);
-  for (;;) {
-    if (!before) return before.error();
-    std::this_thread::sleep_for(std::chrono::nanoseconds(interval.ns));
-    auto after = session.client.get(path);
-    if (!after) return after.error();
-    const json rates = rates_between(*before, *after);
+  TRY(json before, session.client.get(path));
+  for (BlockingBackoff ticks({interval}, BlockingBackoff::kForever); ticks.wait();) {
+    TRY(json after, session.client.get(path));
+    const json rates = rates_between(before, after);
     const std::string text =
         session.json ? rates.dump(wanted.forever ? -1 : 2) + "\n" : render_rates(rates, session.style);
     if (!wanted.forever) return text;
     // A screen that stays where it is; a line after the other for whoever reads it from a pipe.
     const bool screen = !session.json && system::is_terminal(stdout);
     fmt::print("{}{}", screen ? "\x1b[H\x1b[J" : "", text);
-    if (std::fflush(stdout) != 0) return "";  // nobody reads it any more
+    if (std::fflush(stdout) != 0) break;  // nobody reads it any more
     before = std::move(after);
   }
+  return "";
 }
 
 struct Limits {
@@ -150,17 +144,8 @@ json rates_between(const json& before, const json& after) {
 
 std::string render_rates(const json& rates, const Style& style) {
   if (list_of(rates, "volumes").empty()) return "no volume has had I/O since the node started\n";
-  Table table({{"VOLUME"},
-               {"READS/S", Align::right},
-               {"READ/S", Align::right},
-               {"MEAN", Align::right},
-               {"99 %", Align::right},
-               {"WRITES/S", Align::right},
-               {"WRITTEN/S", Align::right},
-               {"MEAN", Align::right},
-               {"99 %", Align::right},
-               {"ERRORS", Align::right},
-               {"LIMITED"}});
+  Table table({"VOLUME", right("READS/S"), right("READ/S"), right("MEAN"), right("99 %"), right("WRITES/S"),
+               right("WRITTEN/S"), right("MEAN"), right("99 %"), right("ERRORS"), "LIMITED"});
   for (const auto& volume : list_of(rates, "volumes")) {
     std::vector<Table::Cell> row = {{text_of(volume, "name"), Tone::strong}};
     uint64_t errors = 0;

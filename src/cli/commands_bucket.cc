@@ -12,8 +12,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string object_lock_text(const json& lock) {
   if (!is_set(lock, "enabled")) return "off";
   if (text_of(lock, "mode") == "none") return "enabled, without a default retention";
@@ -54,7 +52,7 @@ std::string bucket_removal_question(const Session& session, const std::string& n
 
 std::string render_buckets(const json& answer, const Style& style) {
   if (list_of(answer, "buckets").empty()) return "no buckets; create one with: cairn bucket create NAME\n";
-  Table table({{"BUCKET"}, {"CREATED"}, {"OWNER"}, {"POOL"}});
+  Table table({"BUCKET", "CREATED", "OWNER", "POOL"});
   for (const auto& bucket : list_of(answer, "buckets")) {
     table.add({{text_of(bucket, "name"), Tone::strong},
                created_of(bucket),

@@ -12,13 +12,11 @@
 #include "base/fd.h"
 #include "base/printable.h"
 #include "base/units.h"
-#include "cli/console.h"
+#include "cli/commands.h"
 #include "cli/initiators.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 // Browsers refuse the wildcard addresses, on which the CLI reaches a node of its own machine.
 std::string browser_url(const std::string& endpoint) {

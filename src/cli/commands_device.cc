@@ -22,9 +22,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-using Align = Table::Align;
-
 constexpr Duration kLook = milliseconds(500);
 
 struct DeviceName {
@@ -220,16 +217,8 @@ std::expected<json, Failure> find_device(const Session& session, const std::stri
 }
 
 std::string render_devices(const json& answer, const Style& style) {
-  Table table({{"DEVICE"},
-               {"ID"},
-               {"STATE"},
-               {"CLASS"},
-               {"SIZE", Align::right},
-               {"USED"},
-               {"METADATA", Align::right},
-               {"GROUPS", Align::right},
-               {"READ", Align::right},
-               {"FLUSH", Align::right}});
+  Table table({"DEVICE", "ID", "STATE", "CLASS", right("SIZE"), "USED", right("METADATA"), right("GROUPS"),
+               right("READ"), right("FLUSH")});
   std::string notes;
   const bool any_encrypted =
       std::ranges::any_of(list_of(answer, "devices"), [](const json& one) { return is_set(one, "encrypted"); });

@@ -7,10 +7,8 @@
 
 namespace cairn::cli {
 
-using nlohmann::json;
-
 std::string render_gateway_list(const json& answer, const Style& style) {
-  Table table({{"GATEWAY", Table::Align::right}, {"STATE"}, {"NVME"}, {"ISCSI"}, {"OPTIMIZED FOR"}, {"NODE"}});
+  Table table({right("GATEWAY"), "STATE", "NVME", "ISCSI", "OPTIMIZED FOR", "NODE"});
   for (const auto& gateway : list_of(answer, "gateways")) {
     const std::string state = text_of(gateway, "state");
     const std::string node = text_of(gateway, "node");

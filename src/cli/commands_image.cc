@@ -20,8 +20,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 struct ImageOptions {
   std::string volume;
   std::string file;

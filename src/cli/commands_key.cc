@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string key_time(const json& key, const char* member, const char* missing) {
   return number_of(key, member) == 0 ? missing : local_time(static_cast<int64_t>(number_of(key, member)));
 }
@@ -39,12 +37,12 @@ std::string render_new_key(const json& answer, const Style& style) {
 
 std::string render_keys(const json& answer, const Style& style) {
   if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create --user NAME\n";
-  Table table({{"ACCESS KEY"}, {"USER"}, {"CREATED"}, {"EXPIRES"}, {"LAST USED"}, {"NOTE"}});
+  Table table({"ACCESS KEY", "USER", "CREATED", "EXPIRES", "LAST USED", "NOTE"});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
                text_of(key, "user") + (is_set(key, "restricted") ? " (restricted)" : "") +
                    (text_of(key, "policy").empty() ? "" : " (with a policy)"),
-               local_time(static_cast<int64_t>(number_of(key, "created_unix_ns"))),
+               created_of(key),
                is_set(key, "expired") ? Table::Cell("expired", Tone::warning)
                                       : Table::Cell(key_time(key, "expires_unix_ns", "never")),
                key_time(key, "last_used_unix_ns", "-"),

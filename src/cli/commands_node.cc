@@ -15,18 +15,10 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-using Align = Table::Align;
-
 std::string percent(double share) { return fmt::format("{:.1f} %", share * 100); }
 
 std::string render_reactors(const json& status, const Style& style) {
-  Table table({{"REACTOR", Align::right},
-               {"MODE"},
-               {"BUSY", Align::right},
-               {"ASLEEP", Align::right},
-               {"ARENA", Align::right},
-               {"FREE", Align::right}});
+  Table table({right("REACTOR"), "MODE", right("BUSY"), right("ASLEEP"), right("ARENA"), right("FREE")});
   for (const auto& reactor : list_of(status, "reactors")) {
     table.add({std::to_string(number_of(reactor, "id")), text_of(reactor, "mode"),
                percent(real_of(reactor, "busy_share")), percent(real_of(reactor, "asleep_share")),
@@ -36,7 +28,7 @@ std::string render_reactors(const json& status, const Style& style) {
 }
 
 std::string render_gateways(const json& status, const Style& style) {
-  Table table({{"SERVICE"}, {"ADDRESS"}});
+  Table table({"SERVICE", "ADDRESS"});
   for (const auto& gateway : list_of(status, "gateways")) {
     table.add({text_of(gateway, "service"), text_of(gateway, "address")});
   }
@@ -104,7 +96,7 @@ std::string render_status(const json& answer, const Style& style) {
 }
 
 std::string render_config(const json& answer, const Style& style) {
-  Table table({{"SETTING"}, {"VALUE"}, {"DEFAULT"}, {"FROM"}});
+  Table table({"SETTING", "VALUE", "DEFAULT", "FROM"});
   for (const auto& row : list_of(answer, "settings")) {
     const bool changed = text_of(row, "origin") != "default";
     table.add({text_of(row, "name"),

@@ -18,8 +18,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kPagesToName = 8;
 
 std::string progress(const json& answer) {
@@ -165,7 +163,7 @@ std::string render_scrub(const json& answer, const Style& style) {
   }
   const json& chunks = list_of(answer, "damaged");
   if (chunks.empty()) return out;
-  Table table({{"SHARD", Table::Align::right}, {"CHUNK"}, {"PAGES"}});
+  Table table({right("SHARD"), "CHUNK", "PAGES"});
   for (const auto& chunk : chunks) {
     table.add({std::to_string(number_of(chunk, "shard")), text_of(chunk, "chunk"), pages_of(chunk)});
   }

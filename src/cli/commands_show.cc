@@ -1,7 +1,6 @@
 // "show" of a key, snapshot, device, node, gateway, encryption key or webhook: one row of the noun's list.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -10,8 +9,6 @@
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 struct Listed {
   const char* noun;

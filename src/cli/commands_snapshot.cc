@@ -14,9 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-using Align = Table::Align;
-
 // "data,log@monday".
 struct Snapshots {
   std::vector<std::string> volumes;  // at least one, and none twice
@@ -115,11 +112,11 @@ Printed roll_back(const Session& session, const std::string& text) {
 
 std::string render_snapshots(const json& answer, const Style& style) {
   if (list_of(answer, "snapshots").empty()) return "no snapshots; take one with: cairn snapshot create VOLUME@NAME\n";
-  Table table({{"SNAPSHOT"}, {"SIZE", Align::right}, {"CREATED"}});
+  Table table({"SNAPSHOT", right("SIZE"), "CREATED"});
   for (const auto& snapshot : list_of(answer, "snapshots")) {
     table.add({{text_of(snapshot, "volume") + "@" + text_of(snapshot, "name"), Tone::strong},
                format_size(number_of(snapshot, "bytes")),
-               local_time(static_cast<int64_t>(number_of(snapshot, "created_unix_ns")))});
+               created_of(snapshot)});
   }
   return table.render(style);
 }

@@ -13,8 +13,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string path_of(const std::string& target) { return "/v1/targets/" + percent_encode(target); }
 
 std::string volumes_of(const json& target) {
@@ -170,7 +168,7 @@ void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options
 std::string render_targets(const json& answer, const Style& style) {
   if (list_of(answer, "targets").empty())
     return "no targets; one is created with the first volume, or with: cairn target create NAME\n";
-  Table table({{"TARGET"}, {"HOSTS"}, {"VOLUMES"}});
+  Table table({"TARGET", "HOSTS", "VOLUMES"});
   for (const auto& target : list_of(answer, "targets")) {
     const size_t hosts = list_of(target, "hosts").size();
     table.add({{text_of(target, "name"), Tone::strong},

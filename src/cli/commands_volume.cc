@@ -16,9 +16,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-using Align = Table::Align;
-
 // "default (1), db (3)": targets, and the volume's number in each.
 std::string targets_of(const json& volume) {
   std::string out;
@@ -250,8 +247,7 @@ Printed accept_volume_loss(Session& session, const std::string& name) {
 
 std::string render_volumes(const json& answer, const Style& style) {
   if (list_of(answer, "volumes").empty()) return "no volumes; create one with: cairn volume create NAME 10GiB\n";
-  Table table(
-      {{"VOLUME"}, {"SIZE", Align::right}, {"SNAPSHOTS", Align::right}, {"TARGET"}, {"POOL"}, {"CREATED"}, {"FROM"}});
+  Table table({"VOLUME", right("SIZE"), right("SNAPSHOTS"), "TARGET", "POOL", "CREATED", "FROM"});
   for (const auto& volume : list_of(answer, "volumes")) {
     table.add({{text_of(volume, "name"), Tone::strong},
                format_size(number_of(volume, "bytes")),

@@ -7,8 +7,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // "10.0.0.7:4420", "[::1]:4420", and the same behind "http://".
 HostAndPort host_and_port_of(std::string_view endpoint) {
   if (const size_t scheme = endpoint.find("://"); scheme != std::string_view::npos) endpoint.remove_prefix(scheme + 3);

@@ -28,8 +28,10 @@ class Table {
  public:
   enum class Align { left, right };
   struct Column {
+    // NOLINTNEXTLINE(google-explicit-constructor): headings are written as lists of texts
+    Column(const char* text, Align side = Align::left) : title(text), align(side) {}
     std::string title;
-    Align align = Align::left;
+    Align align;
   };
   struct Cell {
     // NOLINTNEXTLINE(google-explicit-constructor): rows are written as lists of texts
@@ -47,6 +49,8 @@ class Table {
   std::vector<Column> columns_;
   std::vector<std::vector<Cell>> rows_;
 };
+
+inline Table::Column right(const char* title) { return {title, Table::Align::right}; }
 
 // Code points, which for what we print is the width on the screen.
 size_t width_of(std::string_view utf8);

@@ -11,8 +11,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // Starts the job of /v1/COLLECTION/NAME/VERB, where the name is a member of the body.
 Printed run_job_on(Session& session, json body, const char* collection, const char* member, const char* verb) {
   const std::string path = fmt::format("/v1/{}/{}/{}", collection, percent_encode(take_member(body, member)), verb);

@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr Pauses kJobPauses{milliseconds(20), milliseconds(250)};
 // Long enough for a failover or a restart.
 constexpr Duration kJobOutageTimeout = seconds(300);
@@ -64,7 +62,7 @@ AdminClient::Answer wait_for_job(const Session& session, AdminClient::Answer job
 }
 
 std::string render_backup_job(const json& job, const Style& style) {
-  Table items({{"KIND"}, {"NAME"}, {"BACKUP"}, {"STATE"}, {"NOTE"}});
+  Table items({"KIND", "NAME", "BACKUP", "STATE", "NOTE"});
   for (const json& item : list_of(job, "items"))
     items.add({kind_field(item), text_of(item, "name"), text_or(item, "backup", "-"), state_field(item),
                text_of(item, "message")});
@@ -80,7 +78,7 @@ std::string render_backup_job(const json& job, const Style& style) {
 
 std::string render_backup_jobs(const json& answer, const Style& style) {
   if (list_of(answer, "jobs").empty()) return "no jobs\n";
-  Table table({{"JOB"}, {"TYPE"}, {"STATE"}, {"CREATED"}, {"REMOTE"}, {"FOR"}, {"NOTE"}});
+  Table table({"JOB", "TYPE", "STATE", "CREATED", "REMOTE", "FOR", "NOTE"});
   for (const json& job : list_of(answer, "jobs")) {
     std::string subject = "-";
     for (const char* member : {"schedule", "backup", "name"}) subject = text_or(job, member, subject.c_str());

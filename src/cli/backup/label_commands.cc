@@ -11,8 +11,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_resource_labels(const json& resource, const Style& /*style*/) {
   const json& labels = part_of(resource, "labels");
   std::string text;

@@ -12,8 +12,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 Result<uint64_t> parse_whole_seconds(const std::string& text) {
   // "--every 24" would fill a pool with snapshots.
   if (text != "0" && text.find_first_not_of("0123456789. ") == std::string::npos)

@@ -16,8 +16,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string unquoted_value(const json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
 
 // The options of `cairnd backup` are named after the body's members.
@@ -78,14 +76,7 @@ AdminClient::Answer get_backup_pages(const Session& session, const std::string& 
 }
 
 std::string render_backup_list(const json& answer, const Style& style) {
-  Table table({{"BACKUP"},
-               {"KIND"},
-               {"NAME"},
-               {"TAKEN"},
-               {"SIZE", Table::Align::right},
-               {"UPLOADED", Table::Align::right},
-               {"SCHEDULE"},
-               {"CLUSTER"}});
+  Table table({"BACKUP", "KIND", "NAME", "TAKEN", right("SIZE"), right("UPLOADED"), "SCHEDULE", "CLUSTER"});
   for (const json& backup : list_of(answer, "backups")) {
     table.add({{text_of(backup, "id"), Tone::strong},
                kind_field(backup),
@@ -119,7 +110,7 @@ std::string render_backup(const json& backup, const Style& style) {
 
 std::string render_backup_files(const json& answer, const Style& style) {
   if (list_of(answer, "files").empty()) return "the directory is empty\n";
-  Table table({{"TYPE"}, {"MODE"}, {"OWNER"}, {"SIZE", Table::Align::right}, {"MODIFIED"}, {"NAME"}});
+  Table table({"TYPE", "MODE", "OWNER", right("SIZE"), "MODIFIED", "NAME"});
   for (const json& file : list_of(answer, "files")) {
     table.add({text_of(file, "type"), fmt::format("{:04o}", number_of(file, "mode")),
                fmt::format("{}:{}", number_of(file, "uid"), number_of(file, "gid")),

@@ -16,8 +16,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxRemoteCaFileBytes = 32 * kKiB;
 
 std::string take_remote_path(json& body) { return "/v1/remotes/" + percent_encode(take_member(body, "name")); }
@@ -40,7 +38,7 @@ std::string render_remote(const json& remote, const Style& style) {
 
 std::string render_remote_list(const json& answer, const Style& style) {
   if (list_of(answer, "remotes").empty()) return "no remotes; see: cairn remote create --help\n";
-  Table table({{"REMOTE"}, {"BACKUP KEY"}, {"RATE LIMIT"}, {"URL"}});
+  Table table({"REMOTE", "BACKUP KEY", "RATE LIMIT", "URL"});
   for (const json& remote : list_of(answer, "remotes")) {
     table.add({{text_of(remote, "name"), Tone::strong},
                std::string(is_set(remote, "has_key") ? "yes" : "none"),

@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string take_schedule_path(json& body) { return "/v1/schedules/" + percent_encode(take_member(body, "name")); }
 
 std::string schedule_interval_text(const json& schedule, const char* member) {
@@ -60,7 +58,7 @@ std::string render_schedule(const json& schedule, const Style& style) {
 std::string render_schedule_list(const json& answer, const Style& style) {
   if (list_of(answer, "schedules").empty())
     return "no schedules; create one with: cairn schedule create NAME --every 1h --all\n";
-  Table table({{"SCHEDULE"}, {"EVERY"}, {"REMOTE"}, {"LAST SUCCESS"}, {"NEXT RUN"}, {"SOURCES"}});
+  Table table({"SCHEDULE", "EVERY", "REMOTE", "LAST SUCCESS", "NEXT RUN", "SOURCES"});
   std::string errors;
   for (const json& schedule : list_of(answer, "schedules")) {
     table.add({{text_of(schedule, "name"), Tone::strong},

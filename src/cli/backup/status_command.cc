@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // Health is most wanted while the cluster is too broken to report on its backups.
 constexpr Duration kOffsiteLineTimeout = seconds(1);
 
@@ -42,7 +40,7 @@ std::string render_offsite_summary(const json& answer, const Style& style) {
 }
 
 std::string render_offsite_sources(const json& answer, const Style& style) {
-  Table table({{"KIND"}, {"NAME"}, {"COPY"}, {"AGE"}, {"REMOTE"}, {"BACKUP"}, {"LAST VERIFICATION"}, {"ERROR"}});
+  Table table({"KIND", "NAME", "COPY", "AGE", "REMOTE", "BACKUP", "LAST VERIFICATION", "ERROR"});
   for (const json& source : list_of(answer, "sources")) {
     table.add({kind_field(source),
                {text_of(source, "name"), Tone::strong},

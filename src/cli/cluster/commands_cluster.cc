@@ -10,15 +10,12 @@
 #include "base/units.h"
 #include "cli/backup/commands.h"
 #include "cli/cluster/pools.h"
-#include "cli/cluster/recovery.h"
 #include "cli/commands.h"
 #include "cli/input.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 constexpr Duration kHealthPause = milliseconds(250);
 

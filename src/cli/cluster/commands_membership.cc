@@ -13,8 +13,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr Duration kDeparturePause = milliseconds(250);
 // An election, or a restart of the controller's node, takes less.
 constexpr Duration kBlockedTime = seconds(30);
@@ -165,17 +163,17 @@ Printed maintain(const Session& session, const NodeArguments& given) {
 
 std::string render_nodes(const json& answer, const Style& style) {
   constexpr auto kRight = Table::Align::right;
-  Table table({{"NAME"},
-               {"STATE"},
-               {"ADDRESS"},
-               {"RACK"},
-               {"ZONE"},
+  Table table({"NAME",
+               "STATE",
+               "ADDRESS",
+               "RACK",
+               "ZONE",
                {"REPLICAS", kRight},
                {"LEADERS", kRight},
                {"USED", kRight},
                {"SIZE", kRight},
-               {"VERSION"},
-               {"NOTES"}});
+               "VERSION",
+               "NOTES"});
   for (const auto& node : list_of(answer, "nodes")) {
     const bool up = text_of(node, "state") == "up";
     std::string notes;

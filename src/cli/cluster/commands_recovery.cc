@@ -5,13 +5,11 @@
 #include <vector>
 
 #include "cli/cluster/losses.h"
-#include "cli/cluster/recovery.h"
+#include "cli/commands.h"
 #include "cli/confirm_plan.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 std::string render_recovery_plan(const json& plan, const Style& style) {
   std::string text;

@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_repair(const json& repair) {
   std::string out;
   const auto add_line = [&](const std::string& name, const json& user) {

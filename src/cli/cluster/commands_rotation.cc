@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 struct RotationArguments {
   std::vector<std::string> without;
   bool force = false;
@@ -32,7 +30,7 @@ std::string rotation_list(const json& answer, const char* name) {
 }
 
 std::string render_rotated(const json& answer, const Style& style) {
-  Table kept({{"NOT REPLACED"}, {"IF AN OLD SECRET WAS EXPOSED"}});
+  Table kept({"NOT REPLACED", "IF AN OLD SECRET WAS EXPOSED"});
   for (const json& one : list_of(answer, "not_replaced")) kept.add({text_of(one, "secret"), text_of(one, "cure")});
   std::string out =
       fmt::format("Replaced: {}.\nThe new admin token is in the file admin_token in each node's data directory.\n\n{}",

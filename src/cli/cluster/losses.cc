@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string_view describe_group_loss(std::string_view loss) {
   if (loss == "none") return "restart from a replica that has every acknowledged write";
   if (loss == "recent_writes")

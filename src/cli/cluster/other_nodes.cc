@@ -2,12 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 // `node` is an element of GET /v1/nodes.
 json devices_or_ids(const Session& session, const json& node) {

@@ -12,8 +12,6 @@
 
 namespace cairn::cli {
 
-using nlohmann::json;
-
 namespace {
 
 // The path holds no device of this cluster with fragments. After any other error it may.

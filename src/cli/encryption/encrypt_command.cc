@@ -9,8 +9,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 Failure luks_failure(const Error& error) {
   Failure failure{Exit::error, std::string(errc_name(error.code())), error.message()};
   if (error.code() == Errc::invalid_argument) failure.exit = Exit::usage;

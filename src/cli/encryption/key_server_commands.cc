@@ -11,8 +11,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxKeyServerCaBytes = 16'384;
 
 std::string render_key_server(const json& answer, const Style& style) {

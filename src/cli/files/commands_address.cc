@@ -11,11 +11,9 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_addresses(const json& answer, const Style& style) {
   if (list_of(answer, "addresses").empty()) return "no floating addresses; add one with: cairn address add ADDRESS\n";
-  Table table({{"ADDRESS"}, {"NODE"}, {"CONNECTIONS", Table::Align::right}});
+  Table table({"ADDRESS", "NODE", right("CONNECTIONS")});
   bool all_held = true;
   for (const json& one : list_of(answer, "addresses")) {
     const std::string node = text_of(one, "node").substr(0, 8);

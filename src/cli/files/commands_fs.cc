@@ -15,8 +15,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // What the parser writes after the commands have been added.
 struct FileSystemOptions {
   std::string name;
@@ -38,7 +36,7 @@ std::string file_quota_text(const json& file_system) {
 
 std::string render_exports(const json& file_system, const Style& style) {
   if (list_of(file_system, "exports").empty()) return "NFS clients have no access\n";
-  Table table({{"NFS CLIENTS"}, {"ACCESS"}, {"ROOT"}, {"PORTS"}, {"GROUPS"}});
+  Table table({"NFS CLIENTS", "ACCESS", "ROOT", "PORTS", "GROUPS"});
   for (const json& rule : list_of(file_system, "exports")) {
     table.add({text_of(rule, "network"), std::string(is_set(rule, "read_only") ? "read-only" : "read-write"),
                std::string(is_set(rule, "root_squash") ? "squashed" : "trusted"),
@@ -75,7 +73,7 @@ std::string render_file_snapshots(const json& file_system, const Style& style) {
   const std::string name = text_of(file_system, "name");
   if (list_of(file_system, "snapshots").empty())
     return fmt::format("no snapshots; create one with: cairn fs snapshot create {}@NAME\n", name);
-  Table table({{"SNAPSHOT"}, {"CREATED"}});
+  Table table({"SNAPSHOT", "CREATED"});
   for (const json& snapshot : list_of(file_system, "snapshots"))
     table.add({{name + "@" + text_of(snapshot, "name"), Tone::strong}, created_of(snapshot)});
   return table.render(style);
@@ -111,12 +109,7 @@ std::string render_file_system(const Session& session, const json& file_system, 
 
 std::string render_file_systems(const json& answer, const Style& style) {
   if (list_of(answer, "file_systems").empty()) return "no file systems; create one with: cairn fs create NAME\n";
-  Table table({{"FILE SYSTEM"},
-               {"SIZE", Table::Align::right},
-               {"FILES", Table::Align::right},
-               {"QUOTA"},
-               {"POOL"},
-               {"CREATED"}});
+  Table table({"FILE SYSTEM", right("SIZE"), right("FILES"), "QUOTA", "POOL", "CREATED"});
   for (const json& one : list_of(answer, "file_systems")) {
     if (one.contains("available") && one["available"] == false) {
       table.add(

@@ -11,8 +11,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::expected<void, Failure> check_copy_source(const Session& session, const std::string& source) {
   const size_t at = source.find('@');
   if (at == 0 || at == std::string::npos)

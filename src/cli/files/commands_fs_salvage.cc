@@ -15,8 +15,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 struct FileSalvageOptions {
   std::string name;
   std::string destination;
@@ -29,7 +27,7 @@ std::string render_damaged_files(const json& report, uint64_t skipped, const Sty
   const json& files = list_of(report, "files");
   if (files.empty()) return skipped == 0 ? "no file lacks a chunk\n" : "no further file lacks a chunk\n";
   constexpr auto kRight = Table::Align::right;
-  Table table({{"FILE"}, {"UID", kRight}, {"SIZE", kRight}, {"MISSING CHUNKS", kRight}, {"LOST", kRight}, {"COPY"}});
+  Table table({"FILE", {"UID", kRight}, {"SIZE", kRight}, {"MISSING CHUNKS", kRight}, {"LOST", kRight}, "COPY"});
   for (const json& file : files) {
     const Table::Cell verdict = text_of(file, "copy").empty() ? Table::Cell("none: no version survives", Tone::bad)
                                 : is_set(file, "doubtful")    ? Table::Cell("doubtful", Tone::warning)

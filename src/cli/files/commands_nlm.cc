@@ -20,7 +20,7 @@ struct NlmOptions {
 
 std::string render_nlm_clients(const nlohmann::json& answer, const Style& style) {
   if (list_of(answer, "clients").empty()) return "no NFSv3 client holds locks\n";
-  Table table({{"CLIENT"}, {"NAME"}, {"MOUNTED"}, {"STATD"}});
+  Table table({"CLIENT", "NAME", "MOUNTED", "STATD"});
   for (const nlohmann::json& one : list_of(answer, "clients")) {
     table.add({{text_of(one, "address"), Tone::strong},
                text_of(one, "name"),

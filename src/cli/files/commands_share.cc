@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "cli/files/shares.h"
+#include "cli/commands.h"
 #include "cli/initiators.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/options.h"
@@ -14,8 +14,6 @@
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 // What the parser writes after the commands have been added.
 struct ShareOptions {
@@ -44,7 +42,7 @@ std::string render_share_users(const json& share, const Style& style) {
   if (list_of(share, "users").empty() && has_groups) return groups.render(style);
   if (list_of(share, "users").empty())
     return fmt::format("nobody has access; add a user with: cairn share allow {} USER\n", text_of(share, "name"));
-  Table table({{"USER"}, {"ACCESS"}, {"UID", Table::Align::right}, {"PASSWORD"}});
+  Table table({"USER", "ACCESS", right("UID"), "PASSWORD"});
   for (const json& user : list_of(share, "users")) {
     const std::string name = text_of(user, "user");
     table.add({{name, Tone::strong},
@@ -91,7 +89,7 @@ std::string render_new_share(const Session& session, const json& share, const St
 std::string render_shares(const json& answer, const Style& style) {
   if (list_of(answer, "shares").empty())
     return "no shares; create one with: cairn share create NAME --fs FS --user USER\n";
-  Table table({{"SHARE"}, {"FILE SYSTEM"}, {"PROFILE"}, {"ENCRYPTION"}, {"USERS", Table::Align::right}, {"CREATED"}});
+  Table table({"SHARE", "FILE SYSTEM", "PROFILE", "ENCRYPTION", right("USERS"), "CREATED"});
   for (const json& share : list_of(answer, "shares")) {
     table.add({{text_of(share, "name"), Tone::strong},
                text_of(share, "file_system"),

@@ -1,5 +1,5 @@
 // Every request is first sent as a dry run, so that the whole plan is known before anything changes.
-#include "cli/migration/command.h"
+#include "cli/commands.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -20,8 +20,6 @@
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 constexpr ZipLimits kExportLimits{.files = 200'000, .file_bytes = 32 * kMiB, .total_bytes = 128 * kMiB};
 
@@ -149,7 +147,7 @@ std::string render_findings(const json& steps, const char* list, std::string_vie
 }
 
 std::string render_migration_plan(const json& steps, const Style& style) {
-  Table table({{"KIND"}, {"NAME"}, {"CHANGE"}});
+  Table table({"KIND", "NAME", "CHANGE"});
   for (const json& step : steps) {
     const std::string change = text_of(step, "change");
     if (change == "none") continue;

@@ -7,12 +7,10 @@
 #include "base/units.h"
 #include "cli/backup/options.h"
 #include "cli/cluster/other_nodes.h"
-#include "cli/volumes/load.h"
+#include "cli/commands.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 // `point` selects from a series. The member's name tells its unit.
 std::string load_figure(const json& object, const std::string& member, size_t point = 0) {
@@ -26,9 +24,8 @@ std::string load_figure(const json& object, const std::string& member, size_t po
 }
 
 Table load_table(const char* first, std::initializer_list<const char*> figures) {
-  std::vector<Table::Column> columns;
-  columns.push_back({.title = first});
-  for (const char* title : figures) columns.push_back({.title = title, .align = Table::Align::right});
+  std::vector<Table::Column> columns = {first};
+  for (const char* title : figures) columns.push_back(right(title));
   return Table(std::move(columns));
 }
 

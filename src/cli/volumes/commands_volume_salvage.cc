@@ -16,8 +16,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 struct VolumeSalvageOptions {
   std::string name;
   std::string destination;
@@ -48,7 +46,7 @@ std::string render_hiding_layers(const json& plan) {
 
 std::string render_salvage_layers(const json& plan, const Style& style) {
   if (!has_forgotten_layer(plan)) return "there is no forgotten layer to salvage\n";
-  Table table({{"LAYER", Table::Align::right}, {"CHUNKS", Table::Align::right}, {"STATE"}});
+  Table table({right("LAYER"), right("CHUNKS"), "STATE"});
   for (const json& layer : list_of(plan, "layers")) {
     const bool is_forgotten = is_set(layer, "forgotten");
     const Table::Cell state = is_set(layer, "doubtful")

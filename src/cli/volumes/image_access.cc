@@ -17,8 +17,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr const char* kImageCopyHost = "iqn.2026-12.io.cairn:image-copy";
 // qemu-img connects well within this time, so a target without a session has then been abandoned.
 constexpr int64_t kAbandonedAfterSeconds = 600;
