@@ -12,18 +12,16 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr std::array<std::string_view, 4> kGroupRoleNames = {"none", "viewer", "operator", "administrator"};
 
 }  // namespace
 
 Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call) {
-  return call.api.objects.directory().catalog().read(call.client_context());
+  return call.directory().catalog().read(call.client_context());
 }
 
 Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name) {
-  auto user = co_await call.api.objects.directory().find_user(name, call.within());
+  auto user = co_await call.directory().find_user(name, call.within());
   if (!user) co_return naming("user", name, user.error());
   co_return user;
 }
@@ -97,7 +95,7 @@ json trusts_json(const object::User& user, const identity::Catalog& catalog) {
 
 Task<Result<std::vector<std::string>>> users_with(const Call& call, identity::Ids object::User::* list,
                                                   identity::Id id) {
-  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
   std::vector<std::string> names;
   for (const object::User& user : users) {
     if (std::ranges::binary_search(user.*list, id)) names.push_back(user.name);

@@ -29,5 +29,10 @@ Result<std::string> policy_of(const nlohmann::json& body, access::Policy::Kind k
 Result<void> check_replaced_policy(const nlohmann::json& body, std::string_view stored);
 // The store's not_found and already_exists, in words that name the resource. Other errors stay as they are.
 Error naming(std::string_view kind, std::string_view name, const Error& error);
+template <typename T>
+Result<T> naming(std::string_view kind, std::string_view name, Result<T> result) {
+  if (!result) return naming(kind, name, result.error());
+  return result;
+}
 
 }  // namespace cairn::admin

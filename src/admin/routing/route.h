@@ -20,6 +20,8 @@
 
 namespace cairn::admin {
 
+using nlohmann::json;
+
 enum class Input { none, body, query, page };
 
 enum class Trait {
@@ -50,6 +52,7 @@ struct Call {
   CancelToken cancel{};
   mutable bool found_existing = false;  // set by an idempotent create that returns JSON, whose status is then 200
 
+  object::Directory& directory() const { return api.objects.directory(); }
   // Each operation of a handler gets its own deadline.
   object::CallContext within(Duration timeout = kTimeout) const {
     return {.deadline = api.clock.now() + timeout, .cancel = cancel};

@@ -19,8 +19,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxNoteBytes = 256;
 constexpr uint64_t kMaxAccessKeySeconds = uint64_t{3650} * 24 * 3600;
 
@@ -94,8 +92,7 @@ JsonTask create_access_key(const Call& call) {
 }
 
 JsonTask delete_access_key(const Call& call) {
-  const auto removed = co_await call.api.objects.remove_access_key(call.name, call.within());
-  if (!removed) co_return naming("access key", call.name, removed.error());
+  CO_TRY(naming("access key", call.name, co_await call.api.objects.remove_access_key(call.name, call.within())));
   co_return json{{"deleted", call.name}};
 }
 
@@ -144,8 +141,7 @@ JsonTask store_access_key(const Call& call, const json& body, object::ObjectStor
     CO_TRY(key.policy, policy_of(body, access::Policy::Kind::identity));
     CO_TRY(warnings, co_await object::policy_warnings(call.api.objects, key.policy, "", call.within()));
   }
-  if (const auto put = co_await call.api.objects.put_access_key(key, call.within()); !put)
-    co_return naming("access key", key.access_key, put.error());
+  CO_TRY(naming("access key", key.access_key, co_await call.api.objects.put_access_key(key, call.within())));
   json answer = key_json(key);
   answer["secret_key"] = key.secret_key;
   answer["warnings"] = warnings;

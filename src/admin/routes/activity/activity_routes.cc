@@ -17,8 +17,6 @@
 
 namespace cairn::admin {
 
-using nlohmann::json;
-
 namespace {
 
 // A burst goes with its rate, and when the rate is raised beyond it.

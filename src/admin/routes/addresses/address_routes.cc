@@ -48,8 +48,6 @@ JsonTask remove_address(const Call& call) {
 
 }  // namespace
 
-using nlohmann::json;
-
 std::vector<Route> address_routes() {
   return {
       {"GET", "/v1/addresses", kAllRoles, &list_addresses},

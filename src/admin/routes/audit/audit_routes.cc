@@ -3,7 +3,6 @@
 
 #include <functional>
 #include <map>
-#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -20,8 +19,6 @@
 
 namespace cairn::admin {
 namespace {
-
-using nlohmann::json;
 
 constexpr uint64_t kDefaultAuditPage = 50;
 constexpr uint64_t kMaxAuditPage = 250;

@@ -12,8 +12,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxRestorePathBytes = 4096;
 
 Result<int64_t> unix_ns_member(const json& body, const char* name) {

@@ -14,8 +14,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr Duration kOverdueReplicaLag = seconds(900);
 
 std::string_view protection_state(const backup::Protection& source) {

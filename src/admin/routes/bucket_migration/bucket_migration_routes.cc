@@ -22,7 +22,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
 using object::BucketConfig;
 
 bool blocks_policy(const BucketConfig& config, const std::string& text) {
@@ -41,12 +40,12 @@ void note_expirations(const BucketConfig& config, migration::Findings& findings)
 
 // The copy decrypts each object and encrypts it again, so only the key's name must be the same.
 Task<Result<void>> provide_encryption_key(const Call& call, MigrationStep& step, std::string name) {
-  const auto known = co_await call.api.objects.directory().master_keys().find(name, call.within());
+  const auto known = co_await call.directory().master_keys().find(name, call.within());
   if (known) co_return Result<void>();
   if (known.code() != Errc::not_found) co_return known.error();
   step.findings.note(fmt::format("the encryption key '{}' is created, with new key material", name));
   if (step.dry_run) co_return Result<void>();
-  const auto added = co_await call.api.objects.directory().master_keys().create(name, call.within());
+  const auto added = co_await call.directory().master_keys().create(name, call.within());
   co_return added.code() == Errc::already_exists ? Result<void>() : added;
 }
 
@@ -66,8 +65,8 @@ Task<Result<void>> replace_settings(const Call& call, MigrationStep& step, objec
     migration::adopt_settings(config, wanted);
     return Result<void>();
   };
-  const auto updated = co_await call.api.objects.update_bucket(old->info.name, edit, call.within());
-  if (!updated) co_return naming("bucket", old->info.name, updated.error());
+  CO_TRY(
+      naming("bucket", old->info.name, co_await call.api.objects.update_bucket(old->info.name, edit, call.within())));
   co_return Result<void>();
 }
 
@@ -91,7 +90,7 @@ JsonTask migrate_minio_bucket(const Call& call) {
         fmt::format("Cairn already has this bucket, and it belongs to the user '{}'", (*old)->info.user));
   if (old && !info.pool.empty() && (*old)->info.pool != info.pool)
     step.findings.note(fmt::format("the existing bucket stays in the pool '{}'", (*old)->info.pool));
-  CO_TRY(const auto webhooks, co_await call.api.objects.directory().list_webhooks(call.within()));
+  CO_TRY(const auto webhooks, co_await call.directory().list_webhooks(call.within()));
   std::set<std::string> webhook_names;
   for (const object::Secret& webhook : webhooks) webhook_names.insert(webhook.name);
 
@@ -101,8 +100,7 @@ JsonTask migrate_minio_bucket(const Call& call) {
   if (old) {
     CO_TRY(co_await replace_settings(call, step, *old, std::move(wanted)));
   } else if (!step.dry_run) {
-    const auto created = co_await call.api.objects.add_bucket(info, std::move(wanted), call.within());
-    if (!created) co_return naming("bucket", info.name, created.error());
+    CO_TRY(naming("bucket", info.name, co_await call.api.objects.add_bucket(info, std::move(wanted), call.within())));
   }
   co_return step.outcome_if(old.has_value());
 }

@@ -20,7 +20,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
 using object::BucketConfig;
 using object::BucketInfo;
 
@@ -56,11 +55,11 @@ void transfer_headers(BucketConfig& config, const std::string& from, const objec
 }
 
 JsonTask edit_bucket(const Call& call, object::ObjectStore::BucketEdit edit) {
-  const auto bucket = co_await call.api.objects.update_bucket(call.name, std::move(edit), call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  json answer = settings_json((*bucket)->config);
+  CO_TRY(const auto bucket, naming("bucket", call.name,
+                                   co_await call.api.objects.update_bucket(call.name, std::move(edit), call.within())));
+  json answer = settings_json(bucket->config);
   answer["name"] = call.name;
-  answer["user"] = (*bucket)->info.user;
+  answer["user"] = bucket->info.user;
   co_return answer;
 }
 
@@ -97,9 +96,9 @@ JsonTask set_bucket_versioning(const Call& call) {
 }
 
 JsonTask show_bucket_policy(const Call& call) {
-  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
-  const std::string& policy = (*bucket)->config.policy;
+  CO_TRY(const auto bucket,
+         naming("bucket", call.name, co_await call.api.objects.find_bucket(call.name, call.within())));
+  const std::string& policy = bucket->config.policy;
   if (policy.empty()) co_return Error(Errc::not_found, fmt::format("bucket '{}' has no policy", call.name));
   co_return json{{"policy", policy}};
 }

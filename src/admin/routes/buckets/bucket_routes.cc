@@ -19,8 +19,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr Duration kFirstCountTimeout = seconds(3600);
 
 json bucket_json(const object::BucketInfo& bucket) {
@@ -52,12 +50,11 @@ JsonTask create_bucket(const Call& call) {
   object::BucketInfo info{.name = name, .user = user->name, .pool = pool};
   const auto created = co_await call.api.objects.add_bucket(std::move(info), {}, call.within());
   if (created.code() == Errc::already_exists && idempotent) {
-    const auto found = co_await call.api.objects.head_bucket(name, call.within());
-    if (!found) co_return naming("bucket", name, found.error());
-    if (found->user != user->name) co_return exists_with("bucket", name, "another owner");
-    if (!pool.empty() && found->pool != pool) co_return exists_with("bucket", name, "another pool");
+    CO_TRY(const auto found, naming("bucket", name, co_await call.api.objects.head_bucket(name, call.within())));
+    if (found.user != user->name) co_return exists_with("bucket", name, "another owner");
+    if (!pool.empty() && found.pool != pool) co_return exists_with("bucket", name, "another pool");
     call.found_existing = true;
-    co_return bucket_json(*found);
+    co_return bucket_json(found);
   }
   if (created.code() == Errc::already_exists)
     co_return Error(Errc::already_exists, fmt::format("bucket '{}' already exists", name));
@@ -71,10 +68,9 @@ JsonTask create_bucket(const Call& call) {
 JsonTask show_bucket(const Call& call) {
   CO_TRY(const auto count, flag_parameter(call.request, "count"));
   const std::string& name = call.name;
-  const auto bucket = co_await call.api.objects.find_bucket(name, call.within());
-  if (!bucket) co_return naming("bucket", name, bucket.error());
-  json answer = bucket_json((*bucket)->info);
-  answer.update(settings_json((*bucket)->config));
+  CO_TRY(const auto bucket, naming("bucket", name, co_await call.api.objects.find_bucket(name, call.within())));
+  json answer = bucket_json(bucket->info);
+  answer.update(settings_json(bucket->config));
   const object::CallContext counting = call.within(count ? kFirstCountTimeout : kUsageTimeout);
   const auto usage = co_await call.api.objects.usage(name, counting);
   answer["usage"] = usage ? usage_json(*usage) : json();

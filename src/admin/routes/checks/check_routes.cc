@@ -24,8 +24,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 json lost_files_json(const file::LostFileReport& report) {
   json names = json::array();
   for (const auto& name : report.names) names.push_back({{"file_system", name.file_system}, {"path", name.path}});

@@ -21,8 +21,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr uint64_t kMaxClientKeySeconds = uint64_t{3650} * 24 * 3600;
 
 // Without their ids.

@@ -17,8 +17,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr uint64_t kDefaultReplicas = 3;
 constexpr uint64_t kDefaultTokenSeconds = 24 * 3600;
 constexpr uint64_t kMaxTokenSeconds = 30 * kDefaultTokenSeconds;

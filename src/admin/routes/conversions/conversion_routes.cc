@@ -13,8 +13,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 uint32_t failures_by_rule(const cluster::PoolSummary& pool) {
   return pool.code ? pool.code.parity / pool.fragments_per_domain : (pool.replicas - 1) / 2;
 }
@@ -75,9 +73,9 @@ JsonTask convert_bucket(const Call& call) {
 }  // namespace
 
 JsonTask conversion_json(const Call& call) {
-  const auto found = co_await call.api.objects.conversion_of(call.name, call.within());
-  if (!found) co_return naming("bucket", call.name, found.error());
-  const std::optional<object::ConversionProgress>& progress = *found;
+  CO_TRY(const auto found,
+         naming("bucket", call.name, co_await call.api.objects.conversion_of(call.name, call.within())));
+  const std::optional<object::ConversionProgress>& progress = found;
   if (!progress) co_return json();
   co_return json{{"finished", progress->finished},
                  {"visited_versions", progress->visited},

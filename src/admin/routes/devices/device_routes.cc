@@ -13,8 +13,6 @@
 
 namespace cairn::admin {
 
-using nlohmann::json;
-
 namespace {
 
 json hardware_json(const DeviceHardware& hardware) {

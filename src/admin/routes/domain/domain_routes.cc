@@ -20,8 +20,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxContainerDnBytes = 1024;
 
 Error no_domain_joined() { return {Errc::not_found, "SMB is in no domain; see 'cairn domain join'"}; }

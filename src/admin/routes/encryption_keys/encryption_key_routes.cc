@@ -19,8 +19,8 @@ namespace {
 
 JsonTask list_encryption_keys(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const auto keys, co_await call.api.objects.directory().master_keys().list(call.within()));
-  CO_TRY(const auto catalog, co_await call.api.objects.directory().catalog().read(call.client_context()));
+  CO_TRY(const auto keys, co_await call.directory().master_keys().list(call.within()));
+  CO_TRY(const auto catalog, co_await call.directory().catalog().read(call.client_context()));
   nlohmann::json list = nlohmann::json::array();
   for (const object::MasterKey& key : keys) {
     // The key of SSE-S3 has no name, so that nobody can remove it.
@@ -35,8 +35,7 @@ JsonTask create_encryption_key(const Call& call) {
   CO_TRY(const nlohmann::json body, parse_body(call.request, {"name"}));
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("an encryption key", name));
-  const auto added = co_await call.api.objects.directory().master_keys().create(name, call.within());
-  if (!added) co_return naming("encryption key", name, added.error());
+  CO_TRY(naming("encryption key", name, co_await call.directory().master_keys().create(name, call.within())));
   co_return nlohmann::json{{"name", name}};
 }
 
@@ -45,7 +44,7 @@ JsonTask rotate_encryption_key(const Call& call) {
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(const bool sse_s3, flag_member(body, "sse_s3"));
   if (sse_s3 != name.empty()) co_return Error(Errc::invalid_argument, "give either a key's name or --sse-s3 (sse_s3)");
-  const Result<size_t> versions = co_await call.api.objects.directory().master_keys().rotate(name, call.within());
+  const Result<size_t> versions = co_await call.directory().master_keys().rotate(name, call.within());
   if (sse_s3 && versions.code() == Errc::not_found)
     co_return Error(Errc::not_found, "SSE-S3 has no key until its first use");
   if (!versions) co_return naming("encryption key", name, versions.error());
@@ -57,7 +56,7 @@ JsonTask restrict_encryption_key(const Call& call) {
   CO_TRY(const std::string name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("an encryption key", name));
   CO_TRY(const bool everyone, flag_member(body, "everyone"));
-  CO_TRY(const auto catalog, co_await call.api.objects.directory().catalog().read(call.client_context()));
+  CO_TRY(const auto catalog, co_await call.directory().catalog().read(call.client_context()));
   CO_TRY(const auto group_names, name_list_member(body, "groups"));
   identity::Ids groups;
   for (const std::string& group_name : group_names) {
@@ -66,9 +65,8 @@ JsonTask restrict_encryption_key(const Call& call) {
   }
   if (everyone != groups.empty())
     co_return Error(Errc::invalid_argument, "give either --group (groups) or --everyone (everyone)");
-  const Result<void> changed =
-      co_await call.api.objects.directory().master_keys().set_groups(name, groups, call.within());
-  if (!changed) co_return naming("encryption key", name, changed.error());
+  CO_TRY(
+      naming("encryption key", name, co_await call.directory().master_keys().set_groups(name, groups, call.within())));
   nlohmann::json answer = {{"name", name}};
   if (!everyone) answer["groups"] = catalog->group_names(groups);
   co_return answer;
@@ -88,8 +86,7 @@ JsonTask delete_encryption_key(const Call& call) {
                                 "first with S3's PutBucketEncryption",
                                 info.name));
   }
-  const auto removed = co_await call.api.objects.directory().master_keys().remove(call.name, call.within());
-  if (!removed) co_return naming("encryption key", call.name, removed.error());
+  CO_TRY(naming("encryption key", call.name, co_await call.directory().master_keys().remove(call.name, call.within())));
   co_return nlohmann::json{{"deleted", call.name}};
 }
 

@@ -17,8 +17,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 json damaged_file_json(const file::DamagedFile& damaged) {
   json chunks = json::array();
   for (const auto& [offset, gap] : damaged.gaps) {

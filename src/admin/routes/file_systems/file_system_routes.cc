@@ -19,8 +19,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 json file_system_json(const file::FileSystem& file_system) {
   const file::Config& config = file_system.config;
   const auto limit = [](uint64_t value) { return value == 0 ? json() : json(value); };

@@ -71,8 +71,6 @@ JsonTask delete_gateway(const Call& call) {
 
 }  // namespace
 
-using nlohmann::json;
-
 std::vector<Route> gateway_routes() {
   return {
       {"GET", "/v1/gateways", kAllRoles, &list_gateways, Input::none, Trait::volumes},

@@ -17,8 +17,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxLdapCredentialBytes = 1024;
 
 Result<json> ldap_directory_json(const identity::Provider& provider) {
@@ -75,7 +73,7 @@ JsonTask create_directory(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "active_directory", "urls", "ca_pem", "bind_dn", "password",
                                                     "base_dn", "group_base_dn", "user_filter", "group_filter",
                                                     "name_attribute", "refresh_seconds"}));
-  identity::CatalogStore& store = call.api.objects.directory().catalog();
+  identity::CatalogStore& store = call.directory().catalog();
   identity::Provider provider{
       .id = store.new_id(), .created_unix_ns = call.api.wall_clock.unix_ns(), .kind = identity::ProviderKind::ldap};
   CO_TRY(provider.name, text_member(body, "name", kMaxNameBytes));
@@ -120,7 +118,7 @@ JsonTask update_directory(const Call& call) {
     }
     return identity::Changes{.providers = {after}};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(replace, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(replace, call.client_context()));
   CO_TRY(co_await ShareStore(call).update_domain_users());
   co_return ldap_directory_json(after);
 }
@@ -135,7 +133,7 @@ JsonTask delete_directory(const Call& call) {
     TRY(catalog.find_provider(call.name, identity::ProviderKind::ldap));
     return identity::Changes{.removed_provider = call.name};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(drop, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(drop, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 

@@ -20,8 +20,6 @@
 
 namespace cairn::admin {
 
-using nlohmann::json;
-
 namespace {
 
 json to_json(const ReactorStatus& reactor) {

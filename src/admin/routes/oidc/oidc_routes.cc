@@ -24,8 +24,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr identity::ProviderKind kOidcKind = identity::ProviderKind::oidc;
 constexpr int64_t kDefaultSuspendSeconds = int64_t{14} * 86'400;
 constexpr uint64_t kMaxSuspendSeconds = uint64_t{3650} * 86'400;
@@ -98,7 +96,7 @@ JsonTask list_providers(const Call& call) {
 JsonTask show_provider(const Call& call) {
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(const identity::ProviderPtr provider, catalog->find_provider(call.name, kOidcKind));
-  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
   CO_TRY(json answer, oidc_provider_json(*provider));
   for (const char* list : {"groups", "users", "roles"}) answer[list] = json::array();
   for (const auto& [name, group] : catalog->groups()) {
@@ -116,7 +114,7 @@ JsonTask create_provider(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "issuer", "client_id", "client_secret", "scopes",
                                                     "name_claim", "groups_claim", "allow_anyone", "keys_url", "keys",
                                                     "ca_pem", "proxy", "suspend_after_seconds"}));
-  identity::CatalogStore& store = call.api.objects.directory().catalog();
+  identity::CatalogStore& store = call.directory().catalog();
   identity::Provider provider{.id = store.new_id(),
                               .created_unix_ns = call.api.wall_clock.unix_ns(),
                               .kind = kOidcKind,
@@ -176,7 +174,7 @@ JsonTask update_provider(const Call& call) {
     }
     return identity::Changes{.providers = {provider}};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   CO_TRY(json answer, oidc_provider_json(provider));
   if (!has_member(body, "allow_anyone")) co_return answer;
   CO_TRY(const size_t suspended, co_await suspend_unlinked_users(call, provider.id));
@@ -200,7 +198,7 @@ JsonTask delete_provider(const Call& call) {
     TRY(catalog.find_provider(call.name, kOidcKind));
     return identity::Changes{.removed_provider = call.name};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
@@ -225,7 +223,7 @@ JsonTask change_trust(const Call& call, bool adds) {
   CO_TRY(const json body, parse_body(call.request, {"provider", "audience", "subject"}));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   CO_TRY(identity::Trust trust, parse_trust(body, *catalog));
-  trust.id = call.api.objects.directory().catalog().new_id();
+  trust.id = call.directory().catalog().new_id();
   const auto is_same = [&](const identity::Trust& other) {
     return other.provider == trust.provider && other.audience == trust.audience && other.subject == trust.subject;
   };
@@ -243,11 +241,10 @@ JsonTask change_trust(const Call& call, bool adds) {
     user.trusts.push_back(trust);
     return {};
   };
-  const auto changed = co_await call.api.objects.directory().update_user(call.name, edit, call.within());
-  if (!changed) co_return naming("user", call.name, changed.error());
-  co_return json{{"user", call.name},
-                 {"role_arn", "arn:aws:iam:::role/" + call.name},
-                 {"trusts", trusts_json(*changed, *catalog)}};
+  CO_TRY(const auto changed,
+         naming("user", call.name, co_await call.directory().update_user(call.name, edit, call.within())));
+  co_return json{
+      {"user", call.name}, {"role_arn", "arn:aws:iam:::role/" + call.name}, {"trusts", trusts_json(changed, *catalog)}};
 }
 
 JsonTask add_trust(const Call& call) { return change_trust(call, true); }

@@ -25,7 +25,7 @@ Task<Result<size_t>> suspend_unlinked_users(const Call& call, identity::Id provi
     return provider->subject_of(user.outside_id).has_value() && !user.disabled_outside &&
            std::ranges::none_of(user.groups, is_linked);
   };
-  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
   std::vector<std::string> names;
   for (const object::User& user : users) {
     if (must_leave(user)) names.push_back(user.name);
@@ -37,7 +37,7 @@ Task<Result<size_t>> suspend_unlinked_users(const Call& call, identity::Id provi
     return {};
   };
   if (names.empty()) co_return size_t{0};
-  Result<void> done = co_await call.api.objects.directory().update_users(names, suspend, call.within());
+  Result<void> done = co_await call.directory().update_users(names, suspend, call.within());
   if (!done)
     co_return std::move(done).error().with_context("some users in no linked group keep their access; repeat this");
   co_return names.size();

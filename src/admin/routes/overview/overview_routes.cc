@@ -61,8 +61,6 @@ JsonTask support_bundle(const Call& call) {
 
 }  // namespace
 
-using nlohmann::json;
-
 std::vector<Route> overview_routes() {
   return {
       {"GET", "/v1/cluster/status", kViewers, &cluster_status, Input::none, Trait::monitor},

@@ -1,7 +1,6 @@
 // Named policies, and who has them.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -18,8 +17,6 @@
 
 namespace cairn::admin {
 namespace {
-
-using nlohmann::json;
 
 std::map<identity::Id, std::vector<std::string>> groups_by_policy(const identity::Catalog& catalog) {
   std::map<identity::Id, std::vector<std::string>> all;
@@ -89,14 +86,14 @@ JsonTask store_policy(const Call& call, const json& body, identity::NamedPolicy 
     answer = named_policy_json(policy, groups_by_policy(catalog)[policy.id]);
     return identity::Changes{.policies = {policy}};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   answer["warnings"] = warnings;
   co_return answer;
 }
 
 JsonTask create_policy(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"name", "policy"}));
-  identity::NamedPolicy policy{.id = call.api.objects.directory().catalog().new_id(),
+  identity::NamedPolicy policy{.id = call.directory().catalog().new_id(),
                                .created_unix_ns = call.api.wall_clock.unix_ns()};
   CO_TRY(policy.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a policy", policy.name));
@@ -117,14 +114,14 @@ JsonTask delete_policy(const Call& call) {
     TRY(check_policy_is_unused(call.name, "group", groups_by_policy(catalog)[policy->id]));
     return identity::Changes{.removed_policy = catalog.policy_with(policy->id) != nullptr ? call.name : ""};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   co_return json{{"deleted", call.name}};
 }
 
 JsonTask set_attached(const Call& call, bool attached) {
   CO_TRY(const json body, parse_body(call.request, {"user", "group"}));
   CO_TRY(const UserOrGroup holder, UserOrGroup::parse(body));
-  object::Directory& directory = call.api.objects.directory();
+  object::Directory& directory = call.directory();
   if (holder.is_group) {
     const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
       TRY(const identity::Group* const stored, catalog.find_group(holder.name));

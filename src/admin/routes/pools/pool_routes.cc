@@ -32,8 +32,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr std::string_view kTwoReplicasWarning =
     "2 replicas tolerate no failure: I/O needs both, and if one is lost for good it waits for cairn cluster recover; "
     "use 3";

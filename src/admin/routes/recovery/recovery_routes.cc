@@ -18,8 +18,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxNodeAddresses = 4096;
 
 json node_address_json(const control::NodeEntry& node) {

@@ -19,8 +19,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 json registered_remote_json(const remote::Remote& remote) {
   const remote::Settings& settings = remote.settings;
   return {{"name", settings.name},

@@ -14,8 +14,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 json bucket_replication_json(const object::ReplicationStatus& status) {
   json failures = json::array();
   for (const object::ReplicationFailure& failure : status.failures)
@@ -63,9 +61,8 @@ Result<object::Replication*> replication_service(const Call& call) {
 JsonTask status_after(const Call& call, Result<void> change) {
   if (!change) co_return naming("bucket", call.name, change.error());
   CO_TRY(auto* const replication, replication_service(call));
-  const auto status = co_await replication->status(call.name, call.within());
-  if (!status) co_return naming("bucket", call.name, status.error());
-  co_return bucket_replication_json(*status);
+  CO_TRY(const auto status, naming("bucket", call.name, co_await replication->status(call.name, call.within())));
+  co_return bucket_replication_json(status);
 }
 
 JsonTask list_replications(const Call& call) {
@@ -81,15 +78,14 @@ JsonTask enable_replication(const Call& call) {
   CO_TRY(const std::string remote, replication_remote_of(body));
   CO_TRY(const auto delete_markers, optional_flag_member(body, "delete_markers"));
   CO_TRY(auto* const replication, replication_service(call));
-  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  CO_TRY(const auto bucket,
+         naming("bucket", call.name, co_await call.api.objects.find_bucket(call.name, call.within())));
   // A move is one step, so that a refusal leaves the old rules in force.
-  const object::ReplicationConfig& current = (*bucket)->config.replication;
+  const object::ReplicationConfig& current = bucket->config.replication;
   const bool moves = !current.rules.empty() && current.remote != remote;
   if (!moves) {
     // It checks the remote, which must come first, because versioning can't be switched off again.
-    const Result<void> allowed = co_await replication->allow(call.name, remote, call.within());
-    if (!allowed) co_return naming("bucket", call.name, allowed.error());
+    CO_TRY(naming("bucket", call.name, co_await replication->allow(call.name, remote, call.within())));
   }
   const auto enable_versioning = [](object::BucketInfo& /*info*/, object::BucketConfig& config) {
     config.versioning = object::Versioning::enabled;
@@ -109,12 +105,12 @@ JsonTask enable_replication(const Call& call) {
 }
 
 Task<Result<void>> require_no_expiring_backlog(const Call& call) {
-  const auto bucket = co_await call.api.objects.find_bucket(call.name, call.within());
-  if (!bucket) co_return naming("bucket", call.name, bucket.error());
+  CO_TRY(const auto bucket,
+         naming("bucket", call.name, co_await call.api.objects.find_bucket(call.name, call.within())));
   const auto expires = [](const object::LifecycleRule& rule) {
     return rule.enabled && (rule.expire_days || rule.expire_unix_s || rule.noncurrent_days || rule.noncurrent_kept);
   };
-  if (std::ranges::none_of((*bucket)->config.lifecycle, expires)) co_return Result<void>();
+  if (std::ranges::none_of(bucket->config.lifecycle, expires)) co_return Result<void>();
   CO_TRY(auto* const replication, replication_service(call));
   CO_TRY(const object::ReplicationStatus status, co_await replication->status(call.name, call.within()));
   if (status.pending + status.failed == 0 && !status.scanning) co_return Result<void>();
@@ -159,8 +155,8 @@ JsonTask pull_bucket(const Call& call) {
       co_return Error(Errc::invalid_argument, std::string(valid.error().message()));
     // The replicas carry their ACLs, but not the setting that may have disabled the public ones.
     const object::BucketConfig config{.public_access_block = access::PublicAccessBlock{.ignore_public_acls = true}};
-    const auto created = co_await call.api.objects.add_bucket({.name = call.name}, config, call.within());
-    if (!created) co_return naming("bucket", call.name, created.error());
+    CO_TRY(
+        naming("bucket", call.name, co_await call.api.objects.add_bucket({.name = call.name}, config, call.within())));
     started = co_await replication->start_pull(call.name, remote, {}, call.within());
   }
   co_return co_await status_after(call, std::move(started));

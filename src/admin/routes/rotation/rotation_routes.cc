@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,8 +18,6 @@
 
 namespace cairn::admin {
 namespace {
-
-using nlohmann::json;
 
 constexpr size_t kLoginsPerRotationBatch = 200;
 constexpr Duration kS3RiskTimeout = seconds(15);
@@ -82,7 +79,7 @@ Task<Result<std::string>> find_s3_risk(const Call& call, std::string first_key) 
     }
   }
   // Temporary credentials are not stored, so any enabled provider may have some.
-  CO_TRY(const identity::CatalogPtr catalog, co_await call.api.objects.directory().catalog().read(reading));
+  CO_TRY(const identity::CatalogPtr catalog, co_await call.directory().catalog().read(reading));
   for (const auto& [name, provider] : catalog->providers()) {
     if (!provider->disabled) risks.push_back(fmt::format("they may have temporary credentials from '{}'", name));
   }
@@ -185,10 +182,9 @@ JsonTask rotate_keys(const Call& call) {
     note_not_replaced(answer, "the first access key, which is on every device",
                       "cairn key create --user admin, then cairn key remove " + first_key);
   }
-  const Result<bool> logins = co_await rotate_login_secrets(call.api.objects.directory(), call);
+  const Result<bool> logins = co_await rotate_login_secrets(call.directory(), call);
   note_replacement(answer, "the keys that sign users' logins", logins);
-  const Result<bool> providers =
-      co_await rotate_provider_keys(call.api.objects.directory(), call, now_unix_ns, revokes);
+  const Result<bool> providers = co_await rotate_provider_keys(call.directory(), call, now_unix_ns, revokes);
   note_replacement(answer, "the keys that sign sessions from identity providers", providers);
   const Result<bool> computer = co_await ComputerPassword(call.api.files, call.api.directories, call.api.wall_clock)
                                     .replace(call.secrets, call.cancel);

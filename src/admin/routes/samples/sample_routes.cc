@@ -1,5 +1,4 @@
 // The routes that measure for a moment: the busiest volumes and buckets, and where a volume's latency comes from.
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>
@@ -20,8 +19,6 @@
 
 namespace cairn::admin {
 namespace {
-
-using nlohmann::json;
 
 constexpr size_t kBusiestShown = 10;
 

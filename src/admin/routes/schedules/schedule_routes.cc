@@ -15,8 +15,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 struct RetentionMember {
   std::string_view name;
   uint32_t backup::Retention::* count;

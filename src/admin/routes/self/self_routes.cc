@@ -21,8 +21,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxOwnKeys = 20;
 constexpr size_t kMinOwnPasswordBytes = 8;
 
@@ -30,7 +28,7 @@ Task<Result<object::UserPtr>> calling_user(const Call& call) {
   const Principal& principal = *call.request.principal;
   if (principal.user().empty())
     co_return Error(Errc::invalid_argument, "this token belongs to no user; set CAIRN_TOKEN to one from 'cairn login'");
-  CO_TRY(object::UserPtr user, co_await call.api.objects.directory().find_user(principal.user(), call.within()));
+  CO_TRY(object::UserPtr user, co_await call.directory().find_user(principal.user(), call.within()));
   if (user->id != principal.id) co_return Error(Errc::unauthenticated, "the user has been removed");
   co_return user;
 }

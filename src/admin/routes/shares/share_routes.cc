@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <functional>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string_view>
@@ -29,8 +28,6 @@
 
 namespace cairn::admin {
 namespace {
-
-using nlohmann::json;
 
 constexpr std::array<std::string_view, 3> kRoleNames = {"read-only", "read-write", "admin"};
 
@@ -118,7 +115,7 @@ Task<Result<void>> set_login_password(const Call& call, object::UserPtr user, st
     stored.login_secret = hash.empty() || hash == kRemovedLoginHash ? std::string() : random_secret_key(call.secrets);
     return {};
   };
-  CO_TRY(co_await call.api.objects.directory().update_user(user->name, edit, call.within()));
+  CO_TRY(co_await call.directory().update_user(user->name, edit, call.within()));
   co_return Result<void>();
 }
 
@@ -261,7 +258,7 @@ JsonTask revoke_share_user(const Call& call) {
   const std::string& name = grantee.name;
   if (grantee.is_group) co_return co_await set_group_role(call, name, std::nullopt);
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
-  const auto user = co_await call.api.objects.directory().find_user(name, call.within());
+  const auto user = co_await call.directory().find_user(name, call.within());
   if (!user && user.code() != Errc::not_found) co_return user.error();
   const identity::Ids groups = user ? (*user)->groups : identity::Ids();
   std::string warning;

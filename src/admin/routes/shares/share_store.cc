@@ -10,8 +10,6 @@
 
 namespace cairn::admin {
 
-using nlohmann::json;
-
 json account_json(const smb::Account& account) {
   return {{"user", account.user}, {"uid", account.uid}, {"has_password", !account.nt_hash.empty()}};
 }

@@ -20,8 +20,6 @@
 
 namespace cairn::admin {
 
-using nlohmann::json;
-
 json names_of(const block::TargetRecord& target) {
   const block::Target named{.id = target.id, .name = target.name, .name_tag = target.name_tag};
   return {{"name", target.name}, {"nqn", named.nqn()}, {"iqn", named.iqn()}};

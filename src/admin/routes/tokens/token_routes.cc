@@ -20,8 +20,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr uint64_t kSecondsPerDay = uint64_t{24} * 3600;
 constexpr uint64_t kDefaultValidSeconds = 90 * kSecondsPerDay;
 constexpr uint64_t kMaxValidSeconds = 3650 * kSecondsPerDay;

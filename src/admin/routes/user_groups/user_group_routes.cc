@@ -21,8 +21,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxGroupDescriptionBytes = 256;
 constexpr size_t kMaxOutsideGroupBytes = 512;
 constexpr size_t kMaxMemberChanges = 256;
@@ -83,7 +81,7 @@ JsonTask show_group(const Call& call) {
 JsonTask create_group(const Call& call) {
   CO_TRY(const json body,
          parse_body(call.request, {"name", "description", "role", "gid", "policies", "provider", "outside_group"}));
-  identity::CatalogStore& store = call.api.objects.directory().catalog();
+  identity::CatalogStore& store = call.directory().catalog();
   identity::Group group{.id = store.new_id(), .created_unix_ns = call.api.wall_clock.unix_ns()};
   CO_TRY(group.name, text_member(body, "name", kMaxNameBytes));
   CO_TRY(object::check_directory_name("a group", group.name));
@@ -113,7 +111,7 @@ JsonTask update_group(const Call& call) {
     answer = user_group_json(group, catalog);
     return identity::Changes{.groups = {group}};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   if (has_member(body, "gid")) CO_TRY(co_await ShareStore(call).update_group(id, false));
   co_return answer;
 }
@@ -143,7 +141,7 @@ JsonTask change_members(const Call& call) {
     identity::set_member(user.groups, group->id, std::ranges::count(added, user.name) > 0);
     return Result<void>();
   };
-  Result<void> changed = co_await call.api.objects.directory().update_users(names, edit, call.within());
+  Result<void> changed = co_await call.directory().update_users(names, edit, call.within());
   CO_TRY(co_await ShareStore(call).update_group(group->id, false));
   if (!changed) co_return std::move(changed).error().with_context("only some of the users may have been changed");
   co_return user_group_json(*group, *catalog);
@@ -159,7 +157,7 @@ JsonTask delete_group(const Call& call) {
   const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
     return identity::Changes{.removed_group = catalog.group_with(group->id) != nullptr ? call.name : ""};
   };
-  CO_TRY(co_await call.api.objects.directory().catalog().change(edit, call.client_context()));
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
   // Until now, a login could undo a suspension.
   const Result<size_t> again = co_await suspend_unlinked_users(call, provider);
   if (group->gid != 0) CO_TRY(co_await ShareStore(call).update_group(group->id, false));

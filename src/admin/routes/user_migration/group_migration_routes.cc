@@ -70,7 +70,7 @@ nlohmann::json flattened_group(const Error& why) {
 JsonTask migrate_minio_group(const Call& call) {
   CO_TRY(const nlohmann::json body, parse_body(call.request, {"name", "policies", "dry_run"}));
   MigrationStep step;
-  MinioGroup group{call.api.objects.directory().catalog(), call.api.wall_clock.unix_ns()};
+  MinioGroup group{call.directory().catalog(), call.api.wall_clock.unix_ns()};
   CO_TRY(step.dry_run, flag_member(body, "dry_run"));
   CO_TRY(group.name, text_member(body, "name", kMaxBodyBytes));
   CO_TRY(group.documents, documents_member(body, "policies"));

@@ -29,7 +29,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
 using StoredKey = object::ObjectStore::AccessKey;
 
 constexpr std::string_view kServiceAccountNote = "MinIO service account";
@@ -76,7 +75,7 @@ Task<Result<std::optional<StoredKey>>> key_if_any(const Call& call, std::string 
 }
 
 Task<Result<object::UserPtr>> user_if_any(const Call& call, std::string name) {
-  auto user = co_await call.api.objects.directory().find_user(std::move(name), call.within());
+  auto user = co_await call.directory().find_user(std::move(name), call.within());
   if (user.code() == Errc::not_found) co_return object::UserPtr();
   co_return user;
 }
@@ -90,8 +89,7 @@ Task<Result<void>> replace_key(const Call& call, MigrationStep& step, std::optio
   if (step.dry_run || (old && step.replaced.size() == before)) co_return Result<void>();
   if (old) CO_TRY(co_await call.api.objects.remove_access_key(key.access_key, call.within()));
   key.created_unix_ns = call.api.wall_clock.unix_ns();
-  const auto put = co_await call.api.objects.put_access_key(key, call.within());
-  if (!put) co_return naming("access key", key.access_key, put.error());
+  CO_TRY(naming("access key", key.access_key, co_await call.api.objects.put_access_key(key, call.within())));
   co_return Result<void>();
 }
 
@@ -119,12 +117,12 @@ Task<Result<Id128>> replace_user(const Call& call, MigrationStep& step, object::
     if (user.disabled && !user.login_secret.empty()) user.login_secret = random_secret_key(call.secrets);
     return Result<void>();
   };
-  const auto user = co_await (old ? call.api.objects.directory().update_user(wanted.name, edit, call.within())
-                                  : call.api.objects.directory().add_user(wanted, call.within()));
-  if (!user) co_return naming("user", wanted.name, user.error());
+  CO_TRY(const auto user, naming("user", wanted.name,
+                                 co_await (old ? call.directory().update_user(wanted.name, edit, call.within())
+                                               : call.directory().add_user(wanted, call.within()))));
   if (old && (old->disabled != wanted.disabled || old->groups != wanted.groups))
     CO_TRY(co_await ShareStore(call).update_account(wanted.name, false));
-  co_return user->id;
+  co_return user.id;
 }
 
 JsonTask migrate_minio_user(const Call& call) {

@@ -53,7 +53,7 @@ Task<Result<void>> report_namesakes(const Call& call, nlohmann::json& answer) {
   std::string owner;
   if (call.api.directories != nullptr && provider.kind == identity::ProviderKind::ldap) {
     const Result<object::UserPtr> login = co_await call.api.directories->find_login(name);
-    if (login && (*login)->name != name && call.api.objects.directory().is_active(**login)) {
+    if (login && (*login)->name != name && call.directory().is_active(**login)) {
       owner = (*login)->name;
       answer["logs_in_as"] = owner;
       warn(fmt::format("whoever logs in as '{0}' is the user '{1}', and keeps all access; see 'cairn user disable {1}'",
@@ -63,7 +63,7 @@ Task<Result<void>> report_namesakes(const Call& call, nlohmann::json& answer) {
                        name));
     }
   }
-  CO_TRY(const auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(const auto users, co_await call.directory().list_users(call.within()));
   for (const object::User& user : users) {
     if (user.name == name && user.disabled_outside)
       warn("its provider had already locked this user out; a person who still has access is another user");

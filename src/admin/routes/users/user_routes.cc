@@ -31,7 +31,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
 using object::BucketInfo;
 using object::User;
 
@@ -123,7 +122,7 @@ Task<Result<Contact>> contact_of(const Call& call, const json& body, std::string
   const std::string email = lower_case(contact.email.value_or(""));
   if (email.empty()) co_return contact;
   // An ACL may name its grantee by this address.
-  CO_TRY(const auto users, co_await call.api.objects.directory().users_mentioning(email, call.within()));
+  CO_TRY(const auto users, co_await call.directory().users_mentioning(email, call.within()));
   for (const User& other : users) {
     if (other.name == name || lower_case(other.email) != email) continue;
     co_return Error(Errc::already_exists, fmt::format("user '{}' already has this email address", other.name));
@@ -146,14 +145,14 @@ JsonTask edit_user(const Call& call, std::function<void(User&)> edit) {
     edit(user);
     return Result<void>();
   };
-  const auto user = co_await call.api.objects.directory().update_user(call.name, apply, call.within());
-  if (!user) co_return naming("user", call.name, user.error());
-  co_return user_json(*user);
+  CO_TRY(const auto user,
+         naming("user", call.name, co_await call.directory().update_user(call.name, apply, call.within())));
+  co_return user_json(user);
 }
 
 // Buckets name their owner. One that was created while its user was being removed must not pass to a namesake.
 Task<Result<void>> check_name_is_free(const Call& call, std::string name) {
-  const auto existing = co_await call.api.objects.directory().find_user(name, call.within());
+  const auto existing = co_await call.directory().find_user(name, call.within());
   if (existing) co_return naming("user", name, Error(Errc::already_exists));
   if (existing.code() != Errc::not_found) co_return existing.error();
   CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
@@ -186,7 +185,7 @@ Task<json> new_user_json(const Call& call, User user, object::ObjectStore::Acces
 
 JsonTask list_users(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request, {"group"}));
-  CO_TRY(auto users, co_await call.api.objects.directory().list_users(call.within()));
+  CO_TRY(auto users, co_await call.directory().list_users(call.within()));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   if (const auto name = page.filter("group")) {
     CO_TRY(const identity::Group* const group, catalog->find_group(*name));
@@ -236,19 +235,18 @@ JsonTask create_user(const Call& call) {
   CO_TRY(wanted.groups, group_ids_member(body, *catalog));
   CO_TRY(wanted.policies, policy_ids_member(body, *catalog));
 
-  const auto user = co_await call.api.objects.directory().add_user(wanted, call.within());
-  if (!user) co_return naming("user", wanted.name, user.error());
-  if (!gets_first_key(*user, body)) co_return co_await new_user_json(call, *user, {});
-  key.user = user->name;
-  key.user_id = user->id;
+  CO_TRY(const auto user, naming("user", wanted.name, co_await call.directory().add_user(wanted, call.within())));
+  if (!gets_first_key(user, body)) co_return co_await new_user_json(call, user, {});
+  key.user = user.name;
+  key.user_id = user.id;
   if (const auto put = co_await call.api.objects.put_access_key(key, call.within()); !put) {
     const Error why = naming("access key", key.access_key, put.error());
-    if (co_await call.api.objects.directory().remove_user(user->name, call.within())) co_return why;
+    if (co_await call.directory().remove_user(user.name, call.within())) co_return why;
     co_return Error(why.code(), fmt::format("user '{0}' may exist without a key ({1}); add one with 'cairn key create "
                                             "--user {0}'",
-                                            user->name, why.message()));
+                                            user.name, why.message()));
   }
-  co_return co_await new_user_json(call, *user, key);
+  co_return co_await new_user_json(call, user, key);
 }
 
 JsonTask recall_user(const Call& call) {
@@ -306,8 +304,7 @@ JsonTask delete_user(const Call& call) {
     warnings.push_back(
         fmt::format("the user is created again if provider '{}' admits the person", user->provider->name));
   }
-  const auto removed = co_await call.api.objects.directory().remove_user(call.name, call.within());
-  if (!removed) co_return naming("user", call.name, removed.error());
+  CO_TRY(naming("user", call.name, co_await call.directory().remove_user(call.name, call.within())));
   co_return json{{"deleted", call.name},
                  {"deleted_keys", std::move(deleted_keys)},
                  {"revoked", *revoked},
@@ -357,9 +354,9 @@ JsonTask set_user_policy(const Call& call) {
     user.limited = limited.value_or(user.limited);
     return {};
   };
-  const auto user = co_await call.api.objects.directory().update_user(call.name, edit, call.within());
-  if (!user) co_return naming("user", call.name, user.error());
-  json answer = user_json(*user);
+  CO_TRY(const auto user,
+         naming("user", call.name, co_await call.directory().update_user(call.name, edit, call.within())));
+  json answer = user_json(user);
   answer["warnings"] = std::move(warnings);
   answer["notices"] = json::array();
   if (answer["limited"] == false) {

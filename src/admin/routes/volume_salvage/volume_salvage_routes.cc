@@ -20,7 +20,6 @@ namespace cairn::admin {
 namespace {
 
 using block::VolumeSalvage;
-using nlohmann::json;
 
 Result<std::set<uint32_t>> parse_salvage_layers(const json& body) {
   if (!has_member(body, "layers")) return std::set<uint32_t>();

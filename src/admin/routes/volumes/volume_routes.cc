@@ -23,8 +23,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 void add_placement(json& answer, const block::VolumePlacement& placement) {
   answer["width"] = placement.width == block::kWidthAll ? json("all") : json(placement.width);
   for (const engine::GroupId group : placement.groups) answer["groups"].push_back(group.value);

@@ -18,8 +18,6 @@
 namespace cairn::admin {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxWebhookUrlBytes = 2048;
 constexpr size_t kMaxWebhookTokenBytes = 4096;
 
@@ -44,7 +42,7 @@ Result<void> check_webhook_url(std::string_view url) {
 
 JsonTask list_webhooks(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
-  CO_TRY(const auto webhooks, co_await call.api.objects.directory().list_webhooks(call.within()));
+  CO_TRY(const auto webhooks, co_await call.directory().list_webhooks(call.within()));
   json list = json::array();
   for (const object::Secret& webhook : webhooks) {
     if (!page.take(webhook.name)) continue;
@@ -66,14 +64,12 @@ JsonTask create_webhook(const Call& call) {
     co_return Error(Errc::invalid_argument,
                     "a token may contain only visible ASCII characters; leave out the word 'Bearer'");
   }
-  const auto added = co_await call.api.objects.directory().add_webhook(webhook, call.within());
-  if (!added) co_return naming("webhook", webhook.name, added.error());
+  CO_TRY(naming("webhook", webhook.name, co_await call.directory().add_webhook(webhook, call.within())));
   co_return webhook_json(webhook);
 }
 
 JsonTask delete_webhook(const Call& call) {
-  const auto removed = co_await call.api.objects.directory().remove_webhook(call.name, call.within());
-  if (!removed) co_return naming("webhook", call.name, removed.error());
+  CO_TRY(naming("webhook", call.name, co_await call.directory().remove_webhook(call.name, call.within())));
   co_return json{{"deleted", call.name}};
 }
 
