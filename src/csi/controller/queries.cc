@@ -2,7 +2,6 @@
 #include <fmt/core.h>
 
 #include <map>
-#include <utility>
 
 #include "csi/common/capacity.h"
 #include "csi/controller/controller_service.h"

@@ -2,7 +2,6 @@
 // outlive its volume. That of an NFS volume is a snapshot of the file system.
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <map>
 #include <utility>
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "mem/copy.h"
+#include "reactor/backoff.h"
 #include "reactor/deadline.h"
 
 namespace cairn::file {
@@ -289,12 +290,11 @@ std::optional<Attributes> CachingClient::buffer(Request request, uint64_t handle
 
 Task<Reply> CachingClient::send_buffered(Request request, const WriteBuffer::Extent* extent, CancelToken cancel) {
   request.id = context_.files.new_id();  // An attempt that has timed out may have taken effect.
-  for (;;) {
+  for (Backoff backoff(context_.files.loop(), {kFlushRetryPause}, Time::never(), cancel);;) {
     Reply reply = co_await try_buffered(request, extent, cancel);
     const bool may_pass = reply.status == Status::unavailable || reply.status == Status::in_grace ||
                           (reply.status == Status::share_denied && extent != nullptr);
-    if (!may_pass) co_return reply;
-    if (!co_await context_.files.loop().sleep(kFlushRetryPause, cancel)) co_return reply;
+    if (!may_pass || !co_await backoff.wait()) co_return reply;
   }
 }
 

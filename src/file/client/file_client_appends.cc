@@ -2,7 +2,6 @@
 //
 // Invariant: the size changes only when all bytes are stored. Until then other appends overlap this one, and wait.
 #include <algorithm>
-#include <utility>
 
 #include "base/assert.h"
 #include "engine/geometry.h"

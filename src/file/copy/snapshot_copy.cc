@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstring>
 #include <sstream>
-#include <utility>
 
 #include "base/printable.h"
 #include "file/copy/tree_copy.h"

@@ -1,7 +1,6 @@
 // Operations that restore a backup: docs/internals/backup-files.md. Imports need no request id, because a restore
 // gives each record only one value between two fences.
 #include <algorithm>
-#include <utility>
 
 #include "file/leader/keys.h"
 #include "file/operations/inodes.h"

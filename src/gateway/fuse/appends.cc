@@ -6,7 +6,6 @@
 #include <bit>
 #include <climits>
 #include <fstream>
-#include <span>
 #include <sstream>
 #include <vector>
 

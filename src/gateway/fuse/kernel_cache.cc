@@ -1,7 +1,5 @@
 #include "gateway/fuse/kernel_cache.h"
 
-#include <algorithm>
-
 #include "base/log.h"
 #include "gateway/fuse/calling_threads.h"
 #include "reactor/backoff.h"

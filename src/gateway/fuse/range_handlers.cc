@@ -2,7 +2,6 @@
 
 #include <linux/falloc.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <span>
 #include <string>

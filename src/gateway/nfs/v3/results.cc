@@ -1,7 +1,5 @@
 #include "gateway/nfs/v3/results.h"
 
-#include <algorithm>
-
 #include "gateway/nfs/access.h"
 #include "gateway/nfs/stability.h"
 #include "gateway/nfs/v3/wire.h"

@@ -1,7 +1,5 @@
 #include "gateway/nfs/v4/operations/delegations.h"
 
-#include <utility>
-
 #include "gateway/nfs/v4/operations/operations.h"
 
 namespace cairn::nfs::v4 {

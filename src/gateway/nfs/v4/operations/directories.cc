@@ -1,7 +1,6 @@
 // Operations on the names in directories.
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "file/catalog.h"
 #include "file/exports.h"
