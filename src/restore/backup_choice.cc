@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <tuple>
 
 #include "backup/jobs/backup_loss.h"
 #include "backup/jobs/group_census.h"
