@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "backup/files/format.h"
-#include "backup/files/parallel.h"
+#include "backup/repository/parallel.h"
 #include "client/losses.h"
 #include "control/pools.h"
 #include "mem/copy.h"
@@ -133,7 +133,7 @@ Task<Result<void>> FileAccess::remove_tree(file::Node parent, std::string name) 
       }
     }
     const auto remove = [&](size_t i) { return apply(level.node, file::op::Remove{names[i]}); };
-    CO_TRY(co_await run_steps(loop(), names.size(), kParallelRequests, remove));
+    CO_TRY(co_await repo::in_parallel(loop(), names.size(), remove, kParallelRequests));
   }
   co_return Result<void>();
 }
@@ -156,7 +156,7 @@ Task<Result<void>> FileAccess::write_blocks(std::span<const Entry> blocks, Write
     run.blocks = std::span(run.blocks.data(), run.blocks.size() + 1);
   }
   const auto write = [&](size_t i) { return write_run(runs[i], options.overwrites); };
-  co_return co_await run_steps(loop(), runs.size(), kParallelRequests, write);
+  co_return co_await repo::in_parallel(loop(), runs.size(), write, kParallelRequests);
 }
 
 Task<Result<void>> FileAccess::write_run(Run run, bool overwrites) {

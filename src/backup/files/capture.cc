@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "backup/files/format.h"
-#include "backup/files/parallel.h"
+#include "backup/repository/parallel.h"
 #include "engine/geometry.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
@@ -261,7 +261,8 @@ Task<Result<void>> SnapshotCapture::save_data(std::string start) {
 }
 
 Task<Result<void>> SnapshotCapture::save_mappings(std::vector<QueuedMapping> queue) {
-  CO_TRY(co_await run_steps(loop_, queue.size(), kParallelChunkReads, [&](size_t i) { return read_blocks(queue[i]); }));
+  CO_TRY(co_await repo::in_parallel(
+      loop_, queue.size(), [&](size_t i) { return read_blocks(queue[i]); }, kParallelChunkReads));
   for (QueuedMapping& queued : queue) {
     if (queued.state != RecordState::unchanged) editor_.note_removal();
     if (queued.state == RecordState::superseded) continue;

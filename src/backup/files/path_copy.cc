@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "backup/files/parallel.h"
 #include "backup/files/walk.h"
+#include "backup/repository/parallel.h"
 
 namespace cairn::backup::files {
 namespace {
@@ -78,7 +78,7 @@ Task<Result<void>> PathCopier::take(const WalkStep& step) {
 
 Task<Result<void>> PathCopier::drain() {
   const auto step = [this](size_t i) { return copy_file(*queued_[i].first, queued_[i].second); };
-  CO_TRY(co_await run_steps(access_.loop(), queued_.size(), kParallelRequests, step));
+  CO_TRY(co_await repo::in_parallel(access_.loop(), queued_.size(), step, kParallelRequests));
   queued_.clear();
   if (index_ <= checkpoint_.position.steps) co_return Result<void>();
   checkpoint_.position.steps = index_;

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <utility>
-
 #include "backup/jobs/damage.h"
 #include "backup/jobs/missing_backups.h"
 

@@ -1,7 +1,6 @@
 #include "backup/jobs/retention.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
 #include <ranges>
 #include <set>

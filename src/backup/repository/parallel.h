@@ -1,4 +1,4 @@
-// Overlaps requests to the remote, whose latency would otherwise add up.
+// Overlaps independent requests, whose latency would otherwise add up.
 #pragma once
 
 #include <algorithm>
@@ -12,9 +12,9 @@ namespace cairn::backup::repo {
 
 inline constexpr size_t kParallelRequests = 8;
 
-// Awaits function(0) to function(count - 1). Starts no call after the first error, which it returns.
+// Awaits function(0) to function(count - 1), `width` at a time. Starts no call after the first error, which it returns.
 template <typename Function>
-Task<Result<void>> in_parallel(Loop& loop, size_t count, Function function) {
+Task<Result<void>> in_parallel(Loop& loop, size_t count, Function function, size_t width = kParallelRequests) {
   struct Queue {
     Function& call;
     size_t end;
@@ -30,7 +30,7 @@ Task<Result<void>> in_parallel(Loop& loop, size_t count, Function function) {
   };
   Queue queue{function, count};
   Scope scope(loop);
-  for (size_t i = 0; i < std::min(count, kParallelRequests); ++i) scope.spawn(&Queue::work, &queue);
+  for (size_t i = 0; i < std::min(count, width); ++i) scope.spawn(&Queue::work, &queue);
   co_await scope.join();
   co_return std::move(queue.result);
 }

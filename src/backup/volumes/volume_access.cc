@@ -7,7 +7,6 @@ namespace cairn::backup {
 namespace {
 
 constexpr Duration kVolumeCallTimeout = seconds(60);
-constexpr Duration kVolumeRetryInterval = milliseconds(250);
 
 Task<Result<std::shared_ptr<block::Volume>>> find_hosted_volume(const block::VolumeHost* host, Id128 id) {
   if (auto volume = host->find(id)) co_return volume;
@@ -29,13 +28,9 @@ Result<void> VolumeAccess::check_running() const {
   return manager.known();
 }
 
-Task<bool> VolumeAccess::wait_to_retry(Errc code, Time until) const {
-  const bool is_transient = code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out ||
-                            code == Errc::closed || code == Errc::stale_epoch;
-  if (!is_transient || environment.loop.now() >= until) co_return false;
-  // The next attempt reports a cancellation.
-  (void)co_await environment.loop.sleep(kVolumeRetryInterval, cancel);
-  co_return true;
+bool VolumeAccess::may_pass(Errc code) {
+  return code == Errc::busy || code == Errc::unavailable || code == Errc::timed_out || code == Errc::closed ||
+         code == Errc::stale_epoch;
 }
 
 }  // namespace cairn::backup

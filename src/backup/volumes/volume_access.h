@@ -6,6 +6,7 @@
 
 #include "backup/volumes/volume_backup.h"
 #include "block/volume.h"
+#include "reactor/backoff.h"
 
 namespace cairn::backup {
 
@@ -18,11 +19,12 @@ struct VolumeAccess : VolumeServices {
   template <typename Call>
   std::invoke_result_t<Call, client::CallContext> retry(Call call) const {
     const Time until = environment.loop.now() + environment.tuning.retry_timeout;
-    while (true) {
+    for (Backoff backoff(environment.loop, {milliseconds(250)}, until, cancel);;) {
       CO_TRY(check_running());
       auto result = co_await call(context());
-      if (result) co_return result;
-      if (!co_await wait_to_retry(result.code(), until)) co_return result;
+      if (result || !may_pass(result.code())) co_return result;
+      // The next round reports a cancellation.
+      if (!co_await backoff.wait() && !cancel.cancelled()) co_return result;
     }
   }
   // In a cluster, this node's gateway may learn of a new volume later than its manager.
@@ -30,7 +32,7 @@ struct VolumeAccess : VolumeServices {
 
  private:
   Result<void> check_running() const;
-  Task<bool> wait_to_retry(Errc code, Time until) const;
+  static bool may_pass(Errc code);
 };
 
 }  // namespace cairn::backup
