@@ -1,4 +1,4 @@
-// The codes of the problems that `cairn health` shows, and what they mean. docs/operating/failures.md explains each.
+// The codes of the problems that `cairn health` shows, and what they mean. docs/reference/health.md lists them.
 //
 // Codes travel between nodes by their names, so a node may get one that only a later release knows.
 #pragma once
@@ -8,7 +8,7 @@
 
 namespace cairn::health_code {
 
-#define CAIRN_HEALTH_CODE(constant, name, unhealthy, loss) inline constexpr const char* constant = name;
+#define CAIRN_HEALTH_CODE(constant, name, unhealthy, loss, page) inline constexpr const char* constant = name;
 #include "base/health_codes.inc"
 #undef CAIRN_HEALTH_CODE
 
@@ -19,6 +19,7 @@ enum class DataLoss : uint8_t { none, possible, certain };
 struct Meaning {
   Unhealthy unhealthy = Unhealthy::depends;
   DataLoss loss = DataLoss::none;
+  std::string_view page;  // below docs/, without .md
 };
 
 // An unknown code has the defaults.

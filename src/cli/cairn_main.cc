@@ -15,6 +15,7 @@
 #include "cli/command_words.h"
 #include "cli/commands.h"
 #include "cli/files/file_systems.h"
+#include "cli/help_sections.h"
 #include "cli/node_program.h"
 #include "cli/request_options.h"
 #include "cli/stop_signals.h"
@@ -28,11 +29,17 @@
 namespace cairn::cli {
 namespace {
 
+constexpr const char* kHeader = R"text(cairn: manage a Cairn cluster
+
+Start with:
+  cairn status                show the node's health, space and addresses
+  cairn console               print a link that logs in to the web console
+  cairn health                show the cluster's problems and how to fix them
+)text";
+
 constexpr const char* kFooter = R"text(
 Examples:
-  cairn status                        show the node's health, space and addresses
   cairn cluster init                  make this node the first of a cluster
-  cairn health                        show the cluster's problems and how to fix them
   cairn bucket create photos
   cairn user create alice             create a user of S3 and Swift, with an access key
   cairn device list                   show the devices, their space usage and latency
@@ -75,7 +82,7 @@ bool is_long_request(const CLI::App& app) {
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("cairn: manage a Cairn cluster", "cairn");
+  CLI::App app(kHeader, "cairn");
   app.footer(kFooter);
   app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn {}", build_version()));
@@ -155,6 +162,7 @@ int run(int argc, char** argv) {
   add_verb_aliases(app);
   auto* completions = add_noun(app, "completion", "print a completion script for a shell");
   completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
+  list_commands_in_sections(app);
 
   try {
     app.parse(argc, HiddenArguments(argc, argv, {"--secret", "--target-secret", "--tls-key", "--secret-key"}).argv());

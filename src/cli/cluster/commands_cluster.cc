@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/blocking_backoff.h"
+#include "base/health_codes.h"
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/backup/commands.h"
@@ -215,6 +216,8 @@ std::string render_health(const json& answer, const Style& style) {
       out += fmt::format("  since  {} ago\n", seconds_text(since));
     }
     out += fmt::format("  risk   {}\n  do     {}\n", text_of(problem, "danger"), text_of(problem, "cure"));
+    if (const std::string_view page = health_code::meaning_of(text_of(problem, "code")).page; !page.empty())
+      out += fmt::format("  see    docs/{}.md\n", page);
   }
   return out;
 }
