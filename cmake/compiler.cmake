@@ -55,7 +55,7 @@ add_link_options(-fuse-ld=lld)
 
 # Assertions stay on in every build: ours don't depend on NDEBUG.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
-# Backtraces and perf name functions without them (docs/decisions/0137-build-profiles.md).
+# Backtraces and perf name functions without them (docs/design/build.md).
 option(CAIRN_LINE_TABLES "Source lines for debuggers and profilers in a release build" OFF)
 if(CAIRN_LINE_TABLES)
   string(APPEND CMAKE_CXX_FLAGS_RELEASE " -gline-tables-only")

@@ -1,4 +1,4 @@
-# docs/decisions/0047-sources-in-batches.md
+# docs/design/build.md
 option(CAIRN_UNITY "Compile a module's sources several at a time: faster from nothing, slower after one edit" ON)
 
 # What `make test` runs: the programs and the unit tests.

@@ -1,5 +1,5 @@
 # Build profiles: the compiler options and the precompiled headers of each kind of code
-# (docs/decisions/0137-build-profiles.md). A source still includes every header that it uses, because
+# (docs/design/build.md). A source still includes every header that it uses, because
 # scripts/check-headers and scripts/check-tidy compile without the precompiled ones.
 
 function(cairn_use_options_of profile target)

@@ -1,5 +1,5 @@
 // ClusterGateway: a process's part in serving the volumes of a cluster, on its first reactor. Every node has one, and
-// so has a separate gateway process. docs/decisions/0057-volumes-on-a-cluster.md has the protocol.
+// so has a separate gateway process. docs/design/volumes.md has the protocol.
 //
 //   watch loop    reads the roster ──▶ renews the lease on the own reactors and at all nodes, or ends the session
 //   link loop     follows the manager that the roster names: joins it, and performs its steps (manager_link.cc)

@@ -1,5 +1,5 @@
 // ClusterManager: makes a node's VolumeManager the cluster's for a term, when it is elected, and keeps the roster of
-// gateways meanwhile. docs/decisions/0057-volumes-on-a-cluster.md has the protocol.
+// gateways meanwhile. docs/design/volumes.md has the protocol.
 //
 //   candidate ──▶ stores the next epoch ──▶ loads roster and catalog ──▶ all listed sessions rejoin or are fenced
 //       ▲                                                                          │ changes, cleaning

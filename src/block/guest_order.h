@@ -2,7 +2,7 @@
 // stale then. The generations of daemons can't do that, since a restarted daemon gets a new one for its old guest.
 //
 // A guest gets a ticket when it starts or gets its disk, and shows it to each later daemon. The system group has the
-// highest ticket that has used the volume. docs/decisions/0133-guests-have-tickets.md has the reasons.
+// highest ticket that has used the volume. docs/design/block-gateways.md has the reasons.
 //
 // Invariants:
 // - A guest's ticket is stored before its first request starts, and no daemon lowers the stored ticket.

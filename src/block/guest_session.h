@@ -1,5 +1,5 @@
 // GuestSession: a daemon's access to its volume, which follows a guest that migrates. The daemon either has a
-// DirectSession, or is on standby. docs/decisions/0180-live-migration.md has the reasons.
+// DirectSession, or is on standby. docs/design/block-gateways.md has the reasons.
 //
 //   source                          system group                destination, on standby
 //   the queues stop: offer() ─────▶ offer

@@ -1,5 +1,5 @@
 // InformedHosts: the hosts that have been told which volume is under one number of a target. Any other host that uses
-// the number means a volume that a rollback has removed (docs/decisions/0167-hosts-identify-new-volumes.md).
+// the number means a volume that a rollback has removed (docs/design/recovery.md).
 //
 // All reactors of a process share one, because a host may reconnect to any of them.
 #pragma once

@@ -1,5 +1,5 @@
 // OfferVoider: voids the handover offer of a volume that is changed through this reactor, so that a saved guest is not
-// restored over the change. It works in the background. docs/decisions/0195-restoring-saved-guests.md has the reasons.
+// restored over the change. It works in the background. docs/design/block-gateways.md has the reasons.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // WriteOrder: keeps a delayed write from replacing what its host has since written through another connection of the
-// same process. docs/decisions/0173-late-writes-fences-and-rollbacks.md has the reasons.
+// same process. docs/design/volumes.md has the reasons.
 //
 // A write is listed once it is slow, or its host has aborted it or disconnected. A new write waits for the overlapping
 // ones that are listed when it arrives. All reactors share the list, but take its lock only for volumes that are in it.

@@ -1,5 +1,5 @@
 // What services need to know about groups that have lost acknowledged writes: with a device, or because they were
-// recovered without a quorum. docs/decisions/0082-services-after-a-loss.md says what each service does then.
+// recovered without a quorum. docs/design/recovery.md says what each service does then.
 #pragma once
 
 #include <algorithm>

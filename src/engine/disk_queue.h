@@ -1,5 +1,5 @@
 // DiskQueue: what all reactors and the metadata store share of one disk. Only the requests of a slow disk pass through
-// it; that completes too few of them for the lock to matter. docs/decisions/0146-one-queue-for-a-slow-disk.md has the
+// it; that completes too few of them for the lock to matter. docs/design/devices.md has the
 // design.
 #pragma once
 

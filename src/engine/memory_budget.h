@@ -1,4 +1,4 @@
-// MemoryBudget: the memory that the shards of one reactor share (docs/decisions/0145-memory-budgets.md).
+// MemoryBudget: the memory that the shards of one reactor share (docs/design/memory.md).
 //
 // Dirty pages come from one budget, so a busy shard can use what the others leave. The page caches get equal parts of
 // what the dirty pages leave, and the chunk maps get parts by the size of their shards.

@@ -142,7 +142,7 @@ struct ReadDirectory {
   auto fields(this auto& self) { return std::tie(self.cookie, self.max_entries, self.with_attributes); }
 };
 
-// These four are FileClient's own: see docs/decisions/0068-files-map-their-chunks.md.
+// These four are FileClient's own: see docs/design/files.md.
 struct BeginRead {
   uint64_t offset = 0;
   uint32_t length = 0;
@@ -384,7 +384,7 @@ bool needs_id(const Operation& operation);
 // Whether it is a step of a write or an append.
 bool is_write(const Operation& operation);
 
-// For NFS's WRITE and COMMIT: docs/decisions/0181-unstable-writes-and-reserved-chunks.md. Every request that is not
+// For NFS's WRITE and COMMIT: docs/design/files.md. Every request that is not
 // `unstable` commits the unstable writes of the files that it looks at.
 enum class Stability : uint8_t {
   unreported,  // stable, and the reply has no verifier; the only choice with a LeaseClaim

@@ -2,7 +2,7 @@
 //
 // Callers free space, drop replicas and remove buckets because a scan did not return a key, so a key that an iterator
 // skips without an error destroys data. Both directions use one iterator and therefore one snapshot, but RocksDB merges
-// and steps between files in separate code for each. See docs/decisions/0052-scans-are-confirmed.md.
+// and steps between files in separate code for each. See docs/design/devices.md.
 #pragma once
 
 #include <rocksdb/iterator.h>

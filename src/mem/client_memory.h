@@ -2,7 +2,7 @@
 //
 // A gateway has an allowance of the pool for that, which needs no copy. Nobody ever waits for it: when slow clients
 // have used it up, a connection uses a small window of its own on the heap, and copies.
-// docs/decisions/0134-memory-that-waits-for-clients.md has the reasons.
+// docs/design/memory.md has the reasons.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// ZeroCopy: sends one reactor's large replies with MSG_ZEROCOPY (docs/decisions/0183-zero-copy-send.md).
+// ZeroCopy: sends one reactor's large replies with MSG_ZEROCOPY (docs/design/memory.md).
 //
 //   offer_payload(zero_copy, stream, chain);      // each chain, in the order of the vectors
 //   co_await stream.send_all(vectors, token);     // the caller may drop the chains afterwards, as usual

@@ -85,8 +85,8 @@ bool affects_version_count(const object::LifecycleRule& other, const object::Lif
   return prefix.starts_with(other_prefix) || other_prefix.starts_with(prefix);
 }
 
-// Why the rule may delete data that MinIO keeps, and the cure. Empty for the two shapes that decision 0101 shows to be
-// safe. `is_complete`: `rules` lacks none that expires noncurrent versions in MinIO.
+// Why the rule may delete data that MinIO keeps, and the cure. Empty for the two shapes that docs/design/identity.md
+// shows to be safe. `is_complete`: `rules` lacks none that expires noncurrent versions in MinIO.
 std::string risk_of_rule(const object::LifecycleRule& rule, const std::vector<object::LifecycleRule>& rules,
                          bool is_complete) {
   if (has_size_filter(rule)) {

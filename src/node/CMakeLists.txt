@@ -5,7 +5,7 @@ cairn_module(node PROFILE control DEPS cairn_admin cairn_restore cairn_backup ca
   COMMAND_SOURCES backup/offline_command.cc config/command_line.cc file/mount_command.cc machine/thread_failure.cc vhost/serve_command.cc
   TEST_DEPS cairn_sim)
 cairn_program(cairnd cairnd_main.cc PROFILE control DEPS cairn_node)
-# docs/decisions/0045-the-nodes-allocator.md. Sanitizers bring their own.
+# docs/design/memory.md. Sanitizers bring their own.
 if(NOT CAIRN_SANITIZE)
   target_link_libraries(cairnd PRIVATE dep_jemalloc)
 endif()

@@ -1,5 +1,6 @@
-// Replication: the state and the administration of bucket replication, and the way back after a loss (decision 0190).
-// ObjectStore::replication() returns it. Any reactor of any node answers for the whole cluster.
+// Replication: the state and the administration of bucket replication, and the way back after a loss
+// (docs/design/backups.md). ObjectStore::replication() returns it. Any reactor of any node answers for the whole
+// cluster.
 //
 // The rules are part of BucketConfig, so restoring a bucket's configuration restores them. To restore its objects:
 //

@@ -7,7 +7,7 @@ namespace cairn {
 //
 // BBR, which many servers have as their default for the sake of clients far away, spreads over time what it sends.
 // Where a round trip takes microseconds that costs three quarters of the bandwidth and four times the processor time,
-// so such connections get CUBIC, or Reno where that isn't allowed (docs/decisions/0046-no-pacing-on-local-paths.md).
+// so such connections get CUBIC, or Reno where that isn't allowed (docs/design/srpc.md).
 // Any other choice of the system's stays.
 void set_up_tcp(int fd) noexcept;
 

@@ -1,4 +1,4 @@
-// Which writes to a full shard may wait for the balancer (docs/decisions/0176-narrow-volumes.md).
+// Which writes to a full shard may wait for the balancer (docs/design/placement.md).
 #pragma once
 
 #include "control/cluster_map.h"

@@ -1,5 +1,5 @@
 // LateWrites: keeps a delayed write of one block gateway from replacing what its host has since written through
-// another. docs/decisions/0083-late-writes-are-confirmed.md has the reasons.
+// another. docs/design/volumes.md has the reasons.
 //
 //   gateway A ── write ──▶ busy, if another gateway has written these pages lately
 //   gateway A ── the same write, if its host still waits ──▶ taken, unless another has written them in between

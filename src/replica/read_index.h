@@ -1,4 +1,4 @@
-// Reads from a follower (docs/decisions/0097-reads-from-the-local-replica.md).
+// Reads from a follower (docs/design/replication.md).
 //
 //   client ── chunk_read_index ──▶ leader: the read takes effect here, and the reply names the chunk's version
 //   client ── follower_read ─────▶ the follower on its own node: the bytes, if it has exactly that version

@@ -1,5 +1,5 @@
 // A block gateway's question before it sends a write that its host may have repeated on another path
-// (docs/decisions/0170-waiting-for-a-remote-disk.md).
+// (docs/design/volumes.md).
 #pragma once
 
 #include <string_view>

@@ -1,5 +1,5 @@
 // What makes a write to a replicated group safe to retry: each attempt has a name, and is meant for one term.
-// docs/decisions/0054-writes-are-resolved-before-a-retry.md has the reasons.
+// docs/design/replication.md has the reasons.
 #pragma once
 
 #include <cstdint>

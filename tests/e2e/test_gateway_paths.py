@@ -19,7 +19,7 @@ GATEWAYS, NAMESPACES = 4, 64
 ROUNDS = int(os.environ.get("CAIRN_GATEWAY_ROUNDS", "7"))
 # Ends what hangs. ANATT is the host's to watch.
 HANG_SECONDS = 60
-# A gateway that hears nothing for 4.5 s lets its hosts go (decision 0044).
+# A gateway that hears nothing for 4.5 s lets its hosts go (docs/design/volumes.md).
 SILENT = ("swallow", "isolate")
 
 

@@ -1,4 +1,4 @@
-// The one place that records and clears damage on a remote. Decision 0197 lists the readers that report to it.
+// The one place that records and clears damage on a remote. The module's README lists the readers that report to it.
 //
 // No other file writes a CopyRecord's `damaged`, `distrust_pending`, `suspect_sequence` or `verification_error`.
 #pragma once

@@ -1,4 +1,4 @@
-// The invariants of decision 0197, on a remote that loses, corrupts, fails to read and brings back objects.
+// The invariants of docs/design/backups.md, on a remote that loses, corrupts, fails to read and brings back objects.
 #include <algorithm>
 #include <iterator>
 #include <map>

@@ -1,6 +1,6 @@
 // Decides which backups expire. Nothing else removes a backup unless a user names it or its chain.
 //
-// Invariants (decision 0197):
+// Invariants (docs/design/backups.md):
 // - Only a live backup that is complete with its group, and not suspected of damage, displaces an older one.
 // - A backup that is kept keeps the configuration of its run.
 // - If something that the decision needs is unreadable or outdated, nothing expires.

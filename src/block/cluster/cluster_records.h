@@ -1,5 +1,5 @@
 // The roster: who manages volumes in a cluster, and which gateways may serve them.
-// docs/decisions/0057-volumes-on-a-cluster.md has the protocol.
+// docs/design/volumes.md has the protocol.
 //
 //   system group
 //     gw/roster/              ManagerRecord

@@ -1,6 +1,6 @@
 // DirectClient: a process that uses one volume itself, such as the daemon on a hypervisor. Its session is a gateway's,
 // but has no number and no paths, and takes part only in the changes of that volume.
-// docs/decisions/0095-sessions-of-hypervisors.md has the reasons.
+// docs/design/block-gateways.md has the reasons.
 #pragma once
 
 #include <cstddef>

@@ -64,7 +64,7 @@ class RemoteGateway final : public HostControl {
 
  private:
   // Hosts give up a path that has been silent for 5 s or longer, and repeat what they sent there on another one. By
-  // then nothing may come from here any more (docs/decisions/0044-gateways-in-processes-of-their-own.md).
+  // then nothing may come from here any more (docs/design/volumes.md).
   static constexpr Duration kSilence = seconds(3);
   // It lets its hosts go so long after the last question that has been answered, and asked that one when it had the
   // answer before.

@@ -4,7 +4,7 @@
 // other reactors at any time: it is asked first, always, until the chunk has been seen there. No chunk leaves it,
 // unless it is the only layer.
 //
-// A chunk that isn't there may have been lost together with its device (docs/decisions/0029). What is below it, or
+// A chunk that isn't there may have been lost together with its device (docs/design/devices.md). What is below it, or
 // zeroes, would be wrong then: reads and changes answer Errc::corrupt.
 #pragma once
 

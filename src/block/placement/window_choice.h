@@ -1,4 +1,4 @@
-// The default width and the window of a new volume (docs/decisions/0176-narrow-volumes.md).
+// The default width and the window of a new volume (docs/design/placement.md).
 #pragma once
 
 #include <cstdint>

@@ -154,7 +154,7 @@ Task<Result<void>> StoredVolume::wait(Waiter* waiter, Arguments... arguments) {
   co_return Result<void>{};
 }
 
-// The last moment at which a change can be called off (docs/decisions/0034-aborts-wait-for-writes.md).
+// The last moment at which a change can be called off (docs/design/volumes.md).
 Result<void> StoredVolume::commit_to(CallContext& context) const {
   if (context.cancel.cancelled()) return Error(context.cancel.reason());
   // The host may have repeated an overdue write on another path. Under overload, LeasedClient asks the leader about

@@ -1,5 +1,5 @@
 // QuorumClock: a node's calendar, which one wrong system clock can't move.
-// docs/decisions/0081-time-that-a-quorum-confirms.md has the reasons.
+// docs/design/cluster.md has the reasons.
 //
 // Every time is kept as an offset from the monotonic clock, so a jump of the system clock changes no bound.
 //

@@ -1,5 +1,5 @@
 // Places the groups of narrow volumes: it relieves shards that fill faster than the others, keeps each gathered window
-// on one leader and one successor, and then evens out load and space. See decision 0177.
+// on one leader and one successor, and then evens out load and space. See docs/design/placement.md.
 #pragma once
 
 #include <vector>

@@ -183,8 +183,8 @@ NvmeHost::Sighting NvmeHost::await_volume(const PublishContext& context, const I
   return seen;
 }
 
-// A session never sees a second volume under one number (decision 0062). A reset begins a new one, and unlike a
-// disconnect it keeps the other volumes' disks even if this is their only path.
+// A session never sees a second volume under one number (docs/design/block-gateways.md). A reset begins a new one, and
+// unlike a disconnect it keeps the other volumes' disks even if this is their only path.
 void NvmeHost::renew_sessions(const Paths& paths) {
   const std::scoped_lock held(changing_);
   for (const NvmeController& path : paths) {

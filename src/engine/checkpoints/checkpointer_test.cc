@@ -1,4 +1,4 @@
-// What becomes of the memory of what is written (docs/decisions/0051).
+// What becomes of the memory of what is written (docs/design/engine.md).
 #include <gtest/gtest.h>
 
 #include "engine/scrub_turns.h"

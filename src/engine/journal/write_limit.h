@@ -1,5 +1,5 @@
 // WriteLimit: how far the journal may be written before the superblock must be renewed. Recovery searches the ring only
-// up to that position (docs/decisions/0144-start-reads-what-was-written.md).
+// up to that position (docs/design/engine.md).
 //
 // The limit is a window ahead of the journal's head, and is renewed when half of that is used. The window follows the
 // rate of writes, so that a busy journal does not wait and an idle one leaves little to search.

@@ -47,7 +47,7 @@ struct UnitSlot {
 static_assert(sizeof(UnitSlot) == 80);
 
 // Pages of a slot that lie in another unit than the slot's: what was there when other chunks had the unit, too, and a
-// small write had to go elsewhere (docs/decisions/0024-clones-share-units.md). Always at the same place within the
+// small write had to go elsewhere (docs/design/engine.md). Always at the same place within the
 // unit. Invariants: pages != 0, all present; no page is in two of them.
 struct Inherited {
   Unit unit;

@@ -5,7 +5,7 @@
 //
 //   admit: pin, load ──▶ append ──▶ apply: changed, unpin ──▶ checkpoint: saved ──▶ unloaded, when there is no room
 //
-// docs/decisions/0030-maps-in-the-store.md says why.
+// docs/design/engine.md says why.
 //
 // Invariant: a chunk without slots in memory stands in the store as it is. So whoever changes a chunk loads it first,
 // and one that has changed stays until a checkpoint has saved it.

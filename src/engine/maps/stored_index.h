@@ -1,6 +1,6 @@
 // StoredIndex: what a start needs to know about the chunk maps in the metadata store, so that it need not read them.
 // That is the chunk index, the number of references to each unit, and each group's extra references: those to a unit
-// beyond its first. docs/decisions/0142-a-start-reads-an-index.md has the design.
+// beyond its first. docs/design/engine.md has the design.
 //
 // Invariants:
 // - In memory, the tables describe exactly the stored maps and the leaks. So all maps are written through write().

@@ -1,6 +1,6 @@
 // VersionFinder: answers Shard::versions(). A search looks the chunk up in each version of its family, except where a
 // VersionTable covers them. Lookups that miss pay for extending that table, so a single search builds little of it,
-// and a copy of a group soon has all. docs/decisions/0174-finding-the-versions-of-a-chunk.md has the reasons.
+// and a copy of a group soon has all. docs/design/engine.md has the reasons.
 #pragma once
 
 #include <cstdint>

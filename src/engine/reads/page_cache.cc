@@ -48,7 +48,7 @@ bool PageCache::is_in_use(Unit unit) {
 }
 
 // A flood would only wash itself out again. Memory that isn't kept is still in the processor's cache when the next
-// write is received into it. A page counts as a unit does, since it is as much work (decision 0051).
+// write is received into it. A page counts as a unit does, since it is as much work (docs/design/engine.md).
 bool PageCache::takes_written(Time now) {
   if (now >= written_until_) {
     written_until_ = now + seconds(1);

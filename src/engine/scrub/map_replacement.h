@@ -1,5 +1,5 @@
 // MapReplacement: gives a chunk whose map is corrupt a new map, in new units. The chunk keeps its size and its last
-// change, so the log is not involved. docs/decisions/0159-chunks-with-corrupt-maps.md has the design.
+// change, so the log is not involved. docs/design/corruption.md has the design.
 //
 // Invariant: the units are durable before the map is stored, and the map before an entry for the chunk is admitted.
 #pragma once

@@ -1,4 +1,4 @@
-// Rebuilder: keeps the positions of one reactor complete. docs/decisions/0104-coded-pools.md has the reasons.
+// Rebuilder: keeps the positions of one reactor complete. docs/design/erasure.md has the reasons.
 //
 //   a position opens, or gets a new owner  ──▶ it compares its list with the others', and tells them to do the same
 //   a writer could not reach a position    ──▶ the others remember the stripe, and tell that position when it responds

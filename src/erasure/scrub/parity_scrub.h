@@ -1,5 +1,5 @@
 // ParityScrub: checks each coded position of one reactor after every scrub of its shard.
-// docs/decisions/0152-coded-pools-read-once.md has the reasons.
+// docs/design/erasure.md has the reasons.
 //
 // A stripe takes the next step only if the last one has not shown its parity to be right:
 //

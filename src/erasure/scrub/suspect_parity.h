@@ -1,5 +1,5 @@
 // SuspectParity: one reactor's copy of all recorded parity mismatches, and the reads that respect them. It reloads the
-// copy in the background, so no read makes a call for it. docs/decisions/0172-mismatched-stripes.md has the reasons.
+// copy in the background, so no read makes a call for it. docs/design/erasure.md has the reasons.
 //
 //   recorded parity fragments   what is read
 //   none                        any k fragments

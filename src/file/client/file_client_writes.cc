@@ -1,4 +1,4 @@
-// The part of FileClient that changes a file's data: docs/decisions/0068-files-map-their-chunks.md.
+// The part of FileClient that changes a file's data: docs/design/files.md.
 #include <algorithm>
 #include <array>
 #include <bit>

@@ -1,5 +1,5 @@
 // AddressKeeper: takes, holds and gives up floating addresses for one node.
-// docs/decisions/0071-floating-addresses.md has the reasons.
+// docs/design/cluster.md has the reasons.
 //
 // Invariant: this node has an address for at most kHoldTime after it has sent a renewal that succeeded. Others take it
 // only after they have seen no renewal for kTakeOverTime. Each measures on its own clock.

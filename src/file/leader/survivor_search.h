@@ -1,5 +1,5 @@
 // SurvivorSearch: finds the surviving versions of missing chunks. After a loss, a chunk in the deletion queue can be
-// the only copy of a file's data: docs/decisions/0164-salvaging-files.md.
+// the only copy of a file's data: docs/design/recovery.md.
 #pragma once
 
 #include <cstdint>

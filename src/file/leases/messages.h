@@ -1,4 +1,4 @@
-// What holders of leases and a file system's leader tell each other: docs/decisions/0091.
+// What holders of leases and a file system's leader tell each other: docs/design/files.md.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The leader's part in reads and writes: which chunk a gateway uses, and what the file has afterwards.
-// docs/decisions/0068-files-map-their-chunks.md has the protocol.
+// docs/design/files.md has the protocol.
 #include <algorithm>
 #include <bit>
 #include <utility>

@@ -1,5 +1,5 @@
 // SalvagePlan: the files that lack chunks, and the versions of those chunks that have survived. Making one changes
-// nothing. docs/decisions/0164-salvaging-files.md has the design.
+// nothing. docs/design/recovery.md has the design.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Appends: keeps a file's appends in order, and whole where the kernel splits them. docs/decisions/0130 has the
+// Appends: keeps a file's appends in order, and whole where the kernel splits them. docs/design/files.md has the
 // reasons.
 //
 // Invariant: no part of a write is acknowledged before it has been passed to `store`.

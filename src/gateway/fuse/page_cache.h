@@ -1,4 +1,4 @@
-// PageCache: keeps the kernel's pages of open files current. docs/decisions/0090 has the kernel's rules.
+// PageCache: keeps the kernel's pages of open files current. docs/design/files.md has the kernel's rules.
 //
 // Invariants:
 // - A read or a lock goes on only when no page is older than the ctime that the leader has given for it.

@@ -47,7 +47,7 @@ class UnbufferedWrites {
   // Other files can keep the kernel's queue full, so only a request that may release a lock waits for it.
   Task<file::Status> flush_for_lock(file::Node node, bool awaits_queue, client::CallContext call);
   // Before the reply to a direct write, even a failed one. The kernel may keep a page that it has filled since the
-  // write began, and a mapping would write its old bytes back. See docs/decisions/0199.
+  // write began, and a mapping would write its old bytes back. See docs/design/files.md.
   Task<void> invalidate_pages(uint64_t inode, uint64_t offset, uint64_t length);
   // Waits for the writes to this range that have arrived; false if it gives up. The page is then current even if it is
   // changed before invalidate_pages() has dropped it.

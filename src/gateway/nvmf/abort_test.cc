@@ -105,7 +105,7 @@ TEST_P(Abort, EndsAReadThatTakesLong) {
   expect_completion(*queues_.io, id, status::aborted);
 }
 
-// See docs/decisions/0034-aborts-wait-for-writes.md.
+// See docs/design/volumes.md.
 TEST_P(Abort, LeavesAWriteThatTheVolumeHas) {
   make_slow();
   const uint16_t id = post(*queues_.io, nvm_command(Nvm::write, 3, 0, 1), {.out = Bytes(4096, std::byte{7})});

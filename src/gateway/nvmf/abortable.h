@@ -1,7 +1,7 @@
 // Abort (NVMe Base 2.0, section 5.1): what of a command its host may still cut short, and how that is said.
 //
 // Only waits can be cut: for the volume's limits, for memory, for the volume to read, for the host's data. What a
-// volume has to write is never given up (docs/decisions/0034-aborts-wait-for-writes.md). So whoever waits has an
+// volume has to write is never given up (docs/design/volumes.md). So whoever waits has an
 // Abortable in its frame for that time, and there is nothing to be looked up where nobody waits.
 #pragma once
 

@@ -1,6 +1,6 @@
 // LostGroups: the groups of a device that won't come back begin anew on others: without chunks, which are lost, but
 // with their keys, which the data directory has a copy of. So buckets, listings and access keys stay, and an object
-// whose bytes were on the device is found and says that they are gone. docs/decisions/0029 has why.
+// whose bytes were on the device is found and says that they are gone. docs/design/devices.md has why.
 //
 // The device's last changes may be missing among the keys: what the journal had and the store didn't yet when the
 // process died. Whoever has been away for longer than that sees no difference.

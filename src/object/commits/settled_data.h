@@ -1,5 +1,5 @@
 // SettledData: which data ids of one write session a sweep need not look at, because their data was committed or
-// deleted. docs/decisions/0153-sweeps-skip-settled-data.md has the reasons.
+// deleted. docs/design/objects.md has the reasons.
 //
 // It only ever narrows a sweep. A mistake here can leave an orphan behind, and can never delete data.
 #pragma once

@@ -21,7 +21,7 @@ struct TaggedRun {
 using VerifiedSources = std::map<engine::ChunkId, erasure::Positions>;
 
 // Reads the whole run from one choice of fragments after another, until it matches the ETag; the order and the bound
-// are in docs/decisions/0172-mismatched-stripes.md. The result includes `stripe`, and has only ordinary reads if the
+// are in docs/design/erasure.md. The result includes `stripe`, and has only ordinary reads if the
 // ETag is no MD5. Errors: corrupt (no reading matches); those of Stripes::read().
 Task<Result<VerifiedSources>> find_verified_sources(Core* core, TaggedRun run, engine::ChunkId stripe,
                                                     CallContext context);

@@ -1,5 +1,5 @@
 // ElectionTimer: gives a follower its rank among the leader's successors, and an extra tick at the moment at which it
-// may campaign (docs/decisions/0182-ranked-successors.md). It is armed only while an election is imminent.
+// may campaign (docs/design/replication.md). It is armed only while an election is imminent.
 #pragma once
 
 #include <functional>

@@ -1,6 +1,6 @@
 // EXTENDED COPY (LID1) between logical units of one target (SPC-4 sections 5.17.6 and 6.4), as ESXi and Windows use it
 // to clone. Only what they send is taken: identification descriptors, and block to block segments.
-// When it is a clone, and when data moves: docs/decisions/0049-extended-copy-clones.md.
+// When it is a clone, and when data moves: docs/design/volumes.md.
 #include <algorithm>
 #include <memory>
 #include <utility>

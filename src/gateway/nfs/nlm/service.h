@@ -1,4 +1,4 @@
-// Service: the lock manager and the status monitor of NFSv3, on one reactor. See docs/decisions/0094-nfs3-locks.md.
+// Service: the lock manager and the status monitor of NFSv3, on one reactor. See docs/design/files.md.
 #pragma once
 
 #include <cstdint>
