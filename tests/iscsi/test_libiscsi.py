@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The whole suite of libiscsi (iscsi-test-cu) against a volume of cairnd, with 512 and 4,096-byte blocks, and over two paths.
-What isn't expected to pass, or is skipped, stands here with its reason; docs/reference/conformance.md has more words for it."""
+What isn't expected to pass, or is skipped, stands here with its reason; src/gateway/iscsi/README.md has more words for it."""
 
 import concurrent.futures
 import os
