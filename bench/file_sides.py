@@ -74,7 +74,8 @@ class Cairn(NfsServer):
     def __init__(self, ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack,
                  settings: dict[str, object] | None = None) -> None:
         os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
-        self.cluster = clusters.Cluster(1, settings=NODE_DEFAULTS | (settings or {}), replicas=len(devices))
+        defaults = NODE_DEFAULTS | (lib.AS_BETWEEN_MACHINES if len(devices) > 1 else {})
+        self.cluster = clusters.Cluster(1, settings=defaults | (settings or {}), replicas=len(devices))
         stack.callback(self.cluster.__exit__, None)
         self.node = self.cluster.add({"device.path": devices[0]})
         if len(devices) > 1:

@@ -75,7 +75,7 @@ class Volumes:
 
 
 class Cairn:
-    """One node for each device, with default settings but for shared memory, TLS and discards. Hosts follow ANA.
+    """One node for each device, with default settings but for shared memory and discards. Hosts follow ANA.
 
     A discard would free the memory below a loop device, and the next write would pay for its allocation."""
 
@@ -85,7 +85,7 @@ class Cairn:
         os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
         self.ctx, self.span_mib, self.volumes, self.runs = ctx, span_mib, volumes, 0
         defaults = {"reactors": 1, "memory.arena": "auto", "store.cache": "auto", "mode": "automatic",
-                    "engine.discard": "off", "nfs.rpcbind_socket": "", "srpc.tls": "off"}
+                    "engine.discard": "off", "nfs.rpcbind_socket": "", **lib.AS_BETWEEN_MACHINES}
         self.cluster = clusters.Cluster(1, settings=defaults | (settings or {}), replicas=len(devices),
                                         command=[program] if program else None)
         stack.callback(self.cluster.__exit__, None)

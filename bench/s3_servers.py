@@ -86,7 +86,7 @@ def user_under_policy(node: Any) -> Any:
 def cairn_cluster(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> Server:
     os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
     cluster = clusters.Cluster(1, settings={"reactors": 1, "memory.arena": "auto", "store.cache": "auto",
-                                            "mode": "automatic"})
+                                            "mode": "automatic", **lib.AS_BETWEEN_MACHINES})
     stack.callback(cluster.__exit__, None)
     first = cluster.add({"device.path": devices[0]})
     cluster.start()

@@ -1,6 +1,6 @@
 """The cost of TLS between nodes: three replicas over loopback, with TLS and with plain TCP.
 
-Loopback is not encrypted by default, so one side sets srpc.tls=required. The host's NVMe/TCP is plain on both sides."""
+The host's NVMe/TCP is plain on both sides."""
 
 import contextlib
 
@@ -28,8 +28,7 @@ def run(ctx: lib.Context) -> list[Case]:
         def cluster(tls: str) -> Cairn:
             devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
             # A wide volume, so that reads cross the network too.
-            return Cairn(ctx, devices, stack, SMALL_SPAN_MIB,
-                         {"srpc.keys": "required", "srpc.tls": tls, "srpc.rdma": "off"}, volumes=WIDE)
+            return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"srpc.tls": tls}, volumes=WIDE)
         encrypted, plain = cluster("required"), cluster("off")
         cases = [(name + suffix, unit, better) for name in WORKLOADS for suffix, unit, better, _ in METRICS]
         compared = list(ctx.compare_many(cases, lambda: measure(encrypted), lambda: measure(plain), "plain TCP"))
