@@ -48,7 +48,8 @@ std::string network_line(const json& status) {
   const std::string encryption = text_of(status, "network_encryption");
   const auto& links = list_of(status, "links");
   if (encryption == "all") return "network  all TCP is encrypted, and RDMA is not used\n";
-  if (encryption != "tcp") return encryption.empty() || links.empty() ? "" : "network  encryption is not required\n";
+  if (links.empty()) return "";
+  if (encryption != "tcp") return "network  encryption is not required\n";
   return "network  traffic between machines is encrypted, so it does not use RDMA\n";
 }
 

@@ -116,15 +116,16 @@ class WireEncryption(vhost.VhostMixin, unittest.TestCase):
         self.cluster.wait_healthy()
         self.assert_replication(is_seen=False)
 
-    def test_a_running_mount_is_encrypted_when_its_node_forms_a_cluster(self):
-        cluster = network.NetworkCluster(1, "512MiB")
+    def test_a_single_node_encrypts_and_its_mount_follows_into_a_trusted_cluster(self):
+        cluster = network.NetworkCluster(1, "512MiB", init_options=["--trusted-network"])
         self.addCleanup(cluster.__exit__, None)
         node = cluster.add()
         node.answer("fs", "create", "home")
         with files.mounted(node, "home") as (folder, _):
-            self.assert_marker(True, node, lambda: write_file(folder / "before"))
+            self.assert_marker(False, node, lambda: write_file(folder / "before"))
             cluster.start()
-            self.assert_marker(False, node, lambda: write_file(folder / "after"))
+            node.restart()
+            write_file(folder / "after")
 
 
 if __name__ == "__main__":

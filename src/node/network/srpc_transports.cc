@@ -60,8 +60,8 @@ SrpcTransports::SrpcTransports(const Context& context)
 SrpcTransports::~SrpcTransports() = default;
 
 void SrpcTransports::follow(const control::ClusterMap& map) {
-  // Also with srpc.tls=off, since the other nodes have no other way to call this one.
-  auto_tls_.accepted = map.encrypts_network;
+  // Also with srpc.tls=off or on a trusted network: others may have no other way, or remember that it was required.
+  auto_tls_.accepted = context_.keys != nullptr;
   auto_tls_.required = map.encrypts_network && context_.settings.srpc_tls == "auto";
 }
 
