@@ -83,7 +83,6 @@ bool is_long_request(const CLI::App& app) {
 
 int run(int argc, char** argv) {
   CLI::App app(kHeader, "cairn");
-  app.footer(kFooter);
   app.failure_message(kUsageError);
   app.set_version_flag("--version", fmt::format("cairn {}", build_version()));
   app.require_subcommand(1);
@@ -163,6 +162,7 @@ int run(int argc, char** argv) {
   auto* completions = add_noun(app, "completion", "print a completion script for a shell");
   completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
   list_commands_in_sections(app);
+  app.footer(kFooter);  // Last, because a command inherits the footer that its parent has when it is added.
 
   try {
     app.parse(argc, HiddenArguments(argc, argv, {"--secret", "--target-secret", "--tls-key", "--secret-key"}).argv());

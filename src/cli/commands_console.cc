@@ -93,6 +93,7 @@ void add_console_commands(CLI::App& app, Action& chosen) {
       app.add_subcommand("support-bundle", "save the state, settings, metrics and recent log of all nodes in one file");
   bundle->add_option("-o,--output", *path, "the file, or - for standard output (cairn-support-DATE-TIME.json)")
       ->type_name("FILE");
+  bundle->footer("The file has no secrets and no stored data.");
   on_command(bundle, chosen, [path](Session& s) { return save_support_bundle(s, *path); });
 }
 

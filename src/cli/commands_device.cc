@@ -349,7 +349,8 @@ void add_device_commands(CLI::App& app, Action& chosen) {
   on_command(removed, chosen, [name, lost](Session& s) { return remove_device(s, *name, *lost); });
 
   on_command(add_named("check", "verify a device's header, and measure the latency of reads and flushed writes"),
-             chosen, [name](Session& s) { return check(s, *name); });
+             chosen, [name](Session& s) { return check(s, *name); })
+      ->footer("The exit code is 0 even if it finds problems.");
 }
 
 }  // namespace cairn::cli

@@ -86,6 +86,8 @@ void add_restore_options(const BodyOptions& restore) {
 void add_backup_commands(CLI::App& app, Action& chosen) {
   auto* backup = add_noun(
       app, "backup", "back up to a remote, and restore from it",
+      "A command that starts a job waits for it, and exits with 1 if it fails. Interrupting the command does not stop\n"
+      "the job.\n\n"
       "Examples:\n  cairn backup create --volume vm1 --remote offsite\n  cairn backup list --remote offsite\n"
       "  cairn backup restore ID --remote offsite --as vm1-restored\n  cairn backup restore --all --remote offsite");
   const auto job_command = [&](const char* verb, const char* help, BodyOptions::Run run) {
@@ -104,7 +106,9 @@ void add_backup_commands(CLI::App& app, Action& chosen) {
   create.flag("--accept-rollback", "accept_rollback", "supersede backups that are newer than the recovered cluster");
   add_backup_reading_commands(*backup, chosen);
   add_restore_options(job_command("restore", "restore files, a volume, a file system or everything", &restore_backup));
-  job_command("remove", "remove a backup", &remove_backup).add("id", "id", "ID", "the backup")->required();
+  job_command("remove", "remove a backup; its space is freed a day later", &remove_backup)
+      .add("id", "id", "ID", "the backup")
+      ->required();
   job_command("prune", "delete the data that no backup needs", &prune_backups)
       .add("--foreign-chain", "foreign_chain", "CHAIN", "instead, delete all backups of this chain of another cluster");
   add_backup_job_commands(*backup, chosen);

@@ -131,11 +131,12 @@ Printed remove_remote(Session& session, json body) {
 }  // namespace
 
 void add_remote_commands(CLI::App& app, Action& chosen) {
-  auto* remote =
-      add_noun(app, "remote", "register buckets of other S3 servers, for backups and replication",
-               "Examples:\n  cairn remote create offsite https://s3.example.org/backups --access-key KEY --key-file "
-               "offsite.key\n"
-               "  cairn remote set offsite --rate-limit 50MB/s");
+  auto* remote = add_noun(
+      app, "remote", "register buckets of other S3 servers, for backups and replication",
+      "No backup can be restored without the key file. A remote without one is only for bucket replication.\n\n"
+      "Examples:\n  cairn remote create offsite https://s3.example.org/backups --access-key KEY --key-file "
+      "offsite.key\n"
+      "  cairn remote set offsite --rate-limit 50MB/s");
   const auto named = [&](const char* verb, const char* help, BodyOptions::Run run) {
     BodyOptions options(*remote, chosen, verb, help, std::move(run));
     options.add("name", "name", "NAME", "the remote's name")->required();

@@ -247,7 +247,7 @@ void add_cluster_commands(CLI::App& app, Action& chosen) {
                    "number of copies of all data, each on a different node (3); 2 tolerate no failure")
       ->type_name("N");
   init->add_flag("--trusted-network", given->trusted_network,
-                 "do not encrypt TCP between machines, which saves CPU time");
+                 "do not encrypt TCP between machines, which saves CPU time and allows RDMA");
   init->footer("The node keeps serving clients. Its data is replicated as other nodes join.");
   on_command(init, chosen, [given](Session& s) -> Printed {
     if (given->replicas == 1) {

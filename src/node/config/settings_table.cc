@@ -33,7 +33,8 @@ const Setting kTable[] = {
      .member = &S::memory_zero_copy,
      .default_text = "auto",
      .choices = "auto|off",
-     .help = "auto: send replies of 64 KiB or more without a copy in the kernel, on connections that allow it"},
+     .help = "auto: send replies of 64 KiB or more without a copy in the kernel, on connections that allow it (not TLS "
+             "or loopback)"},
     {.name = "memory.arena",
      .member = &S::memory_arena,
      .unit = Unit::bytes,
@@ -47,7 +48,8 @@ const Setting kTable[] = {
      .member = &S::device_paths,
      .default_text = "",
      .help = "block devices and files that hold the data, comma-separated; empty: the file device0 in the data "
-             "directory. Used at the first start; add more later with cairn device add"},
+             "directory. Used at the first start; add more later with cairn device add. A node with an empty data "
+             "directory is recovered from them"},
     {.name = "device.size",
      .member = &S::device_size,
      .unit = Unit::bytes,
@@ -64,12 +66,13 @@ const Setting kTable[] = {
      .max = 64,
      .help = "number of shards of a new device, which are divided among the reactors; auto: one per reactor, "
              "or one for a hard disk. Fixed when the device is formatted; a node without hard disks runs no more "
-             "reactors than it has shards"},
+             "reactors than it has shards, so choose more if the machine will get more cores"},
     {.name = "device.rotational",
      .member = &S::device_rotational,
      .default_text = "auto",
      .choices = "auto|true|false",
-     .help = "whether this node's devices are hard disks; auto: those that report a rotation rate"},
+     .help = "whether this node's devices are hard disks; auto: those that report a rotation rate. Behind a RAID "
+             "controller or a hypervisor, set true for hard disks and false for SSDs"},
     {.name = "device.protection",
      .member = &S::device_protection,
      .default_text = "none",
@@ -95,7 +98,8 @@ const Setting kTable[] = {
      .default_text = "auto",
      .min = 0,
      .max = 1 * kTiB,
-     .help = "arena memory that caches recently read or written data, in total for all shards; auto: half the arena"},
+     .help = "arena memory that caches recently read or written data, in total for all shards; auto: half the arena. "
+             "At most three quarters of it"},
     {.name = "engine.map",
      .member = &S::engine_map,
      .unit = Unit::bytes,
@@ -132,21 +136,22 @@ const Setting kTable[] = {
      .min = 0,
      .max = 1 * kTiB,
      .help = "what each group may store about the changes that an absent replica has missed; auto: a thousandth of its "
-             "data, at least 64 MiB"},
+             "data, at least 64 MiB. Beyond it, that replica compares all chunks and keys when it returns"},
     {.name = "store.cache",
      .member = &S::store_cache,
      .unit = Unit::bytes,
      .default_text = "auto",
      .min = 1 * kMiB,
      .max = 1 * kTiB,
-     .help = "block cache of the metadata store; auto: a sixteenth of the memory, at least 8 MiB"},
+     .help = "cache that all metadata stores of the node share, including their memtables; auto: a sixteenth of the "
+             "memory, at least 8 MiB"},
     {.name = "store.write_buffer",
      .member = &S::store_write_buffer,
      .unit = Unit::bytes,
      .default_text = "16MiB",
      .min = 1 * kMiB,
      .max = 1 * kGiB,
-     .help = "write buffer (memtable) of the metadata store"},
+     .help = "write buffer (memtable) of each metadata store"},
 
     {.name = "listen.default",
      .member = &S::listen_default,
@@ -241,7 +246,7 @@ const Setting kTable[] = {
      .member = &S::nfs_server,
      .default_text = "on",
      .choices = "on|off",
-     .help = "whether this node serves NFS"},
+     .help = "whether this node serves NFS; with off it also holds no floating address"},
     {.name = "nfs.lease",
      .member = &S::nfs_lease,
      .unit = Unit::duration,
@@ -253,7 +258,8 @@ const Setting kTable[] = {
      .member = &S::nfs_delegations,
      .default_text = "requested",
      .choices = "on|requested|off",
-     .help = "which NFSv4 clients get read delegations; requested: only those that ask, which Linux doesn't"},
+     .help = "which NFSv4 clients get read delegations; requested: only those that ask, which Linux doesn't; on "
+             "weakens coherence during a failover"},
     {.name = "nfs.unstable_writes",
      .member = &S::nfs_unstable_writes,
      .default_text = "on",
@@ -303,7 +309,7 @@ const Setting kTable[] = {
     {.name = "cluster.etcd",
      .member = &S::cluster_etcd,
      .default_text = "etcd",
-     .help = "the etcd program that the nodes of a cluster run: a name in PATH, or a path"},
+     .help = "the etcd program that the nodes of a cluster run: a name in PATH, or a path; version 3.4 to 3.7"},
 
     {.name = "nvmf.rdma",
      .member = &S::nvmf_rdma,
@@ -324,7 +330,8 @@ const Setting kTable[] = {
      .choices = "auto|off|allowed|required",
      .help = "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; auto: required between "
              "machines if the cluster was formed with encryption; allowed: optional for clients, for migrating a "
-             "cluster; required: all connections use it. An encrypted connection never uses RDMA"},
+             "cluster; required: all connections use it. allowed and required need srpc.keys=required. An encrypted "
+             "connection never uses RDMA"},
     {.name = "srpc.rdma",
      .member = &S::srpc_rdma,
      .default_text = "auto",

@@ -276,6 +276,7 @@ int run(int argc, char** argv) {
       ->check(CLI::Range(1, 256));
   add_load_options(*sweep, sweep_words);
   add_mode_option(*sweep, sweep_words);
+  sweep->footer("The defaults are --transport shm,tcp --size 4KiB --depth 1,2,4,8,16,32,64.");
 
   Words load_words{.ways = {"near"}, .sizes = {"64"}, .depths = {256}, .operation = "echo", .seconds = "2"};
   LoadPlan load_plan{.folder = "srpc-load"};
@@ -296,6 +297,7 @@ int run(int argc, char** argv) {
       ->type_name("N")
       ->check(CLI::Range(1, 256));
   add_load_options(*load, load_words);
+  load->footer("The defaults are --size 64 --op echo --depth 256. Each of these options takes only one value.");
 
   try {
     app.parse(argc, argv);
