@@ -15,10 +15,11 @@ PREFIX ?= /usr/local
 TUNED ?=
 TUNE := $(if $(filter 1,$(TUNED)),tuned)
 PROGRAMS := $(if $(TUNE),build/tuned,$(BUILD))
+PACKAGED := cairnd cairn cairn-csi cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
 
 # Packages are installed before CMake looks for them. Ninja and ctest use all cores by themselves.
 .NOTPARALLEL:
-.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full arm64 test-arm64 unit asan tsan check tidy format bench sim crash fuzz soak install install-srpc deb image clean
+.PHONY: help estimate-run estimate-test setup setup-build setup-deb setup-image setup-test setup-bench configure build tuned run cluster test test-full arm64 test-arm64 unit asan tsan check tidy format reference bench sim crash fuzz soak install install-srpc deb image clean
 
 help:
 	@echo "Targets:"
@@ -100,9 +101,9 @@ asan tsan: setup-test
 	@cmake --build build/$@
 	@ctest --test-dir build/$@ --output-on-failure -j2 -L unit
 
-## make check               format, layers, names, bans, hygiene, docs, sizes, Python, the console, headers, clang-tidy on all files; minutes the first time
+## make check               format, layers, names, bans, hygiene, docs, generated pages, sizes, Python, the console, headers, clang-tidy on all files; minutes the first time
 check: setup-test configure
-	@cmake --build $(BUILD) --target generated
+	@cmake --build $(BUILD) --target generated $(PACKAGED)
 	@scripts/check --self-test
 	@scripts/check-console
 	@scripts/check
@@ -118,6 +119,11 @@ format: setup-test
 	@scripts/format
 	@scripts/npm-install console
 	@npm --prefix console run --silent format
+
+## make reference           build the programs, and generate the man pages and the reference pages from them
+reference: setup-build configure
+	@cmake --build $(BUILD) --target $(PACKAGED)
+	@scripts/reference
 
 ## make bench [ONLY=name]   measure against the peers: build/bench/NAME.json and a table
 bench: setup-bench configure $(TUNE)
@@ -160,7 +166,7 @@ install-srpc: setup-build configure
 
 ## make deb                 install what is missing, build, and make a Debian package in build/
 deb: setup-deb $(TUNE) configure
-	@cmake --build $(BUILD) --target cairnd cairn cairn-csi cairn-inspect cairn-bench srpc-ping srpc-perf srpc-doctor
+	@cmake --build $(BUILD) --target $(PACKAGED)
 	@packaging/build-deb --bin $(BUILD) --cairnd $(PROGRAMS)/cairnd --out build
 
 ## make image               the same, and from that package a container image: the OCI archive build/cairn-image.tar

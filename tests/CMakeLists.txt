@@ -177,6 +177,13 @@ foreach(check format layers names bans hygiene docs sizes python headers tidy fr
   add_test(NAME check_${check} COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-${check})
   set_tests_properties(check_${check} PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "${check_environment}")
 endforeach()
+if(TARGET cairnd)
+  add_test(NAME check_reference COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/reference --check)
+  set_tests_properties(check_reference PROPERTIES LABELS checks TIMEOUT 600 ENVIRONMENT "${check_environment}")
+endif()
+add_test(NAME check_reference_selftest COMMAND ${Python3_EXECUTABLE} -m unittest refgen.refgen_test
+         WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/scripts)
+set_tests_properties(check_reference_selftest PROPERTIES LABELS checks TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 add_test(NAME check_tidy_new COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/scripts/check-tidy --new)
 set_tests_properties(check_tidy_new PROPERTIES LABELS checks COST 300 ENVIRONMENT "${check_environment}")
 set_tests_properties(check_frames check_headers check_tidy check_tidy_new PROPERTIES PROCESSORS 2 TIMEOUT 3600)

@@ -5,7 +5,6 @@ import concurrent.futures
 import json
 import os
 import pathlib
-import re
 import socket
 import subprocess
 import sys
@@ -75,9 +74,7 @@ class Admin(suite.NodeTest):
     def test_every_metric_is_documented(self):
         page = (nodes.ROOT / "docs/reference/metrics.md").read_text()
         names = {line.split()[2] for line in self.node.metrics_text().splitlines() if line.startswith("# TYPE ")}
-        self.assertEqual([n for n in sorted(names) if f"`{n}" not in page], [])
-        documented = set(re.findall(r"`((?:node|reactor|mem|http|s3|object|client|srpc|replica|engine|kv)_[a-z_]+)", page))
-        self.assertEqual(sorted(documented - names), [], "no longer there")
+        self.assertEqual([n for n in sorted(names) if f"| `{n}` |" not in page], [], "see scripts/refgen/metrics.py")
 
     def test_big_bodies_and_bad_ones(self):
         status, answer = self.call("POST", "/v1/buckets", {"name": "a" * 100_000})

@@ -119,9 +119,8 @@ class OfANode(srpc.ProgramTest):
             done = self.bench(*arguments)
             self.assertEqual(done.returncode, 0, done.stderr)
 
-    def test_help_and_manual(self):
+    def test_help(self):
         self.assert_help_teaches("nvme", "replication", "nfs")
-        self.assert_man_page_is_complete("nvme", "replication", "nfs")
 
 
 class OfNoTarget(srpc.ProgramTest):

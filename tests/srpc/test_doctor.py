@@ -52,9 +52,8 @@ class Doctor(srpc.ProgramTest):
         for arguments in (("--no-such",), ("word",)):
             self.assertEqual(self.run_program(*arguments).returncode, 2)
 
-    def test_help_and_man_page(self):
+    def test_help(self):
         self.assert_help_teaches()
-        self.assert_man_page_is_complete()
         self.assertRegex(self.run_program("--version").stdout, r"^srpc-doctor \d+\.\d+\.\d+\n$")
 
 

@@ -174,9 +174,8 @@ class Client(Perf):
         self.addCleanup(other.close)
         self.assert_fails(self.run_program("client", other.address), 4, "doesn't speak SRPC")
 
-    def test_help_and_man_page(self):
+    def test_help(self):
         self.assert_help_teaches("server", "client", "load", "sweep")
-        self.assert_man_page_is_complete("server", "client", "load", "sweep")
 
 
 class Replicas(Perf):

@@ -152,9 +152,8 @@ class Ping(srpc.ProgramTest):
             self.assertEqual(done.returncode, 2, (arguments, done.stderr))
             self.assertTrue(done.stderr.strip(), arguments)
 
-    def test_help_and_man_page(self):
+    def test_help(self):
         self.assert_help_teaches()
-        self.assert_man_page_is_complete()
         self.assertRegex(self.run_program("--version").stdout, r"^srpc-ping \d+\.\d+\.\d+\n$")
 
 

@@ -1,4 +1,4 @@
-"""SRPC's programs: running them, a server of srpc-perf's own, and their man pages."""
+"""SRPC's programs: running them, and a server of srpc-perf's own."""
 
 import pathlib
 import re
@@ -119,21 +119,6 @@ class ProgramTest(unittest.TestCase):
         for part in parts:
             self.assertIn(part, done.stderr)
         return done.stderr
-
-    def assert_man_page_is_complete(self, *commands):
-        """man/PROGRAM.1 is sound, and has each option that --help of the program and its commands names."""
-        page = nodes.ROOT / "man" / f"{self.program}.1"
-        done = subprocess.run([suite.need("groff"), "-man", "-ww", "-z", str(page)], capture_output=True, text=True,
-                              check=False)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
-        text = page.read_text(encoding="utf-8").replace("\\-", "-")
-        for command in ((), *((c,) for c in commands)):
-            helped = self.run_program(*command, "--help")
-            self.assertEqual(helped.returncode, 0, helped.stderr)
-            options = set(re.findall(r"^\s+(?:-\w,)?\s*(--[a-z-]+)", helped.stdout, re.MULTILINE))
-            self.assertIn("--help", options)
-            missing = {o for o in options if not re.search(re.escape(o) + r"(?![a-z-])", text)}
-            self.assertEqual(missing, set(), f"{page.name} doesn't have them")
 
     def assert_help_teaches(self, *commands):
         """The examples in --help are accepted by the program's own parser, as far as that goes without running them."""

@@ -1,0 +1,1 @@
+"""The parts of scripts/reference. An input that they do not understand ends it with a message."""
