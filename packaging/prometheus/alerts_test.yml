@@ -73,6 +73,7 @@ tests:
             exp_annotations:
               summary: 16 placement groups of cluster c have too few replicas in sync.
               description: "'cairn health' gives the cause and says whether a rebuild is running."
+              runbook: docs/runbooks/failed-node.md
 
   - name: a loss fires at once, and bad health when it lasts, once for the cluster
     interval: 1m
@@ -179,6 +180,7 @@ tests:
             exp_annotations:
               summary: The data directory of a has only 500MiB of free space.
               description: "Writes fail when its file system is full. Free space there; 'cairn status' shows the path."
+              runbook: docs/operating/troubleshooting.md
 
   - name: errors that clients see, and corrupt memory
     interval: 1m
