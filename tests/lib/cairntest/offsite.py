@@ -31,10 +31,11 @@ def create_locked_bucket(s3, bucket):
                  "<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
 
 
-def register(node, name, s3, bucket, key_file):
+def register(node, name, s3, bucket, key_file=None):
+    """Without a key file, the remote is for replication."""
+    key = ["--key-file", key_file] if key_file else []
     suite.run([nodes.bin_folder() / "cairn", "--data", node.data, "remote", "create", name,
-               f"http://{s3.netloc}/{bucket}", "--access-key", s3.access_key, "--key-file", key_file],
-              input=s3.secret_key.encode())
+               f"http://{s3.netloc}/{bucket}", "--access-key", s3.access_key, *key], input=s3.secret_key.encode())
 
 
 def wait_for_jobs(node):
