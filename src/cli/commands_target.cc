@@ -232,7 +232,8 @@ void add_target_commands(CLI::App& app, Action& chosen) {
   add_volume(attach);
   attach
       ->add_option("--number", options->number,
-                   "the NVMe namespace ID, from 1 (LUN 0) to 1024; default: the lowest that no volume has had recently")
+                   "the NVMe namespace ID, from 1 (LUN 0) to 1024; default: the volume's previous one, else the lowest "
+                   "that no volume has had recently")
       ->type_name("N");
   attach->add_flag("--exclusive", options->exclusive,
                    "fail if the volume is on another target, and keep it off all others");
