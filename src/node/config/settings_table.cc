@@ -328,10 +328,11 @@ const Setting kTable[] = {
      .member = &S::srpc_tls,
      .default_text = "auto",
      .choices = "auto|off|allowed|required",
-     .help = "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; auto: required between "
-             "machines if the cluster was formed with encryption; allowed: optional for clients, for migrating a "
-             "cluster; required: all connections use it. allowed and required need srpc.keys=required. An encrypted "
-             "connection never uses RDMA"},
+     .help =
+         "TLS 1.3 for SRPC over TCP, with pre-shared keys derived from the cluster keys; auto: required between "
+         "machines, unless the cluster was formed without encryption; allowed: optional for clients, for migrating a "
+         "cluster; required: all connections use it. allowed and required need srpc.keys=required. An encrypted "
+         "connection never uses RDMA"},
     {.name = "srpc.rdma",
      .member = &S::srpc_rdma,
      .default_text = "auto",
