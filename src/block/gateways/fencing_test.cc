@@ -11,7 +11,7 @@
 namespace cairn::block {
 namespace {
 
-class Fencing : public ::testing::Test {
+class FencingTest : public ::testing::Test {
  protected:
   using Cluster = client::MemoryClient;
 
@@ -31,7 +31,7 @@ class Fencing : public ::testing::Test {
   BlockWorld world_;
 };
 
-TEST_F(Fencing, FailsWhileAWriteThatTimedOutMayStillBeMade) {
+TEST_F(FencingTest, FailsWhileAWriteThatTimedOutMayStillBeMade) {
   let_devices_hang();
   EXPECT_EQ(reset().code(), Errc::timed_out);
   world_.client.set_fault_hook({});
@@ -40,7 +40,7 @@ TEST_F(Fencing, FailsWhileAWriteThatTimedOutMayStillBeMade) {
 }
 
 // Whoever repeats a request takes not_found for success, and lets the next host write.
-TEST_F(Fencing, ARepeatedDetachWaitsForTheWritesThatTheFirstLeftInFlight) {
+TEST_F(FencingTest, ARepeatedDetachWaitsForTheWritesThatTheFirstLeftInFlight) {
   const auto detach = [&] { return world_.run(&VolumeManager::detach, std::string("default"), std::string("v")); };
   let_devices_hang();
   EXPECT_EQ(detach().code(), Errc::timed_out);
@@ -50,7 +50,7 @@ TEST_F(Fencing, ARepeatedDetachWaitsForTheWritesThatTheFirstLeftInFlight) {
   EXPECT_EQ(detach().code(), Errc::not_found);
 }
 
-TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
+TEST_F(FencingTest, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
   const VolumeManager::Revise<HostEntry> unchanged = [](HostEntry host) -> Result<HostEntry> { return host; };
   for (const std::string host : {"iqn.old", "iqn.other"})
     ASSERT_TRUE(world_.run(&VolumeManager::admit_host, std::string("default"), host, unchanged));
@@ -65,7 +65,7 @@ TEST_F(Fencing, ARepeatedExpelWaitsForTheWritesThatTheFirstLeftInFlight) {
   EXPECT_EQ(expel().code(), Errc::not_found);
 }
 
-TEST_F(Fencing, AnExclusiveAttachWaitsForTheWritesOfARemovedTarget) {
+TEST_F(FencingTest, AnExclusiveAttachWaitsForTheWritesOfARemovedTarget) {
   ASSERT_TRUE(world_.run(&VolumeManager::create_target, std::string("next"), VolumeManager::TargetSettings{}));
   const auto attach = [&] {
     return world_.run(&VolumeManager::attach, std::string("next"), std::string("v"),
@@ -79,7 +79,7 @@ TEST_F(Fencing, AnExclusiveAttachWaitsForTheWritesOfARemovedTarget) {
   EXPECT_TRUE(attach());
 }
 
-TEST_F(Fencing, DoesNotWaitForADeviceThatHasFailedSince) {
+TEST_F(FencingTest, DoesNotWaitForADeviceThatHasFailedSince) {
   let_devices_hang();
   world_.client.set_fault_hook({});
   const auto groups = world_.client.all_groups();
@@ -87,7 +87,7 @@ TEST_F(Fencing, DoesNotWaitForADeviceThatHasFailedSince) {
   EXPECT_TRUE(reset());
 }
 
-TEST_F(Fencing, GatewaysHearOfItAlsoIfTheStoresAnswerIsLost) {
+TEST_F(FencingTest, GatewaysHearOfItAlsoIfTheStoresAnswerIsLost) {
   struct Ear : Exports::Listener {
     void targets_changed() override {}
     void paths_changed() override {}
@@ -107,7 +107,7 @@ TEST_F(Fencing, GatewaysHearOfItAlsoIfTheStoresAnswerIsLost) {
   world_.hosts[1]->remove(ear);
 }
 
-TEST_F(Fencing, AChangeThatWasCalledOffDoesNotBegin) {
+TEST_F(FencingTest, AChangeThatWasCalledOffDoesNotBegin) {
   CancelSource aborted;
   aborted.cancel();
   const auto written = world_.loop.run(&Volume::write, world_.volume("v").get(), uint64_t{0},

@@ -21,10 +21,10 @@ struct ReplicationMetrics {
   Registry& registry;
 
   Counter& sent = registry.counter("object_replication_sent_total", "Versions and delete markers sent to remotes");
-  Counter& sent_bytes = registry.counter("object_replication_sent_bytes_total", "Bytes of those versions");
+  Counter& sent_bytes = registry.counter("object_replication_sent_bytes_total", "Bytes sent to remotes");
   Counter& errors = registry.counter("object_replication_errors_total", "Attempts to replicate a version that failed");
   Counter& pulled = registry.counter("object_replication_pulled_total", "Versions pulled from remotes");
-  Counter& pulled_bytes = registry.counter("object_replication_pulled_bytes_total", "Bytes of those versions");
+  Counter& pulled_bytes = registry.counter("object_replication_pulled_bytes_total", "Bytes pulled from remotes");
   Gauge& pending = registry.gauge("object_replication_pending", "Versions that wait to be replicated, in all buckets");
   Gauge& failed = registry.gauge("object_replication_failed", "Versions whose replication has failed, in all buckets");
   Gauge& lag_seconds =

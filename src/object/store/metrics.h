@@ -24,7 +24,7 @@ struct Metrics {
   Counter& index_moved = registry.counter("object_index_moved_total", "Object versions that index splits have moved");
   Counter& converted =
       registry.counter("object_converted_total", "Object versions whose data was moved to another pool");
-  Counter& converted_bytes = registry.counter("object_converted_bytes_total", "Bytes of those versions");
+  Counter& converted_bytes = registry.counter("object_converted_bytes_total", "Bytes moved to another pool");
   Counter& diverted = registry.counter(
       "object_diverted_total", "Objects and parts stored as replicas because their coded pool lacked positions");
   Counter& spooled_bytes = registry.counter("object_spooled_bytes_total",
