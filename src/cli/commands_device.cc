@@ -350,7 +350,7 @@ void add_device_commands(CLI::App& app, Action& chosen) {
 
   on_command(add_named("check", "verify a device's header, and measure the latency of reads and flushed writes"),
              chosen, [name](Session& s) { return check(s, *name); })
-      ->footer("The exit code is 0 even if it finds problems.");
+      ->footer("The exit code is 1 if it finds a problem other than latency.");
 }
 
 }  // namespace cairn::cli

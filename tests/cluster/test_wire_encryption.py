@@ -10,7 +10,7 @@ import threading
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
-from cairntest import files, network, srpc, suite, vhost  # noqa: E402
+from cairntest import files, network, node as nodes, release, srpc, suite, vhost  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 
 MARKER = b"a secret payload"
@@ -47,6 +47,13 @@ def write_file(path):
     with open(path, "wb", buffering=0) as file:
         file.write(DATA)
         os.fsync(file.fileno())
+
+
+class ReleasedCluster(network.NetworkCluster):
+    def make_node(self, settings=None):
+        node = super().make_node(settings)
+        node._command[-1] = release.cairnd()
+        return node
 
 
 class WireEncryption(vhost.VhostMixin, unittest.TestCase):
@@ -115,6 +122,19 @@ class WireEncryption(vhost.VhostMixin, unittest.TestCase):
         self.cluster.add({"srpc.tls": "off"})
         self.cluster.wait_healthy()
         self.assert_replication(is_seen=False)
+
+    def test_the_format_step_encrypts_the_running_mount_of_a_single_node(self):
+        cluster = ReleasedCluster(1, "512MiB")
+        self.addCleanup(cluster.__exit__, None)
+        node = cluster.add()
+        node.answer("fs", "create", "home")
+        node.stop()
+        node._command[-1] = str(nodes.bin_folder() / "cairnd")
+        node.start()
+        with files.mounted(node, "home") as (folder, _):
+            self.assert_marker(True, node, lambda: write_file(folder / "before"))
+            node.answer("cluster", "upgrade", "--force")
+            self.assert_marker(False, node, lambda: write_file(folder / "after"))
 
     def test_a_single_node_encrypts_and_its_mount_follows_into_a_trusted_cluster(self):
         cluster = network.NetworkCluster(1, "512MiB", init_options=["--trusted-network"])

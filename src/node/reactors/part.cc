@@ -59,8 +59,13 @@ void Part::require_keys() {
   keys().set_enabled(true);
   keys().set_guest(cluster::guest_key_of(keys().proving()));
   storage_.server().close_unauthenticated();
+  follow_encryption();
+}
+
+void Part::follow_encryption() {
+  const bool was_required = transports().requires_auto_tls();
   transports().follow(storage_.client().map());
-  if (transports().requires_auto_tls()) storage_.server().close_plain();
+  if (transports().requires_auto_tls() && !was_required) storage_.server().close_plain();
 }
 
 }  // namespace cairn::node

@@ -50,6 +50,8 @@ class Part final : public PartBase {
   // The node has become part of a cluster: SRPC authenticates from now on, and lets nodes ask to join. It also
   // encrypts, if the map says so.
   void require_keys();
+  // Closes the plain connections from other machines once the map requires TLS.
+  void follow_encryption();
   // From the next connection on.
   void replace_keys(std::vector<srpc::SharedKey> keys);
 

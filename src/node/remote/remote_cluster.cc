@@ -75,7 +75,8 @@ Task<Result<control::ClusterMap>> RemoteCluster::fetch_first_map(Address seed, C
 
 void RemoteCluster::start_client(control::ClusterMap map) {
   ASSERT(!client_);
-  transports_.follow(map);
+  // A single node has no choice in its map. It refuses plain TCP unless its setting allows that.
+  if (map.is_cluster()) transports_.follow(map);
   client_.emplace(client::SrpcClient::Context{context_.reactor, context_.registry, context_.pool, *this,
                                               Id128::random(context_.reactor.rng())},
                   std::move(map), client::SrpcClient::Options{.keys = &keys_, .suspects = &suspects_});

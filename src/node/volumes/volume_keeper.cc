@@ -63,7 +63,8 @@ Admission* VolumeKeeper::admission_by_map() {
 void VolumeKeeper::connect_reactors() {
   for (const auto& part : node_.parts.all()) {
     ReactorVolumes& own = reactors_.of(*part);
-    part->storage().on_map([this, &own](const control::ClusterMap& next) {
+    part->storage().on_map([this, &own, &each = *part](const control::ClusterMap& next) {
+      each.follow_encryption();
       own.client().set_map(next);
       if (&own == &reactors_.first()) on_map();
     });
