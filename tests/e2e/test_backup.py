@@ -80,7 +80,7 @@ class Backups(suite.NodeTest):
         host.write(MIB, payload.make(2, PAGE))
         second = self.back_up("--volume", "disk")
         self.assertEqual(self.protection("disk"), "local")
-        self.assertRegex(self.cairn("status"), r"Off-site: 0 of .* have a copy")
+        self.assertRegex(self.cairn("status"), r"Off-site: 0 of .* have a healthy copy")
         for source in (self.remote, self.offline):
             self.assertEqual(self.listed("--volume", "disk", *source), [first, second])
             self.assertEqual(self.json("backup", "show", first, *source),

@@ -258,6 +258,18 @@ TEST_F(DamagedRemoteTest, AStandbyAppliesNoRemovedBackup) {
   EXPECT_EQ(promoted_text("spare2"), "one");
 }
 
+TEST_F(DamagedRemoteTest, AFailedRunByHandOutlastsAGoodCheckOfTheRemote) {
+  create_schedule();
+  ASSERT_FALSE(run_schedule().empty());
+  loop_.run_for(seconds(10));
+  server_.set_fault_hook([](Server::Operation /*operation*/, const std::string&) { return Server::Fault::refuse; });
+  EXPECT_TRUE(run_schedule().empty());
+  server_.set_fault_hook([](Server::Operation /*operation*/, const std::string&) { return Server::Fault::none; });
+  EXPECT_TRUE(checked_status().failing);
+  ASSERT_FALSE(run_schedule().empty());
+  EXPECT_FALSE(protection().failing);
+}
+
 TEST_F(DamagedRemoteTest, AnUnreadableDescriptorMakesNoOutageDamage) {
   const std::string backup = back_up();
   for (const std::string& key : bucket().keys()) {

@@ -118,8 +118,8 @@ void add_remote_alarm(const ManagerState& state, const std::vector<std::string>&
   remotes.raise(alarms, {.code = health_code::kBackupRemoteFailed,
                          .what = "the last check or job failed",
                          .danger = "a restore from there may fail, or give older data",
-                         .cure = "remove the cause, or start over: cairn remote set NAME --url NEW_URL --init; then "
-                                 "run: cairn backup create --all --remote NAME"});
+                         .cure = "remove the cause, then run: cairn backup create --all --remote NAME. Only if the "
+                                 "remote is lost for good, first run: cairn remote set NAME --url NEW_URL --init"});
 }
 
 void add_remote_errors(const ManagerState& state, const std::vector<remote::Remote>& remotes, Protection& one) {
@@ -296,9 +296,10 @@ Protection ProtectionMonitor::assess(const Source& source, const std::vector<rem
     if (copied == 0 && result.snapshot_unix_ns != 0 &&
         is_overdue(record, result.snapshot_unix_ns, state_.now_unix_ns()))
       result.overdue = true;
-    if (!record.last_error().empty() && (copied < record.last_slot_unix_ns || !result.last_error.empty()))
-      result.failing = true;
-    if (result.last_error.empty() && copied < record.last_slot_unix_ns) result.last_error = record.last_error();
+    // The snapshots of a run by hand are no older than the run.
+    const bool lacks_last_run = copied < (record.has_manual_run ? record.last_run_unix_ns : record.last_slot_unix_ns);
+    if (!record.last_error().empty() && (lacks_last_run || !result.last_error.empty())) result.failing = true;
+    if (result.last_error.empty() && lacks_last_run) result.last_error = record.last_error();
   }
   return result;
 }

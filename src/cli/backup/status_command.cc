@@ -24,8 +24,8 @@ std::string render_offsite_summary(const json& answer, const Style& style) {
   const uint64_t total = number_of(summary, "total");
   if (total == 0) return "";
   const uint64_t unprotected = number_of(summary, "unprotected");
-  std::string text =
-      fmt::format("Off-site: {} of {} volumes, file systems and buckets have a copy", total - unprotected, total);
+  std::string text = fmt::format("Off-site: {} of {} volumes, file systems and buckets have a healthy copy",
+                                 total - unprotected, total);
   bool warns = unprotected > 0;
   for (const char* state : {"overdue", "damaged"}) {
     if (number_of(summary, state) == 0) continue;
