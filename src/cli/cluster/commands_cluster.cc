@@ -216,7 +216,10 @@ std::string render_health(const json& answer, const Style& style) {
       out += fmt::format("  since  {} ago\n", seconds_text(since));
     }
     out += fmt::format("  risk   {}\n  do     {}\n", text_of(problem, "danger"), text_of(problem, "cure"));
-    if (const std::string_view page = health_code::meaning_of(text_of(problem, "code")).page; !page.empty())
+    // A single replica has no quorum to lose. The problem of its device or node names the page.
+    const std::string code = text_of(problem, "code");
+    if (code == health_code::kGroupsUnavailable && replicas == 1) continue;
+    if (const std::string_view page = health_code::meaning_of(code).page; !page.empty())
       out += fmt::format("  see    docs/{}.md\n", page);
   }
   return out;

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "block/volume_manager.h"
+
 namespace cairn::admin {
 
 // What a target is called, and the numbers of a volume in it.
