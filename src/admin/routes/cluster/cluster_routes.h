@@ -3,6 +3,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "cluster/health.h"
+
 namespace cairn::admin {
 
 nlohmann::json health_json(const cluster::Health& health);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "admin/node_view.h"
+#include "admin/requests/json_response.h"
 
 namespace cairn::admin {
 

@@ -3,6 +3,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "cluster/health.h"
+
 namespace cairn::admin {
 
 // Without their devices.

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "admin/requests/page.h"
+#include "block/catalog.h"
+#include "block/corrupt_ranges.h"
 
 namespace cairn::admin {
 
