@@ -355,7 +355,8 @@ FsResult<void> perform(const Call& call, const op::EndWrite& operation) {
     mapping->length = length;
     save_mapping(transaction, file, span.index, *mapping, allocated);
   }
-  const bool may_defer = !changes_mapping || call.request.stability == Stability::unstable;
+  // The next leader must know that a punch is complete, or a late copy of it would clear newer data.
+  const bool may_defer = !write.punches_hole && (!changes_mapping || call.request.stability == Stability::unstable);
   // The mark would make the next leader advance the times of a restored file.
   if (may_defer && !is_staged_name(transaction.settings().config.name)) {
     // Once the inode says that its times may be lost, they can be stored later.

@@ -183,6 +183,22 @@ TEST_F(FileCommitsTest, AFormerLeaderDoesNotStoreItsUnstableWriteOverANewerWrite
   EXPECT_TRUE(has_content("acc"));
 }
 
+TEST_F(FileCommitsTest, APunchThatIsRepeatedAfterAFailoverSparesNewerData) {
+  fill(kBlock, kBlock, 'a');
+  fill(0, kBlock, 'a');  // From now on, an overwrite needs no commit.
+  file::Request punch = request({}, Stability::unreported);
+  punch.id = Id128::random(world.rng);
+  const auto send_punch = [&] {
+    return world.sim.run(b.loop(), &file::FileClient::punch_hole, &files(), punch, kBlock / 2, kBlock,
+                         within(seconds(10)));
+  };
+  ASSERT_TRUE(send_punch().ok());
+  a.stop(End::power_loss);
+  fill(kBlock / 2, kBlock / 2, 'b');
+  ASSERT_TRUE(send_punch().ok());
+  EXPECT_TRUE(has_content("ab.a", kBlock / 2));
+}
+
 TEST_F(FileCommitsTest, WhatAReaderHasSeenIsDurable) {
   EXPECT_TRUE(fill(kBlock, kBlock, 'b', Stability::unstable).unstable);
   EXPECT_TRUE(has_content("ab"));
