@@ -1,1 +1,1 @@
-cairn_module(gateway/http PROFILE library DEPS cairn_mem cairn_reactor cairn_base fmt::fmt OpenSSL::SSL)
+cairn_module(gateway/http PROFILE library DEPS cairn_srpc cairn_mem cairn_reactor cairn_base fmt::fmt OpenSSL::SSL)

@@ -5,8 +5,9 @@
 #include "base/log.h"
 #include "gateway/http/body.h"
 #include "gateway/http/date.h"
-#include "gateway/http/tls/tls_stream.h"
+#include "gateway/http/tls/certificate.h"
 #include "gateway/http/writer.h"
+#include "srpc/tls/secure_stream.h"
 
 namespace cairn::http {
 namespace {
@@ -64,13 +65,17 @@ Task<Connection::Outcome> Connection::choose_transport() {
   std::array<std::byte, 1> first{};
   Result<size_t> seen = co_await wire_.peek_head(first);
   if (seen.value_or(0) > 0 && first[0] == kHandshakeRecord) {
-    auto tls = std::make_unique<TlsStream>(std::move(wire_.stream_to_wrap()), *server_.certificate_);
+    auto tls =
+        std::make_unique<srpc::tls::SecureStream>(std::move(wire_.stream_to_wrap()), server_.certificate_->accept());
     tls_ = tls.get();
     wire_.stream_to_wrap() = std::move(tls);
     seen = co_await wire_.peek_head(first);
   }
-  if (!seen) co_return Outcome{.reason = reason_of_failure(seen.code(), CloseReason::idle)};
-  if (*seen == 0) co_return Outcome{.reason = CloseReason::client_closed};
+  if (seen ? *seen == 0 : seen.code() == Errc::closed) co_return Outcome{.reason = CloseReason::client_closed};
+  if (!seen) {
+    LOG(debug, "http: {} sent no request: {}", peer_, seen.error().to_string());
+    co_return Outcome{.reason = reason_of_failure(seen.code(), CloseReason::idle)};
+  }
   if (tls_ != nullptr || server_.allow_plain_) co_return Outcome{.keep = true};
   co_return co_await answer_bad_head(400, "this port requires TLS: use https://", CloseReason::bad_request);
 }

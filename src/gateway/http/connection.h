@@ -17,6 +17,10 @@
 #include "gateway/http/server.h"
 #include "gateway/http/wire.h"
 
+namespace cairn::srpc::tls {
+class SecureStream;
+}  // namespace cairn::srpc::tls
+
 namespace cairn::http {
 
 class Connection {
@@ -51,7 +55,7 @@ class Connection {
   const Options& options_;
   ServerMetrics& metrics_;
   Wire wire_;
-  class TlsStream* tls_ = nullptr;  // the wire's stream, if it is one
+  srpc::tls::SecureStream* tls_ = nullptr;  // the wire's stream, if it is one
   std::string peer_;
   std::string head_bytes_;  // room for a head; head_size_ of them are one
   size_t head_size_ = 0;

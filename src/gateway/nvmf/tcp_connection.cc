@@ -57,7 +57,7 @@ Task<bool> TcpConnection::look_for_tls() {
   auto session = tls().server(std::make_unique<HostKeys>(exports()), srpc::Tls::required);
   // Linux 6.12 ends a connection whose key is changed, and takes 40 seconds to come back.
   session->set_records_per_key(UINT64_MAX);
-  auto secure = std::make_unique<srpc::tls::SecureStream>(loop_, std::move(stream_), std::move(session));
+  auto secure = std::make_unique<srpc::tls::SecureStream>(std::move(stream_), std::move(session));
   srpc::tls::SecureStream& by_tls = *secure;
   stream_ = std::move(secure);
   const auto shaken = co_await by_tls.handshake(listening());

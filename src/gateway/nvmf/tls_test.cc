@@ -31,7 +31,7 @@ class ByTls : public ::testing::Test {
   }
   bool secure(TestHost& end, const std::string& key = kKey, const std::string& subsystem = Rig::kNqn,
               uint8_t version = 1) {
-    return rig.run(&TestHost::secure, &end, &rig.loop, key, subsystem, version);
+    return rig.run(&TestHost::secure, &end, key, subsystem, version);
   }
   TestHost::Reply connect(TestHost& end, const std::string& subsystem = Rig::kNqn) {
     return rig.run(&TestHost::connect, &end, subsystem, uint16_t{0}, kAnyController);

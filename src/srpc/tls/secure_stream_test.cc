@@ -69,8 +69,8 @@ class SecurePair : public ::testing::Test {
     auto server_session = context.server(server_ring, Tls::required);
     client_session->set_records_per_key(records_per_key);
     server_session->set_records_per_key(records_per_key);
-    client.emplace(std::make_unique<SecureStream>(loop, std::move(near), std::move(client_session)));
-    server.emplace(std::make_unique<SecureStream>(loop, std::move(far), std::move(server_session)));
+    client.emplace(std::make_unique<SecureStream>(std::move(near), std::move(client_session)));
+    server.emplace(std::make_unique<SecureStream>(std::move(far), std::move(server_session)));
     scope.spawn(&shake_hands, server->stream.get(), &server->shaken);
     scope.spawn(&shake_hands, client->stream.get(), &client->shaken);
     loop.run_until_idle();
@@ -155,8 +155,7 @@ TEST_F(SecurePair, KeysMustBeTheSame) {
 
 TEST_F(SecurePair, PeekedBytesStay) {
   connect(10'000);
-  scope.spawn(&send_text, client->stream.get(), std::string("hello"), &client->sent);
-  loop.run_until_idle();
+  ASSERT_TRUE(loop.run([&] { return client->stream->send_all(std::as_bytes(std::span("hello", 5)), {}); }));
   std::array<std::byte, 3> seen{};
   for (int i = 0; i < 2; ++i) {
     std::ranges::fill(seen, std::byte{});
@@ -170,16 +169,17 @@ TEST_F(SecurePair, PeekedBytesStay) {
 }
 
 // A peer that takes nothing holds up the sender, until it is told to give up.
-TEST_F(SecurePair, SendingCanBeGivenUp) {
+TEST_F(SecurePair, SendingCanBeGivenUpAndContinued) {
   connect(1000);
   std::string text = testing::text_of_size(1 << 20, 1);
   Deadline deadline(loop, loop.now() + seconds(1));
-  const auto sent =
-      loop.run([&] { return client->stream->send_all(std::as_bytes(std::span(text)), deadline.token()); });
-  EXPECT_EQ(sent.code(), Errc::timed_out);
-  // Half of a record has gone, so nothing can follow.
-  const auto again = loop.run([&] { return client->stream->send_all(std::as_bytes(std::span(text)), {}); });
-  EXPECT_EQ(again.code(), Errc::closed);
+  iovec left{text.data(), text.size()};
+  EXPECT_EQ(loop.run([&] { return client->stream->send_all({&left, 1}, deadline.token()); }).code(), Errc::timed_out);
+  EXPECT_GT(left.iov_len, 0U);
+  scope.spawn(&receive_text, server->stream.get(), &server->received, &server->ended);
+  EXPECT_TRUE(loop.run([&] { return client->stream->send_all({&left, 1}, {}); }));
+  loop.run_until_idle();
+  EXPECT_TRUE(server->received == text);
 }
 
 }  // namespace

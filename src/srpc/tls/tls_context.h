@@ -1,11 +1,6 @@
-// TlsContext: what the TLS sessions of one reactor have in common: OpenSSL's settings for either role, and the metrics.
-//
-// TLS 1.3 and nothing before; no certificates: both sides know a key (tls_key.h), and an ephemeral key exchange goes
-// with it, so that who learns the key later can't read what was recorded before. No tickets, no early data, nothing is
-// resumed.
+// TlsContext: what one reactor's TLS sessions with pre-shared keys have in common: OpenSSL's settings and the metrics.
 #pragma once
 
-#include <cstddef>
 #include <memory>
 #include <string_view>
 
@@ -15,10 +10,7 @@
 #include "srpc/tls/tls_metrics.h"
 #include "srpc/tls/tls_policy.h"
 
-struct evp_md_st;
 struct ssl_ctx_st;
-struct ssl_session_st;
-struct ssl_st;
 
 namespace cairn::srpc::tls {
 
@@ -43,16 +35,8 @@ class TlsContext {
   TlsMetrics& metrics() { return metrics_; }
 
  private:
-  // What OpenSSL calls for the key.
-  static int use_key(ssl_st* ssl, const evp_md_st* digest, const unsigned char** identity, size_t* identity_size,
-                     ssl_session_st** key);
-  static int find_key(ssl_st* ssl, const unsigned char* identity, size_t identity_size, ssl_session_st** key);
-  static int on_hello(ssl_st* ssl, int* alert, void* argument);
-  // Made when it is needed first: OpenSSL takes milliseconds for it.
-  ssl_ctx_st* client_settings();
-  ssl_ctx_st* server_settings();
-
   TlsMetrics metrics_;
+  // Made when they are first needed.
   ssl_ctx_st* client_ = nullptr;
   ssl_ctx_st* server_ = nullptr;
 };

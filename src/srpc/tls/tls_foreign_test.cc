@@ -201,8 +201,8 @@ TEST_F(TlsServer, RefusesToDoWithoutAnEphemeralKey) {
   EXPECT_GT(SSL_get_negotiated_group(client.ssl()), 0);
 }
 
-// A client that makes the server answer and never reads: what is kept for it is bounded, and it is served on.
-TEST_F(TlsServer, KeepsLittleForThoseWhoDoNotRead) {
+// A client that requests key updates and never reads: nothing piles up, and it is still served.
+TEST_F(TlsServer, KeepsNothingForThoseWhoDoNotRead) {
   start();
   ForeignClient client(pipe);
   ASSERT_TRUE(connect(client));
@@ -216,9 +216,8 @@ TEST_F(TlsServer, KeepsLittleForThoseWhoDoNotRead) {
     (void)loop.step();
     if (pipe.lanes[kClient].waiting.empty()) taken = pipe.lanes[kClient].passed.size();
   }
-  // 10,000 answers of 22 bytes would be more than is kept.
   EXPECT_GT(pipe.lanes[kClient].waiting.size() + taken, 200'000U);
-  EXPECT_LT(tls->unsent_bytes(), size_t{100} << 10);
+  EXPECT_TRUE(tls->output().empty());
   EXPECT_FALSE(server->outcome) << server->outcome->error;
   pipe.lanes[kServer].room = std::numeric_limits<size_t>::max();
   SSL_write(client.ssl(), "hello", 5);

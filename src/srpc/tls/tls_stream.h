@@ -23,7 +23,7 @@ class TlsStream : public stream::ByteStream, private stream::StreamEvents {
   void start(stream::StreamEvents& events) override;
   stream::Moved receive(std::span<iovec> vectors) override;
   stream::Moved send(std::span<iovec> vectors) override;
-  void set_receiving(bool wanted) override { lower_->set_receiving(wanted); }
+  void set_receiving(bool wanted) override;
   void want_flush() override { lower_->want_flush(); }
   void shutdown_send() override;
   const std::string& peer() const override { return lower_->peer(); }
@@ -36,7 +36,9 @@ class TlsStream : public stream::ByteStream, private stream::StreamEvents {
   std::unique_ptr<TlsSession> take_session() { return std::move(session_); }
 
  private:
-  void on_receivable() override { events_->on_receivable(); }
+  // Sends what is encrypted. False when some of it has to wait for the stream below.
+  bool flush();
+  void on_receivable() override;
   void on_sendable() override;
   void on_flush() override { events_->on_flush(); }
   static void on_settled(void* self) { static_cast<TlsStream*>(self)->events_->on_sendable(); }
@@ -46,6 +48,8 @@ class TlsStream : public stream::ByteStream, private stream::StreamEvents {
   std::unique_ptr<TlsSession> session_;
   std::string_view transport_;
   stream::StreamEvents* events_ = nullptr;
+  std::string send_error_;      // nothing can be sent any more
+  bool lower_empty_ = false;    // it has nothing, and will tell when it has
   bool send_owed_ = false;      // on_sendable() is
   bool shutdown_owed_ = false;  // of the stream below, behind what is still to be sent
   // What one direction has made possible in the other one is told from the loop.

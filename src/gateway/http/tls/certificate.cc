@@ -6,8 +6,8 @@
 
 #include <ctime>
 
-#include "base/assert.h"
 #include "gateway/http/date.h"
+#include "srpc/tls/tls_session.h"
 
 namespace cairn::http {
 namespace {
@@ -27,25 +27,12 @@ Bio bio_of(std::string_view text) {
 int no_passphrase(char* /*buffer*/, int /*size*/, int /*writing*/, void* /*argument*/) { return -1; }
 
 Error bad_pem(std::string_view what) {
-  return {Errc::invalid_argument, std::string(what) + " (" + take_openssl_error() + ")"};
+  return {Errc::invalid_argument, std::string(what) + " (" + srpc::tls::take_openssl_error() + ")"};
 }
 
 }  // namespace
 
-std::string take_openssl_error() {
-  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
-  ERR_clear_error();
-  return reason != nullptr ? reason : "no reason given";
-}
-
-Certificate::Certificate() : context_(SSL_CTX_new(TLS_server_method())) {
-  ASSERT(context_ != nullptr);
-  SSL_CTX_set_min_proto_version(context_, TLS1_2_VERSION);
-  SSL_CTX_set_cipher_list(context_, "ECDHE+AESGCM:ECDHE+CHACHA20");
-  SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION);
-  // The cache has a lock that all reactors would share. Clients resume by ticket.
-  SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
-}
+Certificate::Certificate() : context_(srpc::tls::Handshake::make_settings(TLS_server_method())) {}
 
 Certificate::~Certificate() { SSL_CTX_free(context_); }
 
@@ -53,6 +40,11 @@ Result<std::shared_ptr<const Certificate>> Certificate::parse(std::string_view c
   std::shared_ptr<Certificate> certificate(new Certificate());
   TRY(certificate->load(chain, key));
   return certificate;
+}
+
+std::unique_ptr<srpc::tls::TlsSession> Certificate::accept() const {
+  return std::make_unique<srpc::tls::TlsSession>(
+      std::make_unique<srpc::tls::Handshake>(context_, srpc::tls::Side::server), srpc::Tls::required, nullptr);
 }
 
 Result<void> Certificate::load(std::string_view chain, std::string_view key) {

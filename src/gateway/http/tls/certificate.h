@@ -10,6 +10,10 @@
 
 struct ssl_ctx_st;
 
+namespace cairn::srpc::tls {
+class TlsSession;
+}  // namespace cairn::srpc::tls
+
 namespace cairn::http {
 
 class Certificate {
@@ -20,7 +24,8 @@ class Certificate {
   Certificate& operator=(const Certificate&) = delete;
   ~Certificate();
 
-  ssl_ctx_st* context() const { return context_; }
+  // The server's side of a new connection.
+  std::unique_ptr<srpc::tls::TlsSession> accept() const;
   int64_t expires_unix_s() const { return expires_unix_s_; }
 
  private:
@@ -30,8 +35,5 @@ class Certificate {
   ssl_ctx_st* context_;
   int64_t expires_unix_s_ = 0;
 };
-
-// What OpenSSL has last complained about on this thread. Clears it.
-std::string take_openssl_error();
 
 }  // namespace cairn::http

@@ -87,8 +87,7 @@ class Rig {
     Queues queues;
     queues.admin = host(options);
     const auto secure = [&](TestHost& end) {
-      return options.tls_key.empty() ||
-             run(&TestHost::secure, &end, &loop, options.tls_key, std::string(kNqn), uint8_t{1});
+      return options.tls_key.empty() || run(&TestHost::secure, &end, options.tls_key, std::string(kNqn), uint8_t{1});
     };
     ASSERT(secure(*queues.admin));
     const auto reply = run(&TestHost::connect_and_enable, queues.admin.get(), std::string(kNqn));

@@ -64,11 +64,11 @@ class OwnKey final : public srpc::tls::TlsKeys {
 
 }  // namespace
 
-Task<bool> TestHost::secure(Loop* loop, std::string key, std::string subsystem, uint8_t version) {
+Task<bool> TestHost::secure(std::string key, std::string subsystem, uint8_t version) {
   tls_ = std::make_unique<Tls>();
   auto session =
       tls_->context.client(std::make_unique<OwnKey>(*TlsKey::parse(key), options_.nqn, std::move(subsystem), version));
-  auto secure = std::make_unique<srpc::tls::SecureStream>(*loop, std::move(stream_), std::move(session));
+  auto secure = std::make_unique<srpc::tls::SecureStream>(std::move(stream_), std::move(session));
   srpc::tls::SecureStream& by_tls = *secure;
   stream_ = std::move(secure);
   co_return (co_await by_tls.handshake({})).has_value();

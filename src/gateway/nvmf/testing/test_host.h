@@ -60,7 +60,7 @@ class TestHost {
   TestHost(std::unique_ptr<Stream> stream, Options options);
 
   // Goes over to TLS as the host that the options name, with its key for the subsystem. False: refused.
-  Task<bool> secure(Loop* loop, std::string key, std::string subsystem, uint8_t version = 1);
+  Task<bool> secure(std::string key, std::string subsystem, uint8_t version = 1);
   Task<bool> start();
   // Queue 0: a controller of its own.
   Task<Reply> connect(std::string subsystem, uint16_t queue_id = 0, uint16_t controller_id = 0xffff);
