@@ -182,13 +182,14 @@ void Raft::on_reply(MemberId from, const Heartbeat& request, Time sent, const He
   if (reply.abstains && leads() && progress.match == log_.last()) append_own(nullptr);
 }
 
-void Raft::on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply) {
+void Raft::on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply, Time now) {
   if (reply.term > ballot_.term) return follow(reply.term, {});
   const auto found = progress_.find(from);
   if (role_ != Role::leader || request.term != ballot_.term || found == progress_.end()) return;
   Progress& progress = found->second;
   progress.confirmed = std::max(progress.confirmed, sent);
   progress.silent = false;
+  progress.latency = (progress.latency * 7 + (now - sent)) / 8;
   const bool counts = request.flight == progress.flight;
   if (counts) {
     --progress.requests;
@@ -236,18 +237,50 @@ bool Raft::may_send(const Progress& progress) const {
   return progress.requests < options_.appends_in_flight && progress.bytes < options_.bytes_in_flight;
 }
 
-void Raft::send_appends() {
-  for (auto& [member, progress] : progress_) {
-    if (member == self()) continue;
-    while (may_send(progress)) {
-      if (progress.next <= log_.base()) {
-        progress.state = Progress::State::copy;
-        ask_now();  // so that it learns of it now
-        break;
+// A lone write costs each follower a wake-up, a message and a journal write. So it goes at once only to the fastest
+// followers that complete a quorum. The others get several together, or get it as soon as those are late.
+Time Raft::hold_until(MemberId member, const Progress& progress) const {
+  constexpr Time kNotHeld{INT64_MIN};
+  const Members& members = log_.members();
+  if (log_.last() > commit_ + 1 || progress.state != Progress::State::stream || !leads() || members.is_joint() ||
+      !members.votes(self())) {
+    return kNotHeld;
+  }
+  Time until = progress.sent_at + options_.spare_interval;
+  size_t faster = 0;
+  for (const auto& [other, its] : progress_) {
+    if (other == self() || its.state != Progress::State::stream || its.silent || !members.votes(other)) continue;
+    if (std::pair(its.latency, other) >= std::pair(progress.latency, member)) continue;
+    // Slow devices gain nothing, since each write outlasts the interval. Nor does a follower that is behind.
+    if (its.latency >= options_.spare_interval || its.match < commit_) continue;
+    ++faster;
+    if (log_.last() > commit_ && its.next > log_.last()) until = std::min(until, its.sent_at + its.latency * 2);
+  }
+  return faster >= members.voters.size() / 2 ? until : kNotHeld;
+}
+
+Time Raft::send_appends(Time now) {
+  // First to all that can't wait, since the time of that send decides how long the others may.
+  Time again_at = Time::never();
+  for (const bool is_second_pass : {false, true}) {
+    for (auto& [member, progress] : progress_) {
+      if (member == self() || !may_send(progress)) continue;
+      if (const Time until = hold_until(member, progress); now < until) {
+        if (is_second_pass) again_at = std::min(again_at, until);
+        continue;
       }
-      send_append(member, progress);
+      progress.sent_at = now;
+      while (may_send(progress)) {
+        if (progress.next <= log_.base()) {
+          progress.state = Progress::State::copy;
+          ask_now();  // so that it learns of it now
+          break;
+        }
+        send_append(member, progress);
+      }
     }
   }
+  return again_at;
 }
 
 void Raft::send_append(MemberId to, Progress& progress) {

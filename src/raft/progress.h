@@ -33,8 +33,10 @@ struct Progress {
   uint32_t flight = 0;
   uint32_t requests = 0;
   uint64_t bytes = 0;
-  bool silent = false;  // it didn't answer: nothing but heartbeats until it does
-  bool quiet = false;   // it has accepted the order to go quiet, and the leader has not woken up since
+  Time sent_at{INT64_MIN};  // the last Append
+  Duration latency{};       // of Appends: a moving average
+  bool silent = false;      // it didn't answer: nothing but heartbeats until it does
+  bool quiet = false;       // it has accepted the order to go quiet, and the leader has not woken up since
 
   void probe_from(Index from) {
     state = State::probe;

@@ -285,14 +285,16 @@ void Raft::restore(Index base, Term base_term, Members members) {
 }
 
 Raft::Output Raft::take(Time now) {
+  Time again_at = Time::never();
   if (role_ == Role::leader) {
     if (!is_awake() && !can_go_quiet()) wake();
-    send_appends();
+    again_at = send_appends(now);
     send_heartbeats(now);
   }
   Output output{.save = save_ ? std::optional(ballot_) : std::nullopt,
                 .requests = std::exchange(requests_, {}),
-                .own = std::exchange(own_, {})};
+                .own = std::exchange(own_, {}),
+                .again_at = again_at};
   save_ = false;
   return output;
 }

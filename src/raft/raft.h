@@ -70,6 +70,8 @@ class Raft {
     PlantedBug bug = PlantedBug::none;
     // An election after a long time without a leader skips up to so many terms; see next_term().
     uint32_t term_jump = 0;
+    // While entries come one at a time, the followers that a quorum does not need get at most one Append in this time.
+    Duration spare_interval{};
   };
 
   // What the replica knows when it starts: its ballot, and its log from the last applied entry on. `rng` outlives it.
@@ -92,7 +94,7 @@ class Raft {
   // --- What became of requests; `sent`: when the request left ---
   void on_reply(MemberId from, const VoteRequest& request, const VoteReply& reply, Time now);
   void on_reply(MemberId from, const Heartbeat& request, Time sent, const HeartbeatReply& reply);
-  void on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply);
+  void on_reply(MemberId from, const Append& request, Time sent, const AppendReply& reply, Time now);
   // It will never be answered. Lost votes and heartbeats needn't be told: there will be others.
   void on_lost(MemberId from, const Append& request);
   // The request was not sent, because this replica can't read its entry `index`.
@@ -174,6 +176,7 @@ class Raft {
     std::optional<Ballot> save;
     std::vector<Request> requests;
     std::vector<Index> own;  // entries that Raft has put into the log itself: of new leaders, and of changes of members
+    Time again_at = Time::never();  // entries are held back: call take() again by then
   };
   // After each of the calls above; several in a row may share one, which makes larger requests.
   Output take(Time now);
@@ -244,8 +247,10 @@ class Raft {
   void note_commit(Index commit, Index settled);
   AppendReply refuse(const Append& request) const;
   bool may_send(const Progress& progress) const;
+  Time hold_until(MemberId member, const Progress& progress) const;
   void send_append(MemberId to, Progress& progress);
-  void send_appends();
+  // Returns Output::again_at.
+  Time send_appends(Time now);
   void send_heartbeats(Time now);
   void note_quiet(Progress& progress, Time sent, bool accepted);
 

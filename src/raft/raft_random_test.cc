@@ -32,7 +32,8 @@ class History {
                {.loss_percent = static_cast<uint32_t>(seed % 4 * 5),
                 .clocks_differ = true,
                 .bug = bug,
-                .ranked = seed % 3 == 0}) {}
+                .ranked = seed % 3 == 0,
+                .spare_interval = milliseconds(seed % 5 < 3 ? 100 : 0)}) {}
 
   const std::optional<std::string>& storm() {
     SeededRng& rng = group_.rng();

@@ -159,7 +159,7 @@ Index commit_with_unreadable_entry(bool follower_has_it) {
       } else if (const auto& append = std::get<Append>(request.what); append.prev == Index()) {
         leader.on_unreadable(second, append, Index(1));
       } else {
-        leader.on_reply(second, append, now, follower.on_request(append, now).reply);
+        leader.on_reply(second, append, now, follower.on_request(append, now).reply, now);
       }
     }
   }

@@ -62,8 +62,9 @@ void Group::start(MemberId id) {
   }
   replica.log = replica.stored;
   replica.applied = base;
-  replica.raft = std::make_unique<Raft>(Raft::Options{.self = id, .bug = options_.bug}, rng_, replica.ballot,
-                                        std::move(log), now_at(replica));
+  replica.raft =
+      std::make_unique<Raft>(Raft::Options{.self = id, .bug = options_.bug, .spare_interval = options_.spare_interval},
+                             rng_, replica.ballot, std::move(log), now_at(replica));
   const uint64_t life = replica.life;
   if (options_.ranked) replica.raft->set_rank(static_cast<uint32_t>((id.value + life) % 3));
   const std::shared_ptr<std::function<void()>> tick = std::make_shared<std::function<void()>>();
@@ -140,6 +141,11 @@ void Group::follow_up(MemberId id) {
   Replica& replica = at(id);
   end_sessions(replica);
   Raft::Output output = replica.raft->take(now_at(replica));
+  if (output.again_at != Time::never()) {
+    later(output.again_at - now_at(replica) + microseconds(1), [this, id] {
+      if (at(id).raft != nullptr) follow_up(id);
+    });
+  }
   if (output.save) {
     write(replica, [&replica, ballot = *output.save] { replica.ballot = ballot; });
   }
@@ -201,6 +207,8 @@ void Group::deliver(MemberId from, MemberId to, Asked asked, Time sent) {
         const Time here = now_at(sender);
         if constexpr (std::is_same_v<Asked, VoteRequest>) {
           sender.raft->on_reply(to, asked, reply, here);
+        } else if constexpr (std::is_same_v<Asked, Append>) {
+          sender.raft->on_reply(to, asked, sent, reply, here);
         } else {
           sender.raft->on_reply(to, asked, sent, reply);
         }

@@ -32,6 +32,7 @@ class Group {
     bool clocks_differ = false;
     PlantedBug bug = PlantedBug::none;
     bool ranked = false;  // with ranks that can collide
+    Duration spare_interval{};
   };
   struct Entry {
     Term term;

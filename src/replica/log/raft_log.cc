@@ -14,6 +14,8 @@ namespace cairn::replica {
 namespace {
 
 constexpr uint32_t kTermJump = 4096;
+// The longest that a copy beyond the quorum lags behind lone writes.
+constexpr Duration kSpareInterval = milliseconds(1);
 // A voter responds `busy` after 200 ms, so it gets about 4 s to store its vote.
 constexpr int kMaxVoteRepeats = 20;
 // Writes wait during a transfer, and the target's disk may hang.
@@ -39,7 +41,7 @@ RaftLog::RaftLog(const Context& context, engine::GroupId group, Options options)
       options_(std::move(options)),
       stored_changes_(context.store, context.store_prefix, *state_) {}
 
-RaftLog::~RaftLog() = default;
+RaftLog::~RaftLog() { loop_.disarm(held_entries_); }
 
 // --- Starting and stopping ---
 
@@ -64,7 +66,8 @@ void RaftLog::start_raft(raft::Outline outline) {
                               .election_timeout = options_.election_timeout,
                               .heartbeat = options_.heartbeat,
                               .bug = peers_.bug(),
-                              .term_jump = kTermJump};
+                              .term_jump = kTermJump,
+                              .spare_interval = kSpareInterval};
   // A follower with as little memory as this node would refuse a larger request.
   options.append_bytes = static_cast<uint32_t>(std::min<uint64_t>(options.append_bytes, peers_.full_credit()));
   raft_.emplace(options, rng_, state_->ballot, std::move(outline), now());
@@ -84,6 +87,7 @@ void RaftLog::start_raft(raft::Outline outline) {
 void RaftLog::stop() {
   status_.stop();
   election_timer_.stop();
+  loop_.disarm(held_entries_);
   appends_.stop();
   end_waits(Errc::closed);
 }
@@ -153,7 +157,10 @@ void RaftLog::tick() {
 void RaftLog::act() {
   quiet_.end_outdated_sessions();
   // Only a leader needs the time, for its heartbeats.
-  raft::Raft::Output output = raft_->take(raft_->role() == raft::Role::leader ? now() : Time{});
+  const Time time = raft_->role() == raft::Role::leader ? now() : Time{};
+  raft::Raft::Output output = raft_->take(time);
+  loop_.disarm(held_entries_);
+  if (output.again_at != Time::never()) loop_.arm_in(held_entries_, output.again_at - time);
   if (output.save) {
     state_.set_ballot(*output.save);
     state_.save();
@@ -177,6 +184,11 @@ void RaftLog::act() {
     }
   }
   applier_.apply_committed();
+}
+
+void RaftLog::send_held_entries(void* self) {
+  auto& log = *static_cast<RaftLog*>(self);
+  if (!log.status_.is_stopping()) log.act();
 }
 
 // What is proposed in one round goes out together.
@@ -403,7 +415,7 @@ Task<void> RaftLog::send_entries(raft::MemberId to, const raft::Append& request,
   prefetch();
   if (status_.is_stopping()) co_return;
   if (response) {
-    raft_->on_reply(to, request, sent, response->reply);
+    raft_->on_reply(to, request, sent, response->reply, now());
     note_report(to, response->report);
     asked_.set();
   } else if (unreadable != raft::Index()) {

@@ -111,6 +111,7 @@ class RaftLog final : public Log,
   // Never, unless that is the latest term which this replica has won.
   Time elected_at(raft::Term of_term) const { return of_term == won_term_ ? won_at_ : Time::never(); }
   FollowerReport report() const;
+  ClientState followers_clients() const { return appends_.clients(); }
   // The time by which Raft goes; not the loop's.
   Time now() const { return clock_.now(); }
 
@@ -232,6 +233,7 @@ class RaftLog final : public Log,
   // Carries out what Raft has decided. It follows each input to Raft.
   void act();
   Task<void> act_later();
+  static void send_held_entries(void* self);
   Task<void> send(raft::Request request, uint64_t saves);
   Task<void> send_entries(raft::MemberId to, const raft::Append& request, uint64_t saves);
   void note_report(raft::MemberId from, const FollowerReport& report);
@@ -252,6 +254,7 @@ class RaftLog final : public Log,
   raft::Term won_term_{};
   Time won_at_ = Time::never();
   bool acting_ = false;  // act() is due
+  Timer held_entries_{&send_held_entries, this};
   raft::MemberId standby_{};
   Event asked_{loop_};  // a follower has responded, so a read may go on
   OpenRequests requests_{loop_};
