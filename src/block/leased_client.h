@@ -57,6 +57,10 @@ class LeasedClient final : public client::Client {
   std::vector<engine::GroupId> all_groups() const override { return direct_.all_groups(); }
   bool is_near(engine::GroupId group) const override { return direct_.is_near(group); }
   std::optional<Leader> presumed_leader(engine::GroupId group) override;
+  Task<Result<void>> await_turn(uint64_t bytes, CancelToken cancel) override {
+    return direct_.await_turn(bytes, cancel);
+  }
+  uint32_t background_piece_bytes() override { return direct_.background_piece_bytes(); }
   uint64_t epoch() const override { return direct_.epoch(); }
   // Only of calls under a lease, because no others ask the leader about an overdue write.
   bool has_met_overload() const override { return leased_.has_met_overload(); }

@@ -57,6 +57,8 @@ struct CallContext {
   // For a write whose caller fences it. If this is set, a refusal as overloaded ends the call, so that the caller can
   // renew its fence. From this time on, so does any other refusal.
   Time retry_until = Time::never();
+  // No user waits for it, so servers do not count it as a client's. The caller paces it: see Client::await_turn().
+  bool background = false;
 
   Time last_deadline() const { return std::max(deadline, overload_deadline); }
   // For a timeout that only detects faults. One that safety depends on must lower both deadlines.
@@ -175,6 +177,12 @@ class Client {
   virtual Task<Result<kv::ScanResult>> kv_scan(engine::GroupId group, kv::ScanOptions options, CallContext context) = 0;
   virtual Task<Result<void>> kv_batch(engine::GroupId group, kv::Batch batch, mem::Purpose purpose,
                                       CallContext context) = 0;
+
+  static constexpr uint64_t kDeleteBytes = 4096;  // what the delete of a chunk counts as
+  // Background work waits for this before each piece, and makes its pieces no larger than the other says. See
+  // replica::BackgroundScheduler. Errors: the token's reason.
+  virtual Task<Result<void>> await_turn(uint64_t /*bytes*/, CancelToken /*cancel*/) { co_return Result<void>(); }
+  virtual uint32_t background_piece_bytes() { return uint32_t{1} << 20; }
 
   // Before the only other record of something is erased. Waits until what the group had acknowledged at `written_by`
   // would outlive the loss of its device or of its quorum: a single node's key copy has it, or each replica.

@@ -51,11 +51,13 @@ Task<std::optional<mem::BufChain>> LocalReads::read(replica::methods::FollowerRe
   const auto channel = context_.routes.channel_to(group, follower->member);
   if (!channel) co_return std::nullopt;
   const Time patience = context_.loop.now() + kLocalReadTime;
+  uint32_t load = 0;
   auto reply = co_await (*channel)->call<replica::methods::FollowerRead>(
       {.meta = request}, {.deadline = std::min(context.deadline, patience),
                           .cancel = context.cancel,
                           .map_epoch = context_.map.epoch,
-                          .trace = context.trace});
+                          .trace = context.trace,
+                          .load = context.background ? &load : nullptr});
   (reply ? served_ : refused_).add();
   if (reply) co_return std::move(reply->data);
   if (context_.loop.now() >= patience) usable_from_[follower->device] = context_.loop.now() + kAvoidSlowDeviceFor;

@@ -75,7 +75,7 @@ Task<void> Outages::note(engine::GroupId group, Errc outcome, CancelToken cancel
 Task<Result<void>> Outages::delete_chunk(engine::ChunkId chunk, CancelToken cancel) {
   const engine::GroupId group = client_.group_of_chunk(chunk);
   CO_TRY(check(group));
-  const CallContext context{.deadline = loop_.now() + kChunkDeleteTimeout, .cancel = cancel};
+  const CallContext context{.deadline = loop_.now() + kChunkDeleteTimeout, .cancel = cancel, .background = true};
   Result<void> deleted = co_await client_.chunk_delete(chunk, context);
   co_await note(group, deleted.code(), cancel);
   co_return deleted;

@@ -9,7 +9,6 @@
 #include "client/srpc_client_call.h"
 #include "engine/overload.h"
 #include "reactor/deadline.h"
-#include "replica/copy_rate.h"
 #include "replica/kv_frames.h"
 #include "replica/leader_hint.h"
 #include "replica/methods.h"
@@ -63,12 +62,13 @@ Task<void> SrpcClient::close() {
   }
 }
 
-SrpcClient::OwnCall::OwnCall(SrpcClient& client, const CallContext& context)
+SrpcClient::OwnCall::OwnCall(SrpcClient& client, const replica::Group& group, const CallContext& context)
     : client_(client),
       deadline_(client.context_.loop, client.deadline_of(context), context.cancel),
-      timer_(client.context_.own_groups->client_load()) {
+      timer_(client.context_.own_groups->client_load(), !context.background) {
   ++client.own_calls_;
-  client.context_.own_groups->client_load().count_request();
+  replica::GroupHost& host = *client.context_.own_groups;
+  context.background ? host.background().note(host.clients_of(group)) : host.client_load().count_request();
   client.metrics_.own_chunks.add();
 }
 
@@ -90,8 +90,17 @@ SrpcClient::Leadership SrpcClient::leadership_of(engine::ChunkId chunk) {
 }
 
 void SrpcClient::note_source_clients(replica::ClientState state) {
-  replica::GroupHost* host = context_.own_groups;
-  if (host != nullptr && host->peers() != nullptr) host->copy_rate().note(state);
+  if (context_.own_groups != nullptr) context_.own_groups->background().note(state);
+}
+
+Task<Result<void>> SrpcClient::await_turn(uint64_t bytes, CancelToken cancel) {
+  return context_.own_groups != nullptr ? context_.own_groups->background().admit(bytes, cancel)
+                                        : Client::await_turn(bytes, cancel);
+}
+
+uint32_t SrpcClient::background_piece_bytes() {
+  return context_.own_groups != nullptr ? context_.own_groups->background().piece_bytes()
+                                        : Client::background_piece_bytes();
 }
 
 void SrpcClient::set_map(control::ClusterMap map) {
@@ -203,8 +212,22 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                    CallContext context) {
+  return context.background && context_.own_groups != nullptr ? read_in_background(chunk, offset, length, context)
+                                                              : read_chunk(chunk, offset, length, context);
+}
+
+Task<Result<mem::BufChain>> SrpcClient::read_in_background(engine::ChunkId chunk, uint32_t offset, uint32_t length,
+                                                           CallContext context) {
+  const Time began = context_.loop.now();
+  auto data = co_await read_chunk(chunk, offset, length, context);
+  if (data && !closing_) context_.own_groups->background().note_read(length, context_.loop.now() - began);
+  co_return data;
+}
+
+Task<Result<mem::BufChain>> SrpcClient::read_chunk(engine::ChunkId chunk, uint32_t offset, uint32_t length,
+                                                   CallContext context) {
   if (replica::Group* own = own_group_of(chunk, context)) {
-    OwnCall call(*this, context);
+    OwnCall call(*this, *own, context);
     auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client);
     if (!is_refused(data.code())) co_return data;
   }
@@ -266,7 +289,21 @@ Task<Result<kv::ScanResult>> SrpcClient::kv_scan(engine::GroupId group, kv::Scan
   request.meta.keys_only = options.keys_only ? 1 : 0;
   request.meta.reverse = options.reverse ? 1 : 0;
   request.tail = std::move(options.begin) + options.end;
-  CO_TRY(auto reply, co_await call<methods::KvScan>(group, &request, Repeat::always, context));
+  Result<srpc::Message<methods::KvItemsReply>> answer = Error(Errc::unsupported);
+  const kv::Delimiter& delimiter = options.delimiter;
+  if (!delimiter.text.empty() && delimiter.text.size() <= methods::KvFolderScan::kMaxDelimiterBytes) {
+    const methods::KvScanRequest& plain = request.meta;
+    srpc::Message<methods::KvFolderScanRequest> folders{
+        .meta = {plain.group, plain.max_items, plain.max_bytes, plain.begin_bytes, plain.keys_only, plain.reverse,
+                 static_cast<uint16_t>(delimiter.text.size()), static_cast<uint16_t>(delimiter.from),
+                 static_cast<uint16_t>(delimiter.suffix_bytes)},
+        .tail = delimiter.text + request.tail};
+    answer = co_await call<methods::KvFolderScan>(group, &folders, Repeat::always, context);
+  }
+  // A leader of the previous release returns all keys, of which the caller skips the same.
+  if (answer.code() == Errc::unsupported)
+    answer = co_await call<methods::KvScan>(group, &request, Repeat::always, context);
+  CO_TRY(auto reply, std::move(answer));
   const std::string bytes = replica::take_small_or_data(reply);
   if (bytes.size() != reply.meta.bytes) co_return Error(Errc::protocol_error, "kv_scan: the length doesn't match");
   CO_TRY(kv::ScanResult result, replica::decode_items(bytes, reply.meta.count));

@@ -159,6 +159,8 @@ class SrpcClient final : public Client {
   Task<Result<GroupReport>> group_status(engine::GroupId group, CallContext context);
   // Paces the copies to this reactor by the clients of one that they read from.
   void note_source_clients(replica::ClientState state);
+  Task<Result<void>> await_turn(uint64_t bytes, CancelToken cancel) override;
+  uint32_t background_piece_bytes() override;
 
  private:
   // What is done when a call's connection is lost: nothing; send it again; send it again if the group has a single
@@ -183,7 +185,7 @@ class SrpcClient final : public Client {
   // A call of one of the reactor's own groups: its deadline, and close() waits for it.
   class OwnCall {
    public:
-    OwnCall(SrpcClient& client, const CallContext& context);
+    OwnCall(SrpcClient& client, const replica::Group& group, const CallContext& context);
     OwnCall(const OwnCall&) = delete;
     OwnCall& operator=(const OwnCall&) = delete;
     ~OwnCall() {
@@ -196,6 +198,9 @@ class SrpcClient final : public Client {
     Deadline deadline_;
     replica::ClientLoad::Timer timer_;
   };
+  Task<Result<mem::BufChain>> read_chunk(engine::ChunkId chunk, uint32_t offset, uint32_t length, CallContext context);
+  Task<Result<mem::BufChain>> read_in_background(engine::ChunkId chunk, uint32_t offset, uint32_t length,
+                                                 CallContext context);
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;
   replica::Group* own_group_of(const engine::ChunkId& chunk, const CallContext& context) const {

@@ -119,6 +119,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
         if (write != nullptr) request->meta.tag = replica::methods::TagFrame::of(write->next_attempt(target.leader));
       }
       const Time sent = context_.loop.now();
+      uint32_t load = 0;
       // A copy holds payload by reference and costs little; it is what a second try sends.
       reply =
           co_await target.channel->call<M>(Request<M>(*request), {.deadline = deadline,
@@ -126,7 +127,9 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
                                                                   .map_epoch = map_.epoch,
                                                                   .reply_memory = std::move(memory),
                                                                   .trace = context.trace,
-                                                                  .detail = &detail});
+                                                                  .detail = &detail,
+                                                                  .load = context.background ? &load : nullptr});
+      if (reply && context.background) note_source_clients(static_cast<replica::ClientState>(load));
       if (kIsChunkMethod<M> && reply && context_.loop.now() - sent >= Backlogs::kSlowCall)
         note_overload(place_of(group, target));
       if (reply) co_return reply;
@@ -180,13 +183,16 @@ SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request
   }
   srpc::ErrorDetail detail;
   const Time sent = context_.loop.now();
+  uint32_t load = 0;
   const bool is_transfer = reply_bytes > 0 || !request.data.empty();
   auto reply = co_await channel->call<M>(std::move(request), {.deadline = deadline,
                                                               .cancel = context.cancel,
                                                               .map_epoch = map_.epoch,
                                                               .reply_memory = std::move(memory),
                                                               .trace = context.trace,
-                                                              .detail = &detail});
+                                                              .detail = &detail,
+                                                              .load = context.background ? &load : nullptr});
+  if (reply && context.background) note_source_clients(static_cast<replica::ClientState>(load));
   const bool has_waited = is_transfer && context_.loop.now() - sent >= Backlogs::kSlowCall;
   if (reply ? has_waited : engine::is_overload(reply.error())) note_overload(place);
   if (reply.code() == Errc::stale_epoch) take_map(detail.data, channel);

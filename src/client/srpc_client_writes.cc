@@ -133,7 +133,7 @@ Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offse
       context.time_out_unless_overloaded(deadline_of(context));
       (void)write.next_attempt(own->leader_hint());
     }
-    OwnCall call(*this, context);
+    OwnCall call(*this, *own, context);
     auto written = co_await own->chunk_write(chunk, offset, data, {call.token(), write.tag()});
     // Only the leader's service knows whether a move will make room, so the write is repeated there.
     if (written.code() == Errc::no_space && replica::may_wait_for_room(map_, chunk))

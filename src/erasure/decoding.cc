@@ -64,7 +64,8 @@ class Gathering {
                                        {.deadline = context_.deadline,
                                         .cancel = reads_.token(),
                                         .trace = context_.trace,
-                                        .overload_deadline = context_.overload_deadline});
+                                        .overload_deadline = context_.overload_deadline,
+                                        .background = context_.background});
     if (found_.positions.size() == code_.data) {
       if (began + kSlowRead <= client_.loop().now())
         client_.mark_slow(owner_of(client_.map(), group_at(position)).place);

@@ -47,6 +47,10 @@ Task<Result<Empty>> reply_with_ids(srpc::CallContext* context, std::vector<engin
   co_return reply;
 }
 
+bool is_of_client(const srpc::CallContext& context, const methods::FragmentRequest& request) {
+  return request.use == Use::client && !context.background;
+}
+
 }  // namespace
 
 Service::Service(const Context& context)
@@ -84,7 +88,8 @@ Result<replica::Group*> Service::find(srpc::CallContext& context, const methods:
   if (request.use > Use::repair || std::ranges::any_of(request.reserved, [](uint8_t byte) { return byte != 0; })) {
     return Error(Errc::invalid_argument, "a reserved field is not zero");
   }
-  if (request.use == Use::client) host.client_load().count_request();
+  if (is_of_client(context, request)) host.client_load().count_request();
+  if (context.background) context.load = std::to_underlying(host.client_load().state());
   const engine::GroupId id(request.group);
   const control::GroupEntry* entry = host.map().find_group(id);
   if (entry == nullptr || entry->epoch < request.epoch)
@@ -110,7 +115,7 @@ Result<replica::Group*> Service::find_for_fragment(srpc::CallContext& context, c
 }
 
 Service::Reply Service::write(srpc::CallContext& context, Request request) {
-  const replica::ClientLoad::Timer timer(context_.host.client_load(), request.meta.use == Use::client);
+  const replica::ClientLoad::Timer timer(context_.host.client_load(), is_of_client(context, request.meta));
   CO_TRY(replica::Group * group, find_for_fragment(context, request.meta, Role::owner));
   // It would hold memory that the other devices need.
   if (stalled_for(request.meta.device) >= replica::kDeviceStalledAfter)
@@ -130,7 +135,7 @@ Service::Reply Service::write(srpc::CallContext& context, Request request) {
 }
 
 Service::Reply Service::read(srpc::CallContext& context, Request request) {
-  const replica::ClientLoad::Timer timer(context_.host.client_load(), request.meta.use == Use::client);
+  const replica::ClientLoad::Timer timer(context_.host.client_load(), is_of_client(context, request.meta));
   const methods::FragmentRequest& meta = request.meta;
   CO_TRY(replica::Group * group, find_for_fragment(context, meta, Role::any_holder));
   // Reading it would start its repair, which reads the caller's corrupt page, and so on without end.

@@ -38,7 +38,7 @@ uint32_t fragment_bytes_for(const StripeRun& run, std::optional<uint64_t> expect
 }  // namespace
 
 StripeWriter::StripeWriter(Stripes& stripes, engine::ChunkId first, std::optional<uint64_t> size, Durability durability,
-                           Time deadline)
+                           Time deadline, bool background)
     : stripes_(stripes),
       client_(stripes.fragments()),
       run_{.first = first,
@@ -47,6 +47,7 @@ StripeWriter::StripeWriter(Stripes& stripes, engine::ChunkId first, std::optiona
       expected_size_(size),
       needed_(fragments_needed(run_.code, durability)),
       deadline_(deadline),
+      background_(background),
       coder_(Coder::for_parity(run_.code)),
       window_(client_.loop(), kStripesInFlight),
       scope_(client_.loop()) {}
@@ -172,7 +173,7 @@ void StripeWriter::close_stripe() {
 
 Task<void> StripeWriter::store(std::shared_ptr<Flight> flight, uint32_t position, mem::BufChain bytes) {
   // Not the caller's token: it may be gone before this ends, and what was sent is better waited for.
-  const CallContext context{.deadline = deadline_, .cancel = flight->give_up};
+  const CallContext context{.deadline = deadline_, .cancel = flight->give_up, .background = background_};
   Loop& loop = client_.loop();
   Result<void> written;
   const Time last_attempt = loop.now() + (std::min(deadline_ - loop.now(), kRoomTimeout) - kStragglerTimeout);

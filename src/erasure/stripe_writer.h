@@ -19,7 +19,7 @@ class StripeWriter {
  public:
   // `first`: the id of stripe 0. With a known size the last stripe has smaller fragments; no more may be written then.
   StripeWriter(Stripes& stripes, engine::ChunkId first, std::optional<uint64_t> size, Durability durability,
-               Time deadline);
+               Time deadline, bool background = false);
   StripeWriter(const StripeWriter&) = delete;
   StripeWriter& operator=(const StripeWriter&) = delete;
   // Flushed or closed before, if anything was written.
@@ -76,6 +76,7 @@ class StripeWriter {
   const std::optional<uint64_t> expected_size_;
   const uint32_t needed_;
   const Time deadline_;
+  const bool background_;  // see CallContext
   Coder coder_;
   uint64_t reserved_bytes_ = 0;
   // Of the stripe that is being filled.

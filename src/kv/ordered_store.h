@@ -31,6 +31,13 @@ struct KeyValue {
   std::string value;
 };
 
+// A folder is a key's start up to the first `text` that begins at or after `from`, and ends before its suffix.
+struct Delimiter {
+  std::string text{};
+  size_t from = 0;
+  size_t suffix_bytes = 0;
+};
+
 struct ScanOptions {
   std::string begin{};  // inclusive
   std::string end{};    // exclusive; empty: to the last key
@@ -39,6 +46,8 @@ struct ScanOptions {
   bool keys_only = false;              // values come back empty
   bool reverse = false;                // from the end of the range: items descend
   bool skip_corrupt = false;           // forward only: keys that can't be read are omitted, and the scan succeeds
+  // The scan may omit all but the first key of each folder. Stores ignore it; see folder_scan.h.
+  Delimiter delimiter{};
 };
 
 struct ScanResult {

@@ -42,11 +42,14 @@ struct Base {
   bool skips_keys(engine::GroupId group) const { return skips(group) || client.map().is_coded(group); }
 
   client::CallContext call(const CallContext& context) const {
-    return {.deadline = context.deadline, .cancel = context.cancel, .trace = context.trace};
+    return {.deadline = context.deadline,
+            .cancel = context.cancel,
+            .trace = context.trace,
+            .background = context.background};
   }
   // For background work: nobody waits, so a single call may take its time, but not forever.
   client::CallContext background_call() const {
-    return {.deadline = loop.now() + seconds(60), .cancel = background.token()};
+    return {.deadline = loop.now() + seconds(60), .cancel = background.token(), .background = true};
   }
   // Between the steps of a long job. Errors: the token's reason.
   Task<Result<void>> yield(CancelToken cancel) const {

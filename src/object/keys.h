@@ -41,6 +41,8 @@
 //     u/ bucket escaped-key 00 01 upload    UploadRecord
 //     p/ bucket upload number               PartRecord
 //   every group
+//     a/ range data                         SharedDataRecord: copies share this data (copies/holds.h)
+//     j/ hold                               the key of that record
 //     e/                                    the fence epoch (fences.h)
 //     f/ session                            the session lives (every commit's condition)
 //     f/ session slot                       the last commit in this slot
@@ -51,8 +53,9 @@
 //
 // A bucket's group may be the system group, in which the block layer has all keys that begin with "v" or "gw/".
 //
-// Identifiers have 16 bytes (bucket, upload, unique) or 12 (data), numbers are big-endian: 4 bytes (session, slot,
-// number) or 8 (time, sequence). Keys of objects are the last component or escaped, so that byte order is key order.
+// Identifiers have 16 bytes (bucket, upload, unique) or 12 (data, hold), numbers are big-endian: 4 bytes (session,
+// slot, number) or 8 (time, sequence). Keys of objects are the last component or escaped, so that byte order is key
+// order.
 #pragma once
 
 #include <cstdint>
@@ -83,6 +86,8 @@ inline constexpr std::string_view kObjects = "o/";
 inline constexpr std::string_view kSmallData = "d/";
 inline constexpr std::string_view kTables = "t/";
 inline constexpr std::string_view kParts = "p/";
+inline constexpr std::string_view kSharedData = "a/";
+inline constexpr std::string_view kHolds = "j/";
 inline constexpr std::string_view kFenceEpoch = "e/";
 inline constexpr std::string_view kGarbage = "q/";
 inline constexpr std::string_view kEncryptionKeys = "M/";
@@ -130,6 +135,9 @@ std::string commit_slot(uint32_t session, uint32_t slot);
 std::string object(Id128 bucket, std::string_view key);
 std::string small_data(Id128 bucket, DataId data);
 std::string table(Id128 bucket, DataId data);
+std::string shared_data(Id128 range, DataId data);
+std::string hold(DataId id);
+std::optional<DataId> hold_of(std::string_view key);
 // All uploads of the bucket whose key begins with `key_prefix`.
 std::string upload_prefix(Id128 bucket, std::string_view key_prefix);
 // All uploads of exactly this key.
@@ -163,6 +171,8 @@ void set_bucket(std::string& stored, Id128 bucket);
 std::string bound(std::string_view tag, Id128 bucket, std::string_view key);
 // The greatest key whose bound() is not above `stored`, which may be any bytes after its tag and bucket.
 std::string key_at(std::string_view stored);
+// For a listing's scan of the keys that begin with `stored_prefix`. Empty if the scan can't find that delimiter.
+kv::Delimiter delimiter_behind(std::string_view stored_prefix, std::string delimiter);
 // An equivalent limit of a scan that is short enough for the client.
 std::string fit(std::string limit);
 inline kv::ScanOptions starting_with(std::string_view prefix) {

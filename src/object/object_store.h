@@ -44,6 +44,7 @@ struct CallContext {
   // The bucket that the request was authorized for. If its name has gone to another one since: Reason::no_bucket.
   Id128 bucket{};
   const Origin* origin = nullptr;  // outlives the call, and a Writer that it returns
+  bool background = false;         // no user waits, so its reads and writes of data yield to clients
   bool ignores_quotas = false;
   bool chooses_encryption = false;  // Writer::encrypt() follows, so the default key of the bucket need not exist
 };
@@ -187,6 +188,12 @@ struct UploadInfo {
   std::string storage_class{};
 };
 
+// A version that has been opened, to be copied whole.
+struct CopySource {
+  BucketPtr bucket;
+  ObjectInfo info;
+};
+
 // Receives an object's or a part's bytes. Nothing is visible before commit; destroying without commit discards what was
 // written, in the background.
 class Writer {
@@ -202,6 +209,9 @@ class Writer {
   // slices, so that it goes to the disk without a copy; wait for the result before the next call. Returns once the
   // pipeline has room; errors of earlier writes surface here or at commit.
   virtual Task<Result<void>> write(mem::BufChain data) = 0;
+  // Instead of all writes, after encrypt(): the object gets the data of `source`, with its parts, and nothing is read
+  // or written. The commit must then have the source's ETag. False: write the bytes.
+  virtual Task<bool> share(CopySource /*source*/) { co_return false; }
   // The memory that it keeps between writes.
   virtual uint64_t reserved_bytes() const { return 0; }
   // Gives that up, before a long wait. A later write may take it again.

@@ -32,6 +32,20 @@ struct BucketRecord {
   static Result<BucketRecord> decode(std::string_view bytes);
 };
 
+// See copies/holds.h.
+struct DataHold {
+  Id128 home{};  // the index range in whose group it is stored
+  DataId id{};
+};
+
+struct SharedDataRecord {
+  uint64_t holds = 0;
+  std::vector<DataRef> runs{};
+
+  std::string encode() const;
+  static Result<SharedDataRecord> decode(std::string_view bytes);
+};
+
 struct ObjectRecord {
   DataRef data{};  // size: of the whole object. With parts, the id names the part table.
   std::string etag{};
@@ -47,6 +61,7 @@ struct ObjectRecord {
   bool delete_marker = false;
   Encryption encryption{};
   VersionReplication replication{};
+  std::optional<DataHold> hold{};  // the data is shared with copies
 
   VersionId version() const { return versioned ? sequence : kNullVersion; }
   // Without the parts.
@@ -99,13 +114,14 @@ struct PartRecord {
 // An item of a group's delete queue: what the reaper has to remove. Several may be set.
 struct GarbageRecord {
   std::vector<DataRef> data{};
-  Id128 bucket{};                 // of the following
-  std::optional<DataId> table{};  // a part table: the data of its parts, then the table
-  Id128 upload{};                 // an upload's part records,
-  bool upload_data = false;       // with the data they name
-  bool bucket_uploads = false;    // every upload of the bucket
-  Id128 next_range{};             // of a removed bucket: this range of its index, and all that follow
-  Id128 leased_at{};              // the bucket in whose group readers hold their leases; zero: in the queue's group
+  Id128 bucket{};                  // of the following
+  std::optional<DataId> table{};   // a part table: the data of its parts, then the table
+  Id128 upload{};                  // an upload's part records,
+  bool upload_data = false;        // with the data they name
+  bool bucket_uploads = false;     // every upload of the bucket
+  Id128 next_range{};              // of a removed bucket: this range of its index, and all that follow
+  Id128 leased_at{};               // the bucket in whose group readers hold their leases; zero: in the queue's group
+  std::optional<DataHold> hold{};  // is released, instead of deleting the data
 
   std::string encode() const;
   static Result<GarbageRecord> decode(std::string_view bytes);

@@ -68,6 +68,10 @@ class Sweep {
   Task<Result<void>> sweep_together(Sessions sessions, Extent extent, client::CallContext context);
   Task<Result<SerialRanges>> ranges_of(uint32_t session, Extent extent, client::CallContext context);
   Task<Result<void>> sweep_chunks(const PackedIds& chunks, client::CallContext context);
+  // Releases the holds that these sessions took for copies that they never committed.
+  Task<Result<void>> sweep_holds(const std::map<uint32_t, SerialRanges>& unsettled, client::CallContext context);
+  // Marks, confirms, and fails unless what was not seen may be deleted.
+  Task<Result<void>> find_references(References& references, client::CallContext context);
   Task<Result<void>> check_records_are_complete();
   // Once all their chunks are swept.
   Task<Result<void>> finish_sessions(std::vector<uint32_t> sessions, client::CallContext context);

@@ -1,13 +1,14 @@
-// ClientLoad: whether copies delay the clients of a reactor.
+// ClientLoad: whether background work delays the clients of a reactor.
 //
-// It compares the clients' mean latency and request rate with a baseline. Workloads change during a rebuild of hours,
-// so it measures the baseline again in each cycle, and asks all copies that touch the reactor for their lowest rate
-// meanwhile. A cycle counts in windows, each long enough for a meaningful mean:
+// It compares the clients' p99 and request rate with a baseline. Workloads change during a rebuild of hours, so it
+// measures the baseline again in each cycle, and asks all background work that touches the reactor for its lowest rate
+// meanwhile. A cycle counts in windows, each of at least 100 ms and 64 requests, or of a second:
 //
 //   window   0            1, 2       3 ... 39
 //            queues drain baseline   unaffected or delayed
 #pragma once
 
+#include <array>
 #include <cstdint>
 
 #include "base/time.h"
@@ -17,14 +18,15 @@ namespace cairn::replica {
 
 // These values are sent.
 enum class ClientState : uint8_t { idle = 0, measuring = 1, unaffected = 2, delayed = 3 };
+// The one that asks for less background work.
+ClientState stricter(ClientState a, ClientState b);
 
 class ClientLoad {
  public:
   // Measures the latency of one request: its own lifetime.
   class Timer {
    public:
-    explicit Timer(ClientLoad& load, bool is_of_client = true)
-        : load_(is_of_client ? &load : nullptr), began_(load.loop_.now()) {}
+    Timer(ClientLoad& load, bool is_of_client) : load_(is_of_client ? &load : nullptr), began_(load.loop_.now()) {}
     Timer(const Timer&) = delete;
     Timer& operator=(const Timer&) = delete;
     ~Timer() {
@@ -36,35 +38,41 @@ class ClientLoad {
     Time began_;
   };
 
-  explicit ClientLoad(Loop& loop) : loop_(loop) {}
+  explicit ClientLoad(Loop& loop) : loop_(loop), sample_began_(loop.now()) {}
 
-  void count_request() { ++sample_.requests; }
-  void note_latency(Duration latency) {
-    ++sample_.timed;
-    sample_.latency_ns += latency.ns;
+  void count_request() {
+    end_sample_if_due();
+    ++sample_requests_;
   }
-  // Called every 100 ms.
-  void sample();
-  ClientState state() const { return loop_.now() < active_until_ ? state_ : ClientState::idle; }
+  void note_latency(Duration latency);
+  ClientState state() {
+    end_sample_if_due();
+    return loop_.now() < active_until_ ? state_ : ClientState::idle;
+  }
 
  private:
-  struct Totals {
-    int64_t samples = 0;
+  static constexpr Duration kSampleTime = milliseconds(100);
+  struct Window {
+    Duration time{};
     int64_t requests = 0;
-    int64_t timed = 0;
-    int64_t latency_ns = 0;  // of all timed requests
+    std::array<uint32_t, 96> latencies{};  // four buckets for each doubling
 
-    void add(const Totals& other);
-    bool is_worse_than(const Totals& baseline) const;
+    void add(const Window& other);
+    bool is_worse_than(const Window& baseline) const;
   };
-  bool has_clients(const Totals& sample);
-  void end_window(const Totals& window);
+  void end_sample_if_due() {
+    if (loop_.now() - sample_began_ >= kSampleTime) end_sample();
+  }
+  void end_sample();
+  void end_window();
 
   Loop& loop_;
-  Totals sample_{.samples = 1};
-  Totals window_;
-  Totals baseline_;
-  int64_t waiting_ns_ = 0;  // the moving average of latency_ns in samples with few requests
+  Time sample_began_;
+  int64_t sample_requests_ = 0;
+  int64_t sample_latency_ns_ = 0;  // of all requests together
+  int64_t waiting_ns_ = 0;         // its moving average in samples with few requests
+  Window window_;
+  Window baseline_;
   uint32_t window_number_ = 0;
   Time active_until_{};
   ClientState state_ = ClientState::measuring;

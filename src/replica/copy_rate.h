@@ -1,6 +1,5 @@
 // CopyRate: how fast the copies of one reactor may go. An operator's limit may change while they wait. Without one,
-// they run at full speed while no clients are active. Otherwise they move small pieces, at a rate that rises until the
-// clients here or at a source are delayed (client_load.h), and then falls as far as a floor.
+// they are a rebuild to the reactor's BackgroundScheduler.
 #pragma once
 
 #include <algorithm>
@@ -8,15 +7,16 @@
 
 #include "reactor/loop.h"
 #include "reactor/task.h"
-#include "replica/client_load.h"
+#include "replica/background_scheduler.h"
 #include "replica/copying_reactors.h"
 
 namespace cairn::replica {
 
 class CopyRate {
  public:
-  // `reactors` outlives it. Null: no other reactor shares the limit.
-  explicit CopyRate(Loop& loop, CopyingReactors* reactors = nullptr) : loop_(loop), reactors_(reactors) {}
+  // Both outlive it. Without `reactors`, no other reactor shares the limit.
+  CopyRate(Loop& loop, BackgroundScheduler& scheduler, CopyingReactors* reactors)
+      : loop_(loop), scheduler_(scheduler), reactors_(reactors) {}
   CopyRate(const CopyRate&) = delete;
   CopyRate& operator=(const CopyRate&) = delete;
   ~CopyRate();
@@ -33,21 +33,12 @@ class CopyRate {
   // Waits until what was taken before is paid for. Errors: the token's reason.
   Task<Result<void>> take(uint64_t bytes, CancelToken cancel);
 
-  // Clients that saturate a node must not starve its rebuild.
-  static constexpr double kFloorBytesPerSecond = 32 << 20;
-  static constexpr uint32_t kYieldingPieceBytes = 128 << 10;
-
-  // The state of the clients on this reactor, or on one that a copy reads from.
-  void note(ClientState state);
-  void note_read(uint32_t bytes, Duration latency);
-  bool yields() const { return !is_suspended_ && !is_limited() && loop_.now() < yield_until_; }
-  // Whether the next piece should have kYieldingPieceBytes, so that a client's request queues behind little.
-  bool next_piece_is_small();
-  // Waits for the next piece's turn. Errors: the token's reason.
-  Task<Result<void>> wait_for_gap(CancelToken cancel, uint64_t bytes = kYieldingPieceBytes);
+  bool yields() const { return !is_suspended_ && !is_limited() && scheduler_.yields(); }
+  uint32_t piece_bytes() const { return yields() ? scheduler_.piece_bytes() : BackgroundScheduler::kLargePieceBytes; }
+  // Waits for a piece's turn while it yields. Errors: the token's reason.
+  Task<Result<void>> wait_for_turn(uint64_t bytes, CancelToken cancel) const;
 
  private:
-  void adjust();
   double share() const;
   void leave_if_idle();
   void pay_off() {
@@ -56,6 +47,7 @@ class CopyRate {
   }
 
   Loop& loop_;
+  BackgroundScheduler& scheduler_;
   CopyingReactors* const reactors_;
   // Invariant: it is armed exactly while this reactor counts in `reactors_`.
   Timer idle_check_{[](void* self) { static_cast<CopyRate*>(self)->leave_if_idle(); }, this};
@@ -64,16 +56,6 @@ class CopyRate {
   double rate_ = 0;
   double owed_ = 0;  // bytes, as of `paid_`
   Time paid_{};
-  Time yield_until_{};
-  Time next_turn_{};
-  Time measuring_until_{};
-  Time delayed_until_{};
-  Time adjusted_{};
-  double yielding_rate_ = kFloorBytesPerSecond;
-  uint64_t bytes_since_adjusted_ = 0;
-  bool has_delayed_clients_ = false;
-  Duration small_read_latency_{};  // a moving average
-  uint32_t pieces_ = 0;
 };
 
 }  // namespace cairn::replica

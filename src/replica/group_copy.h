@@ -11,7 +11,6 @@
 #include "kv/ordered_store.h"
 #include "reactor/cancel.h"
 #include "reactor/sync.h"
-#include "replica/catch_up/copy_pace.h"
 #include "replica/group_host.h"
 
 namespace cairn::replica {
@@ -96,9 +95,9 @@ class CopyTarget {
   CopyTarget(const Context& context, Group& copy);
 
   // Makes this part of the chunks as the source has it; what didn't change after `since` is here. Bytes copied.
-  Task<Result<uint64_t>> take(const ChunkList& list, engine::Index since, CopyPace* pace);
+  Task<Result<uint64_t>> take(const ChunkList& list, engine::Index since, uint64_t* progress_bytes = nullptr);
   // Copies these chunks whole, in the order of their ids. Bytes copied.
-  Task<Result<uint64_t>> take_chunks(std::vector<ListedChunk> chunks, CopyPace* pace);
+  Task<Result<uint64_t>> take_chunks(std::vector<ListedChunk> chunks, uint64_t* progress_bytes = nullptr);
   // Copies whole pages, several pieces at a time. Bytes copied.
   struct Piece {
     engine::ChunkId chunk;

@@ -16,7 +16,7 @@
 #include "control/cluster_map.h"
 #include "engine/group_table.h"
 #include "reactor/scope.h"
-#include "replica/client_load.h"
+#include "replica/background_scheduler.h"
 #include "replica/fitness.h"
 #include "replica/group.h"
 #include "replica/host/leftovers.h"
@@ -108,7 +108,10 @@ class GroupHost {
   CopyStatus copies() const;
   // Shared by all copies to this reactor. The host has peers.
   CopyRate& copy_rate();
-  ClientLoad& client_load() { return client_load_; }
+  BackgroundScheduler& background() { return background_; }
+  ClientLoad& client_load() { return background_.clients(); }
+  // What background work in the group is told: the state of the clients here, and at the followers that it writes to.
+  ClientState clients_of(const Group& group);
   Fitness& fitness() { return fitness_; }
   // Of the device of a replica that is here.
   Duration stalled_for(engine::GroupId group, const RaftLog& log) const;
@@ -179,7 +182,7 @@ class GroupHost {
   Loop& loop_;
   const Clock* clock_;
   GroupMetrics metrics_;
-  ClientLoad client_load_{loop_};
+  BackgroundScheduler background_{loop_};
   Fitness fitness_;
   LateWrites late_writes_;
   control::ClusterMap map_;

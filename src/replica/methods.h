@@ -15,6 +15,7 @@
 //   chunk_list    ChunkList                                      Count                  | ids of 16 bytes
 //   kv_get        KvGet          | key                           KvValue       | value  | or value
 //   kv_scan       KvScan         | begin, end                    KvItems       | items  | or items
+//   kv_folder_scan  KvFolderScan | delimiter, begin, end         the same
 //   kv_batch      KvBatch        | frames          | or frames   -
 //   lease_renew   LeaseRenew                                     -
 //   lease_check   LeaseCheck     | ids of 16 bytes               LeaseMemory   | a byte for each id: 1 = held
@@ -180,6 +181,26 @@ struct KvScan {
   static constexpr srpc::MethodId kId{0x0202};
   static constexpr std::string_view kName = "kv_scan";
   using Request = KvScanRequest;
+  using Reply = KvItemsReply;
+};
+
+// See kv::Delimiter.
+struct KvFolderScanRequest {
+  Le32 group;
+  Le32 max_items;
+  Le32 max_bytes;
+  Le16 begin_bytes;
+  uint8_t keys_only = 0;
+  uint8_t reverse = 0;
+  Le16 delimiter_bytes;
+  Le16 delimiter_from;
+  Le16 suffix_bytes;
+};
+struct KvFolderScan {
+  static constexpr srpc::MethodId kId{0x0205};
+  static constexpr std::string_view kName = "kv_folder_scan";
+  static constexpr size_t kMaxDelimiterBytes = 64;
+  using Request = KvFolderScanRequest;
   using Reply = KvItemsReply;
 };
 

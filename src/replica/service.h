@@ -59,6 +59,9 @@ class Service {
                                                     Request<methods::ChunkCloneRange> request);
   Reply<methods::KvGet> kv_get(srpc::CallContext& context, Request<methods::KvGet> request);
   Reply<methods::KvScan> kv_scan(srpc::CallContext& context, Request<methods::KvScan> request);
+  Reply<methods::KvScan> kv_folder_scan(srpc::CallContext& context, Request<methods::KvFolderScan> request);
+  Reply<methods::KvScan> run_scan(srpc::CallContext& context, methods::KvScanRequest meta, std::string bounds,
+                                  kv::Delimiter delimiter);
   Reply<methods::KvBatch> kv_batch(srpc::CallContext& context, Request<methods::KvBatch> request);
   Reply<methods::LeaseRenew> lease_renew(srpc::CallContext& context, Request<methods::LeaseRenew> request);
   Reply<methods::LeaseCheck> lease_check(srpc::CallContext& context, Request<methods::LeaseCheck> request);

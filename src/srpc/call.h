@@ -42,6 +42,9 @@ struct CallOptions {
   Trace trace = {};
   // Filled when the call fails; outlives the call.
   ErrorDetail* detail = nullptr;
+  // Marks the call as background work, which no user waits for. Gets CallContext::load when the call succeeds, and 0
+  // from an older server. Outlives the call.
+  uint32_t* load = nullptr;
 };
 
 namespace detail {

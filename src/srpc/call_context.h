@@ -42,6 +42,9 @@ struct CallContext {
   mem::BufChain error_data;  // e.g. the newer cluster map with Errc::stale_epoch
 
   bool has_client_key = false;  // a ClientGate has admitted the call
+
+  bool background = false;  // see CallOptions::load
+  uint32_t load = 0;        // set by the handler of such a call, so that the caller can slow down
 };
 
 }  // namespace cairn::srpc

@@ -145,6 +145,8 @@ void ClientConnection::send_request(Kind kind, uint64_t id, PendingCall& call, c
   std::byte metadata[kMaxMetadata];
   const Trace trace = (agreed_.features & kFeatureTrace) != 0 ? call.options_.trace : Trace();
   const size_t front = encode_extensions({sequence, trace}, header, metadata);
+  if (call.options_.load != nullptr && kind == Kind::request && (agreed_.features & kFeatureBackground) != 0)
+    header.extensions |= kExtensionBackground;
   const size_t size = call.request_metadata_bytes();
   ASSERT(front + size <= sizeof metadata);
   call.encode_request({metadata + front, size});
@@ -343,6 +345,7 @@ void ClientConnection::on_reply(Incoming& message) {
   } else if (message.damaged) {
     call->finish(Errc::corrupt, "the reply's payload was corrupted in transit");
   } else if (header.status == 0) {
+    if (call->options_.load != nullptr) *call->options_.load = header.time_us;
     if (call->decode_reply(message.metadata, std::move(message.data))) {
       call->finish({});
     } else {

@@ -31,7 +31,8 @@ ServerCall::ServerCall(ServerConnection& connection, MethodEntry& method, const 
                .cancel = source_,
                .client = connection.push_target_,
                .retry_after = {},
-               .error_data = {}} {
+               .error_data = {},
+               .background = (header.extensions & kExtensionBackground) != 0} {
   if (header.time_us != 0) {
     context_.deadline = started_ + microseconds(header.time_us);
     connection.loop_.arm(deadline_, context_.deadline);
@@ -97,6 +98,7 @@ void ServerCall::lose_connection() {
 
 void ServerCall::finish(std::span<const std::byte> metadata, mem::BufChain&& data) {
   Header header;
+  if (context_.background) header.time_us = context_.load;
   method_.reply_bytes.add(data.size());
   answer(header, metadata, std::move(data));
 }

@@ -173,7 +173,8 @@ std::optional<Extensions> ServerConnection::extensions_of(Incoming& message) {
   const auto without = [&](uint8_t extension, uint64_t feature) {
     return (there & extension) != 0 && (features_ & feature) == 0;
   };
-  if (without(kExtensionSequence, kFeatureSequences) || without(kExtensionTrace, kFeatureTrace)) {
+  if (without(kExtensionSequence, kFeatureSequences) || without(kExtensionTrace, kFeatureTrace) ||
+      without(kExtensionBackground, kFeatureBackground)) {
     close({CloseReason::bad_sequence, fmt::format("extensions {:#x} were not negotiated", there)});
     return std::nullopt;
   }

@@ -74,9 +74,10 @@ inline constexpr uint8_t kLastKind = 17;
 
 // What stands in front of a request's metadata, in this order (extensions.h). Counted in metadata_bytes.
 enum Extension : uint8_t {
-  kExtensionSequence = 1,  // requests, with kFeatureSequences
-  kExtensionTrace = 2,     // requests and notices, with kFeatureTrace
-  kExtensions = kExtensionSequence | kExtensionTrace,
+  kExtensionSequence = 1,    // requests, with kFeatureSequences
+  kExtensionTrace = 2,       // requests and notices, with kFeatureTrace
+  kExtensionBackground = 4,  // requests, with kFeatureBackground; it has no bytes
+  kExtensions = kExtensionSequence | kExtensionTrace | kExtensionBackground,
 };
 
 // The header in host order. Fields that a kind doesn't use are zero.
@@ -88,7 +89,9 @@ struct Header {
   uint16_t credits = 0;
   uint16_t metadata_bytes = 0;
   uint32_t data_bytes = 0;
-  uint32_t time_us = 0;  // request: what is left until its deadline, 0 = none; reply with status busy: come back after
+  // Request: what is left until its deadline, 0 = none. Reply with status busy: come back after. Successful reply to
+  // background work: CallContext::load.
+  uint32_t time_us = 0;
   uint64_t request_id = 0;
   uint64_t map_epoch = 0;  // of the sender's cluster map, 0 = none
   uint32_t batch = 0;
@@ -161,13 +164,15 @@ Result<Header> decode_header(std::span<const std::byte, kHeaderBytes> in, uint8_
 enum Feature : uint64_t {
   kFeatureNotices = 1,
   kFeaturePush = 2,
-  kFeatureRdma = 4,       // a transport's, which adds it by itself: Endpoint::features()
-  kFeatureSequences = 8,  // calls with a sequence are executed once, also when they are repeated (extensions.h)
-  kFeatureTrace = 16,     // requests and notices may name a trace
-  kFeatureBundles = 32,   // messages with little payload may travel as one
-  kFeatureReasons = 64,   // a reply with an error carries its reason and details (error_reply.h)
+  kFeatureRdma = 4,          // a transport's, which adds it by itself: Endpoint::features()
+  kFeatureSequences = 8,     // calls with a sequence are executed once, also when they are repeated (extensions.h)
+  kFeatureTrace = 16,        // requests and notices may name a trace
+  kFeatureBundles = 32,      // messages with little payload may travel as one
+  kFeatureReasons = 64,      // a reply with an error carries its reason and details (error_reply.h)
+  kFeatureBackground = 128,  // a request may be marked as background work, and its reply then tells the load
   // Of this build.
-  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace | kFeatureBundles | kFeatureReasons,
+  kFeatures = kFeatureNotices | kFeaturePush | kFeatureSequences | kFeatureTrace | kFeatureBundles | kFeatureReasons |
+              kFeatureBackground,
 };
 
 // What one side speaks. Only tests change the versions, to let a newer one talk with an older one: a version is more

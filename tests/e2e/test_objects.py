@@ -200,9 +200,9 @@ class Copies(suite.NodeTest):
         expected = hashlib.md5(b"".join(hashlib.md5(p).digest() for p in parts)).hexdigest() + "-3"
         self.assertEqual(self.s3.head(self.bucket, "m").etag, expected)
         copied = self.s3.copy(self.bucket, "c", self.bucket, "m")
-        self.assertEqual(copied.xml.findtext("ETag").strip('"'), hashlib.md5(data).hexdigest())
+        self.assertEqual(copied.xml.findtext("ETag").strip('"'), expected)
         got = self.s3.get(self.bucket, "c")
-        self.assertEqual((got.body, got.etag, got.headers["content-type"], got.headers["x-amz-meta-a"]), (data, hashlib.md5(data).hexdigest(), "text/m", "1"))
+        self.assertEqual((got.body, got.etag, got.headers["content-type"], got.headers["x-amz-meta-a"]), (data, expected, "text/m", "1"))
         self.s3.copy(self.bucket, "c", self.bucket, "m", headers={"x-amz-metadata-directive": "REPLACE", "content-type": "text/c", "x-amz-meta-b": "2"})
         head = self.s3.head(self.bucket, "c")
         self.assertEqual((head.headers["content-type"], head.headers["x-amz-meta-a"], head.headers["x-amz-meta-b"]), ("text/c", None, "2"))
@@ -211,6 +211,18 @@ class Copies(suite.NodeTest):
         self.assert_code(refused, 400, "InvalidRequest")
         self.s3.copy(self.bucket, "c", self.bucket, "c", headers={"x-amz-metadata-directive": "REPLACE", "x-amz-meta-c": "3"})
         self.assertEqual((self.s3.get(self.bucket, "c").body, self.s3.head(self.bucket, "c").headers["x-amz-meta-c"]), (data, "3"))
+
+    def test_a_copy_shares_the_data_unless_it_needs_a_new_checksum(self):
+        data = payload.make("shared", 3 * MIB)
+        self.s3.put(self.bucket, "a", data)
+        before = self.node.metric("object_shared_copies_total")
+        self.s3.copy(self.bucket, "b", self.bucket, "a")
+        self.s3.copy(self.bucket, "c", self.bucket, "a", headers={"x-amz-checksum-algorithm": "SHA256"})
+        self.assertEqual(self.node.metric("object_shared_copies_total"), before + 1)
+        self.s3.delete(self.bucket, "a")
+        for key in "bc":
+            got = self.s3.get(self.bucket, key)
+            self.assertEqual((got.body, got.etag), (data, hashlib.md5(data).hexdigest()))
 
     def test_copy_conditions_and_errors(self):
         etag = self.s3.put(self.bucket, "src", b"source").etag

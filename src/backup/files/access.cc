@@ -6,15 +6,13 @@
 #include <vector>
 
 #include "backup/files/format.h"
-#include "backup/repository/parallel.h"
 #include "client/losses.h"
 #include "control/pools.h"
 #include "mem/copy.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::files {
 namespace {
-
-constexpr size_t kMaxWriteBytes = size_t{1} << 20;
 
 control::PoolId pool_id_of(const client::Client& client, Id128 file_system) {
   const control::GroupEntry* group = client.map().find_group(client.group_of_key(file_system));
@@ -133,13 +131,14 @@ Task<Result<void>> FileAccess::remove_tree(file::Node parent, std::string name) 
       }
     }
     const auto remove = [&](size_t i) { return apply(level.node, file::op::Remove{names[i]}); };
-    CO_TRY(co_await repo::in_parallel(loop(), names.size(), remove, kParallelRequests));
+    CO_TRY(co_await in_parallel(loop(), names.size(), remove, kParallelRequests));
   }
   co_return Result<void>();
 }
 
 Task<Result<void>> FileAccess::write_blocks(std::span<const Entry> blocks, WriteOptions options) {
   std::vector<Run> runs;
+  const uint64_t piece_bytes = client_.client().background_piece_bytes();
   for (const Entry& block : blocks) {
     CO_TRY(const ParsedKey key, parse_key(block.key));
     const file::Node node = options.file.value_or(file::Node{key.inode});
@@ -148,7 +147,7 @@ Task<Result<void>> FileAccess::write_blocks(std::span<const Entry> blocks, Write
     const auto continues = [&](const Run& run) {
       if (run.file != node) return false;
       if (block.removed) return run.bytes == 0 && run.offset + run.blocks.size() * kBlockBytes == key.offset;
-      return run.offset + run.bytes == key.offset && key.offset % kMaxWriteBytes != 0;
+      return run.offset + run.bytes == key.offset && key.offset % piece_bytes != 0;
     };
     if (runs.empty() || !continues(runs.back())) runs.push_back({node, key.offset, 0, std::span(&block, size_t{0})});
     Run& run = runs.back();
@@ -156,11 +155,12 @@ Task<Result<void>> FileAccess::write_blocks(std::span<const Entry> blocks, Write
     run.blocks = std::span(run.blocks.data(), run.blocks.size() + 1);
   }
   const auto write = [&](size_t i) { return write_run(runs[i], options.overwrites); };
-  co_return co_await repo::in_parallel(loop(), runs.size(), write, kParallelRequests);
+  co_return co_await in_parallel(loop(), runs.size(), write, kParallelRequests);
 }
 
 Task<Result<void>> FileAccess::write_run(Run run, bool overwrites) {
   if (run.bytes > 0) {
+    CO_TRY(co_await client_.client().await_turn(run.bytes, context_.cancel));
     CO_TRY(mem::BufChain data, co_await client_.pool().alloc_chain(run.bytes, mem::Purpose::client, context_.cancel));
     for (size_t i = 0; i < run.blocks.size(); ++i) {
       if (i > 0) co_await loop().yield();  // Clients share this reactor.

@@ -33,7 +33,7 @@ class ImportTarget {
 class FileAccess final : public ImportTarget {
  public:
   FileAccess(file::FileClient& client, Id128 id, std::string name, CancelToken cancel)
-      : client_(client), id_(id), name_(std::move(name)), context_{.cancel = cancel} {}
+      : client_(client), id_(id), name_(std::move(name)), context_{.cancel = cancel, .background = true} {}
 
   Loop& loop() override { return client_.loop(); }
   // The epoch of the cluster map with which the file system's pool last lost data.

@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "backup/files/format.h"
-#include "backup/repository/parallel.h"
 #include "engine/geometry.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::files {
 namespace {
@@ -261,8 +261,8 @@ Task<Result<void>> SnapshotCapture::save_data(std::string start) {
 }
 
 Task<Result<void>> SnapshotCapture::save_mappings(std::vector<QueuedMapping> queue) {
-  CO_TRY(co_await repo::in_parallel(
-      loop_, queue.size(), [&](size_t i) { return read_blocks(queue[i]); }, kParallelChunkReads));
+  CO_TRY(
+      co_await in_parallel(loop_, queue.size(), [&](size_t i) { return read_blocks(queue[i]); }, kParallelChunkReads));
   for (QueuedMapping& queued : queue) {
     if (queued.state != RecordState::unchanged) editor_.note_removal();
     if (queued.state == RecordState::superseded) continue;

@@ -15,6 +15,20 @@ namespace cairn::backup {
 namespace files {
 namespace {
 
+Task<Result<mem::BufChain>> read_in_turns(client::Client& client, Id128 chunk, engine::Extent range,
+                                          client::CallContext context) {
+  mem::BufChain data;
+  // A short piece is the end of the chunk.
+  for (uint32_t asked = 0; asked < range.length && data.size() == asked;) {
+    const uint32_t length = std::min(range.length - asked, client.background_piece_bytes());
+    CO_TRY(co_await client.await_turn(length, context.cancel));
+    CO_TRY(mem::BufChain piece, co_await client.chunk_read(chunk, range.offset + asked, length, context));
+    data.append(std::move(piece));
+    asked += length;
+  }
+  co_return data;
+}
+
 // Snapshot::identity. After a rollback a number can repeat, but not with the same time.
 struct SnapshotIdentity {
   uint32_t number = 0;
@@ -171,9 +185,9 @@ Task<Result<Captured>> FileDriver::capture(Source source, Snapshot snapshot, Upl
     guard.base = base;
   CO_TRY(co_await guard.validate());
 
-  const client::CallContext context{.cancel = work.cancel};
+  const client::CallContext context{.cancel = work.cancel, .background = true};
   const auto read_chunk = [&](Id128 chunk, uint32_t offset, uint32_t length) {
-    return client_.client().chunk_read(chunk, offset, length, context);
+    return read_in_turns(client_.client(), chunk, {offset, length}, context);
   };
   CaptureSource from{.records = file::stored_records(client_.client(), source.id, context),
                      .snapshots = {guard.snapshot.number, guard.base.number},

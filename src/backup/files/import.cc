@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "backup/repository/parallel.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::files {
 namespace {
@@ -46,7 +46,7 @@ Task<Result<void>> import_record(const Entry& entry, ImportTarget& access) {
 Task<Result<void>> import_section(std::span<const Entry> part, ImportTarget& access, bool overwrites) {
   if (part.front().key[0] == kData) co_return co_await access.write_blocks(part, {.overwrites = overwrites});
   const auto step = [&](size_t i) { return import_record(part[i], access); };
-  co_return co_await repo::in_parallel(access.loop(), part.size(), step, kParallelRequests);
+  co_return co_await in_parallel(access.loop(), part.size(), step, kParallelRequests);
 }
 
 // Imports what a capture without a base writes.
@@ -110,7 +110,7 @@ Task<Result<void>> import_tree(TreeReader& tree, TreeReader* since, ImportTarget
     const auto write_and_fetch = [&](size_t i) {
       return i == 0 ? import_page(page, access, checkpoint) : fetch_page(*cursor, next);
     };
-    CO_TRY(co_await repo::in_parallel(access.loop(), 2, write_and_fetch, 2));
+    CO_TRY(co_await in_parallel(access.loop(), 2, write_and_fetch, 2));
     page = std::move(next);
   }
   co_return Result<void>();

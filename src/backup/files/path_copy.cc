@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "backup/files/walk.h"
-#include "backup/repository/parallel.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::files {
 namespace {
@@ -78,7 +78,7 @@ Task<Result<void>> PathCopier::take(const WalkStep& step) {
 
 Task<Result<void>> PathCopier::drain() {
   const auto step = [this](size_t i) { return copy_file(*queued_[i].first, queued_[i].second); };
-  CO_TRY(co_await repo::in_parallel(access_.loop(), queued_.size(), step, kParallelRequests));
+  CO_TRY(co_await in_parallel(access_.loop(), queued_.size(), step, kParallelRequests));
   queued_.clear();
   if (index_ <= checkpoint_.position.steps) co_return Result<void>();
   checkpoint_.position.steps = index_;

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "backup/repository/errors.h"
-#include "backup/repository/parallel.h"
 #include "base/bounded_clock.h"
 #include "base/decimal.h"
 #include "file/codec.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::repo {
 namespace {

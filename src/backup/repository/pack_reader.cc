@@ -6,13 +6,14 @@
 
 #include "backup/repository/errors.h"
 #include "backup/repository/layout.h"
-#include "backup/repository/parallel.h"
 #include "base/sha256_batch.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::repo {
 namespace {
 
-constexpr uint64_t kRangeBytes = kReadBatchBytes / kParallelRequests;
+constexpr size_t kParallelRanges = 8;
+constexpr uint64_t kRangeBytes = kReadBatchBytes / kParallelRanges;
 constexpr uint64_t kGapBytes = 2 * kBlockBytes;  // downloaded and ignored, to save a request
 
 uint64_t end_of(const BlockRef& ref) { return uint64_t{ref.offset} + ref.stored_bytes; }
@@ -44,8 +45,8 @@ Task<Result<std::vector<Result<std::string>>>> PackReader::read_each(std::vector
     }
     ranges.emplace_back(&wanted[first], next - first);
   }
-  CO_TRY(
-      co_await in_parallel(bucket_.environment().loop, ranges.size(), [&](size_t i) { return read_range(ranges[i]); }));
+  CO_TRY(co_await in_parallel(
+      bucket_.environment().loop, ranges.size(), [&](size_t i) { return read_range(ranges[i]); }, kParallelRanges));
   co_return std::move(results);
 }
 

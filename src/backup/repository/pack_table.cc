@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "backup/repository/layout.h"
-#include "backup/repository/parallel.h"
 #include "file/codec.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::repo {
 namespace {

@@ -10,9 +10,9 @@
 
 #include "backup/repository/errors.h"
 #include "backup/repository/pack_table.h"
-#include "backup/repository/parallel.h"
 #include "base/bounded_clock.h"
 #include "base/log.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup::repo {
 namespace {

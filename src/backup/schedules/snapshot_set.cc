@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "backup/repository/parallel.h"
 #include "backup/schedules/calendar.h"
 #include "base/log.h"
+#include "reactor/parallel.h"
 
 namespace cairn::backup {
 namespace {
@@ -132,7 +132,7 @@ Task<void> SnapshotSet::take(std::string name, ResourceLabels labels, bool group
   }
   // Each waits for its writes in flight, which takes seconds.
   const auto take_one = [&](size_t i) { return take_alone(file_systems[i], name, labels); };
-  (void)co_await repo::in_parallel(state_.loop, file_systems.size(), take_one, kParallelFileSnapshots);
+  (void)co_await in_parallel(state_.loop, file_systems.size(), take_one, kParallelFileSnapshots);
 }
 
 // The member gets the error, so that the others go on.

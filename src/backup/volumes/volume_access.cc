@@ -16,7 +16,7 @@ Task<Result<std::shared_ptr<block::Volume>>> find_hosted_volume(const block::Vol
 }  // namespace
 
 client::CallContext VolumeAccess::context() const {
-  return {.deadline = environment.loop.now() + kVolumeCallTimeout, .cancel = cancel};
+  return {.deadline = environment.loop.now() + kVolumeCallTimeout, .cancel = cancel, .background = true};
 }
 
 Task<Result<std::shared_ptr<block::Volume>>> VolumeAccess::open(Id128 volume) const {

@@ -170,15 +170,22 @@ class VolumeCapture {
   // Frees its pool memory before it returns, so a slow remote keeps none from the clients.
   Task<Result<void>> read(Piece* piece) {
     const auto length = static_cast<uint32_t>(std::min(kVolumeReadBytes, bytes_ - piece->offset));
-    auto data = co_await access_.retry(
-        [&](client::CallContext context) { return volume_->read(piece->offset, length, context); });
-    if (!data) {
-      co_return std::move(data).error().with_context(fmt::format(
-          "can't read bytes {} to {} of volume '{}'", piece->offset, piece->offset + length - 1, source_.name));
+    for (uint64_t offset = piece->offset, end = offset + length; offset < end;) {
+      const auto part =
+          static_cast<uint32_t>(std::min<uint64_t>(end - offset, access_.client.background_piece_bytes()));
+      CO_TRY(co_await access_.client.await_turn(part, access_.cancel));
+      auto data =
+          co_await access_.retry([&](client::CallContext context) { return volume_->read(offset, part, context); });
+      if (!data) {
+        co_return std::move(data).error().with_context(
+            fmt::format("can't read bytes {} to {} of volume '{}'", offset, offset + part - 1, source_.name));
+      }
+      ASSERT(data->size() == part);
+      progress_.read_bytes += part;
+      co_await access_.environment.executor.run(
+          [&] { std::ranges::move(split_volume_blocks(*data), std::back_inserter(piece->blocks)); });
+      offset += part;
     }
-    ASSERT(data->size() == length);
-    progress_.read_bytes += length;
-    co_await access_.environment.executor.run([&] { piece->blocks = split_volume_blocks(*data); });
     co_return Result<void>();
   }
 

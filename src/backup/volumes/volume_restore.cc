@@ -20,7 +20,7 @@ namespace cairn::backup {
 namespace {
 
 constexpr size_t kVolumeWritesInFlight = 16;
-// No further write starts beyond this, because a client's request may queue behind them all.
+// No further write starts beyond this. It is enough to keep an idle cluster busy.
 constexpr size_t kVolumeBytesInFlight = size_t{2} << 20;
 
 // Invariant: the volume has the backup's content before `position_`, on stable storage.
@@ -73,9 +73,10 @@ class VolumeRestore {
 
   Result<std::vector<Run>> runs_of(std::span<const Entry> entries) const {
     std::vector<Run> runs;
+    const uint64_t piece_bytes = access_.client.background_piece_bytes();
     for (const Entry& entry : entries) {
       TRY(const uint64_t offset, volume_block_offset(entry, entry.removed ? volume_->info().bytes : bytes_));
-      const uint64_t boundary = entry.removed ? engine::kChunkBytes : mem::kMaxBlock;
+      const uint64_t boundary = entry.removed ? engine::kChunkBytes : piece_bytes;
       if (offset % boundary != 0 && !runs.empty() && runs.back().end() == offset &&
           runs.back().is_removed() == entry.removed) {
         runs.back().entries = {runs.back().entries.data(), &entry + 1};
@@ -96,7 +97,11 @@ class VolumeRestore {
       block::ParallelCalls writes(access_.environment.loop);
       const size_t end = std::min(runs.size(), at + kVolumeWritesInFlight);
       for (size_t bytes = 0; at < end && bytes < kVolumeBytesInFlight; ++at) {
-        if (!runs[at].is_removed()) bytes += runs[at].entries.size() * kBlockBytes;
+        const uint64_t cost =
+            runs[at].is_removed() ? client::Client::kDeleteBytes : runs[at].entries.size() * kBlockBytes;
+        // If it is cancelled, so is the write.
+        (void)co_await access_.client.await_turn(cost, access_.cancel);
+        bytes += cost;
         writes.start(call, runs[at]);
       }
       CO_TRY(co_await writes.join());

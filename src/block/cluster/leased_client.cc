@@ -294,7 +294,8 @@ Task<Result<void>> LeasedClient::change(engine::ChunkId chunk, engine::Extent ra
                              .cancel = limit.token(),
                              .trace = context.trace,
                              .abandoned = context.abandoned,
-                             .retry_until = context.deadline};
+                             .retry_until = context.deadline,
+                             .background = context.background};
     const Time sent = loop_.now();
     std::optional<client::SrpcClient::Leadership> sent_to;
     if (attempt_deadline > context.deadline) sent_to = leased_.leadership_of(chunk);

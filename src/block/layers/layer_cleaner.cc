@@ -85,7 +85,7 @@ class ForgottenChunkGuard {
 }  // namespace
 
 client::CallContext LayerCleaner::call(CancelToken token) const {
-  return {.deadline = loop_.now() + seconds(60), .cancel = token};
+  return {.deadline = loop_.now() + seconds(60), .cancel = token, .background = true};
 }
 
 std::vector<LayerId> LayerCleaner::pending_layers() const {
@@ -276,6 +276,7 @@ Task<Result<bool>> LayerCleaner::hand_down(LayerId layer, CancelToken token) {
 }
 
 Task<Result<void>> LayerCleaner::delete_chunk(engine::ChunkId chunk, uint64_t loss, CancelToken token) {
+  CO_TRY(co_await client_.await_turn(client::Client::kDeleteBytes, token));
   CO_TRY(check_single_catalog(client_.map()));
   // That may have undone the chunk's clones, or the backup.
   if (backup_.is_outdated() || client::last_loss(client_, client_.group_of_chunk(chunk)) > loss)

@@ -5,6 +5,7 @@
 
 #include "base/mismatch.h"
 #include "control/placement.h"
+#include "kv/folder_scan.h"
 #include "kv/map_scan.h"
 
 namespace cairn::client {
@@ -265,9 +266,17 @@ Task<Result<kv::ScanResult>> MemoryClient::kv_scan(engine::GroupId group, kv::Sc
   Passage passage;
   CO_TRY(co_await before(Operation::kv_scan, group, passage, context));
   kv::ScanResult result = kv::scan_map(groups_[group.value].map, options);
+  if (!options.delimiter.text.empty()) {
+    const auto step = [this, group](kv::ScanOptions part) { return scan_now(group, std::move(part)); };
+    CO_TRY(result, co_await kv::scan_folders(loop_, step, options));
+  }
   if (scan_hook_) scan_hook_(options, result);
   CO_TRY(co_await after(passage));
   co_return result;
+}
+
+Task<Result<kv::ScanResult>> MemoryClient::scan_now(engine::GroupId group, kv::ScanOptions options) {
+  co_return kv::scan_map(groups_[group.value].map, options);
 }
 
 bool MemoryClient::holds(const Map& map, const kv::Condition& condition) {

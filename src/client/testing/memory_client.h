@@ -157,6 +157,7 @@ class MemoryClient final : public Client {
   Task<Result<void>> before(Operation operation, engine::GroupId group, Passage& passage, CallContext context);
   Task<Result<void>> after(Passage passage);
   Task<void> take_time();
+  Task<Result<kv::ScanResult>> scan_now(engine::GroupId group, kv::ScanOptions options);
   static bool holds(const Map& map, const kv::Condition& condition);
   static Result<void> commit(Map& map, kv::Batch batch);
 

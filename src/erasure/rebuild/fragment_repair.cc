@@ -211,9 +211,7 @@ Task<Result<void>> FragmentRepair::store(engine::ChunkId fragment, mem::BufChain
 Task<Result<void>> FragmentRepair::pay(uint64_t read_bytes, uint64_t written_bytes, CancelToken cancel) {
   replica::CopyRate& rate = host_.copy_rate();
   if (rate.is_limited()) CO_TRY(co_await rate.take(read_bytes, cancel));
-  for (uint64_t paid = 0; paid < written_bytes && rate.yields(); paid += replica::CopyRate::kYieldingPieceBytes)
-    CO_TRY(co_await rate.wait_for_gap(cancel));
-  co_return Result<void>();
+  co_return co_await rate.wait_for_turn(written_bytes, cancel);
 }
 
 Result<bool> FragmentRepair::needs_repair(const engine::ChunkId& fragment, Pace pace) const {

@@ -4,6 +4,8 @@
 #include <ranges>
 #include <utility>
 
+#include "reactor/parallel.h"
+
 namespace cairn::file {
 namespace {
 
@@ -11,6 +13,9 @@ namespace {
 constexpr uint32_t kTreeCopyStepBytes = 256 << 10;
 // Each subdirectory discards the rest of a listing.
 constexpr uint32_t kTreeCopyEntries = 64;
+// Files up to this size are copied side by side, so that they share their commits.
+constexpr uint64_t kTreeCopySmallBytes = 64 << 10;
+constexpr size_t kTreeCopyParallelFiles = 64;
 
 bool is_dot_entry(const DirectoryEntry& entry) { return entry.name == "." || entry.name == ".."; }
 
@@ -63,12 +68,14 @@ Task<FsResult<Reply>> TreeCopy::create_like(const DirectoryEntry& entry, Node di
 Task<FsResult<bool>> TreeCopy::run(Time until) {
   until_ = until;
   do {
+    if (small_files_.size() + left_directories_.size() >= 4 * kTreeCopyParallelFiles) CO_TRY(co_await copy_deferred());
     if (entries_.empty()) {
       const op::ReadDirectory next{.cookie = position_.cookie, .max_entries = kTreeCopyEntries};
       CO_TRY(const Reply listing, co_await ask(of_source(position_.source_directory, next)));
       entries_.assign(listing.entries.begin(), listing.entries.end());
     }
     if (entries_.empty() && position_.source_directory == kRootInode) {
+      CO_TRY(co_await copy_deferred());
       CO_TRY(co_await remove_staging());
       CO_TRY(co_await copy_metadata(kRootInode, {}));
       co_return true;
@@ -82,9 +89,15 @@ Task<FsResult<bool>> TreeCopy::run(Time until) {
     if (entry.type != FileType::directory) {
       CO_TRY(const Reply source, co_await ask(of_source(entry.node.inode, op::GetAttributes())));
       entry.attributes = source.file.after;
-      const bool is_linked = entry.attributes.value_or(Attributes()).links > 1;
-      CO_TRY(const bool complete, co_await (is_linked ? copy_linked_file(entry) : copy_file(entry)));
-      if (!complete) break;
+      const Attributes like = entry.attributes.value_or(Attributes());
+      if (like.links <= 1 && like.size <= kTreeCopySmallBytes) {
+        small_files_.push_back({entry, {position_.directory}});
+      } else {
+        CO_TRY(const bool complete,
+               co_await (like.links > 1 ? copy_linked_file(entry)
+                                        : copy_file(entry, {position_.directory}, position_.offset)));
+        if (!complete) break;
+      }
     } else if (!is_dot_entry(entry)) {
       CO_TRY(co_await enter(entry));
       continue;
@@ -93,12 +106,30 @@ Task<FsResult<bool>> TreeCopy::run(Time until) {
     position_.offset = 0;
   } while (files_.loop().now() < until_);
   entries_.clear();
+  CO_TRY(co_await copy_deferred());
   co_return false;
 }
 
-Task<FsResult<bool>> TreeCopy::copy_file(const DirectoryEntry& entry) {
-  CO_TRY(const Reply copy, co_await create_like(entry, {position_.directory}, entry.name));
-  co_return co_await fill(entry, copy.node);
+Task<FsResult<void>> TreeCopy::copy_deferred() {
+  const auto files = std::exchange(small_files_, {});
+  const auto file = [&](size_t i) { return copy_small_file(files[i].first, files[i].second); };
+  CO_TRY(co_await in_parallel(files_.loop(), files.size(), file, kTreeCopyParallelFiles));
+  const auto left = std::exchange(left_directories_, {});
+  const auto directory = [&](size_t i) { return copy_metadata(left[i].source_directory, {left[i].directory}); };
+  co_return co_await in_parallel(files_.loop(), left.size(), directory, kTreeCopyParallelFiles);
+}
+
+Task<FsResult<void>> TreeCopy::copy_small_file(const DirectoryEntry& entry, Node directory) {
+  uint64_t offset = 0;
+  for (bool complete = false; !complete;) {
+    CO_TRY(complete, co_await copy_file(entry, directory, offset));
+  }
+  co_return FsResult<void>();
+}
+
+Task<FsResult<bool>> TreeCopy::copy_file(const DirectoryEntry& entry, Node directory, uint64_t& offset) {
+  CO_TRY(const Reply copy, co_await create_like(entry, directory, entry.name));
+  co_return co_await fill(entry, copy.node, offset);
 }
 
 // The staging directory has such a file under its inode number in the source, until it gets its last name. It gets its
@@ -112,7 +143,7 @@ Task<FsResult<bool>> TreeCopy::copy_linked_file(const DirectoryEntry& entry) {
   CO_TRY(const Reply copy, co_await create_like(entry, staging.node, number));
   const uint32_t links = copy.file.after.value_or(Attributes()).links;
   if (links == 1) {
-    CO_TRY(const bool complete, co_await fill(entry, copy.node));
+    CO_TRY(const bool complete, co_await fill(entry, copy.node, position_.offset));
     if (!complete) co_return false;
   }
   Request naming = of_destination(directory, op::Link{.file = copy.node, .name = entry.name});
@@ -124,20 +155,19 @@ Task<FsResult<bool>> TreeCopy::copy_linked_file(const DirectoryEntry& entry) {
   co_return true;
 }
 
-Task<FsResult<bool>> TreeCopy::fill(const DirectoryEntry& entry, Node copy) {
+Task<FsResult<bool>> TreeCopy::fill(const DirectoryEntry& entry, Node copy, uint64_t& offset) {
   bool complete = true;
   if (entry.type == FileType::regular) {
-    CO_TRY(complete, co_await copy_data(entry, copy));
+    CO_TRY(complete, co_await copy_data(entry, copy, offset));
   }
   // Also of an incomplete file, because an overlapping copy may have completed it before these writes.
   CO_TRY(co_await copy_metadata(entry.node.inode, copy));
   co_return complete;
 }
 
-Task<FsResult<bool>> TreeCopy::copy_data(const DirectoryEntry& entry, Node copy) {
+Task<FsResult<bool>> TreeCopy::copy_data(const DirectoryEntry& entry, Node copy, uint64_t& offset) {
   const uint64_t size = entry.attributes.value_or(Attributes()).size;
   const Request source = of_source(entry.node.inode);
-  uint64_t& offset = position_.offset;
   uint64_t hole = size <= kInlineBytes ? size : 0;  // the next one
   while (offset < size) {
     if (offset >= hole) {
@@ -189,7 +219,7 @@ Task<FsResult<void>> TreeCopy::enter(const DirectoryEntry& entry) {
 }
 
 Task<FsResult<void>> TreeCopy::leave() {
-  CO_TRY(co_await copy_metadata(position_.source_directory, {position_.directory}));
+  left_directories_.push_back(position_);
   if (parents_.empty()) {
     CO_TRY(position_, co_await find_position_in_parent());
   } else {

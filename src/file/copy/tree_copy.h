@@ -7,6 +7,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "file/client/file_client.h"
@@ -45,11 +46,14 @@ class TreeCopy {
   Task<FsResult<Reply>> find_or_create(Node directory, op::Create wanted);
   Task<FsResult<Reply>> create_like(const DirectoryEntry& entry, Node directory, std::string name);
 
-  // These return false if they have stopped at position_.offset.
-  Task<FsResult<bool>> copy_file(const DirectoryEntry& entry);
+  Task<FsResult<void>> copy_deferred();
+  Task<FsResult<void>> copy_small_file(const DirectoryEntry& entry, Node directory);
+
+  // These return false if they have stopped at `offset`, or for a linked file at position_.offset.
+  Task<FsResult<bool>> copy_file(const DirectoryEntry& entry, Node directory, uint64_t& offset);
   Task<FsResult<bool>> copy_linked_file(const DirectoryEntry& entry);
-  Task<FsResult<bool>> fill(const DirectoryEntry& entry, Node copy);
-  Task<FsResult<bool>> copy_data(const DirectoryEntry& entry, Node copy);
+  Task<FsResult<bool>> fill(const DirectoryEntry& entry, Node copy, uint64_t& offset);
+  Task<FsResult<bool>> copy_data(const DirectoryEntry& entry, Node copy, uint64_t& offset);
   Task<FsResult<void>> copy_metadata(uint64_t source, Node copy);
 
   Task<FsResult<void>> enter(const DirectoryEntry& entry);
@@ -65,6 +69,9 @@ class TreeCopy {
   Time until_ = Time::never();
   std::deque<DirectoryEntry> entries_;  // that follow position_
   std::vector<CopyPosition> parents_;   // only those that this object has descended from
+  // position_ has passed these, so run() completes them before it returns.
+  std::vector<std::pair<DirectoryEntry, Node>> small_files_;  // each with the copy's directory
+  std::vector<CopyPosition> left_directories_;                // their metadata follows their files
 };
 
 }  // namespace cairn::file

@@ -266,6 +266,8 @@ Task<Result<void>> Worker::sweep_history() {
 
 // A survivor only leaves the queue. The check for orphans deletes it once no file needs it.
 Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
+  *result = co_await context_.client.await_turn(client::Client::kDeleteBytes, context_.cancel);
+  if (!*result) co_return;
   const Result<bool> survives = co_await survivors_.is_survivor(chunk);
   if (!survives) {
     *result = survives.error();

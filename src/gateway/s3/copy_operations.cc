@@ -63,6 +63,7 @@ struct Opened {
   uint64_t length;
   bool tags_readable;
   std::vector<objects::ReadObject> path;
+  object::BucketPtr bucket;  // that has the data; null if it consists of segments
 };
 
 Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
@@ -96,7 +97,8 @@ Task<S3Result<Opened>> open_source(Call& call, bool with_range) {
   }
   const bool tags_readable =
       call.requester.may(access::Action::get_object_tagging, *entity.bucket, entity.key, &(*reader)->info());
-  co_return Opened{std::move(source), *std::move(reader), chooser.length(), tags_readable, std::move(entity.path)};
+  co_return Opened{std::move(source), *std::move(reader),     chooser.length(),
+                   tags_readable,     std::move(entity.path), entity.manifest_etag.empty() ? entity.bucket : nullptr};
 }
 
 S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const object::ObjectInfo& source) {
@@ -105,7 +107,6 @@ S3Result<std::optional<ChecksumKind>> requested_checksum(const Call& call, const
     kind = checksum_by_name(*named);
     if (!kind) return S3Error(Code::InvalidRequest, "Checksum algorithm provided is unsupported.");
   } else if (source.checksum) {
-    // The copy keeps the source's kind; its value is computed anew, over the whole.
     kind = checksum_by_name(source.checksum->algorithm);
   }
   return kind;
@@ -141,14 +142,26 @@ struct Copying {
   void announce() { is_part ? describe_encryption(call, expected.info.encryption) : expected.announce(call); }
 };
 
+// A checksum that the source lacks can only be computed from the bytes.
+Task<bool> share_source(Copying* work) {
+  const object::ObjectInfo& source = work->from.reader->info();
+  const auto stored = source.checksum ? checksum_by_name(source.checksum->algorithm) : std::nullopt;
+  if (work->is_part || work->from.bucket == nullptr || work->checksum != stored) co_return false;
+  work->commit.etag = source.etag;
+  work->commit.checksum = source.checksum;
+  co_return co_await work->writer.share({work->from.bucket, source});
+}
+
 Task<S3Result<std::string>> run_copy(Copying* work) {
-  auto copied = co_await pump_object(work->call.request, *work->from.reader, work->writer, work->checksum);
-  if (!copied) {
-    co_await work->writer.abort();
-    co_return std::move(copied).error();
+  if (!co_await share_source(work)) {
+    auto copied = co_await pump_object(work->call.request, *work->from.reader, work->writer, work->checksum);
+    if (!copied) {
+      co_await work->writer.abort();
+      co_return std::move(copied).error();
+    }
+    work->commit.etag = copied->etag;
+    work->commit.checksum = copied->checksum;
   }
-  work->commit.etag = copied->etag;
-  work->commit.checksum = copied->checksum;
   work->commit.version = &work->expected.version;
   CO_TRY(const auto info, co_await work->writer.commit(std::move(work->commit)));
   if (!work->is_part) {

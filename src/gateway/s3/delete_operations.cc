@@ -8,21 +8,13 @@
 #include "gateway/s3/replication.h"
 #include "gateway/s3/xml_request.h"
 #include "gateway/s3/xml_response.h"
-#include "reactor/scope.h"
+#include "reactor/parallel.h"
 
 namespace cairn::s3 {
 namespace {
 
 // How many deletes of one request run at once: enough to share journal writes, few enough to leave room for others.
 constexpr size_t kParallelDeletes = 32;
-
-// State of one DeleteObjects, shared by its workers.
-struct Batch {
-  Call& call;
-  std::vector<DeleteBody::Item> items;
-  std::vector<DeleteOutcome> outcomes;
-  size_t next = 0;
-};
 
 Task<S3Result<object::Removed>> remove_as_requester(Call& call, object::ObjectName name,
                                                     object::WriteConditions conditions) {
@@ -52,16 +44,14 @@ Task<S3Result<object::Removed>> remove_item(Call& call, const DeleteBody::Item& 
   co_return co_await remove_as_requester(call, {item.key, version}, std::move(conditions));
 }
 
-Task<void> delete_next(Batch* batch) {
-  while (batch->next < batch->items.size()) {
-    const DeleteBody::Item& item = batch->items[batch->next];
-    DeleteOutcome& outcome = batch->outcomes[batch->next++];
-    outcome.key = item.key;
-    outcome.version_id = item.version_id.value_or("");
-    const auto removed = co_await remove_item(batch->call, item);
-    if (!removed) outcome.error = removed.error();
-    if (removed && removed->delete_marker) outcome.marker = removed->version;
-  }
+// A failure is the item's outcome, and does not stop the others.
+Task<Result<void>> delete_item(Call& call, const DeleteBody::Item& item, DeleteOutcome& outcome) {
+  outcome.key = item.key;
+  outcome.version_id = item.version_id.value_or("");
+  const auto removed = co_await remove_item(call, item);
+  if (!removed) outcome.error = removed.error();
+  if (removed && removed->delete_marker) outcome.marker = removed->version;
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -84,12 +74,10 @@ Answer delete_objects(Call& call) {
   CO_TRY(auto body, co_await read_document(call, kMaxXmlBody, {.etag = false, .needs_integrity = true}));
   CO_TRY(auto request, parse_delete(body));
 
-  Batch batch{call, std::move(request.items), {}};
-  batch.outcomes.resize(batch.items.size());
-  Scope scope(call.environment.loop);
-  for (size_t i = 0; i < std::min(kParallelDeletes, batch.items.size()); ++i) scope.spawn(&delete_next, &batch);
-  co_await scope.join();
-  co_return co_await send_xml(call, render_delete(batch.outcomes, request.quiet));
+  std::vector<DeleteOutcome> outcomes(request.items.size());
+  const auto one = [&](size_t i) { return delete_item(call, request.items[i], outcomes[i]); };
+  (void)co_await in_parallel(call.environment.loop, outcomes.size(), one, kParallelDeletes);
+  co_return co_await send_xml(call, render_delete(outcomes, request.quiet));
 }
 
 }  // namespace cairn::s3

@@ -11,6 +11,7 @@
 #include "gateway/swift/auth/setters.h"
 #include "gateway/swift/listing.h"
 #include "gateway/swift/metadata.h"
+#include "reactor/parallel.h"
 
 namespace cairn::swift {
 namespace {
@@ -31,26 +32,32 @@ struct ContainerRow {
   object::Usage usage;
 };
 
-Task<Outcome<std::vector<ContainerRow>>> containers_of(Call& call) {
-  CO_TRY(const auto buckets, co_await call.store().list_buckets(call.requester.context()));
-  std::vector<ContainerRow> rows;
-  // Their containers are listed as empty, so that the containers of other pools can still be found.
-  std::set<std::string> unavailable_pools;
+// The containers of `unavailable_pools` are listed as empty, so that those of other pools can still be found.
+Task<Result<void>> add_container(Call& call, const object::BucketInfo& bucket, std::set<std::string>& unavailable_pools,
+                                 std::vector<ContainerRow>& rows) {
   const bool has_pools = call.store().pools().size() > 1;
-  for (const object::BucketInfo& bucket : buckets) {
-    if (bucket.user != call.account) continue;
-    object::CallContext context = call.requester.context();
-    if (has_pools) context.deadline = call.environment.loop.now() + client::Outages::kProbeTimeout;
-    Result<object::Usage> usage = object::Usage();
-    if (!unavailable_pools.contains(bucket.pool)) usage = co_await call.store().usage(bucket.name, context);
-    if (has_pools && (client::is_unreachable(usage.code()) || client::out_of_service(usage.code()))) {
-      unavailable_pools.insert(bucket.pool);
-      usage = object::Usage();
-    }
-    if (usage.code() == Errc::not_found) continue;
-    if (!usage) co_return call.failure(usage.error());
-    rows.push_back({std::string(object::container_name(bucket.name)), bucket.created_unix_ns, *usage});
+  object::CallContext context = call.requester.context();
+  if (has_pools) context.deadline = call.environment.loop.now() + client::Outages::kProbeTimeout;
+  Result<object::Usage> usage = object::Usage();
+  if (!unavailable_pools.contains(bucket.pool)) usage = co_await call.store().usage(bucket.name, context);
+  if (has_pools && (client::is_unreachable(usage.code()) || client::out_of_service(usage.code()))) {
+    unavailable_pools.insert(bucket.pool);
+    usage = object::Usage();
   }
+  if (!usage) co_return usage.code() == Errc::not_found ? Result<void>() : usage.error();
+  rows.push_back({std::string(object::container_name(bucket.name)), bucket.created_unix_ns, *usage});
+  co_return Result<void>();
+}
+
+Task<Outcome<std::vector<ContainerRow>>> containers_of(Call& call) {
+  constexpr size_t kParallelContainers = 32;
+  CO_TRY(auto buckets, co_await call.store().list_buckets(call.requester.context()));
+  std::erase_if(buckets, [&](const object::BucketInfo& bucket) { return bucket.user != call.account; });
+  std::vector<ContainerRow> rows;
+  std::set<std::string> unavailable_pools;
+  const auto add = [&](size_t i) { return add_container(call, buckets[i], unavailable_pools, rows); };
+  const Result<void> added = co_await in_parallel(call.environment.loop, buckets.size(), add, kParallelContainers);
+  if (!added) co_return call.failure(added.error());
   std::ranges::sort(rows, {}, &ContainerRow::name);
   co_return rows;
 }

@@ -65,7 +65,7 @@ struct GroupMover::Way {
   control::ReplicaEntry to;
   Progress& progress;
   CancelToken cancel;
-  replica::CopyPace pace{};
+  bool yields = true;           // to clients
   engine::Index copied_to{};    // chunks that changed later are still to copy
   bool keys_forgotten = false;  // more changed than the source remembers: what is copied is no base to build on
 };
@@ -164,7 +164,9 @@ Task<Result<void>> GroupMover::copy(Way* way) {
   uint64_t before = UINT64_MAX;
   for (int round = 0; round < kRounds; ++round) {
     CO_TRY(const uint64_t bytes, co_await copy_chunks(way));
-    if (bytes <= kLittleBytes || bytes >= before) break;
+    // A copy that does not gain on the writes would leave them waiting for all of it, so it stops yielding.
+    if (bytes <= kLittleBytes || (bytes >= before && !way->yields)) break;
+    if (bytes >= before / 2) way->yields = false;
     before = bytes;
   }
   CO_TRY(co_await way->source.call(&MovedGroup::watch_keys, options_.watched_key_bytes));
@@ -173,6 +175,7 @@ Task<Result<void>> GroupMover::copy(Way* way) {
     CO_TRY(const size_t batches, co_await copy_changed_keys(way));
     if (batches <= kFewBatches) break;
   }
+  way->yields = false;
   CO_TRY(co_await way->source.call(&MovedGroup::freeze));
   CO_TRY(co_await copy_chunks(way));
   CO_TRY(co_await copy_changed_keys(way));
@@ -192,7 +195,7 @@ Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way) {
     CO_TRY(list, co_await way->source.call(&MovedGroup::list_checked, list.until, way->copied_to, accepts_loss));
     uint64_t stored = 0;
     CO_TRY(const uint64_t bytes,
-           co_await way->target.call(&ReceivedCopy::take, &list, way->copied_to, &way->pace, &stored));
+           co_await way->target.call(&ReceivedCopy::take, &list, way->copied_to, way->yields, &stored));
     taken += bytes;
     way->progress.copied_bytes = stored;
   } while (list.more);

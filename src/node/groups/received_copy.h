@@ -18,12 +18,13 @@ class ReceivedCopy final : private replica::ChunkReader {
     node_.groups().drop_received(group_);
     co_return Result<void>{};
   }
-  // Returns the bytes that it has copied, and sets those that the copy has now.
-  Task<Result<uint64_t>> take(const replica::ChunkList* list, engine::Index since, replica::CopyPace* pace,
+  // Returns the bytes that it has copied, and sets those that the copy has now. With `yields`, it is background work.
+  Task<Result<uint64_t>> take(const replica::ChunkList* list, engine::Index since, bool yields,
                               uint64_t* stored_bytes) {
+    yields_ = yields;
     CO_TRY(replica::Group * copy, find());
     replica::CopyTarget target(context(), *copy);
-    CO_TRY(const uint64_t taken, co_await target.take(*list, since, pace));
+    CO_TRY(const uint64_t taken, co_await target.take(*list, since));
     CO_TRY(copy, find());
     *stored_bytes = copy->stored_bytes();
     co_return taken;
@@ -53,11 +54,17 @@ class ReceivedCopy final : private replica::ChunkReader {
   }
   Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                    CancelToken cancel) override {
-    co_return co_await node_.client().chunk_read(chunk, offset, length, {.cancel = cancel});
+    if (yields_)
+      CO_TRY(co_await node_.groups().background().admit(length, cancel, replica::BackgroundScheduler::Work::rebuild));
+    co_return co_await node_.client().chunk_read(chunk, offset, length, {.cancel = cancel, .background = true});
+  }
+  uint32_t next_piece_bytes() override {
+    return yields_ ? node_.groups().background().piece_bytes() : kChunkPieceBytes;
   }
 
   StorageNode& node_;
   engine::GroupId group_;
+  bool yields_ = true;
 };
 
 }  // namespace cairn::node

@@ -52,7 +52,7 @@ class BucketWorker {
   Task<Result<void>> maintain_bucket(BucketRecord record);
   Task<void> send_events(Alarms* alarms);
   bool defers_expiry();
-  CallContext context() const { return {.cancel = core_.background.token()}; }
+  CallContext context() const { return {.cancel = core_.background.token(), .background = true}; }
 
   Core& core_;
   ObjectStore& store_;

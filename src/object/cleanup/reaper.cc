@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "client/pagers.h"
 #include "kv/prefix_store.h"
+#include "object/copies/holds.h"
 #include "object/data/data_sink.h"
 #include "object/data/stored_reader.h"
 #include "object/index/ranges.h"
@@ -169,6 +170,12 @@ Task<Result<void>> Reaper::check_leases_in(engine::GroupId group, std::vector<It
 }
 
 Task<void> Reaper::delete_item(Item* item, Result<void>* first_error) {
+  // Clients that delete faster than the scheduler admits would fill the pool.
+  if (waiting_.size() < kWaitingItems / 4) {
+    uint64_t chunks = 1;
+    for (const DataRef& data : item->garbage.data) chunks += data.size / engine::kChunkBytes;
+    (void)co_await base_.client.await_turn(chunks * client::Client::kDeleteBytes, base_.background.token());
+  }
   Result<void> deleted = co_await delete_garbage(item->garbage, item->history);
   item->done = deleted.has_value();
   if (!deleted && *first_error) *first_error = std::move(deleted);
@@ -178,6 +185,11 @@ Task<void> Reaper::delete_item(Item* item, Result<void>* first_error) {
 Task<Result<void>> Reaper::delete_garbage(const GarbageRecord& garbage, uint64_t history) {
   CO_TRY(const uint64_t current, single_history_of(base_.client.map(), group_));
   if (current != history) co_return Error(Errc::busy, "the group was recovered, so its delete queue is read again");
+  if (const std::optional<DataHold>& hold = garbage.hold) {
+    CO_TRY(co_await release_hold(base_, base_.client.group_of_key(hold->home), hold->id, base_.background_call()));
+    if (garbage.table) CO_TRY(co_await erase({keys::table(garbage.bucket, *garbage.table)}));
+    co_return Result<void>{};
+  }
   CO_TRY(co_await delete_all(garbage.data));
   if (garbage.table) CO_TRY(co_await delete_table(garbage.bucket, *garbage.table));
   if (!garbage.upload.is_zero()) CO_TRY(co_await delete_parts(garbage.bucket, garbage.upload, garbage.upload_data));

@@ -28,6 +28,7 @@ Result<void> see_table(References& out, std::string_view value) {
 
 Result<void> see_object(References& out, std::string_view value) {
   TRY(const auto record, ObjectRecord::decode(value));
+  if (record.hold) out.see(record.hold->id, References::State::referenced);
   if (record.beside_crc || record.part_count > 0) {
     out.see(record.data.id, References::State::referenced);
   } else {
@@ -36,8 +37,16 @@ Result<void> see_object(References& out, std::string_view value) {
   return {};
 }
 
+// It only keeps the data. The records of the copies make it referenced.
+Result<void> see_shared_data(References& out, std::string_view value) {
+  TRY(const auto record, SharedDataRecord::decode(value));
+  for (const DataRef& run : record.runs) out.see(run.id, References::State::queued);
+  return {};
+}
+
 Result<void> see_garbage(References& out, std::string_view value) {
   TRY(const auto garbage, GarbageRecord::decode(value));
+  if (garbage.hold) out.see(garbage.hold->id, References::State::queued);
   for (const DataRef& data : garbage.data) out.see(data.id, References::State::queued);
   return {};
 }
@@ -47,11 +56,9 @@ struct ReferringSpace {
   Result<void> (*see)(References& out, std::string_view value);
 };
 // In this order; see the header.
-constexpr ReferringSpace kSpaces[] = {{keys::kParts, &see_part},
-                                      {keys::kTables, &see_table},
-                                      {keys::kObjects, &see_object},
-                                      {keys::kVersions, &see_object},
-                                      {keys::kGarbage, &see_garbage}};
+constexpr ReferringSpace kSpaces[] = {
+    {keys::kParts, &see_part},      {keys::kTables, &see_table},           {keys::kObjects, &see_object},
+    {keys::kVersions, &see_object}, {keys::kSharedData, &see_shared_data}, {keys::kGarbage, &see_garbage}};
 
 // A prime, so that the pages of the two passes begin at different keys.
 constexpr size_t kConfirmingPageItems = 617;

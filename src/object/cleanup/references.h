@@ -2,9 +2,9 @@
 // groups, a page at a time.
 //
 // The order of the walk matters, because records change under it: a reference moves only from a part to a part table,
-// from an object to a version, and from any of these into the delete queue, always within one group. Within each group
-// the walk looks at parts, tables, objects, versions and then the queue, so a reference that moves is seen where it was
-// or where it went. Data that left the queue is deleted already.
+// from an object to a version, from either to a record of shared data, and from any of these into the delete queue,
+// always within one group. Within each group the walk looks at them in that order, so a reference that moves is seen
+// where it was or where it went. Data that left the queue is deleted already.
 //
 // A split of an index also moves references to another group, which the walk may have passed. But they move only to the
 // bucket's next range, and are erased only once that range is linked. So after a group the walk follows the ranges of

@@ -11,6 +11,7 @@
 #include "erasure/stripes.h"
 #include "object/chunk_range.h"
 #include "object/commits/session.h"
+#include "object/copies/holds.h"
 #include "object/keys.h"
 #include "object/records.h"
 
@@ -122,11 +123,15 @@ Task<Result<SerialRanges>> Sweep::ranges_of(uint32_t session, Extent extent, cli
 }
 
 Task<Result<void>> Sweep::sweep_together(Sessions sessions, Extent extent, client::CallContext context) {
-  ChunkRange batch;
-  std::vector<uint32_t> listed;  // the sessions that have nothing left to sweep outside `batch`
+  std::map<uint32_t, SerialRanges> unsettled;
   for (const auto& [session, record] : sessions) {
     CO_TRY(co_await fence_session(base_, session, record.owner, context));
-    CO_TRY(const SerialRanges ranges, co_await ranges_of(session, extent, context));
+    CO_TRY(unsettled[session], co_await ranges_of(session, extent, context));
+  }
+  CO_TRY(co_await sweep_holds(unsettled, context));
+  ChunkRange batch;
+  std::vector<uint32_t> listed;  // the sessions that have nothing left to sweep outside `batch`
+  for (const auto& [session, ranges] : unsettled) {
     for (const SerialRange& serials : ranges) {
       // Counters start at 1, so the first id names no chunk.
       engine::ChunkId after = DataId::make(session, std::max<uint64_t>(serials.first, 1) - 1).chunk(UINT32_MAX);
@@ -155,18 +160,55 @@ Task<Result<void>> Sweep::check_records_are_complete() {
   co_return Error(Errc::condition_failed, "replicas have diverged; first choose a history as cairn health advises");
 }
 
-Task<Result<void>> Sweep::sweep_chunks(const PackedIds& chunks, client::CallContext context) {
-  if (chunks.empty()) co_return Result<void>{};
+Task<Result<void>> Sweep::find_references(References& references, client::CallContext context) {
   // Also before the scan, which must not read a history that is given up before it ends.
   CO_TRY(co_await check_records_are_complete());
-  References references({});
-  CO_TRY(co_await references.add_data_of(base_, chunks, context.cancel));
   CO_TRY(co_await references.mark(base_, context));
   CO_TRY(co_await references.confirm_unreferenced(base_, context));
   // Other nodes may reach those groups, and the sessions aren't fenced there.
   CO_TRY(const SweepGaps now, co_await SweepGaps::around(base_, gaps_.groups, context));
   if (now != gaps_) co_return Error(Errc::unavailable, "the buckets in unavailable groups have changed");
-  CO_TRY(co_await check_records_are_complete());
+  co_return co_await check_records_are_complete();
+}
+
+Task<Result<void>> Sweep::sweep_holds(const std::map<uint32_t, SerialRanges>& unsettled, client::CallContext context) {
+  if (unsettled.empty()) co_return Result<void>{};
+  std::vector<DataId> holds;
+  std::vector<engine::GroupId> homes;
+  for (engine::GroupId group; group.value < base_.client.group_count(); ++group) {
+    if (base_.skips_keys(group)) continue;
+    const kv::ScanOptions range{.begin = keys::hold(DataId::make(unsettled.begin()->first, 0)),
+                                .end = keys::hold(DataId::make(unsettled.rbegin()->first, UINT64_MAX)),
+                                .keys_only = true};
+    for (client::KeyPager pages(base_.client, group, range); pages.more();) {
+      CO_TRY(const auto items, co_await pages.next(context));
+      for (const kv::KeyValue& item : items) {
+        const std::optional<DataId> hold = keys::hold_of(item.key);
+        const auto session = hold ? unsettled.find(hold->session()) : unsettled.end();
+        const auto has_it = [&](SerialRange part) {
+          return part.first <= hold->serial() && hold->serial() <= part.last;
+        };
+        if (session == unsettled.end() || std::ranges::none_of(session->second, has_it)) continue;
+        holds.push_back(*hold);
+        homes.push_back(group);
+      }
+    }
+  }
+  if (holds.empty()) co_return Result<void>{};
+  References references(holds);
+  CO_TRY(co_await find_references(references, context));
+  for (size_t i = 0; i < holds.size(); ++i) {
+    if (references.state(holds[i]) == References::State::none)
+      CO_TRY(co_await release_hold(base_, homes[i], holds[i], context));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Sweep::sweep_chunks(const PackedIds& chunks, client::CallContext context) {
+  if (chunks.empty()) co_return Result<void>{};
+  References references({});
+  CO_TRY(co_await references.add_data_of(base_, chunks, context.cancel));
+  CO_TRY(co_await find_references(references, context));
   CO_TRY(const uint64_t deleted, co_await delete_unreferenced(chunks, references, context));
   LOG(info, "cleaned up dead write sessions: scanned {} chunks, deleted {} unreferenced ones", chunks.size(), deleted);
   co_return Result<void>{};

@@ -1,4 +1,4 @@
-// Session: a writer's licence to create data. docs/decisions has why.
+// Session: a writer's licence to create data. docs/design/objects.md has the reasons.
 //
 // Chunks are written before the record that refers to them, so a crash leaves chunks that nobody refers to. To find
 // them without guessing, each life of each writer has a session: its number is the first part of every data id it gives

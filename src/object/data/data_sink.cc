@@ -79,8 +79,8 @@ Task<Result<bool>> DataSink::move_to(control::PoolId pool, std::optional<uint64_
   CO_TRY(const DataId id, co_await state_->session.new_data(pool, context_));
   const SettledData::Hold hold(state_->session.settled_data(id), id);
   if (!co_await core.stripes->can_store(id.chunk(0), size, durability, context_.cancel)) co_return false;
-  auto stripes =
-      std::make_unique<erasure::StripeWriter>(*core.stripes, id.chunk(0), size, durability, context_.deadline);
+  auto stripes = std::make_unique<erasure::StripeWriter>(*core.stripes, id.chunk(0), size, durability,
+                                                         context_.deadline, context_.background);
   CO_TRY(co_await stripes->reserve(context_.cancel));
   state_->set_id(id);
   state_->stripes = std::move(stripes);
@@ -146,9 +146,15 @@ Task<Result<void>> DataSink::send_coded(mem::BufChain data) {
 }
 
 Task<Result<void>> DataSink::send(mem::BufChain data) {
-  if (state_->stripes) co_return co_await send_coded(std::move(data));
+  client::Client& client = state_->core.client;
+  if (state_->stripes) {
+    if (context_.background) CO_TRY(co_await client.await_turn(data.size(), context_.cancel));
+    co_return co_await send_coded(std::move(data));
+  }
   while (!data.empty()) {
-    const Piece piece = piece_at(state_->id, state_->size, data.size());
+    const uint64_t most = context_.background ? client.background_piece_bytes() : kPieceBytes;
+    const Piece piece = piece_at(state_->id, state_->size, std::min<uint64_t>(data.size(), most));
+    if (context_.background) CO_TRY(co_await client.await_turn(piece.length, context_.cancel));
     CO_TRY(co_await state_->window.take(piece.length, context_.cancel));
     if (state_->error) {
       state_->window.give(piece.length);
@@ -156,16 +162,17 @@ Task<Result<void>> DataSink::send(mem::BufChain data) {
     }
     state_->size += piece.length;
     state_->core.background.spawn(&DataSink::write_piece, state_, piece, data.split_front(piece.length),
-                                  context_.deadline);
+                                  context_.deadline, context_.background);
   }
   co_return Result<void>{};
 }
 
-Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline) {
+Task<void> DataSink::write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline,
+                                 bool background) {
   for (RetryBudget budget(state->core.loop, deadline);;) {
     // Not the caller's token: it may be gone before this ends, and what was sent is better waited for.
-    const Result<void> written =
-        co_await state->core.client.chunk_write(piece.chunk, piece.offset, data, {.deadline = budget.deadline()});
+    const Result<void> written = co_await state->core.client.chunk_write(
+        piece.chunk, piece.offset, data, {.deadline = budget.deadline(), .background = background});
     // Nobody writes other bytes there, so a write whose response was lost may be repeated.
     if (budget.take(written.code()) && !state->core.background.token().cancelled()) {
       state->session.leaked(state->id);  // The lost write may still arrive after the chunk has been deleted.

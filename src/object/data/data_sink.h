@@ -79,7 +79,8 @@ class DataSink {
   Task<Result<void>> resume();
   Result<void> check_still_stored() const;
   Task<Result<void>> check_corruption();
-  static Task<void> write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline);
+  static Task<void> write_piece(std::shared_ptr<State> state, Piece piece, mem::BufChain data, Time deadline,
+                                bool background);
   static Task<void> delete_all(std::shared_ptr<State> state);
 
   std::shared_ptr<State> state_;  // null: nothing to clean up

@@ -39,7 +39,8 @@ StoredReader::StoredReader(Core& core, Objects::Found found, ByteRange range, Ca
   start_fetch();
   idle_since_ = core_.loop.now();
   core_.loop.arm_in(idle_timer_, kReaderIdleTime);
-  if (position_ == end_) return;  // a single read can't be caught half-way
+  // A single read can't be caught half-way, unless it has to wait for its turn.
+  if (position_ == end_ && !context_.background) return;
   start_lease();
 }
 
@@ -109,9 +110,11 @@ Result<void> StoredReader::unlock(std::string_view customer_key) {
 
 void StoredReader::start_fetch() {
   Layout::Span span = layout_.at(position_, end_);
-  if (fetch_bytes_ < kPieceBytes)
-    span.length = std::min<uint64_t>(span.length, fetch_bytes_ - span.offset % fetch_bytes_);
+  const bool is_paced = context_.background && !span.run.striping;
+  const uint32_t most = is_paced ? std::min(fetch_bytes_, core_.client.background_piece_bytes()) : fetch_bytes_;
+  if (most < kPieceBytes) span.length = std::min<uint64_t>(span.length, most - span.offset % most);
   ahead_ = std::make_shared<Fetch>(core_.loop);
+  ahead_->background = context_.background;
   if (!span.run.striping) {
     const Piece piece = piece_at(span.run.id, span.offset, span.length);
     position_ += piece.length;
@@ -135,9 +138,11 @@ void StoredReader::start_fetch() {
 
 Task<void> StoredReader::fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, erasure::Stripe stripe,
                                      engine::Extent range, Time deadline) {
+  if (fetch->background) (void)co_await core->client.await_turn(range.length, core->background.token());
   const client::CallContext call{.deadline = std::min(deadline, core->loop.now() + kCodedReadTimeout),
                                  .cancel = core->background.token(),
-                                 .overload_deadline = deadline};
+                                 .overload_deadline = deadline,
+                                 .background = fetch->background};
   if (const erasure::Positions sources = fetch->sources.value_or(0); sources != 0) {
     fetch->result = co_await core->stripes->read_from(stripe, range, sources, call);
     // Other fragments may still exist, so this must not count as lost data.
@@ -154,8 +159,9 @@ Task<void> StoredReader::fetch_coded(Core* core, std::shared_ptr<Fetch> fetch, e
 }
 
 Task<void> StoredReader::fetch(Core* core, std::shared_ptr<Fetch> fetch, Piece piece, Time deadline) {
-  Result<mem::BufChain> read =
-      co_await core->client.chunk_read(piece.chunk, piece.offset, piece.length, {.deadline = deadline});
+  if (fetch->background) (void)co_await core->client.await_turn(piece.length, core->background.token());
+  Result<mem::BufChain> read = co_await core->client.chunk_read(
+      piece.chunk, piece.offset, piece.length, {.deadline = deadline, .background = fetch->background});
   if (read && read->size() != piece.length) {
     read = Error(Errc::corrupt,
                  fmt::format("chunk {} ends {} bytes too early", piece.chunk.to_string(), piece.length - read->size()));

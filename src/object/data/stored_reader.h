@@ -58,6 +58,7 @@ class StoredReader final : public Reader {
   struct Fetch {
     explicit Fetch(Loop& loop) : done(loop) {}
     Event done;
+    bool background = false;
     Result<mem::BufChain> result;
     std::optional<erasure::Positions> sources;  // its entry in `verified_`, if any
     std::optional<engine::ChunkId> disputed;    // the stripe, if the ETag has yet to verify it

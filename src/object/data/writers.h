@@ -8,6 +8,7 @@
 #include "base/reason.h"
 #include "control/media.h"
 #include "object/cipher.h"
+#include "object/copies/shared_copy.h"
 #include "object/data/uploads.h"
 #include "object/encryption/object_keys.h"
 #include "object/index/objects.h"
@@ -91,6 +92,7 @@ class ObjectWriter final : public SinkWriter {
   ObjectWriter(Core& core, Session& session, Objects& objects, Directory& directory, DataId data, Buckets::Ref ref,
                std::string bucket, std::string key, CallContext context)
       : SinkWriter(core, session, data, context, kSmallObjectBytes),
+        session_(session),
         objects_(objects),
         directory_(directory),
         ref_(std::move(ref)),
@@ -100,6 +102,7 @@ class ObjectWriter final : public SinkWriter {
   Task<Result<void>> expect(Contents contents) override {
     const control::ClusterMap& map = core_.client.map();
     const Destination destination = Destination::of(map, ref_, contents.storage_class);
+    storage_class_ = contents.storage_class;
     const bool is_small = contents.size && *contents.size <= kSmallObjectBytes;
     return place(is_small ? destination.index_pool : destination.pool_for(map, contents.size), contents.size);
   }
@@ -109,16 +112,26 @@ class ObjectWriter final : public SinkWriter {
     co_return Result<void>{};
   }
   Task<Result<void>> check_quota(uint64_t size) override { return objects_.check_quota(bucket_, key_, size, context_); }
+  Task<bool> share(CopySource source) override {
+    ASSERT(sink_.data().size == 0);
+    const SharedCopy::Target target{Destination::of(core_.client.map(), ref_, storage_class_), encryption_};
+    shared_ = co_await SharedCopy::make(core_, session_, objects_, std::move(source), target, context_);
+    co_return shared_ != nullptr;
+  }
   Task<Result<ObjectInfo>> commit(Commit commit) override {
+    if (shared_) return objects_.commit_copy(bucket_, ref_.state->pool, key_, *shared_, std::move(commit), context_);
     return objects_.commit_put(bucket_, ref_.state->pool, key_, sink_, std::move(commit), encryption_, context_);
   }
 
  private:
+  Session& session_;
   Objects& objects_;
   Directory& directory_;
   Buckets::Ref ref_;
   std::string bucket_;
   std::string key_;
+  std::string storage_class_;
+  std::unique_ptr<SharedCopy> shared_;
 };
 
 class PartWriter final : public SinkWriter {

@@ -10,9 +10,7 @@
 namespace cairn::object {
 namespace {
 
-// After a jump few keys may be wanted before the next one; in a plain run many.
 constexpr size_t kFirstPage = 128;
-constexpr size_t kSmallestPage = 8;
 constexpr size_t kLargestPage = 1000;
 
 // One kind of record that is listed: how its keys are stored and what is made of it.
@@ -45,15 +43,15 @@ Task<Result<bool>> walk_keys(IndexScan& index, Walk walk, Space& space) {
   size_t page_items = std::min(walk.limit + 1, kFirstPage);
   while (begin < end) {
     kv::ScanOptions options{.begin = begin, .end = end, .max_items = page_items, .reverse = walk.reverse};
+    options.delimiter = keys::delimiter_behind(space.stored_prefix(walk.prefix), walk.delimiter);
     CO_TRY(const auto page, co_await index.scan(std::move(options)));
-    bool jumped = false;
     for (const kv::KeyValue& item : page.items) {
       if (item.key < begin || item.key >= end) continue;  // under a prefix that was jumped over within this page
       CO_TRY(std::string key, space.user_key(item));
       if (count == walk.limit) co_return true;
       const size_t at = walk.delimiter.empty() ? std::string::npos : key.find(walk.delimiter, walk.prefix.size());
       ++count;
-      jumped = at != std::string::npos;
+      const bool jumped = at != std::string::npos;
       if (jumped) key.resize(at + walk.delimiter.size());
       if (walk.reverse) {
         end = jumped ? space.stored_prefix(key) : item.key;
@@ -67,7 +65,7 @@ Task<Result<bool>> walk_keys(IndexScan& index, Walk walk, Space& space) {
       }
     }
     if (!page.more) co_return false;
-    page_items = jumped ? kSmallestPage : std::min(page_items * 4, kLargestPage);
+    page_items = std::min({page_items * 4, kLargestPage, walk.limit + 1 - count});
   }
   co_return false;
 }

@@ -1,5 +1,5 @@
-// Listing in key order, with a prefix and a delimiter, by seeking: keys under a common prefix are jumped over, not
-// walked through. At most one page of records is in memory.
+// Listing in key order, with a prefix and a delimiter, by seeking: the group's leader jumps over the keys
+// under a common prefix. At most one page of records is in memory.
 #pragma once
 
 #include <string>

@@ -5,6 +5,7 @@
 #include "base/bounded_clock.h"
 #include "base/reason.h"
 #include "object/commits/freeze.h"
+#include "object/copies/shared_copy.h"
 #include "object/events.h"
 #include "object/index/ranges.h"
 #include "object/index/splitter.h"
@@ -19,6 +20,14 @@ namespace {
 Error no_key() { return {Errc::not_found, Reason::no_key, "key"}; }
 
 }  // namespace
+
+std::vector<DataRef> Objects::Found::runs() const {
+  if (!parts) return record.beside_crc ? std::vector<DataRef>() : std::vector{record.data};
+  std::vector<DataRef> runs;
+  runs.reserve(parts->parts.size());
+  for (const TablePart& part : parts->parts) runs.push_back(part.data);
+  return runs;
+}
 
 Task<Result<KeyState>> Objects::read(Buckets::Ref& ref, const ObjectName& name, CallContext context) {
   Result<KeyState> state = co_await KeyState::read(core_, ref, name.key, name.version, context);
@@ -231,7 +240,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     if (replacement.sink != nullptr) record.data = replacement.sink->data();
-    Change change{.data = record.data.id};
+    Change change{.data = record.hold ? record.hold->id : record.data.id};
     const Result<bool> is_new = plan_version(change, bucket, *old, replacement);
     if (!is_new) co_return fail(is_new.error());
     change.usage += replacement.usage;
@@ -304,54 +313,69 @@ Task<Result<void>> Objects::clear_way(Guard guard, std::string key, Buckets::Ref
   co_return Error(Errc::unavailable, "this gateway's write session was fenced; try again");
 }
 
-Objects::Replacement Objects::replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const {
+Objects::Replacement Objects::replacement_of(std::string key, Writer::Commit commit) const {
   Replacement replacement{.key = std::move(key), .record = {}, .conditions = std::move(commit.conditions)};
   replacement.event = commit.event;
   replacement.version = commit.version;
-  replacement.record.data = sink.data();
   replacement.record.etag = std::move(commit.etag);
   replacement.record.modified_unix_ns = latest_unix_ns(core_.wall);
   replacement.record.attributes = std::move(commit.attributes);
   replacement.record.checksum = std::move(commit.checksum);
+  return replacement;
+}
+
+Task<Objects::Outcome> Objects::replace_in(std::string bucket, control::PoolId index_pool, Replacement& replacement,
+                                           CallContext context) {
+  Result<Buckets::Ref> ref = co_await router_.locate(std::move(bucket), replacement.key, context);
+  if (!ref) co_return Outcome{.error = ref.error()};
+  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    // A sweep looks for references to a chunk only in the chunk's pool, unless that is shared.
+    if (ref->state->pool != index_pool)
+      co_return Outcome{.error = Error(Errc::unavailable, "the bucket was replaced by one in another pool; try again")};
+    Outcome outcome = co_await replace(*ref, replacement, context);
+    if (outcome.error || !outcome.blocked) co_return outcome;
+    const Result<void> cleared = co_await clear_way(*outcome.blocked, replacement.key, *ref, context);
+    if (!cleared) co_return Outcome{.error = cleared.error()};
+  }
+  co_return Outcome{.error = Error(Errc::busy, "too many concurrent changes to the bucket; try again later")};
+}
+
+Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, control::PoolId index_pool, std::string key,
+                                             DataSink& sink, Writer::Commit commit, Encryption encryption,
+                                             CallContext context) {
+  Replacement replacement = replacement_of(std::move(key), std::move(commit));
+  replacement.record.data = sink.data();
+  replacement.record.encryption = std::move(encryption);
   if (sink.held().empty()) {
     replacement.sink = &sink;
   } else {
     replacement.bytes = pack_small_data(core_.pool, sink.held());
     replacement.record.beside_crc = small_data_crc(*replacement.bytes);
   }
-  return replacement;
+  Outcome outcome = co_await replace_in(bucket, index_pool, replacement, context);
+  if (outcome.error && !outcome.unknown && outcome.error->code() == Errc::no_space && !is_quota_error(*outcome.error) &&
+      replacement.bytes) {
+    // There may be room in chunks, on this device or another.
+    replacement.bytes.reset();
+    replacement.record.beside_crc.reset();
+    replacement.sink = &sink;
+    outcome = co_await replace_in(std::move(bucket), index_pool, replacement, context);
+  }
+  if (outcome.unknown) sink.abandon();
+  if (outcome.error) co_return *std::move(outcome.error);
+  sink.keep();
+  co_return replacement.record.to_info(std::move(replacement.key));
 }
 
-Task<Result<ObjectInfo>> Objects::commit_put(std::string bucket, control::PoolId index_pool, std::string key,
-                                             DataSink& sink, Writer::Commit commit, Encryption encryption,
-                                             CallContext context) {
-  Replacement replacement = replacement_of(key, sink, std::move(commit));
-  replacement.record.encryption = std::move(encryption);
-  CO_TRY(Buckets::Ref ref, co_await router_.locate(std::move(bucket), key, context));
-  for (uint32_t attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    // A sweep looks for references to a chunk only in the chunk's pool, unless that is shared.
-    if (ref.state->pool != index_pool)
-      co_return Error(Errc::unavailable, "the bucket was replaced by one in another pool; try again");
-    Outcome outcome = co_await replace(ref, replacement, context);
-    if (outcome.error) {
-      if (outcome.unknown) {
-        sink.abandon();
-      } else if (outcome.error->code() == Errc::no_space && !is_quota_error(*outcome.error) && replacement.bytes) {
-        // There may be room in chunks, on this device or another.
-        replacement.bytes.reset();
-        replacement.record.beside_crc.reset();
-        replacement.sink = &sink;
-        continue;
-      }
-      co_return *std::move(outcome.error);
-    }
-    if (!outcome.blocked) {
-      sink.keep();
-      co_return replacement.record.to_info(std::move(key));
-    }
-    CO_TRY(co_await clear_way(*outcome.blocked, key, ref, context));
-  }
-  co_return Error(Errc::busy, "too many concurrent changes to the bucket; try again later");
+Task<Result<ObjectInfo>> Objects::commit_copy(std::string bucket, control::PoolId index_pool, std::string key,
+                                              SharedCopy& copy, Writer::Commit commit, CallContext context) {
+  Replacement replacement = replacement_of(std::move(key), std::move(commit));
+  CO_TRY(copy.fill(replacement));
+  Outcome outcome = co_await replace_in(std::move(bucket), index_pool, replacement, context);
+  if (outcome.unknown) copy.abandon();
+  if (outcome.error) co_return *std::move(outcome.error);
+  copy.keep();
+  co_return replacement.record.to_info(std::move(replacement.key));
 }
 
 }  // namespace cairn::object

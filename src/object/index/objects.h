@@ -23,6 +23,8 @@
 
 namespace cairn::object {
 
+class SharedCopy;
+
 class Objects {
  public:
   Objects(Core& core, IndexRouter& router, Session& session, UsageCounters& usage, Quotas& quotas)
@@ -36,6 +38,9 @@ class Objects {
     std::optional<std::string> bytes{};  // all of the object, if they stand beside its record and were asked for
     Time looked_up{};                    // not later than the moment the record was read
     std::string object_key{};            // set by a caller that has unwrapped it
+
+    // Its data in chunks.
+    std::vector<DataRef> runs() const;
   };
   // Too large to be moved from one coroutine to the next.
   using FoundPtr = std::unique_ptr<Found>;
@@ -69,6 +74,11 @@ class Objects {
   // when the sink was made.
   Task<Result<ObjectInfo>> commit_put(std::string bucket, control::PoolId index_pool, std::string key, DataSink& sink,
                                       Writer::Commit commit, Encryption encryption, CallContext context);
+  Task<Result<ObjectInfo>> commit_copy(std::string bucket, control::PoolId index_pool, std::string key,
+                                       SharedCopy& copy, Writer::Commit commit, CallContext context);
+  // Gives the version a hold on its unshared data, and adds the hold `copy` (copies/holds.h). Blocked by Guard::record:
+  // the version has changed since.
+  Task<Outcome> share_data(const Found& source, DataId copy, CallContext context);
   Task<Result<Removed>> remove(std::string bucket, ObjectName name, WriteConditions conditions, CallContext context);
   Task<Result<ObjectInfo>> update(std::string bucket, ObjectName name, ObjectEdit edit, CallContext context);
   // A copy of a version's data in another pool.
@@ -108,7 +118,10 @@ class Objects {
   Result<void> check(const WriteConditions& conditions, const KeyState& state, const ObjectName& name) const;
   // Fails a replacement because of `old`, unless the key only seemed absent because it has moved to another range.
   Task<Outcome> refuse(Buckets::Ref ref, std::string key, const KeyState& old, Error error, CallContext context);
-  Replacement replacement_of(std::string key, DataSink& sink, Writer::Commit commit) const;
+  Replacement replacement_of(std::string key, Writer::Commit commit) const;
+  // replace(), until nothing blocks it. `index_pool` is as in commit_put().
+  Task<Outcome> replace_in(std::string bucket, control::PoolId index_pool, Replacement& replacement,
+                           CallContext context);
 
   struct Change {
     Commit commit{};

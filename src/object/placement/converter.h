@@ -39,7 +39,9 @@ class Converter {
   // A few at a time. With `in_order`, none begins after a transient error.
   Task<void> run_jobs(std::vector<Job>* jobs, bool in_order);
   Task<void> take_jobs(std::vector<Job>* jobs, size_t* next, bool in_order);
-  CallContext context(Id128 bucket = {}) const { return {.cancel = core_.background.token(), .bucket = bucket}; }
+  CallContext context(Id128 bucket = {}) const {
+    return {.cancel = core_.background.token(), .bucket = bucket, .background = true};
+  }
 
   Core& core_;
   ObjectStore& store_;

@@ -72,6 +72,12 @@ bool has_escaped_keys(std::string_view space) {
 
 }  // namespace
 
+kv::Delimiter delimiter_behind(std::string_view stored_prefix, std::string delimiter) {
+  if (!has_escaped_keys(stored_prefix)) return {std::move(delimiter), stored_prefix.size()};
+  if (delimiter.contains(kZero) || delimiter.contains(kEscaped)) return {};
+  return {std::move(delimiter), stored_prefix.size(), 2 + (stored_prefix.starts_with(kVersions) ? 8 : kId)};
+}
+
 std::string bucket_entry(std::string_view name) { return std::string(kBuckets).append(name); }
 std::string access_key(std::string_view id) { return std::string(kAccessKeys).append(id); }
 
@@ -96,6 +102,18 @@ std::string small_data(Id128 bucket, DataId data) {
   return tagged(std::string(kSmallData), bucket).append(data.view());
 }
 std::string table(Id128 bucket, DataId data) { return tagged(std::string(kTables), bucket).append(data.view()); }
+
+std::string shared_data(Id128 range, DataId data) {
+  return tagged(std::string(kSharedData), range).append(data.view());
+}
+std::string hold(DataId id) { return std::string(kHolds).append(id.view()); }
+
+std::optional<DataId> hold_of(std::string_view key) {
+  DataId id;
+  if (key.size() != kTag + sizeof id || !key.starts_with(kHolds)) return std::nullopt;
+  std::ranges::copy(key.substr(kTag), id.bytes.begin());  // cairn-allow(memcpy): an identifier
+  return id;
+}
 
 std::string upload_prefix(Id128 bucket, std::string_view key_prefix) { return bound(kUploads, bucket, key_prefix); }
 

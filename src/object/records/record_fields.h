@@ -36,6 +36,7 @@ enum class RecordType : uint8_t {
   replication_job = 19,
   version_origin = 20,
   key_server = 21,
+  shared_data = 22,
 };
 inline constexpr uint8_t kRecordVersion = 1;
 // Of a record with fields that the first release would ignore, such as an owner, a lock or an encryption key.
@@ -47,6 +48,8 @@ inline constexpr uint8_t kPlacedVersion = 5;
 // Of a user with groups, named policies or a login, of a service account, and of a key that expires.
 // Also of a master key with versions.
 inline constexpr uint8_t kIdentityVersion = 6;
+// Of a record with a hold on shared data.
+inline constexpr uint8_t kSharedVersion = 7;
 
 inline std::string seal(RecordType type, const google::protobuf::MessageLite& message,
                         uint8_t version = kRecordVersion) {

@@ -53,6 +53,18 @@ Result<erasure::Striping> get_striping(uint32_t units, uint32_t last_units, std:
 // The largest object or part: chunk numbers have 32 bits, which is far beyond anything a protocol allows.
 constexpr uint64_t kMaxData = uint64_t{1} << 53;
 
+void set_hold(proto::Hold& out, const DataHold& hold) {
+  out.set_home(std::string(view(hold.home)));
+  out.set_id(std::string(hold.id.view()));
+}
+
+Result<std::optional<DataHold>> get_hold(const auto& message, std::string_view what) {
+  if (!message.has_hold()) return std::optional<DataHold>();
+  TRY(const Id128 home, parse_id<Id128>(message.hold().home(), what));
+  TRY(const DataId id, parse_id<DataId>(message.hold().id(), what));
+  return std::optional(DataHold{home, id});
+}
+
 Result<DataRef> get_data(const proto::Data& in, std::string_view what) {
   DataRef data;
   TRY(data.id, parse_id<DataId>(in.id(), what));
@@ -191,6 +203,10 @@ std::string ObjectRecord::encode() const {
   message.set_expired_sequence(replication.expired_sequence);
   message.set_original(replication.original);
   if (encryption.mode != EncryptionMode::none) set_encryption(*message.mutable_encryption(), encryption);
+  if (hold) {
+    set_hold(*message.mutable_hold(), *hold);
+    return seal(Type::object, message, kSharedVersion);
+  }
   if (needs_placed_version(data) || !attributes.storage_class.empty())
     return seal(Type::object, message, kPlacedVersion);
   const bool extended = sequence > 0 || message.has_encryption() || is_extended(attributes);
@@ -199,8 +215,9 @@ std::string ObjectRecord::encode() const {
 
 Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "object record";
-  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kPlacedVersion));
+  TRY(const auto message, unseal<proto::Object>(Type::object, kWhat, bytes, kSharedVersion));
   ObjectRecord record;
+  TRY(record.hold, get_hold(message, kWhat));
   TRY(record.data, get_data(message.data(), kWhat));
   TRY(record.upload, parse_id<Id128>(message.upload(), kWhat));
   record.etag = message.etag();
@@ -387,14 +404,19 @@ std::string GarbageRecord::encode() const {
   message.set_bucket_uploads(bucket_uploads);
   message.set_next_range(id_or_empty(next_range));
   message.set_leased_at(id_or_empty(leased_at));
+  if (hold) {
+    set_hold(*message.mutable_hold(), *hold);
+    return seal(Type::garbage, message, kSharedVersion);
+  }
   return seal(Type::garbage, message,
               std::ranges::any_of(data, needs_placed_version) ? kPlacedVersion : kRecordVersion);
 }
 
 Result<GarbageRecord> GarbageRecord::decode(std::string_view bytes) {
   constexpr std::string_view kWhat = "delete queue record";
-  TRY(const auto message, unseal<proto::Garbage>(Type::garbage, kWhat, bytes, kPlacedVersion));
+  TRY(const auto message, unseal<proto::Garbage>(Type::garbage, kWhat, bytes, kSharedVersion));
   GarbageRecord record;
+  TRY(record.hold, get_hold(message, kWhat));
   for (const proto::Data& item : message.data()) {
     TRY(auto data, get_data(item, kWhat));
     record.data.push_back(data);
@@ -408,6 +430,24 @@ Result<GarbageRecord> GarbageRecord::decode(std::string_view bytes) {
   record.bucket_uploads = message.bucket_uploads();
   TRY(record.next_range, parse_id<Id128>(message.next_range(), kWhat));
   TRY(record.leased_at, parse_id<Id128>(message.leased_at(), kWhat));
+  return record;
+}
+
+std::string SharedDataRecord::encode() const {
+  proto::SharedData message;
+  message.set_holds(holds);
+  for (const DataRef& run : runs) set_data(*message.add_runs(), run);
+  return seal(Type::shared_data, message);
+}
+
+Result<SharedDataRecord> SharedDataRecord::decode(std::string_view bytes) {
+  constexpr std::string_view kWhat = "record of shared data";
+  TRY(const auto message, unseal<proto::SharedData>(Type::shared_data, kWhat, bytes));
+  if (message.holds() == 0) return Error(Errc::corrupt, "a record of shared data has no holds");
+  SharedDataRecord record{.holds = message.holds()};
+  for (const proto::Data& run : message.runs()) {
+    TRY(record.runs.emplace_back(), get_data(run, kWhat));
+  }
   return record;
 }
 

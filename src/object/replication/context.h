@@ -62,7 +62,9 @@ struct ReplicationContext {
   std::map<std::string, Semaphore> remote_buffer_bytes{};                     // by remote
   mutable std::optional<std::pair<uint64_t, uint64_t>> last_loss_at_epoch{};  // it takes a walk over all groups
 
-  CallContext call(Id128 bucket = {}) const { return {.cancel = core.background.token(), .bucket = bucket}; }
+  CallContext call(Id128 bucket = {}) const {
+    return {.cancel = core.background.token(), .bucket = bucket, .background = true};
+  }
   // The epoch with which any group last lost data. Storage classes spread a bucket over pools.
   uint64_t last_loss() const;
   // Tells this cluster's copies from those of one that has taken over its remote. A loss changes it, since the

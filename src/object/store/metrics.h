@@ -25,6 +25,8 @@ struct Metrics {
   Counter& converted =
       registry.counter("object_converted_total", "Object versions whose data was moved to another pool");
   Counter& converted_bytes = registry.counter("object_converted_bytes_total", "Bytes moved to another pool");
+  Counter& shared_copies =
+      registry.counter("object_shared_copies_total", "Copies of objects that share the data of their source");
   Counter& diverted = registry.counter(
       "object_diverted_total", "Objects and parts stored as replicas because their coded pool lacked positions");
   Counter& spooled_bytes = registry.counter("object_spooled_bytes_total",

@@ -131,11 +131,7 @@ Task<Result<void>> Store::check_segments(Paths segments, CallContext context) {
     std::vector<size_t> segment_of_run;
     for (; next < segments.size() && runs.size() < kRunsPerCheck; ++next) {
       CO_TRY(const auto found, co_await objects_.find(segments[next].first, segments[next].second, context));
-      if (const auto& table = found->parts) {
-        for (const TablePart& part : table->parts) runs.push_back(part.data);
-      } else if (!found->record.beside_crc) {
-        runs.push_back(found->record.data);
-      }
+      std::ranges::move(found->runs(), std::back_inserter(runs));
       segment_of_run.resize(runs.size(), next);
     }
     CO_TRY(const auto lost, co_await find_lost_run(&core_, std::move(runs), level, core_.call(context)));

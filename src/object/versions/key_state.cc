@@ -185,13 +185,15 @@ Usage KeyState::discard(Commit& commit, const ObjectRecord& record) const {
   } else if (record.part_count > 0 || record.data.size > 0) {
     GarbageRecord garbage;
     garbage.leased_at = bucket_.range().bucket;
+    garbage.hold = record.hold;
     if (record.part_count > 0) {
       garbage.bucket = bucket_.id;
       garbage.table = record.data.id;
     } else {
       garbage.data.push_back(record.data);
     }
-    commit.put(keys::garbage(core_->wall.unix_ns(), record.data.id.lease()), garbage.encode());
+    const DataId unique = record.hold ? record.hold->id : record.data.id;
+    commit.put(keys::garbage(core_->wall.unix_ns(), unique.lease()), garbage.encode());
   }
   return stored_usage(record, -1);
 }

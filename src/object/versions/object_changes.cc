@@ -3,6 +3,7 @@
 
 #include "base/bounded_clock.h"
 #include "base/reason.h"
+#include "object/copies/holds.h"
 #include "object/events.h"
 #include "object/index/objects.h"
 #include "object/keys.h"
@@ -126,6 +127,24 @@ Task<Result<ObjectInfo>> Objects::update(std::string bucket, ObjectName name, Ob
   co_return Error(Errc::busy, "too many concurrent changes to the object; try again later");
 }
 
+Task<Objects::Outcome> Objects::share_data(const Found& source, DataId copy, CallContext context) {
+  const Buckets::Ref& ref = source.bucket;
+  const Result<DataId> own = co_await session_.new_data(ref.state->pool, context);
+  if (!own) co_return Outcome{.error = own.error()};
+  const Result<KeyState> state = co_await KeyState::read(core_, ref, source.info.key, source.info.version, context);
+  if (!state) co_return Outcome{.error = state.error()};
+  const ObjectRecord* const target = state->target();
+  if (target == nullptr || target->data != source.record.data || target->hold)
+    co_return Outcome{.blocked = Guard::record};
+  ObjectRecord record = *target;
+  record.hold = DataHold{ref.id, *own};
+  Change change{.data = copy};
+  change.usage = state->rewrite_target(change.commit, record);
+  add_first_holds(change.commit, *record.hold, copy, record.data.id, source.runs());
+  RetryBudget budget(core_.loop, context.deadline);
+  co_return co_await run(ref, source.info.key, std::move(change), budget, context);
+}
+
 Task<Objects::Outcome> Objects::swap_data(std::string bucket, ObjectName name, Copy copy, CallContext context) {
   const auto fail = [](Error error) { return Outcome{.error = std::move(error)}; };
   Result<Buckets::Ref> ref = co_await router_.locate(std::move(bucket), name.key, context);
@@ -142,6 +161,7 @@ Task<Objects::Outcome> Objects::swap_data(std::string bucket, ObjectName name, C
     }
     ObjectRecord record = *target;
     record.data = copy.data;
+    record.hold.reset();
     Change change{.data = copy.data.id};
     change.usage = state->move_target(change.commit, record);
     if (copy.table) change.commit.put(keys::table(ref->id, copy.data.id), *copy.table);

@@ -10,7 +10,6 @@
 namespace cairn::object {
 namespace {
 
-constexpr size_t kVersionsAfterJump = 8;
 constexpr size_t kVersionsPerPage = 1000;
 // As a marker: the place of an object from before versioning, whose sequence of 0 can't be told from "null".
 constexpr VersionId kOldestPlace = 1;
@@ -25,6 +24,8 @@ class VersionWalk {
         history_{.begin = keys::version_prefix(bucket_.id, query_.prefix)} {
     plain_.end = kv::prefix_end(plain_.begin);
     history_.end = kv::prefix_end(history_.begin);
+    plain_.delimiter = keys::delimiter_behind(plain_.begin, query_.delimiter);
+    history_.delimiter = keys::delimiter_behind(history_.begin, query_.delimiter);
     plain_.reverse = history_.reverse = query_.reverse;
     if (query_.end_before.empty() || (query_.reverse && query_.after_version)) return;
     plain_.end = std::min(plain_.end, keys::object(bucket_.id, query_.end_before));
@@ -36,8 +37,7 @@ class VersionWalk {
     if (query_.reverse && query_.after_version) CO_TRY(co_await seek_end());
     for (bool more = query_.max_keys > 0; more && !out_.truncated;) {
       const size_t wanted = query_.max_keys + 1 - out_.objects.size() - out_.common_prefixes.size();
-      plain_.max_items = history_.max_items =
-          std::min(wanted, out_.next_is_prefix ? kVersionsAfterJump : kVersionsPerPage);
+      plain_.max_items = history_.max_items = std::min(wanted, kVersionsPerPage);
       // In this order, and both anew for each page: an object that gets a history in between is seen in one of them.
       CO_TRY(const auto plain, co_await index_.scan(plain_));
       CO_TRY(const auto history, co_await index_.scan(history_beside(plain)));

@@ -154,7 +154,13 @@ Task<Result<AuditService::Reply>> AuditService::audit_chunks(srpc::CallContext& 
   Reply reply{.meta = {.chunk = request.meta.chunk}};
   std::vector<engine::CorruptPage> pages;
   for (const engine::ChunkId& chunk : chunks) {
-    if (!may_share_units(std::exchange(reply.meta.chunk, chunk), chunk)) series.verification.forget_units();
+    const bool shares = may_share_units(std::exchange(reply.meta.chunk, chunk), chunk);
+    if (!shares) series.verification.forget_units();
+    CO_TRY(group, find(request.meta));
+    // Units that a previous version has are not read again.
+    const uint64_t size = group->chunk_stat(chunk).value_or(engine::ChunkStat()).size;
+    CO_TRY(co_await host_.background().admit(shares ? std::min<uint64_t>(size, engine::kUnitBytes) : size,
+                                             context.cancel, BackgroundScheduler::Work::rebuild));
     CO_TRY(group, find(request.meta));
     const bool has_log = group->raft() != nullptr;
     auto verified = co_await group->verify_chunk(chunk, &series.verification, context.cancel);
@@ -174,9 +180,6 @@ Task<Result<AuditService::Reply>> AuditService::audit_chunks(srpc::CallContext& 
   reply.meta.more = 1;
   series.paused_at = context.loop.now();
   paused_.insert_or_assign(reply.meta.chunk, std::move(series));
-  // Clients get three quarters of the time.
-  if (host_.client_load().state() != ClientState::idle)
-    CO_TRY(co_await context.loop.sleep(std::min(context.loop.now() - began, kAuditStepTime) * 3, context.cancel));
   CO_TRY(reply.data, co_await encode_corrupt_pages(&context.pool, std::move(pages), context.cancel));
   co_return reply;
 }

@@ -19,16 +19,14 @@ CatchUp::CatchUp(const Context& context)
     : context_(context),
       group_(context.copy.id()),
       progress_(context.log.state().progress),
-      target_({context.loop, context.peers.pool(), *this, context.stopping}, context.copy) {
-  pace_.set_rests(false);
-}
+      target_({context.loop, context.peers.pool(), *this, context.stopping}, context.copy) {}
 
 template <srpc::Method M>
 Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkId chunk, engine::Extent range,
                                                                   CancelToken cancel) {
   CopyRate& rate = context_.rate;
   if (paced_) CO_TRY(co_await rate.take(range.length, cancel));
-  if (paced_ && rate.yields()) CO_TRY(co_await rate.wait_for_gap(cancel, range.length));
+  if (paced_) CO_TRY(co_await rate.wait_for_turn(range.length, cancel));
   srpc::Message<methods::ReplicaReadRequest> request;
   request.meta.chunk = chunk;
   request.meta.offset = range.offset;
@@ -37,8 +35,8 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkI
   auto reply = co_await ask<M>(std::move(request));
   if (reply.code() == Errc::corrupt && corrupt_chunk_.is_zero()) corrupt_chunk_ = chunk;
   if (!reply) co_return reply;
-  rate.note_read(range.length, context_.loop.now() - began);
-  rate.note(static_cast<ClientState>(reply->meta.clients.get()));
+  context_.host.background().note_read(range.length, context_.loop.now() - began);
+  context_.host.background().note(static_cast<ClientState>(reply->meta.clients.get()));
   note_seen(reply->meta.applied);
   co_return reply;
 }
@@ -56,9 +54,7 @@ Task<Result<std::string>> CatchUp::digests(engine::ChunkId chunk, engine::Extent
   co_return std::move(reply.tail);
 }
 
-uint32_t CatchUp::next_piece_bytes() {
-  return paced_ && context_.rate.next_piece_is_small() ? CopyRate::kYieldingPieceBytes : kChunkPieceBytes;
-}
+uint32_t CatchUp::next_piece_bytes() { return paced_ ? context_.rate.piece_bytes() : kChunkPieceBytes; }
 
 // Also before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied
 // for one that is as it should be.
@@ -140,7 +136,7 @@ Task<Result<void>> CatchUp::scan_chunks() {
     CO_TRY(co_await verify_replacements_of_unlisted(&list));
     CO_TRY(co_await verify_clones_of_listed(&list));
     CO_TRY(co_await begin_chunks());
-    CO_TRY(co_await target_.take(list, engine::Index(0), &pace_));
+    CO_TRY(co_await target_.take(list, engine::Index(0), &copied_bytes_));
     unfinished_.erase(unfinished_.upper_bound(list.after), unfinished_.upper_bound(list.until));
     end_chunks();
     if (!list.more) break;

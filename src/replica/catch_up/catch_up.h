@@ -63,7 +63,7 @@ class CatchUp final : private ChunkReader {
     uint64_t total_bytes = 0;  // about; what changes meanwhile is copied again
   };
   Progress progress() const {
-    const uint64_t done = key_bytes_ + pace_.bytes() + piece_pace_.bytes();
+    const uint64_t done = key_bytes_ + copied_bytes_;
     return {done, std::max(total_bytes_, done)};
   }
 
@@ -165,8 +165,7 @@ class CatchUp final : private ChunkReader {
   } verified_;
   SplitAudit split_audit_{context_.host, context_.copy.shard(), group_};
   CopyTarget target_;
-  CopyPace pace_;        // counts whole chunks
-  CopyPace piece_pace_;  // of changed pages, which cost more for each byte
+  uint64_t copied_bytes_ = 0;  // of chunks and changed pages
 };
 
 template <srpc::Method M>

@@ -159,7 +159,7 @@ Task<Result<void>> CatchUp::copy_changed_chunks(const std::vector<ChangedChunk>*
   CO_TRY(co_await share_or_copy_pieces(std::move(updates), &hints));
   if (has_step && has_updates) CO_TRY(co_await begin_chunks());
   CO_TRY(co_await share_or_copy_pieces(std::move(of_new_chunks), &hints));
-  CO_TRY(co_await target_.take_chunks(std::move(whole), &pace_));
+  CO_TRY(co_await target_.take_chunks(std::move(whole), &copied_bytes_));
   CO_TRY(co_await delete_together(&context_, std::move(gone_parents)));
   for (const ChangedChunk& chunk : *chunks) unfinished_.erase(chunk.id);
   end_chunks();
@@ -184,13 +184,8 @@ Task<Result<void>> CatchUp::share_or_copy_pieces(std::vector<CopyTarget::Piece> 
 }
 
 Task<Result<void>> CatchUp::copy_pieces(std::vector<CopyTarget::Piece> pieces) {
-  const Time began = context_.loop.now();
   CO_TRY(const uint64_t bytes, co_await target_.take_pieces(std::move(pieces)));
-  piece_pace_.set_rests(paced_ && context_.rate.yields());
-  if (bytes > 0) {
-    const Duration rest = piece_pace_.after(bytes, context_.loop.now() - began);
-    if (rest.ns > 0) CO_TRY(co_await context_.loop.sleep(rest, context_.stopping));
-  }
+  copied_bytes_ += bytes;
   co_return Result<void>{};
 }
 

@@ -61,7 +61,7 @@ Task<Result<void>> CatchUp::verify_versions(std::vector<methods::VersionFrame> v
   if (verified_.last_changes.size() >= kMostRemembered) verified_.last_changes.clear();
   for (const methods::VersionFrame& version : versions) {
     if (!needs_verification(version, change)) continue;
-    if (paced_ && context_.rate.yields()) CO_TRY(co_await context_.rate.wait_for_gap(context_.stopping, version.size));
+    if (paced_) CO_TRY(co_await context_.rate.wait_for_turn(version.size, context_.stopping));
     srpc::Message<methods::CopyVerifyRequest> check;
     check.meta.chunk = version.chunk;
     check.meta.written_back = verified_.written_back ? 1U : 0U;

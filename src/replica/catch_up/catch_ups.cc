@@ -39,7 +39,7 @@ CatchUps::CatchUps(GroupHost& host, CopyingReactors* reactors, OpenCopy open_cop
       loop_(host.loop()),
       peers_(*host.peers()),
       open_copy_(std::move(open_copy)),
-      rate_(loop_, reactors),
+      rate_(loop_, host.background(), reactors),
       changed_(loop_),
       scope_(loop_) {}
 

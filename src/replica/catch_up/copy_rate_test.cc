@@ -19,19 +19,28 @@ struct CopyRateTest : ::testing::Test {
   }
   Task<void> copy() {
     while (loop.now() < end) {
-      const uint32_t bytes = rate.next_piece_is_small() ? CopyRate::kYieldingPieceBytes : uint32_t{kMiB};
+      const uint32_t bytes = rate.piece_bytes();
       (void)co_await rate.take(bytes, {});
-      if (rate.yields()) (void)co_await rate.wait_for_gap({}, bytes);
+      (void)co_await rate.wait_for_turn(bytes, {});
       const Time began = loop.now();
       co_await use_device(bytes);
-      rate.note_read(bytes, loop.now() - began);
+      scheduler.note_read(bytes, loop.now() - began);
+      scheduler.note(at_source);
       copied_bytes += bytes;
+    }
+  }
+  Task<void> back_up() {
+    while (loop.now() < end) {
+      const uint32_t bytes = scheduler.piece_bytes();
+      (void)co_await scheduler.admit(bytes, {});
+      co_await use_device(bytes);
+      backup_bytes += bytes;
     }
   }
   Task<void> client() {
     for (; loop.now() < end; ++requests) {
       load.count_request();
-      const ClientLoad::Timer timer(load);
+      const ClientLoad::Timer timer(load, true);
       co_await use_device(4096);
       (void)co_await loop.sleep(elsewhere);
     }
@@ -40,12 +49,7 @@ struct CopyRateTest : ::testing::Test {
     Scope scope(loop);
     for (int i = 0; i < 4; ++i) scope.spawn(&CopyRateTest::copy, this);
     for (int i = 0; i < clients; ++i) scope.spawn(&CopyRateTest::client, this);
-    while (loop.now() < end) {
-      load.sample();
-      rate.note(load.state());
-      rate.note(at_source);
-      (void)co_await loop.sleep(milliseconds(100));
-    }
+    for (int i = 0; i < backups; ++i) scope.spawn(&CopyRateTest::back_up, this);
     co_await scope.join();
   }
   uint64_t mib_per_second(int clients, uint32_t duration_s) {
@@ -56,9 +60,10 @@ struct CopyRateTest : ::testing::Test {
   }
 
   TestLoop loop{1};
-  ClientLoad load{loop};
+  BackgroundScheduler scheduler{loop};
+  ClientLoad& load = scheduler.clients();
   CopyingReactors reactors;
-  CopyRate rate{loop, &reactors};
+  CopyRate rate{loop, scheduler, &reactors};
   Duration seek = microseconds(10);
   uint32_t bytes_per_us = 1000;
   Duration elsewhere = milliseconds(1);  // the part of a client's latency that the device does not cause
@@ -67,6 +72,8 @@ struct CopyRateTest : ::testing::Test {
   Time free_at{};
   uint64_t copied_bytes = 0;
   uint64_t requests = 0;
+  int backups = 0;
+  uint64_t backup_bytes = 0;
 };
 
 TEST_F(CopyRateTest, AnIdleDeviceIsUsedInFull) { EXPECT_GE(mib_per_second(0, 2), 930U); }
@@ -88,7 +95,16 @@ TEST_F(CopyRateTest, DelayedClientsAtTheSourceLowerTheRateToItsFloor) {
   EXPECT_GE(mib_per_second(0, 4), 300U);
   at_source = ClientState::delayed;
   (void)mib_per_second(0, 5);
-  EXPECT_EQ(mib_per_second(0, 2), 32U);
+  EXPECT_NEAR(static_cast<double>(mib_per_second(0, 2)), 32, 1);
+}
+
+TEST_F(CopyRateTest, ARebuildAndOtherWorkEachKeepTheirFloor) {
+  at_source = ClientState::delayed;
+  backups = 16;
+  (void)mib_per_second(0, 5);
+  backup_bytes = 0;
+  EXPECT_GE(mib_per_second(0, 10), 31U);
+  EXPECT_NEAR(static_cast<double>(backup_bytes / kMiB) / 10, 8, 1);
 }
 
 TEST_F(CopyRateTest, AnOperatorsLimitOverridesTheClients) {
@@ -98,7 +114,7 @@ TEST_F(CopyRateTest, AnOperatorsLimitOverridesTheClients) {
 }
 
 TEST_F(CopyRateTest, OnlyTheReactorsThatCopyShareTheLimit) {
-  CopyRate other(loop, &reactors);
+  CopyRate other(loop, scheduler, &reactors);
   rate.set(200 * kMiB);
   other.set(200 * kMiB);
   EXPECT_NEAR(static_cast<double>(mib_per_second(0, 2)), 200, 5);

@@ -196,7 +196,7 @@ CopyTarget::CopyTarget(const Context& context, Group& copy)
 struct CopyTarget::Work {
   CopyTarget& target;
   std::vector<ListedChunk> chunks;
-  CopyPace& pace;
+  uint64_t* progress_bytes;
   Event one_ended;
   std::set<engine::ChunkId> under_way{};
   size_t next = 0;
@@ -204,7 +204,6 @@ struct CopyTarget::Work {
   Result<void> result{};
 
   static Task<void> run(Work* self) {
-    Loop& loop = self->target.context_.loop;
     while (self->next < self->chunks.size() && self->result) {
       const ListedChunk chunk = self->chunks[self->next++];
       self->under_way.insert(chunk.id);
@@ -213,31 +212,29 @@ struct CopyTarget::Work {
         self->one_ended.reset();
         (void)co_await self->one_ended.wait();
       }
-      const Time began = loop.now();
       Result<void> taken = co_await self->target.take_chunk(chunk);
       self->under_way.erase(chunk.id);
       self->one_ended.set();
       if (taken) {
         self->bytes += chunk.size;
-        const Duration rest = self->pace.after(chunk.size, loop.now() - began);
-        if (rest.ns > 0) taken = co_await loop.sleep(rest, self->target.context_.stopping);
+        if (self->progress_bytes != nullptr) *self->progress_bytes += chunk.size;
       }
       if (!taken && self->result) self->result = std::move(taken);
     }
   }
 };
 
-Task<Result<uint64_t>> CopyTarget::take(const ChunkList& list, engine::Index since, CopyPace* pace) {
+Task<Result<uint64_t>> CopyTarget::take(const ChunkList& list, engine::Index since, uint64_t* progress_bytes) {
   CO_TRY(co_await delete_missing(list));
   std::vector<ListedChunk> chunks;
   for (const ListedChunk& chunk : list.chunks) {
     if (chunk.last_change > since || !copy_.chunk_stat(chunk.id)) chunks.push_back(chunk);
   }
-  co_return co_await take_chunks(std::move(chunks), pace);
+  co_return co_await take_chunks(std::move(chunks), progress_bytes);
 }
 
-Task<Result<uint64_t>> CopyTarget::take_chunks(std::vector<ListedChunk> chunks, CopyPace* pace) {
-  Work work{.target = *this, .chunks = std::move(chunks), .pace = *pace, .one_ended{context_.loop}};
+Task<Result<uint64_t>> CopyTarget::take_chunks(std::vector<ListedChunk> chunks, uint64_t* progress_bytes) {
+  Work work{.target = *this, .chunks = std::move(chunks), .progress_bytes = progress_bytes, .one_ended{context_.loop}};
   Scope scope(context_.loop);
   for (size_t i = 0; i < std::min(kChunksAtOnce, work.chunks.size()); ++i) scope.spawn(&Work::run, &work);
   co_await scope.join();

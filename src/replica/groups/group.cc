@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/overload.h"
+#include "kv/folder_scan.h"
 #include "reactor/backoff.h"
 #include "replica/solo_log.h"
 
@@ -315,7 +316,10 @@ Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
-  co_return checked(or_elsewhere(co_await scan_readable_keys(std::move(options))), began);
+  if (options.delimiter.text.empty())
+    co_return checked(or_elsewhere(co_await scan_readable_keys(std::move(options))), began);
+  const auto step = [this](kv::ScanOptions part) { return scan_readable_keys(std::move(part)); };
+  co_return checked(or_elsewhere(co_await kv::scan_folders(context_.loop, step, std::move(options))), began);
 }
 
 Task<Result<kv::ScanResult>> Group::kv_next_page(kv::ScanCursor* cursor, CancelToken cancel) {

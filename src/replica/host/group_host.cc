@@ -147,7 +147,6 @@ void GroupHost::tick(void* self) {
   bool replicated = false;
   size_t quiet = 0;
   for (const auto& [id, copy] : host.groups_) {
-    replicated |= host.map_.is_coded(id);  // its rebuild yields to clients, too
     if (copy.group->raft() == nullptr) continue;
     replicated = true;
     const control::GroupEntry& entry = *host.map_.find_group(id);
@@ -171,8 +170,6 @@ void GroupHost::tick(void* self) {
     if (copy.group->raft()->must_copy() && host.find_shard(copy.place) != nullptr) host.catch_ups_->begin(*copy.group);
   }
   if (host.peers_ != nullptr) host.peers_->count_quiet_groups(quiet);
-  host.client_load_.sample();
-  if (replicated) host.copy_rate().note(host.client_load_.state());
   if (replicated || host.settle_at_ != Time::never()) host.loop_.arm_in(host.ticker_, kTick);
   if (host.settle_at_ <= host.loop_.now()) {
     host.settle_at_ = Time::never();
@@ -539,6 +536,11 @@ Group* GroupHost::addressed(engine::GroupId group, std::string_view tail) const 
 
 void GroupHost::for_each(const std::function<void(Group&, const control::ReplicaEntry&)>& visit) const {
   for (const auto& [id, copy] : groups_) visit(*copy.group, copy.place);
+}
+
+ClientState GroupHost::clients_of(const Group& group) {
+  return stricter(client_load().state(),
+                  group.raft() != nullptr ? group.raft()->followers_clients() : ClientState::idle);
 }
 
 CopyRate& GroupHost::copy_rate() { return catch_ups_->rate(); }

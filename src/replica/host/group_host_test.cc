@@ -232,9 +232,9 @@ struct GroupCopyTest : GroupHostTest, ChunkReader {
   uint64_t copy_changes() {
     CopySource from(*host, kGroup, {});
     CopyTarget to({.loop = loop, .pool = *pool, .source = *this, .stopping = {}}, *copy);
-    CopyPace pace;
     const engine::Index since = std::exchange(copied, *from.position());
-    EXPECT_TRUE(loop.run(&CopyTarget::take, &to, *loop.run(&CopySource::list, &from, ChunkId(), since), since, &pace));
+    EXPECT_TRUE(
+        loop.run(&CopyTarget::take, &to, *loop.run(&CopySource::list, &from, ChunkId(), since), since, nullptr));
     for (const uint32_t number : {1u, 2u}) EXPECT_TRUE(contents(copy, number) == contents(source, number));
     return new_rig.shard().stored_bytes(kGroup);
   }
@@ -331,9 +331,8 @@ TEST_F(GroupCopyTest, ATargetReplacesItsChunkWithACorruptMap) {
   source = *receive();
   fill(1, 0, engine::kUnitBytes, 'b');
   CopyTarget to({.loop = loop, .pool = *pool, .source = *this, .stopping = {}}, *copy);
-  CopyPace pace;
   const std::vector<ListedChunk> chunks{{.id = id, .size = engine::kUnitBytes}};
-  ASSERT_TRUE(loop.run(&CopyTarget::take_chunks, &to, chunks, &pace));
+  ASSERT_TRUE(loop.run(&CopyTarget::take_chunks, &to, chunks, nullptr));
   EXPECT_EQ(contents(copy, 1), std::string(engine::kUnitBytes, 'b'));
 }
 
@@ -351,11 +350,10 @@ TEST_F(GroupCopyTest, AChunkWithACorruptMapIsCopiedAsLostOnceThatIsAccepted) {
   {
     CopySource from(*host, kGroup, {});
     CopyTarget to({.loop = loop, .pool = *pool, .source = *this, .stopping = {}}, **receive());
-    CopyPace pace;
     ChunkList list = *loop.run(&CopySource::list, &from, ChunkId(), copied);
     EXPECT_EQ(loop.run(&CopySource::check_maps, &from, &list, copied, false).code(), Errc::corrupt);
     ASSERT_TRUE(loop.run(&CopySource::check_maps, &from, &list, copied, true));
-    ASSERT_TRUE(loop.run(&CopyTarget::take, &to, list, copied, &pace));
+    ASSERT_TRUE(loop.run(&CopyTarget::take, &to, list, copied, nullptr));
   }
   map = moved();
   new_rig.power_off();

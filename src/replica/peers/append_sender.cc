@@ -12,6 +12,7 @@ namespace cairn::replica {
 namespace {
 
 constexpr Duration kAppendTime = seconds(3);
+constexpr Duration kFollowerStateLifetime = milliseconds(150);
 
 methods::RaftAppendRequest append_frame(engine::GroupId group, raft::MemberId to, const raft::Append& request) {
   return {.group = group.value,
@@ -47,6 +48,10 @@ Task<Result<AppendSender::Response>> AppendSender::send(raft::MemberId to, const
   CO_TRY(srpc::Channel * channel, peers.channel_to(context_.group, to));
   CO_TRY(const auto reply, co_await channel->call<methods::RaftAppend>(
                                std::move(message), {.deadline = context_.loop.now() + kAppendTime, .cancel = cancel}));
+  if (const auto state = static_cast<ClientState>(reply.meta.clients); stricter(state, clients()) == state) {
+    clients_ = state;
+    clients_until_ = context_.loop.now() + kFollowerStateLifetime;
+  }
   co_return Response{.reply = {.term = raft::Term(reply.meta.term),
                                .taken = reply.meta.taken != 0,
                                .last = raft::Index(reply.meta.last)},

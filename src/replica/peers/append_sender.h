@@ -5,6 +5,7 @@
 #include "base/log_gate.h"
 #include "engine/shard.h"
 #include "raft/raft.h"
+#include "replica/client_load.h"
 #include "replica/peers/peers.h"
 #include "replica/storage/entry_window.h"
 
@@ -30,6 +31,8 @@ class AppendSender {
   // which set `unreadable` to the entry.
   Task<Result<Response>> send(raft::MemberId to, const raft::Append* request, raft::Index* unreadable,
                               CancelToken cancel);
+  // The strictest state that a follower has reported lately.
+  ClientState clients() const { return context_.loop.now() < clients_until_ ? clients_ : ClientState::idle; }
   // No more leave.
   void stop() { stopped_ = true; }
 
@@ -43,6 +46,8 @@ class AppendSender {
   const Context context_;
   size_t awaiting_credit_ = 0;
   bool stopped_ = false;
+  ClientState clients_ = ClientState::idle;
+  Time clients_until_{};
   LogGate read_failures_;
 };
 

@@ -80,7 +80,8 @@ struct RaftTakenReply {
   Le64 last;
   Le64 room;  // as in RaftAnswer
   uint8_t taken = 0;
-  uint8_t reserved[7] = {};
+  uint8_t clients = 0;  // the follower's ClientState
+  uint8_t reserved[6] = {};
 };
 
 struct RaftAppend {

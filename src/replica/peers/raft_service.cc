@@ -159,6 +159,7 @@ Task<Result<srpc::Message<methods::RaftTakenReply>>> RaftService::append(
   reply.meta.term = taken.term.value;
   reply.meta.last = taken.last.value;
   reply.meta.room = log->report().room;
+  reply.meta.clients = std::to_underlying(host_.client_load().state());
   reply.meta.taken = taken.taken ? 1 : 0;
   co_return reply;
 }

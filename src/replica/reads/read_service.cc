@@ -52,7 +52,7 @@ Task<Result<srpc::Message<methods::ReadIndex>>> ReadService::read_index(
 // It never waits for an entry: the leader can send the bytes in about the time that one takes.
 Task<Result<srpc::Message<srpc::None>>> ReadService::follower_read(
     srpc::CallContext& context, srpc::Message<methods::FollowerReadRequest> request) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   const auto& [read, index] = request.meta;
   CO_TRY(Group * group, service_.find_for_chunk(context, read.group, read.chunk));
   RaftLog* log = group->raft();

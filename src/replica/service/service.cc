@@ -84,6 +84,8 @@ void Service::register_with(srpc::Server& server) {
   server.register_method<KvGet>(*this, &Service::kv_get, {.max_data = 0, .max_tail = kMaxKeyBytes});
   server.register_method<KvScan>(*this, &Service::kv_scan,
                                  {.max_concurrent = 256, .max_data = 0, .max_tail = 2 * kMaxKeyBytes});
+  server.register_method<KvFolderScan>(*this, &Service::kv_folder_scan,
+                                       {.max_concurrent = 256, .max_data = 0, .max_tail = kMaxTail});
   server.register_method<KvBatch>(*this, &Service::kv_batch, {.max_data = kMaxBatchData, .max_tail = kSmallBytes});
   server.register_method<LeaseRenew>(*this, &Service::lease_renew, kNoPayload);
   server.register_method<LeaseCheck>(*this, &Service::lease_check, {.max_data = 0, .max_tail = kMaxTail});
@@ -105,8 +107,9 @@ bool Service::should_wait_for_room(Le32 group, const Id128& chunk) const {
 }
 
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
-  host_.client_load().count_request();
+  if (!context.background) host_.client_load().count_request();
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
+  if (context.background && found) context.load = std::to_underlying(host_.clients_of(**found));
   if (context.map_epoch != 0) old_clients_.note(context);
   if (found.code() != Errc::stale_epoch) return found;
   if (old_clients_.is_old(context) && !can_read_map(context.features, host_.map())) {
@@ -163,7 +166,7 @@ Service::Reply<methods::WriteCheck> Service::write_check(srpc::CallContext& cont
 
 Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& context,
                                                          Request<methods::ChunkWrite> request) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   CO_TRY(admit_write(context, *group, request.meta.chunk, request.meta.offset, request.data.size()));
   CO_TRY(change_result(request.meta, co_await group->chunk_write(request.meta.chunk, request.meta.offset,
@@ -173,7 +176,7 @@ Service::Reply<methods::ChunkWrite> Service::chunk_write(srpc::CallContext& cont
 
 Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& context,
                                                        Request<methods::ChunkRead> request) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
   const uint32_t length = std::min<uint32_t>(request.meta.length, engine::kChunkBytes);
   srpc::Message<srpc::None> reply;
@@ -276,7 +279,7 @@ Service::Reply<methods::ChunkCloneRange> Service::chunk_clone_range(srpc::CallCo
 }
 
 Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Request<methods::KvGet> request) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   CO_TRY(Group * group, find(context, request.meta.group));
   CO_TRY(auto value, hinted(request.meta.group, co_await group->kv_get(std::move(request.tail), context.cancel)));
   srpc::Message<methods::KvValueReply> reply;
@@ -289,19 +292,35 @@ Service::Reply<methods::KvGet> Service::kv_get(srpc::CallContext& context, Reque
 }
 
 Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Request<methods::KvScan> request) {
-  if (request.meta.reverse > 1 || request.meta.keys_only > 1) co_return reserved_not_zero();
-  if (request.meta.begin_bytes > request.tail.size()) {
+  return run_scan(context, request.meta, std::move(request.tail), {});
+}
+
+Service::Reply<methods::KvScan> Service::kv_folder_scan(srpc::CallContext& context,
+                                                        Request<methods::KvFolderScan> request) {
+  const methods::KvFolderScanRequest& meta = request.meta;
+  if (meta.delimiter_bytes > request.tail.size())
+    co_return Error(Errc::invalid_argument, "the delimiter is longer than the message");
+  kv::Delimiter delimiter{request.tail.substr(0, meta.delimiter_bytes), meta.delimiter_from, meta.suffix_bytes};
+  const methods::KvScanRequest plain{meta.group,       meta.max_items, meta.max_bytes,
+                                     meta.begin_bytes, meta.keys_only, meta.reverse};
+  co_return co_await run_scan(context, plain, request.tail.substr(meta.delimiter_bytes), std::move(delimiter));
+}
+
+Service::Reply<methods::KvScan> Service::run_scan(srpc::CallContext& context, methods::KvScanRequest meta,
+                                                  std::string bounds, kv::Delimiter delimiter) {
+  if (meta.reverse > 1 || meta.keys_only > 1) co_return reserved_not_zero();
+  if (meta.begin_bytes > bounds.size()) {
     co_return Error(Errc::invalid_argument, "the start key of the range is longer than the message");
   }
-  CO_TRY(Group * group, find(context, request.meta.group));
-  kv::ScanOptions options{.begin = request.tail.substr(0, request.meta.begin_bytes),
-                          .end = request.tail.substr(request.meta.begin_bytes),
-                          .max_items = std::clamp<size_t>(request.meta.max_items, 1, kMaxScanItems),
-                          .max_bytes = std::min<size_t>(request.meta.max_bytes, kMaxScanBytes),
-                          .keys_only = request.meta.keys_only != 0,
-                          .reverse = request.meta.reverse != 0};
-  CO_TRY(const kv::ScanResult result,
-         hinted(request.meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
+  CO_TRY(Group * group, find(context, meta.group));
+  kv::ScanOptions options{.begin = bounds.substr(0, meta.begin_bytes),
+                          .end = bounds.substr(meta.begin_bytes),
+                          .max_items = std::clamp<size_t>(meta.max_items, 1, kMaxScanItems),
+                          .max_bytes = std::min<size_t>(meta.max_bytes, kMaxScanBytes),
+                          .keys_only = meta.keys_only != 0,
+                          .reverse = meta.reverse != 0,
+                          .delimiter = std::move(delimiter)};
+  CO_TRY(const kv::ScanResult result, hinted(meta.group, co_await group->kv_scan(std::move(options), context.cancel)));
   srpc::Message<methods::KvItemsReply> reply;
   reply.meta.count = static_cast<uint32_t>(result.items.size());
   reply.meta.more = result.more ? 1 : 0;
@@ -313,7 +332,7 @@ Service::Reply<methods::KvScan> Service::kv_scan(srpc::CallContext& context, Req
 
 Task<Result<void>> Service::run_batch(srpc::CallContext& context, methods::KvBatchRequest meta, std::string frames,
                                       WriteTag tag) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   if (meta.purpose > 1 || meta.brings_data > 1 ||
       !std::ranges::all_of(meta.reserved, [](uint8_t b) { return b == 0; })) {
     co_return reserved_not_zero();
@@ -338,7 +357,7 @@ Service::Reply<methods::KvChange> Service::kv_change(srpc::CallContext& context,
 
 Service::Reply<methods::ChunkChange> Service::chunk_change(srpc::CallContext& context,
                                                            Request<methods::ChunkChange> request) {
-  const ClientLoad::Timer timer(host_.client_load());
+  const ClientLoad::Timer timer(host_.client_load(), !context.background);
   using Kind = methods::ChunkChangeRequest::Kind;
   const auto& meta = request.meta;
   if (meta.kind < Kind::write || meta.kind > Kind::remove) co_return Error(Errc::unsupported, "unknown change type");

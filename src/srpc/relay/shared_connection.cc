@@ -151,6 +151,7 @@ Task<void> SharedConnection::call(std::shared_ptr<RelayLink> link, RelayedMessag
   const uint64_t id = request.header.request_id;
   RelayedMessage reply{.header = {.kind = Kind::reply, .credits = 1, .request_id = id}};
   ErrorDetail detail;
+  const bool is_background = (request.header.extensions & kExtensionBackground) != 0;
   CancelSource cancel;
   link->calls.emplace(id, &cancel);
   const Result<void> done = co_await OpaqueCall(channel_, request, metadata,
@@ -159,7 +160,8 @@ Task<void> SharedConnection::call(std::shared_ptr<RelayLink> link, RelayedMessag
                                                  .map_epoch = request.header.map_epoch,
                                                  .reply_memory = std::move(request.reply_memory),
                                                  .trace = extensions->trace,
-                                                 .detail = &detail},
+                                                 .detail = &detail,
+                                                 .load = is_background ? &reply.header.time_us : nullptr},
                                                 reply);
   link->calls.erase(id);
   if (link->connection == nullptr) co_return;

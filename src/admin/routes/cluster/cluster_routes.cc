@@ -59,10 +59,11 @@ json nodes_of(const cluster::Health& health) {
 }
 
 json format_json(const cluster::Formats& formats) {
-  const Result<void> checked = formats.is_latest() ? Result<void>() : cluster::check_format_step(formats, false);
+  const Result<void> checked =
+      formats.is_latest() ? Error(Errc::already_exists, "") : cluster::check_format_step(formats, false);
   return {{"current", formats.current},
           {"latest", upgrade::kLatestFormat},
-          {"can_upgrade", !formats.is_latest() && checked.has_value()},
+          {"can_upgrade", checked.has_value()},
           {"obstacle", checked ? "" : checked.error().message()},
           {"old_clients", formats.old_clients}};
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <forward_list>
 #include <ranges>
+#include <set>
 
 #include "base/utf8.h"
 #include "gateway/s3/query_headers.h"
@@ -15,11 +16,13 @@
 #include "gateway/swift/limits.h"
 #include "gateway/swift/objects/attributes.h"
 #include "gateway/swift/objects/writes.h"
+#include "reactor/parallel.h"
 
 namespace cairn::swift {
 namespace {
 
 constexpr size_t kMaxBulkDeleteBytes = size_t{8} << 20;
+constexpr size_t kParallelBulkDeletes = 32;
 
 std::pair<std::string, std::string> split_container(std::string_view path) {
   while (path.starts_with('/')) path.remove_prefix(1);
@@ -89,6 +92,13 @@ class Extraction {
   size_t created_ = 0;
 };
 
+// Fails only when the request is to stop.
+Answer delete_path(Call& call, BulkReport& report, const std::string& path) {
+  auto [container, key] = split_container(path);
+  report.count(path, co_await remove_by_path(call, std::move(container), std::move(key)));
+  co_return report.has_too_many_errors() ? Failure{400, "Max delete failures exceeded"} : Outcome<void>();
+}
+
 }  // namespace
 
 Answer bulk_delete(Call& call) {
@@ -108,19 +118,20 @@ Answer bulk_delete(Call& call) {
     report.fail({413, fmt::format("Maximum Bulk Deletes: {} per request", kMaxBulkDeletes)});
     paths.clear();
   }
-  // Containers last, when the request has emptied them.
-  const auto is_container = [](const std::string& path) { return split_container(path).second.empty(); };
+  // A repeated path may delete the next archived version, and a container must be empty, so these follow one by one.
+  std::set<std::pair<std::string, std::string>> seen;
+  std::vector<std::string> objects;
+  std::vector<std::string> later;
   std::vector<std::string> containers;
-  std::ranges::copy_if(paths, std::back_inserter(containers), is_container);
-  std::erase_if(paths, is_container);
-  paths.insert(paths.end(), containers.begin(), containers.end());
   for (const std::string& path : paths) {
-    auto [container, key] = split_container(path);
-    report.count(path, co_await remove_by_path(call, std::move(container), std::move(key)));
-    if (!report.has_too_many_errors()) continue;
-    report.fail({400, "Max delete failures exceeded"});
-    break;
+    const auto place = split_container(path);
+    (place.second.empty() ? containers : seen.insert(place).second ? objects : later).push_back(path);
   }
+  later.insert(later.end(), containers.begin(), containers.end());
+  const auto one = [&](size_t i) { return delete_path(call, report, objects[i]); };
+  Outcome<void> deleted = co_await in_parallel(call.environment.loop, objects.size(), one, kParallelBulkDeletes);
+  for (size_t i = 0; deleted && i < later.size(); ++i) deleted = co_await delete_path(call, report, later[i]);
+  if (!deleted) report.fail(deleted.error());
   co_return co_await report.send(call);
 }
 

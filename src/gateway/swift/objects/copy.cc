@@ -64,7 +64,7 @@ Task<Outcome<object::ObjectInfo>> write_copied(Call& call, NewObject object, obj
   if (followed || link.kind == object::Link::Kind::none || link.kind == object::Link::Kind::dynamic_segments) {
     if (!followed && object.commit.attributes.link.kind == object::Link::Kind::none)
       object.commit.attributes.link = link;
-    co_return co_await write_copy(call, std::move(object), reader, size);
+    co_return co_await write_copy(call, std::move(object), reader, size, followed ? nullptr : source.bucket);
   }
   if (link.kind == object::Link::Kind::symlink) {
     object::Link copied = link;

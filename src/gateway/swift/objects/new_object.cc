@@ -96,8 +96,13 @@ Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, htt
   co_return co_await finish_write(call, std::move(object), *writer, hex_of(payload->md5()));
 }
 
-Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size) {
+Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size,
+                                             object::BucketPtr stored_in) {
   CO_TRY(const WriterPtr writer, co_await begin_write(call, object, size));
+  // Swift's clients expect the ETag of a copy to be its MD5, which that of a multipart object is not.
+  const object::ObjectInfo& info = source.info();
+  if (stored_in && size == info.size && info.parts.empty() && co_await writer->share({stored_in, info}))
+    co_return co_await finish_write(call, std::move(object), *writer, info.etag);
   auto copied = co_await s3::pump_object(call.request, source, *writer, std::nullopt);
   if (!copied)
     co_return copied.error().code() == s3::Code::PreconditionFailed

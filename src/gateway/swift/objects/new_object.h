@@ -24,7 +24,9 @@ Answer authorize_link(Call& call, const object::Bucket& bucket, const object::Li
 // Each authorizes, checks the name and the quotas, and archives the version that it replaces (archive.h).
 Task<Outcome<object::ObjectInfo>> write_stream(Call& call, NewObject object, http::ByteSource& source,
                                                std::optional<uint64_t> size, uint64_t max_bytes);
-Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size);
+// `stored_in`: the container that has the source as one object, whose data the copy may then share.
+Task<Outcome<object::ObjectInfo>> write_copy(Call& call, NewObject object, object::Reader& source, uint64_t size,
+                                             object::BucketPtr stored_in = nullptr);
 Task<Outcome<object::ObjectInfo>> write_text(Call& call, NewObject object, std::string text);
 
 // If-None-Match: *. Errors: 400.

@@ -1,0 +1,92 @@
+#include "replica/background_scheduler.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+namespace cairn::replica {
+namespace {
+
+// Longer than the turns of a few large pieces at the floor rate.
+constexpr Duration kReplyLifetime = milliseconds(500);
+constexpr Duration kAdjustInterval = milliseconds(100);
+// After so long without a piece, the rate begins anew.
+constexpr Duration kRateLifetime = seconds(10);
+// The steps are small, because the verdict on a hard disk's clients can be a second old.
+constexpr double kFirstRateRise = 1.15;
+constexpr double kRateRise = 1.05;
+constexpr double kRateFall = 0.85;
+// Lets work make up for a timer that fires late.
+constexpr Duration kTurnCredit = microseconds(500);
+constexpr Duration kSeekLatency = milliseconds(4);
+constexpr uint32_t kPiecesPerLatencyProbe = 16;
+
+Duration time_for(uint64_t bytes, double rate) {
+  return nanoseconds(static_cast<int64_t>(static_cast<double>(bytes) * 1e9 / rate));
+}
+
+}  // namespace
+
+void BackgroundScheduler::note(ClientState state) {
+  // A later release may have more states.
+  state = std::min(state, ClientState::delayed);
+  ++replies_[std::to_underlying(state)];
+  if (state != ClientState::idle) yield_until_ = loop_.now() + kReplyLifetime;
+}
+
+void BackgroundScheduler::note_read(uint32_t bytes, Duration latency) {
+  if (bytes <= kSmallPieceBytes) small_read_latency_.ns += (latency.ns - small_read_latency_.ns) / 4;
+}
+
+// Where each read costs a seek, small pieces would saturate the disk at the floor rate.
+uint32_t BackgroundScheduler::piece_bytes() {
+  const bool is_small = yields() && (small_read_latency_ < kSeekLatency || ++pieces_ % kPiecesPerLatencyProbe == 0);
+  return is_small ? kSmallPieceBytes : kLargePieceBytes;
+}
+
+void BackgroundScheduler::adjust() {
+  const Duration elapsed = loop_.now() - std::exchange(adjusted_, loop_.now());
+  const double achieved = static_cast<double>(std::exchange(bytes_since_adjusted_, 0)) / elapsed.seconds();
+  // Work that is spread over many reactors hardly loads any one, and one of them always has a reason to complain.
+  const auto replies = std::exchange(replies_, {});
+  state_ = clients_.state();
+  for (const ClientState state : {ClientState::measuring, ClientState::delayed}) {
+    if (replies[std::to_underlying(state)] * 4 > std::reduce(replies.begin(), replies.end()))
+      state_ = stricter(state_, state);
+  }
+  if (elapsed > kRateLifetime) {
+    rate_ = kRebuildFloorBytesPerSecond;
+    has_delayed_clients_ = false;
+  } else if (state_ == ClientState::delayed) {
+    rate_ = std::max(rate_ * kRateFall, kFloorBytesPerSecond);
+    has_delayed_clients_ = true;
+  } else if (state_ != ClientState::measuring && 2 * achieved > rate_) {
+    // A rate far above what the devices achieve would take long to come down.
+    rate_ *= has_delayed_clients_ ? kRateRise : kFirstRateRise;
+  }
+}
+
+Task<Result<void>> BackgroundScheduler::admit(uint64_t bytes, CancelToken cancel, Work work) {
+  if (!yields()) {
+    next_turn_ = next_rebuild_turn_ = {};
+    replies_ = {};
+    co_return Result<void>{};
+  }
+  const Time now = loop_.now();
+  if (now >= adjusted_ + kAdjustInterval) adjust();
+  bytes_since_adjusted_ += bytes;
+  const Time earliest{now.ns - kTurnCredit.ns};
+  const Time shared_turn = std::max(earliest, next_turn_);
+  Time turn = shared_turn;
+  if (work == Work::rebuild) {
+    turn = std::min(turn, std::max(earliest, next_rebuild_turn_));
+    next_rebuild_turn_ = turn + time_for(bytes, kRebuildFloorBytesPerSecond);
+  }
+  // What a rebuild gets by its floor is not taken from the others, who would starve.
+  if (turn == shared_turn)
+    next_turn_ = turn + time_for(bytes, state_ == ClientState::measuring ? kFloorBytesPerSecond : rate_);
+  if (turn > now) CO_TRY(co_await loop_.sleep(turn - now, cancel));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::replica
