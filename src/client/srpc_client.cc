@@ -93,9 +93,14 @@ void SrpcClient::note_source_clients(replica::ClientState state) {
   if (context_.own_groups != nullptr) context_.own_groups->background().note(state);
 }
 
+replica::BackgroundScheduler::PieceTimer SrpcClient::time_piece(uint64_t bytes, const CallContext& context) const {
+  return {context.background && context_.own_groups != nullptr ? &context_.own_groups->background() : nullptr, bytes};
+}
+
 Task<Result<void>> SrpcClient::await_turn(uint64_t bytes, CancelToken cancel) {
-  return context_.own_groups != nullptr ? context_.own_groups->background().admit(bytes, cancel)
-                                        : Client::await_turn(bytes, cancel);
+  return context_.own_groups != nullptr
+             ? context_.own_groups->background().admit(bytes, cancel, engine::BackgroundPace::Work::other)
+             : Client::await_turn(bytes, cancel);
 }
 
 uint32_t SrpcClient::background_piece_bytes() {
@@ -212,23 +217,11 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                    CallContext context) {
-  return context.background && context_.own_groups != nullptr ? read_in_background(chunk, offset, length, context)
-                                                              : read_chunk(chunk, offset, length, context);
-}
-
-Task<Result<mem::BufChain>> SrpcClient::read_in_background(engine::ChunkId chunk, uint32_t offset, uint32_t length,
-                                                           CallContext context) {
-  const Time began = context_.loop.now();
-  auto data = co_await read_chunk(chunk, offset, length, context);
-  if (data && !closing_) context_.own_groups->background().note_read(length, context_.loop.now() - began);
-  co_return data;
-}
-
-Task<Result<mem::BufChain>> SrpcClient::read_chunk(engine::ChunkId chunk, uint32_t offset, uint32_t length,
-                                                   CallContext context) {
+  const auto timer = time_piece(length, context);
   if (replica::Group* own = own_group_of(chunk, context)) {
     OwnCall call(*this, *own, context);
-    auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client);
+    auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client,
+                                         context.background ? engine::IoClass::internal : engine::IoClass::client);
     if (!is_refused(data.code())) co_return data;
   }
   metrics_.other_chunks.add();

@@ -19,6 +19,7 @@
 #include "control/cluster_map.h"
 #include "reactor/deadline.h"
 #include "reactor/sync.h"
+#include "replica/background_scheduler.h"
 #include "replica/client_load.h"
 #include "replica/connectors.h"
 #include "replica/group.h"
@@ -198,9 +199,7 @@ class SrpcClient final : public Client {
     Deadline deadline_;
     replica::ClientLoad::Timer timer_;
   };
-  Task<Result<mem::BufChain>> read_chunk(engine::ChunkId chunk, uint32_t offset, uint32_t length, CallContext context);
-  Task<Result<mem::BufChain>> read_in_background(engine::ChunkId chunk, uint32_t offset, uint32_t length,
-                                                 CallContext context);
+  replica::BackgroundScheduler::PieceTimer time_piece(uint64_t bytes, const CallContext& context) const;
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;
   replica::Group* own_group_of(const engine::ChunkId& chunk, const CallContext& context) const {

@@ -18,6 +18,7 @@
 
 #include "base/metrics.h"
 #include "base/status.h"
+#include "engine/background_pace.h"
 #include "engine/block_device.h"
 #include "engine/permit.h"
 #include "engine/recovery/replay_cases.h"
@@ -70,6 +71,7 @@ struct ShardOptions {
   uint32_t max_chunk_seeks = 8;
   RepairSource* repair = nullptr;  // outlives the shard
   UnitSigner* signer = nullptr;    // likewise
+  BackgroundPace* pace = nullptr;  // likewise; null: the scrub and verifications yield to nobody
   // Shared with other shards, which it outlives. Its limits replace those above, and `cache_bytes` only sizes
   // read-ahead.
   MemoryBudget* budget = nullptr;

@@ -26,6 +26,8 @@ class Verification {
 
   // The small writes from before the series are at their final locations.
   bool written_back = false;
+  // No client waits for it, so its reads are background work.
+  bool yields = false;
 
  private:
   static constexpr uint32_t kBlockUnits = 64;

@@ -1,6 +1,6 @@
 // BackgroundScheduler: paces all background work of one reactor, so that its clients keep their latency.
 //
-//   CO_TRY(co_await scheduler.admit(scheduler.piece_bytes(), cancel));   // before each piece, holding no memory
+//   CO_TRY(co_await scheduler.admit(scheduler.piece_bytes(), cancel, work));   // before each piece, holding no memory
 //
 // Without clients it admits everything at once. Otherwise the work moves in small pieces that take turns, at a rate
 // that rises until clients are delayed (client_load.h), and then falls as far as a floor. Those are the clients of this
@@ -10,37 +10,52 @@
 #include <array>
 #include <cstdint>
 
+#include "engine/background_pace.h"
 #include "reactor/loop.h"
 #include "reactor/task.h"
 #include "replica/client_load.h"
 
 namespace cairn::replica {
 
-class BackgroundScheduler {
+class BackgroundScheduler final : public engine::BackgroundPace {
  public:
-  enum class Work : uint8_t { rebuild, other };
-
   // Clients that saturate a node must not starve it. A rebuild has its floor whatever else runs.
   static constexpr double kRebuildFloorBytesPerSecond = 32 << 20;
   static constexpr double kFloorBytesPerSecond = 8 << 20;
-  static constexpr uint32_t kSmallPieceBytes = 128 << 10;
+  static constexpr uint32_t kSmallPieceBytes = 64 << 10;
   static constexpr uint32_t kLargePieceBytes = 1 << 20;
+
+  // Measures how long a piece takes: its own lifetime. Without a scheduler it does nothing.
+  class PieceTimer {
+   public:
+    PieceTimer(BackgroundScheduler* scheduler, uint64_t bytes)
+        : scheduler_(bytes > 0 && bytes <= kSmallPieceBytes ? scheduler : nullptr),
+          began_(scheduler_ != nullptr ? scheduler_->loop_.now() : Time{}) {}
+    PieceTimer(const PieceTimer&) = delete;
+    PieceTimer& operator=(const PieceTimer&) = delete;
+    ~PieceTimer() {
+      if (scheduler_ != nullptr) scheduler_->note_small_piece(scheduler_->loop_.now() - began_);
+    }
+
+   private:
+    BackgroundScheduler* scheduler_;
+    Time began_;
+  };
 
   explicit BackgroundScheduler(Loop& loop) : loop_(loop), clients_(loop) {}
 
   ClientLoad& clients() { return clients_; }
   // From a reply to background work.
   void note(ClientState state);
-  void note_read(uint32_t bytes, Duration latency);
 
-  // Whether there are clients to yield to.
-  bool yields() { return loop_.now() < yield_until_ || clients_.state() != ClientState::idle; }
+  bool yields() override { return loop_.now() < yield_until_ || clients_.state() != ClientState::idle; }
   // How large the next piece should be, so that a client's request queues behind little.
   uint32_t piece_bytes();
-  // Waits for the turn of a piece. Errors: the token's reason.
-  Task<Result<void>> admit(uint64_t bytes, CancelToken cancel, Work work = Work::other);
+  Task<Result<void>> admit(uint64_t bytes, CancelToken cancel, Work work) override;
 
  private:
+  void note_small_piece(Duration latency);
+  bool seeks() const;
   void adjust();
 
   Loop& loop_;
@@ -57,7 +72,7 @@ class BackgroundScheduler {
   std::array<uint32_t, 4> replies_{};      // since then, by their ClientState
   ClientState state_ = ClientState::idle;  // of all together, as of then
 
-  Duration small_read_latency_{};  // a moving average
+  Duration small_piece_latency_{};  // a moving average
   uint32_t pieces_ = 0;
 };
 

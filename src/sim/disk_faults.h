@@ -17,7 +17,9 @@ enum class CrashStyle : uint8_t {
 struct DiskFaults {
   Duration latency_min = microseconds(10);
   Duration latency_max = microseconds(100);
-  uint32_t slow_ppm = 0;  // an operation takes up to slow_max
+  uint64_t bytes_per_second = 0;  // which all operations share, in the order of their arrival; 0: each has 4 GB/s
+  bool is_scheduled = false;      // requests wait in an IoScheduler, as those for a real slow disk do
+  uint32_t slow_ppm = 0;          // an operation takes up to slow_max
   Duration slow_max = seconds(2);
 
   // These operations neither complete nor fail until the fault ends, or the power does.

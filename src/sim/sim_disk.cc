@@ -103,17 +103,19 @@ Duration SimDisk::draw_latency(const IoRequest& request) {
     ++stats_.slow;
     latency = latency + nanoseconds(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(faults_.slow_max.ns))));
   }
-  return seeks_ ? latency + queue_for_head(request) : latency;
+  return seeks_ || faults_.bytes_per_second > 0 ? latency + queue_for_head(request) : latency;
 }
 
 Duration SimDisk::queue_for_head(const IoRequest& request) {
   if (request.op == IoRequest::Op::discard) return {};
   const bool is_flush = request.op == IoRequest::Op::flush;
-  Duration busy = nanoseconds(is_flush ? 0 : static_cast<int64_t>(request.length) * 4);
+  const uint64_t rate = faults_.bytes_per_second > 0 ? faults_.bytes_per_second : 250'000'000;
+  Duration busy = nanoseconds(is_flush ? 0 : static_cast<int64_t>(uint64_t{request.length} * 1'000'000'000 / rate));
   // A sequential write that must be durable waits for the platter to come round.
-  if (is_flush || request.durable || request.offset != head_offset_)
+  if (seeks_ && (is_flush || request.durable || request.offset != head_offset_))
     busy = busy + microseconds(static_cast<int64_t>(2000 + rng_.below(8000)));
   if (!is_flush) head_offset_ = request.offset + request.length;
+  stats_.busy = stats_.busy + busy;
   head_free_at_ = std::max(head_free_at_, loop_->now()) + busy;
   return head_free_at_ - loop_->now();
 }
@@ -145,7 +147,18 @@ void SimDisk::submit(IoRequest& request) {
     case IoRequest::Op::discard:
       break;
   }
-  loop_->arm_in(operation.timer, draw_latency(request));
+  if (!faults_.is_scheduled || request.op == IoRequest::Op::discard)
+    return loop_->arm_in(operation.timer, draw_latency(request));
+  const bool is_copy = request.io_class == engine::IoClass::internal && request.op == IoRequest::Op::read;
+  if (request.io_class <= engine::IoClass::client || is_copy) scrub_turns_.note_client_request();
+  waiting_[&request] = &operation;
+  scheduler_.add({&request});
+  start_scheduled();
+}
+
+void SimDisk::start_scheduled() {
+  while (const auto next = scheduler_.next(loop_->now()))
+    loop_->arm_in(waiting_.extract(next->request).mapped()->timer, draw_latency(*next->request));
 }
 
 void SimDisk::on_timer(void* argument) {
@@ -177,6 +190,7 @@ void SimDisk::finish(Operation& operation) {
   const Errc result = operation.power_failed ? Errc::io_error : perform(operation);
   simulator_.trace().event("disk.done", static_cast<uint64_t>(request.op), request.offset, request.length,
                            static_cast<uint64_t>(result) << 32 | operation.crc);
+  if (faults_.is_scheduled && scheduler_.complete(request, loop_->now())) start_scheduled();
   const uint64_t number = operation.number;
   operations_.erase(number);
   request.result = result;
@@ -378,6 +392,8 @@ void SimDisk::power_off() {
   ASSERT(powered_);
   powered_ = false;
   head_free_at_ = {};
+  scheduler_ = {};
+  waiting_.clear();
   ++stats_.crashes;
   simulator_.trace().event("disk.power_off", unflushed_.size(), operations_.size());
   // Completed ones first, in order: whatever stays of a later write lies over what stays of an earlier one. Since each

@@ -27,6 +27,7 @@
 
 #include "base/rng.h"
 #include "engine/block_device.h"
+#include "engine/device/io_scheduler.h"
 #include "engine/scrub_turns.h"
 #include "sim/disk_faults.h"
 #include "sim/disk_image.h"
@@ -51,6 +52,7 @@ class SimDisk final : public engine::BlockDevice {
     uint64_t lost_writes = 0, misdirected_writes = 0, rotten_bits = 0;
     uint64_t lied_pages = 0;                                               // of lost and misdirected writes
     uint64_t crashes = 0, crash_kept = 0, crash_lost = 0, crash_torn = 0;  // the last three: unflushed writes
+    Duration busy{};  // with seeks and transfers, if they are modelled
   };
 
   SimDisk(SimLoop& loop, Options options);
@@ -105,6 +107,7 @@ class SimDisk final : public engine::BlockDevice {
   };
 
   static void on_timer(void* operation);
+  void start_scheduled();
   void finish(Operation& operation);
   Errc perform(Operation& operation);
   Errc perform_read(engine::IoRequest& request);
@@ -141,6 +144,8 @@ class SimDisk final : public engine::BlockDevice {
   Stats stats_;
   engine::DeviceProgress completed_;
   engine::ScrubTurns scrub_turns_;
+  engine::IoScheduler scheduler_;
+  std::map<const engine::IoRequest*, Operation*> waiting_;  // in the scheduler
   bool powered_ = true;
   bool flush_failed_ = false;  // BlockDevice::submit says what that means
 

@@ -15,11 +15,18 @@ constexpr uint64_t kBacklogBytes = 8 * kMiB;
 constexpr Duration kStarvedAfter = milliseconds(250);
 constexpr Duration kBeyondHelpAfter = seconds(2);
 constexpr Duration kLongestCacheDrain = milliseconds(250);
+constexpr int kOthersBesideClients = 2;
+constexpr Duration kTimeBetweenSteps = milliseconds(1);
+constexpr Duration kClientMemory = milliseconds(200);  // in virtual time: some 20 requests of other classes
 
 // The slow end of sound hard disks: 12 ms for a seek, and 100 MB/s.
 constexpr Duration kNominalSeek = milliseconds(12);
 Duration nominal_cost(const IoRequest& request) {
   return kNominalSeek + nanoseconds(static_cast<int64_t>(request.length) * 10);
+}
+
+bool is_step_of_large_write(const IoRequest* request) {
+  return request->io_class == IoClass::journal && !request->durable;
 }
 
 }  // namespace
@@ -43,16 +50,28 @@ bool IoScheduler::has_room(Time now) const {
 }
 
 std::optional<IoScheduler::Queued> IoScheduler::next(Time now) {
+  // A client's request waits for all that the disk has already got, so beside clients it gets few reads of others. The
+  // journal waits three times for a large write: for the data, a flush and the record. So then it also gets few writes.
+  const Duration last_of_client = std::max(lanes_[static_cast<size_t>(IoClass::journal)].start_tag,
+                                           lanes_[static_cast<size_t>(IoClass::client)].start_tag);
+  const bool holds_writes =
+      now < next_step_by_ || std::ranges::any_of(in_flight_, is_step_of_large_write, &InFlight::request);
+  const auto yields = [holds_writes](const IoRequest* request) {
+    return request->io_class > IoClass::client && (holds_writes || request->op == IoRequest::Op::read);
+  };
+  const bool holds = virtual_time_ - last_of_client < kClientMemory &&
+                     std::ranges::count_if(in_flight_, yields, &InFlight::request) >= kOthersBesideClients;
   Lane* first = nullptr;
   for (Lane& lane : lanes_) {
-    if (!lane.waiting.empty() && (first == nullptr || lane.start_tag < first->start_tag)) first = &lane;
+    if (lane.waiting.empty() || (holds && yields(lane.waiting.front().request))) continue;
+    if (first == nullptr || lane.start_tag < first->start_tag) first = &lane;
   }
   if (first == nullptr || !has_room(now)) return std::nullopt;
   const Queued queued = first->waiting.front();
   const IoRequest& request = *queued.request;
   first->waiting.pop_front();
   first->bytes -= request.length;
-  virtual_time_ = first->start_tag;
+  virtual_time_ = std::max(virtual_time_, first->start_tag);
   first->start_tag = virtual_time_ + nominal_cost(request) / kClassWeights[static_cast<size_t>(request.io_class)];
   add_in_flight(request, now);
   return queued;
@@ -63,6 +82,7 @@ void IoScheduler::add_in_flight(const IoRequest& request, Time now) { in_flight_
 std::optional<Duration> IoScheduler::complete(const IoRequest& request, Time now) {
   const bool is_saturated = std::ranges::any_of(lanes_, [](const Lane& lane) { return !lane.waiting.empty(); });
   if (is_saturated) saturated_at_ = now;
+  if (is_step_of_large_write(&request)) next_step_by_ = now + kTimeBetweenSteps;
   work_ = work_ + nominal_cost(request);
   if (request.op == IoRequest::Op::write) unflushed_ = std::min(unflushed_ + nominal_cost(request), kLongestCacheDrain);
   // Without FUA, a durable write also waits for all that is in the disk's cache.
@@ -75,7 +95,7 @@ std::optional<Duration> IoScheduler::complete(const IoRequest& request, Time now
   // Arrays and network disks serve many requests at once, and get as many as they serve in time.
   if (now - found->sent > kTargetDiskLatency) {
     depth_ = std::max<double>(depth_ - kDepthStep, kMinDepth);
-  } else if (is_saturated) {
+  } else if (is_saturated && in_flight_.size() >= static_cast<size_t>(depth_)) {
     depth_ = std::min<double>(depth_ + kDepthStep, kMaxDepth);
   }
   const Duration load = work_ - found->work_before - kNominalSeek;

@@ -5,6 +5,8 @@
 //   internal   2 ─┤
 //   background 1 ─┘
 //
+// Beside clients, the disk has at most two reads of the lower classes, and two of their writes beside a large write.
+//
 // Invariant: after next() has returned nothing, a request waits only if another one is in flight.
 #pragma once
 
@@ -66,6 +68,7 @@ class IoScheduler {
   Duration work_{};       // the nominal cost of all completed requests
   Duration unflushed_{};  // that of the writes since the last flush
   Time saturated_at_{};
+  Time next_step_by_{};  // of a large write
 };
 
 }  // namespace cairn::engine

@@ -51,6 +51,18 @@ TEST_F(IoSchedulerTest, TheJournalOvertakesABacklog) {
   EXPECT_LE(before, IoScheduler::kMinDepth);
 }
 
+TEST_F(IoSchedulerTest, BackgroundReadsFillTheQueueOnlyWithoutClients) {
+  add(IoClass::internal, 1000);
+  for (int i = 0; i < 100; ++i) serve();
+  EXPECT_GE(at_disk.size(), IoScheduler::kMinDepth);
+  for (int i = 0; i < 20; ++i) {
+    add(IoClass::client, 1);
+    uint32_t before = 0;
+    while (serve() != IoClass::client) ++before;
+    EXPECT_LE(before, i == 0 ? IoScheduler::kMaxDepth : 2U);
+  }
+}
+
 TEST_F(IoSchedulerTest, NoClassStarves) {
   for (const IoClass one : {IoClass::journal, IoClass::client, IoClass::internal, IoClass::background}) add(one, 400);
   for (int i = 0; i < 30; ++i) serve();

@@ -93,7 +93,8 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
   const Time began = state_.context.loop.now();
   const ReadStreams::Advice advice = streams_.note(id, offset, length);
   if (may_start_sweep(id, {offset, length}, advice)) co_await start_sweep(id, offset);
-  if (advice.from != advice.to) read_ahead(id, advice);
+  // Background work takes turns, and what is read ahead for it would come in bursts.
+  if (advice.from != advice.to && (io_class == IoClass::client || !state_.yields())) read_ahead(id, advice);
   if (!coming_.empty()) CO_TRY(co_await wait_for_coming(id, offset, length, token));
   ChunkPin pin;
   for (int tries = 0; tries < kMaxTries; ++tries) {
@@ -134,8 +135,7 @@ Task<Result<mem::BufChain>> Reader::read(ChunkId id, uint32_t offset, uint32_t l
       }
       DeviceGroup reads(state_.context.device, plan->pieces.size(), io_class);
       add_reads(reads, *plan, memory);
-      const Time begin = state_.context.loop.now();
-      const Result<void> done = end_reads(id, co_await reads, begin);
+      const Result<void> done = end_reads(id, co_await reads);
       if (!done) {
         if (done.code() != Errc::io_error || state_.options.repair == nullptr) co_return done.error();
         co_await reread_by_pages(&state_, &*plan, memory);
@@ -177,9 +177,7 @@ void Reader::add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain m
   state_.metrics.read_bytes.add(plan.device_bytes);
 }
 
-Result<void> Reader::end_reads(ChunkId id, Errc result, Time begin) {
-  const Time now = state_.context.loop.now();
-  state_.client_reads.add(now - begin, now);
+Result<void> Reader::end_reads(ChunkId id, Errc result) {
   if (result != Errc::ok) return Error(result, fmt::format("chunk {}: the device failed a read", id.to_string()));
   return {};
 }

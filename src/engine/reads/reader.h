@@ -51,7 +51,6 @@ class Reader {
   Task<Result<void>> start();
   // New reads are refused (closed), and those under way put nothing into the cache any more.
   void refuse() { refusing_ = true; }
-  uint64_t under_way() const { return under_way_; }
   // Waits for the reads under way. Call refuse() before.
   Task<void> stop();
   Task<Result<mem::BufChain>> read(ChunkId chunk, uint32_t offset, uint32_t length, CancelToken token,
@@ -112,7 +111,7 @@ class Reader {
   Task<Result<void>> wait_for_coming(ChunkId id, uint32_t offset, uint32_t length, CancelToken token);
 
   void add_reads(DeviceGroup& group, const ReadPlan& plan, mem::BufChain memory);
-  Result<void> end_reads(ChunkId id, Errc result, Time begin);
+  static Result<void> end_reads(ChunkId id, Errc result);
   Finding check(ChunkId id, const ReadPlan& plan, const mem::BufChain& memory);
   uint16_t memory_check_turn() const;
   bool check_memory(const ReadPlan& plan, mem::Purpose purpose);

@@ -112,8 +112,7 @@ Task<void> Reader::bring_into_cache(Piece piece) {
   } else {
     DeviceGroup reads(state_.context.device, plan->pieces.size(), IoClass::client);
     add_reads(reads, *plan, memory);
-    const Time begin = state_.context.loop.now();
-    if (!end_reads(piece.chunk, co_await reads, begin)) co_return;
+    if (!end_reads(piece.chunk, co_await reads)) co_return;
   }
   const Finding finding = check(piece.chunk, *plan, memory);
   if (!finding.changed && finding.spoiled.empty()) keep(piece.chunk, *plan, memory);

@@ -28,11 +28,17 @@ Task<Result<void>> ChunkVerifier::read_pieces(std::vector<Piece>* pieces, Verifi
   mem::Pool& pool = state_.context.pool;
   for (auto piece = pieces->begin(); piece != pieces->end();) {
     if (token.cancelled()) co_return Error(token.reason());
+    const bool yields = series->yields && state_.yields();
+    const size_t most = yields && !state_.context.device.is_slow() ? 1 : kUnitsPerVerifyRead;
+    size_t count = 1;
+    for (auto next = piece + 1; next != pieces->end() && count < most; ++next, ++count) {
+      if (next->slot.unit != (next - 1)->slot.unit + 1) break;
+    }
+    if (yields) CO_TRY(co_await state_.options.pace->admit(count * kUnitBytes, token, BackgroundPace::Work::other));
     std::vector<mem::Buf> units(1);
     CO_TRY(units.front(), co_await pool.alloc(kUnitBytes, mem::Purpose::request, token));
     mem::BufChain run(units.front());
-    for (auto next = piece + 1; next != pieces->end() && units.size() < kUnitsPerVerifyRead; ++next) {
-      if (next->slot.unit != (next - 1)->slot.unit + 1) break;
+    while (units.size() < count) {
       auto more = pool.try_alloc(kUnitBytes, mem::Purpose::client);
       if (!more) break;
       run.append(units.emplace_back(*std::move(more)));

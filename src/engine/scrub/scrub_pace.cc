@@ -1,14 +1,13 @@
 #include "engine/scrub/scrub_pace.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "engine/scrub_turns.h"
-#include "reactor/backoff.h"
 
 namespace cairn::engine {
 namespace {
 
-constexpr Duration kLongestYield = milliseconds(100);
 constexpr Duration kScrubTurnTime = milliseconds(200);
 // What takes longer has waited for clients. To rest for that too would starve the scrub of a busy disk.
 constexpr Duration kLongestScrubRead = milliseconds(20);
@@ -43,16 +42,9 @@ void ScrubPace::end_turn() {
 }
 
 Task<void> ScrubPace::yield_to_clients(CancelToken token) {
-  Loop& loop = state_.context.loop;
-  const int64_t usual = requested_ ? 1 : kScheduledRestFactor;
-  const bool strained = state_.client_reads.is_strained(loop.now());
-  const Duration rest = std::exchange(spent_, {}) * (strained ? 4 * usual : usual);
-  if (rest.ns > 0) (void)co_await loop.sleep(rest, token);
-  // A short interval leaves less time to wait.
-  const Duration interval = state_.options.scrub_interval;
-  const Time latest = loop.now() + (interval.ns > 0 ? std::min(interval / 1000, kLongestYield) : kLongestYield);
-  (void)co_await poll_until(loop, {microseconds(100), kLongestYield}, latest, token,
-                            [this] { return !has_client_io_(); });
+  const Duration rest = std::exchange(spent_, {}) * (requested_ ? 0 : kScheduledRestFactor);
+  if (rest.ns > 0) (void)co_await state_.context.loop.sleep(rest, token);
+  if (state_.yields()) (void)co_await state_.options.pace->admit(kUnitBytes, token, BackgroundPace::Work::other);
 }
 
 }  // namespace cairn::engine

@@ -1,16 +1,13 @@
 // ScrubPace: limits the scrub's share of a device's time.
 //
 //                   scheduled   requested                        counted for
-//   fast device     a tenth     half                             the shard; a quarter of that while reads are slowed
+//   fast device     a tenth     all                              the shard
 //   slow disk       a tenth     half, or all without clients     the whole disk (ScrubTurns)
 //
-// On a fast device each step also waits for a moment without client I/O, though not for ever. A slow disk's queue lets
-// clients go first.
+// On a fast device each step also waits for its turn as background work. A slow disk's queue lets clients go first.
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <utility>
 
 #include "engine/shard/shard_state.h"
 #include "reactor/cancel.h"
@@ -20,8 +17,7 @@ namespace cairn::engine {
 
 class ScrubPace {
  public:
-  ScrubPace(const ShardState& state, std::function<bool()> has_client_io)
-      : state_(state), has_client_io_(std::move(has_client_io)) {}
+  explicit ScrubPace(const ShardState& state) : state_(state) {}
 
   // Around each step of the scrub.
   Task<void> begin_step(bool requested, CancelToken token);
@@ -33,7 +29,6 @@ class ScrubPace {
   Task<void> yield_to_clients(CancelToken token);
 
   const ShardState& state_;
-  std::function<bool()> has_client_io_;
   ScrubTurns* turns_ = nullptr;  // while the shard is in their line
   bool requested_ = false;
   Time step_began_;

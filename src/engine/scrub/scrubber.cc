@@ -16,6 +16,7 @@ namespace cairn::engine {
 namespace {
 
 constexpr ScrubBatch::Shape kFastDeviceStep{.reads = 1, .reads_in_flight = 1, .units_per_read = 4};
+constexpr ScrubBatch::Shape kYieldingStep{.reads = 1, .reads_in_flight = 1, .units_per_read = 1};
 // The disk must have the next read when one ends.
 constexpr ScrubBatch::Shape kSlowDiskStep{.reads = 24, .reads_in_flight = 3, .units_per_read = 16};
 constexpr uint32_t kMapsPerStep = 64;
@@ -53,7 +54,7 @@ Scrubber::Scrubber(ShardState& state, Journal& journal, Listener& listener)
       listener_(listener),
       mender_(state, journal, listener),
       wake_(state.context.loop),
-      pace_(state, [&listener] { return listener.has_client_io(); }),
+      pace_(state),
       verified_(state.layout.unit_count) {}
 
 void Scrubber::start_now() {
@@ -302,7 +303,10 @@ Task<void> Scrubber::fill_batch(CancelToken token) {
 }
 
 Task<void> Scrubber::verify_batch(CancelToken token) {
-  auto found = co_await batch_->verify_next(state_.context.device.is_slow() ? kSlowDiskStep : kFastDeviceStep, token);
+  const ScrubBatch::Shape shape = state_.context.device.is_slow() ? kSlowDiskStep
+                                  : state_.yields()               ? kYieldingStep
+                                                                  : kFastDeviceStep;
+  auto found = co_await batch_->verify_next(shape, token);
   std::vector<std::pair<ChunkId, uint32_t>> queue(found.suspects.begin(), found.suspects.end());
   for (size_t i = 0; i < queue.size() && !token.cancelled(); ++i) {
     co_await recheck(queue[i].first, queue[i].second, token);

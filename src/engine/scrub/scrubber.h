@@ -29,8 +29,6 @@ class Scrubber {
  public:
   class Listener : public Mender::Listener {
    public:
-    // Reads or writes for others are under way.
-    virtual bool has_client_io() const = 0;
     virtual void want_checkpoint() = 0;
     // The list of corrupt pages has grown, and a checkpoint should save it.
     virtual void on_damage_listed() = 0;

@@ -135,7 +135,6 @@ class ShardImpl final : public Shard,
   void on_checkpoint_progress() override { admission_.changed(); }
   bool is_checkpoint_urgent() const override;
   void on_units_freed() override;
-  bool has_client_io() const override { return appending_ > 0 || reader_.under_way() > 0; }
   void on_unit_moved() override { note_change(); }
   bool reclaim(size_t bytes) noexcept override;
   bool shed_pending(size_t bytes) noexcept;

@@ -514,26 +514,29 @@ TEST_F(ShardScrubTest, TakesASmallShareOfTheDevice) {
   EXPECT_LT(reads * (rig.device->max_latency_us / 2), 110'000u);  // microseconds
 }
 
-// While a client's read is under way, it waits, but not for ever.
-TEST_F(ShardScrubTest, WaitsForAQuietMoment) {
+TEST_F(ShardScrubTest, BesideClientsEachUnitWaitsForItsTurn) {
+  struct Pace final : BackgroundPace {
+    bool yields() override { return has_clients; }
+    Task<Result<void>> admit(uint64_t bytes, CancelToken /*cancel*/, Work /*work*/) override {
+      admitted += bytes;
+      co_return Result<void>();
+    }
+    bool has_clients = false;
+    uint64_t admitted = 0;
+  };
+  static Pace pace;  // It must outlive the rig.
+  pace = {};
+  rig.options.shard.pace = &pace;
   rig.start();
   ASSERT_TRUE(rig.write(chunk_id(1), 0, pattern(kChunkBytes, 1)));
   ASSERT_TRUE(rig.checkpoint());
-  struct Client {
-    static Task<void> run(Rig* rig, const bool* stop) {
-      while (!*stop) EXPECT_TRUE((co_await rig->shard->read(chunk_id(1), 0, 4096)).has_value());
-    }
-  };
-  bool stop = false;
-  Scope scope(rig.loop);
-  scope.spawn(&Client::run, &rig, &stop);
-  const Time begin = rig.loop.now();
   scrub();
-  // Sixteen times 256 KiB, and one look at the journal.
-  EXPECT_GT((rig.loop.now() - begin).ms(), 1500);
-  EXPECT_LT((rig.loop.now() - begin).ms(), 5000);
-  stop = true;
-  rig.loop.run_until([&] { return scope.running() == 0; });
+  EXPECT_EQ(pace.admitted, 0U);
+  pace.has_clients = true;
+  const uint64_t before = rig.device->counts[static_cast<size_t>(IoRequest::Op::read)];
+  scrub();
+  EXPECT_GE(pace.admitted, kChunkBytes);
+  EXPECT_GE(rig.device->counts[static_cast<size_t>(IoRequest::Op::read)] - before, kUnitsPerChunk);
 }
 
 TEST_F(ShardScrubTest, ARepairDoesNotUndoAWriteWithTheSameChecksum) {

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "engine/checkpoints/checkpoint_pace.h"
-#include "engine/device/latency_watch.h"
 #include "engine/geometry.h"
 #include "engine/index_quota.h"
 #include "engine/journal/group_log.h"
@@ -140,12 +139,14 @@ struct ShardState {
   uint32_t units_in_hand = 0;  // taken for a unit that is being repaired, and in no map yet
   uint64_t applies = 0;        // entries applied in this life, or found applied when it began
   uint64_t saved_applies = 0;  // of these, the ones whose groups' marks a checkpoint has written
-  LatencyWatch client_reads;   // from the device
   ScrubMark scrub;
   bool scrub_moved = false;     // since it was saved
   std::optional<Error> damage;  // the shard serves nothing
   SignatureTable signatures{context.loop, *this};
   ReplayCases replay_cases;
+
+  // Whether background reads must ask options.pace.
+  bool yields() const { return options.pace != nullptr && options.pace->yields(); }
 };
 
 }  // namespace cairn::engine

@@ -86,10 +86,11 @@ uint64_t shards_of_node(const control::ClusterMap& map, const Id128& node) {
 }
 
 // Read-ahead is sized for the part of the cache that a shard has when all devices are open.
-engine::ShardOptions shard_options(const StorageNode::Options& options, const control::ClusterMap& map) {
+engine::ShardOptions shard_options(const StorageNode::Options& options, replica::GroupHost& host) {
   engine::ShardOptions shard = options.shard;
+  shard.pace = &host.background();
   const uint64_t reactors = options.map.find_node(options.node)->poll_groups;
-  shard.cache_bytes /= std::max<uint64_t>(1, shards_of_node(map, options.node) / reactors);
+  shard.cache_bytes /= std::max<uint64_t>(1, shards_of_node(host.map(), options.node) / reactors);
   return shard;
 }
 
@@ -207,7 +208,7 @@ Task<Result<void>> StorageNode::open(std::vector<Seat> seats, std::vector<Error>
   for (const Seat& seat : seats) {
     Registry& registry = seat.registry == nullptr ? context_.registry : *seat.registry;
     auto shard = co_await engine::recover_shard({context_.loop, registry, context_.pool, seat.device, seat.store},
-                                                seat.extent, shard_options(options_, host_.map()), seat.loan);
+                                                seat.extent, shard_options(options_, host_), seat.loan);
     if (!shard) {
       Error why = std::move(shard).error().with_context(fmt::format("shard {}", seat.extent.shard));
       if (broken == nullptr || !means_missing(why.code())) co_return why;

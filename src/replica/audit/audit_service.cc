@@ -150,17 +150,12 @@ Task<Result<AuditService::Reply>> AuditService::audit_chunks(srpc::CallContext& 
   CO_TRY(Group * group, find(request.meta));
   CO_TRY(const auto chunks, co_await group->copy_list(request.meta.chunk, kChunksPerAuditStep, context.cancel));
   Series series = resume(request.meta);
+  series.verification.yields = true;
   const Time began = context.loop.now();
   Reply reply{.meta = {.chunk = request.meta.chunk}};
   std::vector<engine::CorruptPage> pages;
   for (const engine::ChunkId& chunk : chunks) {
-    const bool shares = may_share_units(std::exchange(reply.meta.chunk, chunk), chunk);
-    if (!shares) series.verification.forget_units();
-    CO_TRY(group, find(request.meta));
-    // Units that a previous version has are not read again.
-    const uint64_t size = group->chunk_stat(chunk).value_or(engine::ChunkStat()).size;
-    CO_TRY(co_await host_.background().admit(shares ? std::min<uint64_t>(size, engine::kUnitBytes) : size,
-                                             context.cancel, BackgroundScheduler::Work::rebuild));
+    if (!may_share_units(std::exchange(reply.meta.chunk, chunk), chunk)) series.verification.forget_units();
     CO_TRY(group, find(request.meta));
     const bool has_log = group->raft() != nullptr;
     auto verified = co_await group->verify_chunk(chunk, &series.verification, context.cancel);

@@ -31,11 +31,10 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkI
   request.meta.chunk = chunk;
   request.meta.offset = range.offset;
   request.meta.length = range.length;
-  const Time began = context_.loop.now();
+  const BackgroundScheduler::PieceTimer timer(&context_.host.background(), range.length);
   auto reply = co_await ask<M>(std::move(request));
   if (reply.code() == Errc::corrupt && corrupt_chunk_.is_zero()) corrupt_chunk_ = chunk;
   if (!reply) co_return reply;
-  context_.host.background().note_read(range.length, context_.loop.now() - began);
   context_.host.background().note(static_cast<ClientState>(reply->meta.clients.get()));
   note_seen(reply->meta.applied);
   co_return reply;
@@ -54,7 +53,7 @@ Task<Result<std::string>> CatchUp::digests(engine::ChunkId chunk, engine::Extent
   co_return std::move(reply.tail);
 }
 
-uint32_t CatchUp::next_piece_bytes() { return paced_ ? context_.rate.piece_bytes() : kChunkPieceBytes; }
+uint32_t CatchUp::next_piece_bytes() { return context_.rate.piece_bytes(); }
 
 // Also before anything is changed: a leader that didn't know of these changes would take a chunk that is half copied
 // for one that is as it should be.

@@ -22,9 +22,8 @@ struct CopyRateTest : ::testing::Test {
       const uint32_t bytes = rate.piece_bytes();
       (void)co_await rate.take(bytes, {});
       (void)co_await rate.wait_for_turn(bytes, {});
-      const Time began = loop.now();
+      const BackgroundScheduler::PieceTimer timer(&scheduler, bytes);
       co_await use_device(bytes);
-      scheduler.note_read(bytes, loop.now() - began);
       scheduler.note(at_source);
       copied_bytes += bytes;
     }
@@ -32,7 +31,7 @@ struct CopyRateTest : ::testing::Test {
   Task<void> back_up() {
     while (loop.now() < end) {
       const uint32_t bytes = scheduler.piece_bytes();
-      (void)co_await scheduler.admit(bytes, {});
+      (void)co_await scheduler.admit(bytes, {}, BackgroundScheduler::Work::other);
       co_await use_device(bytes);
       backup_bytes += bytes;
     }

@@ -295,7 +295,11 @@ Task<Result<uint64_t>> CopyTarget::take_pieces(std::vector<Piece> pieces) {
 }
 
 Task<Result<uint64_t>> CopyTarget::take_piece(Piece piece) {
+  // Beside clients, many small reads at once would delay them as much as a large one.
+  const bool takes_turn = context_.source.next_piece_bytes() < kRangePieceBytes;
+  if (takes_turn) (void)co_await reads_.take(1);
   auto data = co_await context_.source.read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping);
+  if (takes_turn) reads_.give(1);
   // Deleted since: a later change says so.
   if (data.code() == Errc::not_found) co_return 0;
   if (!data) co_return std::move(data).error().with_context("reading chunk " + piece.chunk.to_string());

@@ -10,16 +10,20 @@ namespace {
 // Longer than the turns of a few large pieces at the floor rate.
 constexpr Duration kReplyLifetime = milliseconds(500);
 constexpr Duration kAdjustInterval = milliseconds(100);
+// The verdict on a hard disk's clients takes a second.
+constexpr Duration kSlowAdjustInterval = seconds(1);
 // After so long without a piece, the rate begins anew.
 constexpr Duration kRateLifetime = seconds(10);
-// The steps are small, because the verdict on a hard disk's clients can be a second old.
 constexpr double kFirstRateRise = 1.15;
 constexpr double kRateRise = 1.05;
 constexpr double kRateFall = 0.85;
 // Lets work make up for a timer that fires late.
 constexpr Duration kTurnCredit = microseconds(500);
 constexpr Duration kSeekLatency = milliseconds(4);
+constexpr uint64_t kBytesOfSeek = 256 << 10;
 constexpr uint32_t kPiecesPerLatencyProbe = 16;
+
+double floor_rate(bool seeks) { return BackgroundScheduler::kFloorBytesPerSecond / (seeks ? 2 : 1); }
 
 Duration time_for(uint64_t bytes, double rate) {
   return nanoseconds(static_cast<int64_t>(static_cast<double>(bytes) * 1e9 / rate));
@@ -34,13 +38,15 @@ void BackgroundScheduler::note(ClientState state) {
   if (state != ClientState::idle) yield_until_ = loop_.now() + kReplyLifetime;
 }
 
-void BackgroundScheduler::note_read(uint32_t bytes, Duration latency) {
-  if (bytes <= kSmallPieceBytes) small_read_latency_.ns += (latency.ns - small_read_latency_.ns) / 4;
+void BackgroundScheduler::note_small_piece(Duration latency) {
+  small_piece_latency_.ns += (latency.ns - small_piece_latency_.ns) / 4;
 }
 
-// Where each read costs a seek, small pieces would saturate the disk at the floor rate.
+bool BackgroundScheduler::seeks() const { return small_piece_latency_ >= kSeekLatency; }
+
+// Where each piece costs a seek, small ones would saturate the disk at the floor rate.
 uint32_t BackgroundScheduler::piece_bytes() {
-  const bool is_small = yields() && (small_read_latency_ < kSeekLatency || ++pieces_ % kPiecesPerLatencyProbe == 0);
+  const bool is_small = yields() && (!seeks() || ++pieces_ % kPiecesPerLatencyProbe == 0);
   return is_small ? kSmallPieceBytes : kLargePieceBytes;
 }
 
@@ -55,10 +61,10 @@ void BackgroundScheduler::adjust() {
       state_ = stricter(state_, state);
   }
   if (elapsed > kRateLifetime) {
-    rate_ = kRebuildFloorBytesPerSecond;
+    rate_ = floor_rate(seeks());
     has_delayed_clients_ = false;
   } else if (state_ == ClientState::delayed) {
-    rate_ = std::max(rate_ * kRateFall, kFloorBytesPerSecond);
+    rate_ = std::max(rate_ * kRateFall, floor_rate(seeks()));
     has_delayed_clients_ = true;
   } else if (state_ != ClientState::measuring && 2 * achieved > rate_) {
     // A rate far above what the devices achieve would take long to come down.
@@ -73,7 +79,8 @@ Task<Result<void>> BackgroundScheduler::admit(uint64_t bytes, CancelToken cancel
     co_return Result<void>{};
   }
   const Time now = loop_.now();
-  if (now >= adjusted_ + kAdjustInterval) adjust();
+  if (now >= adjusted_ + (seeks() ? kSlowAdjustInterval : kAdjustInterval)) adjust();
+  if (seeks()) bytes = std::max(bytes, kBytesOfSeek);
   bytes_since_adjusted_ += bytes;
   const Time earliest{now.ns - kTurnCredit.ns};
   const Time shared_turn = std::max(earliest, next_turn_);
@@ -84,7 +91,7 @@ Task<Result<void>> BackgroundScheduler::admit(uint64_t bytes, CancelToken cancel
   }
   // What a rebuild gets by its floor is not taken from the others, who would starve.
   if (turn == shared_turn)
-    next_turn_ = turn + time_for(bytes, state_ == ClientState::measuring ? kFloorBytesPerSecond : rate_);
+    next_turn_ = turn + time_for(bytes, state_ == ClientState::measuring ? floor_rate(seeks()) : rate_);
   if (turn > now) CO_TRY(co_await loop_.sleep(turn - now, cancel));
   co_return Result<void>{};
 }

@@ -246,8 +246,10 @@ Task<Result<srpc::Message<methods::ReplicaReadReply>>> PeerRepair::read(
   const Time until = seen != raft::Index() ? Time::never() : host_.loop().now() + kAnswerTime;
   Deadline deadline(host_.loop(), until, context.cancel);
   for_others_.push_back(deadline.token());
+  // Only a state copy names a term. A client may be waiting for a repair.
+  const auto io_class = request.meta.term != 0 ? engine::IoClass::internal : engine::IoClass::client;
   auto reading = request.data.empty()
-                     ? group->copy_read(request.meta.chunk, request.meta.offset, length, deadline.token())
+                     ? group->copy_read(request.meta.chunk, request.meta.offset, length, deadline.token(), io_class)
                      : read_best_version(&host_, &request, deadline.token());
   auto data = co_await std::move(reading);
   std::erase(for_others_, deadline.token());

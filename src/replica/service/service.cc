@@ -182,8 +182,9 @@ Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& contex
   srpc::Message<srpc::None> reply;
   // By reference the caller keeps what was read for as long as its own client takes.
   const auto purpose = context.by_reference ? mem::Purpose::client : mem::Purpose::request;
+  const auto io_class = context.background ? engine::IoClass::internal : engine::IoClass::client;
   CO_TRY(reply.data, hinted(request.meta.group, co_await group->chunk_read(request.meta.chunk, request.meta.offset,
-                                                                           length, context.cancel, purpose)));
+                                                                           length, context.cancel, purpose, io_class)));
   co_return reply;
 }
 

@@ -17,8 +17,8 @@ struct ClusterTestBase : ::testing::Test {
   static constexpr engine::GroupId kGroup{0};
   using End = ClusterMachine::End;
 
-  explicit ClusterTestBase(const ClusterWorld::Shape& shape = {})
-      : arena(*mem::Arena::create((size_t{12} << 20) * (shape.machines + 1))), world(input, shape) {
+  explicit ClusterTestBase(const ClusterWorld::Shape& shape = {}, size_t memory_of_machine = size_t{12} << 20)
+      : arena(*mem::Arena::create(memory_of_machine * (shape.machines + 1))), world(input, shape) {
     world.start();
     EXPECT_TRUE(world.wait_for_leaders(seconds(10)));
   }
