@@ -77,6 +77,14 @@ struct ChunkPlan {
 };
 constexpr ChunkPlan::Step last_value(ChunkPlan::Step /*unused*/) { return ChunkPlan::Step::copy; }
 
+struct XattrsOfFile {
+  uint64_t inode = 0;
+  int64_t ctime = 0;
+  std::vector<Xattr> list{};
+
+  auto fields(this auto& self) { return std::tie(self.inode, self.ctime, self.list); }
+};
+
 // Each is about Request::node.
 namespace op {
 
@@ -207,6 +215,12 @@ struct SetXattr {
 };
 // Reply::data has each name, followed by a zero byte.
 struct ListXattrs {};
+// Reads ahead for a cache. Reply::data is a vector of XattrsOfFile, without files that are gone or have large ones.
+struct ReadXattrs {
+  static constexpr size_t kMaxFiles = 256;
+  std::vector<uint64_t> inodes{};
+  auto fields(this auto& self) { return std::tie(self.inodes); }
+};
 // These two are for NFS. Reply::data is an AclPair.
 struct GetAcls {};
 // Of each ACL: none leaves it as it is, and an empty one removes it.
@@ -377,7 +391,7 @@ using Operation =
                  op::CreateSnapshot, op::AwaitSnapshot, op::RemoveSnapshot, op::Destroy, op::Seek, op::BeginClone,
                  op::InstallClone, op::BeginAppend, op::EndAppend, op::Exchange, op::Extend, op::SetExportWithGroups,
                  op::InstallWrite, op::CreateLabeledSnapshot, op::HoldSnapshot, op::Fence, op::Publish, op::ImportInode,
-                 op::ImportName, op::ImportXattr, op::GetAcls, op::SetAcls>;
+                 op::ImportName, op::ImportXattr, op::GetAcls, op::SetAcls, op::ReadXattrs>;
 
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);

@@ -118,6 +118,13 @@ inline constexpr uint32_t kMayRead = 4;
 inline constexpr uint32_t kMayWrite = 2;
 inline constexpr uint32_t kMayExecute = 1;
 
+struct Xattr {
+  std::string name{};
+  std::string value{};
+
+  auto fields(this auto& self) { return std::tie(self.name, self.value); }
+};
+
 struct Caller {
   uint32_t uid = 0;
   uint32_t gid = 0;

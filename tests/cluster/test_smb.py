@@ -60,8 +60,11 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
         client, undisturbed = self.session(victim), self.session(survivors[0])
         kept = undisturbed.open(f"{name}-kept", share=0)
         copied = {f"{name}-{number}": payload.make(number, 60000) for number in range(50)}
-        for path, data in copied.items():
-            client.write(client.open(path, share=0), 0, data)
+        for number, (path, data) in enumerate(copied.items()):
+            handle = client.open(path, share=0)
+            client.write(handle, 0, data, write_through=number % 3 == 0)
+            if number % 3 > 0:
+                (client.flush if number % 3 == 1 else client.close)(handle)
         cluster.cut(victim)
         victim.kill()
         began = time.monotonic()

@@ -65,6 +65,48 @@ class Shares(files.FileTest, smb.Assertions):
         self.assertTrue((self.tmp / "back").read_bytes() == data)
         self.assertIn("has the share", self.refusal("fs", "remove", self.name, "--force", "--yes"))
 
+    def test_small_files_and_listings_take_few_requests(self):
+        self.share()
+        count = 200
+        for number in range(count):
+            (self.tmp / f"f{number}").write_bytes(payload.make(number, 3000))
+
+        def cost(metric, commands):
+            before = self.node.metric(metric)
+            said = self.client(commands)
+            return self.node.metric(metric) - before, said
+        # A mount that loses its core between the parts of a file takes a commit more, so the best tenth counts.
+        tenths = [cost("file_batches_total", f"lcd {self.tmp}; prompt; mput f*{digit}")[0] for digit in range(10)]
+        self.assertLessEqual(min(tenths), 2.2 * count / 10, tenths)
+        self.client("setmode f7 +h")
+        self.crash()
+        self.settle()
+        requests, listing = cost("file_requests_total", "ls")
+        self.assertLessEqual(requests, 0.1 * count)
+        attributes = dict(re.findall(r"^  (f\d+) +(\w+) +3000 ", listing, re.M))
+        self.assertEqual(attributes, {f"f{number}": "AH" if number == 7 else "A" for number in range(count)})
+
+    def test_what_a_client_has_flushed_or_closed_survives_a_crash(self):
+        self.share()
+        client, data = self.session(), payload.make(1, 5000)
+        handles = {name: client.open(name) for name in ("through", "flushed", "closed", "read")}
+        for name, handle in handles.items():
+            client.write(handle, 0, data, write_through=name == "through")
+        client.flush(handles["flushed"])
+        client.close(handles["closed"])
+        self.assertEqual(self.nfs.read(self.nfs.lookup(self.root, "read"), 0, 5000), data)
+        self.crash()
+        self.settle()
+        client = self.session()
+        for name in handles:
+            self.assertEqual(client.read(client.open(name), 0, 5000), data, name)
+
+    def test_a_full_quota_fails_the_close(self):
+        self.share()
+        self.fs("quota", self.name, "--size", "1MiB")
+        (self.tmp / "large").write_bytes(payload.make(1, 3 << 20))
+        self.assertIn("NT_STATUS_DISK_FULL", self.client(f"lcd {self.tmp}; put large", check=False))
+
     def test_access_ends_with_its_reason(self):
         # To Samba, this name could be everybody's SID, and the password has all that means something in its files.
         user, password = "S-1-1-0", "%U [global]\t\\ #;: é😀 "

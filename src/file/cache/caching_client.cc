@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "file/codec.h"
 #include "mem/copy.h"
 #include "reactor/backoff.h"
 #include "reactor/deadline.h"
@@ -15,6 +16,8 @@ constexpr uint32_t kEntriesReadAhead = 512;
 constexpr Duration kFlushRetryPause = milliseconds(100);
 constexpr Duration kBufferReportTime = seconds(2);
 constexpr Duration kClosingStallTime = seconds(10);
+// Samba sets it on each new file.
+constexpr std::string_view kDosAttributes = "user.DOSATTRIB";
 
 bool may_remove_file(const Operation& operation) {
   return std::holds_alternative<op::Remove>(operation) || std::holds_alternative<op::Rename>(operation);
@@ -114,7 +117,8 @@ bool CachingClient::is_leased(Node node, const Attributes& attributes, Duration 
 
 bool CachingClient::may_have_privileges(Node node) const {
   const LeasedFile* file = find(node, kReadLease);
-  return file == nullptr || file->has_xattrs || (file->attributes.mode & (kSetUid | kSetGid)) != 0;
+  return file == nullptr || (file->attributes.mode & (kSetUid | kSetGid)) != 0 ||
+         !cache_.lacks_xattr(node.inode, "security.capability");
 }
 
 bool CachingClient::is_name_leased(Node directory, const std::string& name, Node node, Duration time) const {
@@ -141,12 +145,39 @@ void CachingClient::add_buffered(Reply& reply) const {
   }
 }
 
+std::optional<Reply> CachingClient::answer_xattr(const Request& request) {
+  const auto* get = std::get_if<op::GetXattr>(&request.operation);
+  const op::SetXattr* buffered = request.node.snapshot == 0 ? buffer_.find_xattr(request.node.inode) : nullptr;
+  if (get != nullptr && buffered != nullptr && buffered->name == get->name)
+    return Reply{.node = request.node, .data = buffered->value.value_or("")};
+  const auto* set = std::get_if<op::SetXattr>(&request.operation);
+  if (set == nullptr || !request.caller.smb || set->name != kDosAttributes || !set->value || set->must_exist ||
+      set->must_be_new)
+    return std::nullopt;
+  const LeasedFile* file = find(request.node, kWriteLease);
+  if (file == nullptr || !buffer_.add_xattr(request, file->attributes)) return std::nullopt;
+  return Reply{.node = request.node, .file = {.after = file->attributes}};
+}
+
+// Samba reads the xattrs of each file that it has listed. If this fails, they are read one by one.
+Task<void> CachingClient::read_xattrs_ahead(Request request, CallContext context) {
+  std::vector<uint64_t> inodes = cache_.take_unread_xattrs(request.node.inode);
+  if (inodes.empty()) co_return;
+  request.operation = op::ReadXattrs{std::move(inodes)};
+  const Reply reply = co_await send(std::move(request), context);
+  std::vector<XattrsOfFile> files;
+  if (!reply.ok() || !decode(reply.data, files)) co_return;
+  for (const XattrsOfFile& file : files) cache_.add_xattrs(file);
+}
+
 std::optional<Reply> CachingClient::answer(const Request& request) {
+  if (std::optional<Reply> reply = answer_xattr(request)) return reply;
   const auto* change = std::get_if<op::SetAttributes>(&request.operation);
   if (change == nullptr) return leases_.is_valid() ? cache_.answer(request) : std::nullopt;
   // A new mode would change an ACL too.
   const LeasedFile* file = find(request.node, kWriteLease);
-  if (file == nullptr || file->has_xattrs || change->if_ctime || !buffer_.add_changes(file->inode, change->changes))
+  if (file == nullptr || (file->has_xattrs && change->changes.mode) || change->if_ctime ||
+      !buffer_.add_changes(file->inode, change->changes))
     return std::nullopt;
   return Reply{.node = request.node, .file = {.after = file->attributes}};
 }
@@ -182,7 +213,17 @@ Task<Status> CachingClient::flush_before(const Request& change, CallContext cont
 }
 
 Task<Reply> CachingClient::call(Request request, CallContext context) {
+  const bool lists_xattrs = std::holds_alternative<op::ListXattrs>(request.operation);
+  if (lists_xattrs && buffer_.find_xattr(request.node.inode) != nullptr) {
+    if (const Status status = co_await flush(request.node, context.cancel); status != Status::ok)
+      co_return Reply{.status = status};
+  }
   std::optional<Reply> reply = answer(request);
+  if (!reply && request.node.snapshot == 0 &&
+      (lists_xattrs || std::holds_alternative<op::GetXattr>(request.operation))) {
+    co_await read_xattrs_ahead(request, context);
+    reply = answer(request);
+  }
   if (!reply) {
     if (context_.write_back && needs_id(request.operation)) {
       if (const Status status = co_await flush_before(request, context); status != Status::ok)

@@ -76,6 +76,8 @@ class CachingClient final : private LeaseHolder::Listener {
 
   const LeasedFile* find(Node node, LeaseKinds kinds) const;
   std::optional<Reply> answer(const Request& request);
+  std::optional<Reply> answer_xattr(const Request& request);
+  Task<void> read_xattrs_ahead(Request request, CallContext context);
   Task<Status> flush_before(const Request& change, CallContext context);
   Task<Reply> send(Request request, CallContext context);
   Task<Reply> send_write(Request request, std::optional<uint64_t> offset, mem::BufChain data, CallContext context);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "file/acl.h"
 
 namespace cairn::file {
 namespace {
@@ -44,6 +45,38 @@ bool MetadataCache::has_name(uint64_t directory, const std::string& name, uint64
   return entry != names.end() && entry->second == inode;
 }
 
+bool MetadataCache::lacks_xattr(uint64_t inode, const std::string& name) const {
+  const LeasedFile* file = find(inode);
+  if (file == nullptr || !file->has_xattrs) return file != nullptr;
+  const Content* content = index_.at(inode)->content.get();
+  if (content == nullptr) return false;
+  if (const auto found = content->xattrs.find(name); found != content->xattrs.end()) return !found->second;
+  return content->xattr_names && !('\0' + *content->xattr_names).contains('\0' + name + '\0');
+}
+
+std::vector<uint64_t> MetadataCache::take_unread_xattrs(uint64_t inode) {
+  if (unread_xattrs_.erase(inode) == 0) return {};
+  std::vector<uint64_t> inodes{inode};
+  while (!unread_xattrs_.empty() && inodes.size() < op::ReadXattrs::kMaxFiles) {
+    const auto next = unread_xattrs_.upper_bound(inodes.back());
+    inodes.push_back(unread_xattrs_.extract(next != unread_xattrs_.end() ? next : unread_xattrs_.begin()).value());
+  }
+  return inodes;
+}
+
+void MetadataCache::add_xattrs(const XattrsOfFile& file) {
+  const LeasedFile* leased = find(file.inode);
+  if (leased == nullptr || leased->attributes.ctime != file.ctime) return;
+  Content& content = content_of(*index_.at(file.inode));
+  std::string& names = content.xattr_names.emplace();
+  for (const Xattr& xattr : file.list) {
+    names.append(xattr.name).push_back('\0');
+    // An ACL is not read as it is stored.
+    if (!is_acl_name(xattr.name)) content.xattrs[xattr.name] = xattr.value;
+    charge(content, kCachedItemBytes + 2 * xattr.name.size() + xattr.value.size());
+  }
+}
+
 std::optional<Reply> MetadataCache::answer(const Request& request) {
   ASSERT(request.caller.trusted);
   const Entry* entry = request.node.snapshot == 0 ? use(request.node.inode) : nullptr;
@@ -56,7 +89,7 @@ std::optional<Reply> MetadataCache::answer(const Request& request) {
     known = look_up(*entry, lookup->name, reply);
   } else if (const auto* xattr = std::get_if<op::GetXattr>(&operation)) {
     const bool is_cached = content != nullptr && content->xattrs.contains(xattr->name);
-    known = is_cached || !entry->file.has_xattrs;
+    known = is_cached || lacks_xattr(request.node.inode, xattr->name);
     if (!is_cached || !copy_if_known(content->xattrs.at(xattr->name), reply)) reply = {.status = Status::no_xattr};
   } else if (std::holds_alternative<op::ListXattrs>(operation)) {
     known = !entry->file.has_xattrs || (content != nullptr && copy_if_known(content->xattr_names, reply));
@@ -139,12 +172,16 @@ bool MetadataCache::update(const LeasedFile& file, bool has_read_lease, const Re
   if (file.attributes.type == FileType::none) {
     ASSERT(!entry.content);
     index_.erase(file.inode);
+    unread_xattrs_.erase(file.inode);
     entries_.pop_front();
   } else if (has_read_lease) {
     if (file.attributes.is_directory() && !file.has_entries && !(entry.content && entry.content->names.empty()))
       drop_content(entry);
     if (file.attributes.is_directory() && !file.has_entries) content_of(entry).has_all_names = true;
     if (request.node == Node{file.inode}) add_result(entry, request.operation, reply);
+    if (file.has_xattrs && !(entry.content && entry.content->xattr_names) && request.caller.smb &&
+        std::holds_alternative<op::ReadDirectory>(request.operation))
+      unread_xattrs_.insert(file.inode);
   }
   return differs;
 }
@@ -218,6 +255,7 @@ void MetadataCache::invalidate(uint64_t inode) {
 
 void MetadataCache::clear() {
   index_.clear();
+  unread_xattrs_.clear();
   entries_.clear();
   content_bytes_ = 0;
 }
@@ -234,6 +272,7 @@ std::optional<uint64_t> MetadataCache::evict(const std::function<bool(uint64_t)>
       continue;
     }
     index_.erase(inode);
+    unread_xattrs_.erase(inode);
     entries_.pop_back();
     return inode;
   }

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -30,6 +31,11 @@ class MetadataCache {
   std::optional<Reply> answer(const Request& request);
   const LeasedFile* find(uint64_t inode) const;
   bool has_name(uint64_t directory, const std::string& name, uint64_t inode) const;
+  // False also if that is not known.
+  bool lacks_xattr(uint64_t inode, const std::string& name) const;
+  // This file, and others that were listed with it and whose xattrs are unknown. Each is named once.
+  std::vector<uint64_t> take_unread_xattrs(uint64_t inode);
+  void add_xattrs(const XattrsOfFile& file);
 
   // For each accepted file of a reply, in any order. True: it had other attributes for the file.
   bool update(const LeasedFile& file, bool has_read_lease, const Request& request, const Reply& reply);
@@ -76,6 +82,7 @@ class MetadataCache {
   const Clock& clock_;
   std::list<Entry> entries_;  // the most recently used first
   std::unordered_map<uint64_t, std::list<Entry>::iterator> index_;
+  std::set<uint64_t> unread_xattrs_;
   size_t content_bytes_ = 0;
 };
 

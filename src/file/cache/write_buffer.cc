@@ -86,6 +86,25 @@ bool WriteBuffer::add_changes(uint64_t inode, const AttributeChanges& changes) {
   return true;
 }
 
+bool WriteBuffer::add_xattr(const Request& request, Attributes stored) {
+  const auto& xattr = std::get<op::SetXattr>(request.operation);
+  apply_to(request.node.inode, stored);
+  std::shared_ptr<File>& file = dirty_[request.node.inode];
+  if (!file) {
+    file = std::make_shared<File>(loop_, request);
+    file->mtime = stored.mtime;
+  }
+  if (file->is_sending || (file->xattr && file->xattr->name != xattr.name)) return false;
+  file->xattr = xattr;
+  file->ctime = std::max(wall_clock_.unix_ns(), stored.ctime + 1);
+  return true;
+}
+
+const op::SetXattr* WriteBuffer::find_xattr(uint64_t inode) const {
+  const auto found = dirty_.find(inode);
+  return found != dirty_.end() && found->second->xattr ? &*found->second->xattr : nullptr;
+}
+
 void WriteBuffer::apply_to(uint64_t inode, Attributes& attributes) const {
   const auto flushed = flushed_.find(inode);
   if (flushed != flushed_.end() && flushed->second.attributes.ctime > attributes.ctime)
@@ -95,7 +114,7 @@ void WriteBuffer::apply_to(uint64_t inode, Attributes& attributes) const {
   const File& file = *found->second;
   const AttributeChanges changes = file.changes.value_or(AttributeChanges());
   // Programs take a file without blocks for one hole.
-  attributes.allocated = std::max<uint64_t>(attributes.allocated, engine::kPageBytes);
+  if (file.size > 0) attributes.allocated = std::max<uint64_t>(attributes.allocated, engine::kPageBytes);
   attributes.size = std::max(attributes.size, file.size);
   attributes.mode = changes.mode.value_or(attributes.mode);
   attributes.uid = changes.uid.value_or(attributes.uid);
@@ -149,15 +168,23 @@ Task<void> WriteBuffer::send_file(std::shared_ptr<File> file) {
     file->request.operation = op::SetAttributes{*file->changes};
     in_flight.spawn(&WriteBuffer::send_attributes, this, file.get(), &changed);
   };
+  // It goes first, and the leader then waits a moment for the rest: see Namespace::execute().
+  auto send_xattr_once = [&, is_due = file->xattr.has_value()]() mutable {
+    if (!std::exchange(is_due, false)) return;
+    file->is_closed = true;
+    in_flight.spawn(&WriteBuffer::send_xattr, this, file.get());
+  };
   while (!file->extents.empty()) {
     const bool is_small_file =
         file->extents.size() == 1 && file->extents.front().grows_file && file->size <= kInlineBytes;
+    if (is_small_file) send_xattr_once();
     for (Extent& extent : take_independent(*file))
       in_flight.spawn(&WriteBuffer::send_extent, this, file.get(), std::move(extent), &written);
-    // The two then share a commit. If the changes overtake the write, they are sent again.
+    // They then share a commit. If the changes overtake the write, they are sent again.
     if (is_small_file && file->changes) send_changes();
     co_await in_flight.join();
   }
+  send_xattr_once();
   if (file->changes && changed <= written) send_changes();
   co_await in_flight.join();
   ASSERT(file->extents.empty());
@@ -217,6 +244,14 @@ Task<void> WriteBuffer::send_extent(File* file, Extent extent, int64_t* ctime) {
 Task<void> WriteBuffer::send_attributes(File* file, int64_t* ctime) {
   const Status status = co_await send_one(file->request, nullptr, ctime);
   if (status != Status::ok) note_failure(*file, file->last_handle, status);
+}
+
+Task<void> WriteBuffer::send_xattr(File* file) {
+  Request request = file->request;
+  request.operation = *file->xattr;
+  int64_t ctime = 0;
+  const Status status = co_await send_one(std::move(request), nullptr, &ctime);
+  if (status != Status::ok) note_failure(*file, WriteErrors::kAllHandles, status);
 }
 
 Task<Status> WriteBuffer::send_one(Request request, const Extent* extent, int64_t* ctime) {

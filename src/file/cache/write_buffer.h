@@ -55,6 +55,9 @@ class WriteBuffer {
   bool add_write(const Request& request, uint64_t handle, Attributes stored, std::optional<uint64_t> offset,
                  std::string_view data);
   bool add_changes(uint64_t inode, const AttributeChanges& changes);
+  // A file has one buffered xattr at most.
+  bool add_xattr(const Request& request, Attributes stored);
+  const op::SetXattr* find_xattr(uint64_t inode) const;
   Task<void> await_room(uint64_t inode, CancelToken cancel);
   // Adds what the leader didn't have when it gave these attributes.
   void apply_to(uint64_t inode, Attributes& attributes) const;
@@ -86,6 +89,7 @@ class WriteBuffer {
     Time since;
     std::deque<Extent> extents;  // that are not in flight
     std::optional<AttributeChanges> changes;
+    std::optional<op::SetXattr> xattr;
     uint64_t size = 0;
     int64_t mtime = 0;
     int64_t ctime = 0;
@@ -105,6 +109,7 @@ class WriteBuffer {
 
   void start_sending(const std::shared_ptr<File>& file);
   Task<void> send_file(std::shared_ptr<File> file);
+  Task<void> send_xattr(File* file);
   // These three raise `ctime` to that of the change.
   Task<void> send_extent(File* file, Extent extent, int64_t* ctime);
   Task<void> send_attributes(File* file, int64_t* ctime);

@@ -10,9 +10,11 @@ void WriteErrors::close(Descriptor descriptor) {
 }
 
 void WriteErrors::record(Descriptor writer, Status status) {
-  for (auto at = unsynced_.lower_bound({writer.inode}); at != unsynced_.end() && at->first.inode == writer.inode; ++at)
+  for (auto at = unsynced_.lower_bound({writer.inode}); at != unsynced_.end() && at->first.inode == writer.inode;
+       ++at) {
     at->second = status;
-  if (unsynced_.contains(writer)) failed_writers_[writer] = status;
+    if (writer.handle == kAllHandles || at->first == writer) failed_writers_[at->first] = status;
+  }
 }
 
 Status WriteErrors::take_for_write(Descriptor descriptor) {

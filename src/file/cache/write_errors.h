@@ -21,6 +21,9 @@ struct Descriptor {
 
 class WriteErrors {
  public:
+  // The writer of a change that came through no descriptor.
+  static constexpr uint64_t kAllHandles = UINT64_MAX;
+
   void open(Descriptor descriptor) { unsynced_.emplace(descriptor, Status::ok); }
   void close(Descriptor descriptor);
   void record(Descriptor writer, Status status);

@@ -124,7 +124,6 @@ Task<Reply> Session::set_lock(Node node, op::SetLock operation, client::CallCont
   operation.lock.session = id_;
   Reply reply = co_await call(node, operation, context);
   if (reply.status == Status::session_expired) (void)co_await replace_expired(operation.lock.session, context);
-  if (reply.conflict && reply.conflict->session != id_) reply.conflict->pid = 0;  // It means nothing here.
   co_return reply;
 }
 

@@ -231,6 +231,13 @@ Durability Namespace::durability_of(const Request& request) {
 
 Task<Result<void>> Namespace::execute(const Request& request, Reply& reply, CancelToken cancel) {
   idle_checks_ = 0;
+  // A mount sends a small file's xattr, data and times together, but they arrive one by one.
+  if (request.claim.flushes && std::holds_alternative<op::SetXattr>(request.operation)) {
+    awaits_flush_until_ = context_.loop.now() + microseconds(500);
+    flush_ended_.reset();
+  } else if (request.claim.flushes && std::holds_alternative<op::SetAttributes>(request.operation)) {
+    flush_ended_.set();
+  }
   // One pointer keeps the function from allocating.
   const auto arguments = std::tie(request, reply);
   const auto body = [this, &arguments](Transaction& transaction) {

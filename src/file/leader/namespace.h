@@ -148,6 +148,8 @@ class Namespace : public std::enable_shared_from_this<Namespace> {
   uint64_t first_batch_ = 0;                    // of this incarnation
   std::deque<std::shared_ptr<Batch>> batches_;  // not committed, in order
   bool committing_ = false;
+  Time awaits_flush_until_{};  // the next commit, for the rest of a client's buffered changes of a file
+  Event flush_ended_{context_.loop};
   Time next_copy_wait_{};  // see Worker::await_copies
   MissingChunks missing_chunks_;
 

@@ -4,6 +4,7 @@
 
 #include "file/leader/keys.h"
 #include "file/leader/namespace.h"
+#include "reactor/deadline.h"
 
 namespace cairn::file {
 namespace {
@@ -101,7 +102,12 @@ void Namespace::start_commits() {
 
 Task<void> Namespace::commit_batches(std::shared_ptr<Namespace> self) {
   while (self->committed_ < self->wanted_) {
-    co_await self->context_.loop.yield();  // The requests of this round join the batch.
+    Loop& loop = self->context_.loop;
+    if (loop.now() < self->awaits_flush_until_) {
+      Deadline deadline(loop, self->awaits_flush_until_, {});
+      (void)co_await self->flush_ended_.wait(deadline.token());
+    }
+    co_await loop.yield();  // The requests of this round join the batch.
     if (self->failure_) break;
     const std::shared_ptr<Batch> batch = self->batches_.front();
     self->state_.expire_leases();  // Notices a stall before the commit drops old completions.

@@ -128,13 +128,6 @@ struct Mapping {
   uint64_t allocated() const;
 };
 
-struct Xattr {
-  std::string name{};
-  std::string value{};
-
-  auto fields(this auto& self) { return std::tie(self.name, self.value); }
-};
-
 struct Xattrs {
   static constexpr uint8_t kType = 70;
 

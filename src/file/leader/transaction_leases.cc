@@ -49,7 +49,9 @@ FsResult<bool> grants_privileges(Transaction& transaction, uint64_t number) {
 FsResult<void> check_late_flush(Transaction& transaction, const LeaseTable& leases, const Request& request) {
   const bool has_new_data = leases.is_overwritten(request.node.inode, request.claim);
   if (!has_new_data && !leases.is_overwritten(metadata_key_of(request.node.inode), request.claim)) return {};
-  if (std::holds_alternative<op::SetAttributes>(request.operation)) return Status::io_error;
+  if (std::holds_alternative<op::SetAttributes>(request.operation) ||
+      std::holds_alternative<op::SetXattr>(request.operation))
+    return Status::io_error;
   const bool overwrites = std::holds_alternative<op::BeginWrite>(request.operation);
   if (overwrites && has_new_data) return Status::io_error;
   if (!overwrites && !std::holds_alternative<op::BeginAppend>(request.operation)) return {};

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "file/codec.h"
 #include "file/operations/acls.h"
 #include "file/operations/inodes.h"
 #include "file/operations/operations.h"
@@ -100,6 +101,24 @@ FsResult<void> perform(const Call& call, const op::ListXattrs& /*operation*/) {
   TRY(const File file, load_file(call.transaction, call.request.node, call.request.caller));
   TRY(const Xattrs xattrs, load_xattrs(call, file));
   for (const Xattr& xattr : xattrs.list) call.reply.data.append(xattr.name).push_back('\0');
+  return {};
+}
+
+FsResult<void> perform(const Call& call, const op::ReadXattrs& operation) {
+  constexpr size_t kMaxBytesOfFile = 2048;
+  if (operation.inodes.size() > op::ReadXattrs::kMaxFiles) return Status::invalid;
+  std::vector<XattrsOfFile> files;
+  bool is_cached = true;
+  // It goes on after a miss, so that all records are loaded at once.
+  for (const uint64_t inode : operation.inodes) {
+    const FsResult<File> file = load_file(call.transaction, {inode}, call.request.caller);
+    FsResult<Xattrs> xattrs = file ? load_xattrs(call, *file) : file.status();
+    is_cached = is_cached && xattrs.status() != Status::not_cached;
+    if (xattrs && xattr_bytes_of(*xattrs) <= kMaxBytesOfFile)
+      files.push_back({inode, file->attributes().ctime, std::move(xattrs->list)});
+  }
+  if (!is_cached) return Status::not_cached;
+  call.reply.data = encode(files);
   return {};
 }
 

@@ -31,6 +31,7 @@ FsResult<void> perform(const Call& call, const op::ReadLink& operation);
 FsResult<void> perform(const Call& call, const op::GetXattr& operation);
 FsResult<void> perform(const Call& call, const op::SetXattr& operation);
 FsResult<void> perform(const Call& call, const op::ListXattrs& operation);
+FsResult<void> perform(const Call& call, const op::ReadXattrs& operation);
 FsResult<void> perform(const Call& call, const op::GetAcls& operation);
 FsResult<void> perform(const Call& call, const op::SetAcls& operation);
 // directories.cc

@@ -39,9 +39,10 @@ void answer_xattr(fuse_req_t request, std::string_view value, size_t room) {
 }  // namespace
 
 // The leader sets the times when it stores a write, and stat() must not show earlier ones that would change by
-// themselves. chown() asks only for the mode, and tar would pay a commit for each file.
+// themselves. chown() asks only for the mode, and tar would pay a commit for each file. Samba keeps the times
+// of open files itself.
 Task<void> AttributeHandlers::get_attributes(fuse_req_t request, fuse_ino_t id) {
-  if (mount_.client.is_dirty({id})) {
+  if (mount_.client.is_dirty({id}) && !mount_.smb) {
     RequestWait wait(mount_.requests, request);
     // Not late in execve(): its first check of the file has flushed it, and no writer can have come since.
     const std::optional<SystemCall> caller = co_await system_call_of(mount_.files.loop(), thread_of(request));

@@ -210,8 +210,12 @@ Task<void> DataHandlers::sync(fuse_req_t request, fuse_ino_t id, uint64_t handle
 
 Task<void> DataHandlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock) {
   RequestWait wait(mount_.requests, request);
-  const file::Reply reply = co_await mount_.session.set_lock(mount_.node_of(id), {lock, true}, wait.context());
+  // Samba tests before each write. Through the session, that would recall this mount's own write lease.
+  lock.session = mount_.session.id();
+  file::Reply reply =
+      co_await mount_.client.call(mount_.request_for(request, id, file::op::SetLock{lock, true}), wait.context());
   if (!reply.ok() && !reply.conflict) co_return mount_.fail(request, reply.status);
+  if (reply.conflict && reply.conflict->session != lock.session) reply.conflict->pid = 0;  // It means nothing here.
   const struct flock found = conflict_of(reply);
   ::fuse_reply_lock(request, &found);
 }

@@ -199,9 +199,10 @@ Result<std::string> Supervisor::start_mounts() {
     if (!mount.process.running() && clock_.now() >= mount.next_start) {
       mount.has_failed = std::exchange(mount.next_start, clock_.now() + kMountRetryPause) != Time{};
       ::mkdir(path.c_str(), 0);
-      TRY(mount.process.start({kProgramLink, "mount", "--smb", "--foreground", "--node", plan_.site.srpc_address,
-                               "--key-file", std::string(kDataDirectory) + "/cluster_key", file_system.name, path},
-                              own_file("mount.log")));
+      TRY(mount.process.start(
+          {kProgramLink, "mount", "--smb", "--write-back", "--foreground", "--node", plan_.site.srpc_address,
+           "--key-file", std::string(kDataDirectory) + "/cluster_key", file_system.name, path},
+          own_file("mount.log")));
     }
     if (mount.has_failed) problem = fmt::format("file system '{}' can't be mounted; see mount.log", file_system.name);
   }

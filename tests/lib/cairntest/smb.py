@@ -201,8 +201,11 @@ class Client:
         at, size = struct.unpack_from("<BxI", reply, 66)
         return reply[at:at + size]
 
-    def write(self, handle, offset, data):
-        self.call(9, struct.pack("<HHIQ16s16x", 49, 112, len(data), offset, handle) + data)
+    def write(self, handle, offset, data, write_through=False):
+        self.call(9, struct.pack("<HHIQ16s12xI", 49, 112, len(data), offset, handle, write_through) + data)
+
+    def flush(self, handle):
+        self.call(7, struct.pack("<HHI16s", 24, 0, 0, handle))
 
     def lock(self, handle, offset, length):
         """Exclusively, without waiting."""
