@@ -211,7 +211,7 @@ def beside_peers(ctx: lib.Context, scale: Scale, devices: Sequence[pathlib.Path]
         print("  nfs-ganesha is missing: scripts/setup.sh --bench")
     cases.append(beside_nvme(ctx, scale, cairn))
     if lib.have("smbd") and lib.have("smbclient"):
-        cases += beside_samba(ctx, cairn, file_smb.Samba(ctx, ext4, stack))
+        cases += beside_samba(ctx, cairn, file_smb.Samba(ctx, stack, ext4.path, [ext4.journal_pid], ext4.inside))
     else:
         print("  Samba is missing: scripts/setup.sh --bench")
     return cases

@@ -1,15 +1,19 @@
-"""The SMB servers that bench/file.py compares: a share of Cairn, and the same Samba directly on ext4."""
+"""The SMB servers that bench/file.py and bench/smb.py compare: a share of Cairn, and the same Samba on a directory."""
 
 import contextlib
 import os
 import pathlib
 import re
 import subprocess
+import tempfile
 from collections.abc import Sequence
 
 import lib
-from file_sides import FILE_SYSTEM, Cairn, Ext4, Figures, cpu_seconds_at_rest, listens, start_process
+from file_sides import FILE_SYSTEM, Cairn, Figures, cpu_seconds_at_rest, listens, start_process
 from storage import MIB
+
+from cairntest import cluster as clusters  # file_sides has put it on the path
+from cairntest import smb
 
 SHARE, PASSWORD = "bench", "only for this benchmark"
 TRANSFERS = 4
@@ -42,14 +46,18 @@ class SmbServer:
         self.command = [*inside, "smbclient", "--configfile=/dev/null", "-p", str(port), "-U", user,
                         *(f"--option={name}={ctx.scratch}" for name in STATE_DIRECTORIES), f"//127.0.0.1/{SHARE}"]
 
-    def transfer(self, command: str, size: int) -> Figures:
-        before = cpu_seconds_with_children(self.pids)
-        done = subprocess.run([*self.command, "-c", ";".join([command] * TRANSFERS)], capture_output=True, text=True,
+    def run(self, commands: str) -> str:
+        done = subprocess.run([*self.command, "-c", commands], capture_output=True, text=True,
                               env=os.environ | {"PASSWD": PASSWORD, "LC_ALL": "C"}, timeout=600, check=False)
         said = done.stdout + done.stderr
+        if done.returncode or "NT_STATUS" in said:
+            raise SystemExit(f"bench: smbclient failed to {commands}:\n{said[-2000:]}")
+        return said
+
+    def transfer(self, command: str, size: int) -> Figures:
+        before = cpu_seconds_with_children(self.pids)
+        said = self.run(";".join([command] * TRANSFERS))
         averages = re.findall(r"average ([\d.]+) ", said)  # in KiB/s, without the login
-        if done.returncode or len(averages) != TRANSFERS:
-            raise SystemExit(f"bench: smbclient failed to {command}:\n{said[-2000:]}")
         cpu_seconds_at_rest(self.pids)
         spent = max(cpu_seconds_with_children(self.pids) - before, 0.01)
         return {"rate": float(averages[-1]) * 1024 / 1e6, "per_cpu_second": TRANSFERS * size / 1e6 / spent}
@@ -66,13 +74,13 @@ def cairn_share(ctx: lib.Context, cairn: Cairn) -> SmbServer:
     subprocess.run([ctx.program("cairn"), "--data", node.data, "user", "password", user], input=PASSWORD + "\n",
                    text=True, stdout=subprocess.DEVNULL, check=True)
     node.answer("share", "create", SHARE, "--fs", FILE_SYSTEM, "--user", user)
+    clusters.eventually(lambda: smb.state(node) == "serving", "Samba serves")
     return SmbServer(ctx, node.endpoint("smb").rpartition(":")[2], user, cairn.pids())
 
 
 class Samba(SmbServer):
-    """Its defaults, but for `sync always`: a write to Cairn is durable when it is acknowledged."""
+    """With its defaults. `pids` are those of the file system, and `inside` enters its namespaces."""
 
-    PORT = 445
     CONFIG = """
         [global]
         {directories}
@@ -85,22 +93,20 @@ class Samba(SmbServer):
         [{share}]
         path = {path}
         read only = no
-        sync always = yes
     """
 
-    def __init__(self, ctx: lib.Context, ext4: Ext4, stack: contextlib.ExitStack) -> None:
-        folder = ctx.scratch / "samba"
-        folder.mkdir()
-        config = folder / "smb.conf"
-        # The namespace's own /run, since the path of a socket must be short.
-        directories = "\n".join(f"{name} = /run/samba" for name in STATE_DIRECTORIES)
-        config.write_text(self.CONFIG.format(directories=directories, folder=folder, port=self.PORT, share=SHARE,
-                                             path=ext4.path))
-        subprocess.run([*ext4.inside, "mkdir", "/run/samba"], check=True)
-        subprocess.run([*ext4.inside, "smbpasswd", "-c", str(config), "-s", "-a", "root"], input=f"{PASSWORD}\n" * 2,
+    def __init__(self, ctx: lib.Context, stack: contextlib.ExitStack, path: pathlib.Path, pids: Sequence[int],
+                 inside: Sequence[str] = ()) -> None:
+        # Not in the scratch folder, since the path of a socket must be short.
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
+        folder.chmod(0o755)
+        config, port = folder / "smb.conf", clusters.free_ports()
+        directories = "\n".join(f"{name} = {folder}" for name in (*STATE_DIRECTORIES, "pid directory", "ncalrpc dir"))
+        config.write_text(self.CONFIG.format(directories=directories, folder=folder, port=port, share=SHARE, path=path))
+        subprocess.run([*inside, "smbpasswd", "-c", str(config), "-s", "-a", "root"], input=f"{PASSWORD}\n" * 2,
                        text=True, stdout=subprocess.DEVNULL, check=True)
-        pid = start_process(stack, [*ext4.inside, "smbd", "--foreground", "--no-process-group", "--debug-stdout",
-                                    "--configfile", config], folder / "smbd.log", lambda pid: listens(pid, self.PORT))
+        pid = start_process(stack, [*inside, "smbd", "--foreground", "--no-process-group", "--debug-stdout",
+                                    "--configfile", config], folder / "smbd.log", lambda pid: listens(pid, port))
         version = subprocess.run(["smbd", "--version"], capture_output=True, text=True, check=True).stdout
         self.name = "Samba " + version.split()[1].partition("-")[0]
-        super().__init__(ctx, self.PORT, "root", [pid, ext4.journal_pid], ext4.inside)
+        super().__init__(ctx, port, "root", [pid, *pids], inside)

@@ -128,7 +128,8 @@ def cases_of(turns: dict[str, list[Figures]], ceph: str) -> list[dict[str, Any]]
             if ceph:
                 made["note"] = f"aim: a ratio of 3; gate: above 1: {'met' if made['ratio'] > 1 else 'MISSED'}"
             cases.append(made)
-        cases.append(lib.make_case(f"{title}, beside ext4", "files/s", "higher", rates[""], rates["ext4"], "ext4"))
+        cases += [lib.make_case(f"{title}, beside {peer}", "files/s", "higher", rates[""], rates[peer], peer)
+                  for peer in ("ext4", lib.TRUSTED)]
     return cases
 
 
@@ -140,9 +141,12 @@ def run(ctx: lib.Context) -> list[dict[str, Any]]:
             return []
         cairn, ceph_name = Cairn(ctx, devices[:3], stack), ""
         nodes = [node.process.pid for node in cairn.cluster.nodes]
+        trusted = Cairn(ctx, stack.enter_context(fast_devices(3, DEVICE_MIB)), stack, {**lib.ON_TRUSTED_NETWORK})
         make_ext4(devices[3])
         sides = {"": Side(functools.partial(cairn_mount, cairn), nodes),
                  WRITE_BACK: Side(functools.partial(cairn_mount, cairn, "--write-back"), nodes),
+                 lib.TRUSTED: Side(functools.partial(cairn_mount, trusted),
+                                   [node.process.pid for node in trusted.cluster.nodes]),
                  "ext4": Side(functools.partial(ext4_mount, ctx, devices[3]), [])}
         if CephFs.installed():
             ceph = CephFs(ctx, stack.enter_context(fast_devices(3, OSD_MIB)), stack)

@@ -23,6 +23,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 # A cluster encrypts between machines by default, but not on loopback.
 AS_BETWEEN_MACHINES = {"srpc.keys": "required", "srpc.tls": "required", "srpc.rdma": "off"}
+TRUSTED, ON_TRUSTED_NETWORK = "a trusted network", {"srpc.tls": "off"}
 sys.path.insert(0, str(ROOT / "tests"))
 os.environ["CAIRN_TEST_SHAPE"] = "reactors=0"  # Benchmarks choose their own machines.
 

@@ -65,10 +65,10 @@ def take_turns(ctx: lib.Context, sides: dict[str, Side], op: str, size: int, dep
 
 
 def workload_cases(ctx: lib.Context, cairn: Cairn, released: Cairn | None, others: dict[str, Side],
-                   workload: tuple[str, int, int]) -> list[Case]:
+                   workload: tuple[str, int, int], where: str = "") -> list[Case]:
     found = take_turns(ctx, {"ours": cairn.run, **({RELEASE: released.run} if released else {}), **others}, *workload)
     op, size, depth = workload
-    ours, title = found.pop("ours"), f"{op} {storage.size_name(size)} depth {depth}"
+    ours, title = found.pop("ours"), f"{op} {storage.size_name(size)} depth {depth}{where}"
     cases = [case(f"{title}{suffix}" + ("" if peer in (Ceph.NAME, RELEASE) else f", beside {peer}"), unit, better,
                   [run[key] for run in ours], [run[key] for run in theirs], peer)
              for peer, theirs in found.items() for suffix, unit, better, key in METRICS if key in theirs[0]]
@@ -140,13 +140,21 @@ def group_cases(ctx: lib.Context, stack: contextlib.ExitStack) -> list[Case]:
     return [case("write 4 KiB depth 32 with 256 groups, CPU of the servers", "us/op", "lower", many, few, "16 groups")]
 
 
+def trusted_network_cases(ctx: lib.Context, stack: contextlib.ExitStack) -> list[Case]:
+    """Apart from the steady cases, which leave no memory for two more clusters."""
+    def cluster(program: str | None = None) -> Cairn:
+        return on_large_devices(ctx, stack, settings=lib.ON_TRUSTED_NETWORK, program=program)
+    ours, released = cluster(), None if ctx.quick else cluster(release.cairnd())
+    return [made for depth in (1, 32)
+            for made in workload_cases(ctx, ours, released, {}, ("write", 4 * KIB, depth), f" on {lib.TRUSTED}")]
+
+
 def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: dict[str, int]) -> list[Case]:
     def cluster(name: str, program: str | None = None) -> Cairn:
         devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
-        # Wide, so that every node leads some of the data, and a new one copies some.
+        # Wide, so that every node leads some of the data.
         return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program,
                      Volumes() if program else WIDE)
-    spare, = stack.enter_context(fast_devices(1, SMALL_DEVICE_MIB))
     cairn = cluster("ours")
     cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
                   "without etcd")]
@@ -157,11 +165,6 @@ def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: di
     cases += workload_cases(ctx, cairn, released, {Ceph.NAME: ceph.run} if ceph else {}, ("write", MIB, 8))
     if not ctx.quick:
         cases += pause_cases(cairn, ceph)
-    at_rest, copying = cairn.while_a_node_joins(spare)
-    if copying:
-        cases.append(case("write 4 KiB depth 1, p99 during a rebuild", "us", "lower",
-                          [run["p99_us"] for run in copying], [run["p99_us"] for run in at_rest], "at rest",
-                          "a fourth node copies its share"))
     return cases
 
 
@@ -175,6 +178,8 @@ def run(ctx: lib.Context) -> list[Case]:
     shards: dict[str, int] = {}
     with contextlib.ExitStack() as stack:
         cases = steady_cases(ctx, stack, shards)
+    with contextlib.ExitStack() as stack:
+        cases += trusted_network_cases(ctx, stack)
     with contextlib.ExitStack() as stack:
         cases += group_cases(ctx, stack)
     with contextlib.ExitStack() as stack:

@@ -185,26 +185,6 @@ class Cairn:
         time.sleep(seconds)
         return [(lib.cpu_seconds(pid) - start) * 100 / seconds for pid, start in zip(pids, before)]
 
-    def while_a_node_joins(self, device: pathlib.Path) -> tuple[list[Figures], list[Figures]]:
-        """Short runs of 4 KiB writes at depth 1: at rest, and while a new node copies its share."""
-        def short_run() -> Figures:
-            return self.run("write", 4 * KIB, 1, 0.2 if self.ctx.quick else 0.5)
-        at_rest = [short_run() for _ in range(1 if self.ctx.quick else 8)]
-        joined = self.cluster.add({"device.path": device})
-
-        def stored() -> float:
-            return float(joined.metric("engine_space_bytes", state="used"))
-        copying = []
-        give_up = time.monotonic() + 300
-        while not self.cluster.any().health()["settled"] or stored() == 0:
-            if time.monotonic() > give_up:
-                raise SystemExit("bench: the fourth node has not taken its share within 300 s")
-            before = stored()
-            figures = short_run()
-            if stored() > before:
-                copying.append(figures)
-        return at_rest, copying
-
     def chunks_by_leader(self, victim: Any, host: Any) -> dict[bool, int]:
         """The offsets of a chunk that the victim leads, and of one that it follows."""
         found: dict[bool, int] = {}

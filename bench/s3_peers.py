@@ -76,9 +76,18 @@ def against_radosgw(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
                    s3_servers.radosgw(ctx, devices[3:], stack), "radosgw 16.2, three OSDs", rows=RATE_AND_COST)
 
 
+def against_a_trusted_network(ctx: lib.Context, stack: contextlib.ExitStack) -> Cases:
+    devices = stack.enter_context(replication_sides.fast_devices(6, 1024))
+    if not devices:
+        return []
+    return compare(ctx, f"three nodes, beside {lib.TRUSTED}", s3_servers.cairn_cluster(ctx, devices[:3], stack),
+                   s3_servers.cairn_cluster(ctx, devices[3:], stack, lib.ON_TRUSTED_NETWORK), lib.TRUSTED,
+                   rows=RATE_AND_COST)
+
+
 def cases(ctx: lib.Context) -> Cases:
     # Building the release and starting Ceph take minutes.
-    slow = [] if ctx.quick else [against_the_release, against_radosgw]
+    slow = [] if ctx.quick else [against_the_release, against_radosgw, against_a_trusted_network]
     made: Cases = []
     for part in (swift_against_s3, tls_against_nginx, *slow):
         with contextlib.ExitStack() as stack:

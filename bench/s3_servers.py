@@ -83,10 +83,11 @@ def user_under_policy(node: Any) -> Any:
     return clients.Client(node.url, user["access_key"], user["secret_key"])
 
 
-def cairn_cluster(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack) -> Server:
+def cairn_cluster(ctx: lib.Context, devices: Sequence[pathlib.Path], stack: contextlib.ExitStack,
+                  settings: dict[str, str] | None = None) -> Server:
     os.environ["CAIRN_BIN"], os.environ["CAIRN_TEST_TMP"] = str(ctx.build), str(ctx.scratch)
     cluster = clusters.Cluster(1, settings={"reactors": 1, "memory.arena": "auto", "store.cache": "auto",
-                                            "mode": "automatic", **lib.AS_BETWEEN_MACHINES})
+                                            "mode": "automatic", **lib.AS_BETWEEN_MACHINES, **(settings or {})})
     stack.callback(cluster.__exit__, None)
     first = cluster.add({"device.path": devices[0]})
     cluster.start()

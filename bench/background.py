@@ -1,0 +1,109 @@
+"""A client's p99 beside a rebuild, a backup and a restore, on four nodes with TLS, beside the last release.
+
+The client writes 4 KiB at depth 1, in short runs. A turn's figure is the median of the runs that began during the work.
+The work is the drain of a node that follows the volume, a full backup of it to a fifth node, and its restore."""
+
+import concurrent.futures
+import contextlib
+import pathlib
+import statistics
+import time
+from collections.abc import Callable
+from typing import Any
+
+import lib
+from replication import SMALL_SPAN_MIB, Case, case
+from replication_placement import RELEASE
+from replication_sides import Cairn, Figures, fast_devices
+from storage import KIB
+
+from cairntest import cluster as clusters  # replication_sides has put it on the path
+from cairntest import offsite, release, tenants
+
+TURNS, RUNS_OF_TURN, DEVICE_MIB = 7, 6, 1536
+WORK = ("a rebuild", "a backup", "a restore")
+
+
+class Side:
+    def __init__(self, ctx: lib.Context, stack: contextlib.ExitStack, name: str, program: str | None) -> None:
+        *devices, fourth = stack.enter_context(fast_devices(4, DEVICE_MIB))
+        self.cairn = Cairn(ctx, devices, stack, 16 if ctx.quick else SMALL_SPAN_MIB, program=program)
+        self.cairn.cluster.add({"device.path": fourth})
+        self.node, self.name, self.turn = self.cairn.cluster.nodes[0], name, 0
+        self.settle()
+
+    def settle(self) -> None:
+        self.cairn.cluster.wait_healthy()
+        clusters.eventually(lambda: self.node.health()["settled"], "the cluster has settled")
+
+    def p99_us(self) -> float:
+        return self.cairn.run("write", 4 * KIB, 1, 0.4)["p99_us"]
+
+    def beside(self, work: Callable[[], object], progress: Callable[[], float] = time.monotonic) -> list[float]:
+        """The p99 of the runs during which the work made progress."""
+        found: list[float] = []
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            running, done = pool.submit(work), progress()
+            while not running.done() and len(found) < RUNS_OF_TURN:
+                p99, before, done = self.p99_us(), done, progress()
+                if done > before:
+                    found.append(p99)
+            running.result()
+        return found
+
+    def beside_rebuild(self) -> list[float]:
+        leader = self.cairn.preferred_path(1)
+        follower = max((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
+                       key=lambda node: float(node.metric("engine_space_bytes", state="used")))
+        found = self.beside(lambda: self.node.answer("node", "drain", follower.id), self.fetched)
+        self.node.answer("node", "drain", follower.id, "--stop")
+        self.settle()
+        return found
+
+    def fetched(self) -> float:
+        return self.cairn.total("replica_fetched_bytes_total")
+
+    def used_bytes(self) -> float:
+        return self.cairn.total("engine_space_bytes", state="used")
+
+    def one_turn(self, s3: Any, scratch: pathlib.Path) -> Figures:
+        self.turn += 1
+        remote = f"{self.name}-{self.turn}"
+        s3.create_bucket(remote)
+        offsite.register(self.node, remote, s3, remote, scratch / "backup-key")
+        made: dict[str, str] = {}
+
+        def back_up() -> None:
+            made.update(self.node.answer("backup", "create", "--volume", "bench0", "--remote", remote))
+
+        def restore() -> None:
+            self.node.answer("backup", "restore", made["id"], "--remote", remote, "--as", "restored")
+        found = {"rest": [self.p99_us() for _ in range(3)],
+                 "a rebuild": self.beside_rebuild(),
+                 "a backup": self.beside(back_up), "a restore": self.beside(restore)}
+        used = self.used_bytes()
+        self.node.answer("volume", "remove", "restored")
+        clusters.eventually(lambda: self.used_bytes() < 0.6 * used, "the restored volume is deleted")
+        figures = {work: statistics.median(runs) for work, runs in found.items() if runs}
+        print(f"  turn {self.turn}, {self.name}: {figures}", flush=True)
+        return figures
+
+
+def run(ctx: lib.Context) -> list[Case]:
+    with fast_devices(1, 1) as probe:
+        if not probe:
+            print("  no right to make loop devices: nothing to measure on")
+            return []
+    with contextlib.ExitStack() as stack:
+        server = stack.enter_context(clusters.Member("8GiB", scratch=ctx.scratch))
+        s3 = tenants.User.create(server, "receiver")
+        programs = {"ours": None, **({} if ctx.quick else {"release": release.cairnd()})}
+        sides = [Side(ctx, stack, name, program) for name, program in programs.items()]
+        turns = [{side.name: side.one_turn(s3, ctx.scratch) for side in sides} for _ in range(1 if ctx.quick else TURNS)]
+
+    def column(side: str, work: str) -> list[float]:
+        return [turn[side][work] for turn in turns if work in turn.get(side, {})]
+    return [case(f"p99 beside {work}{suffix}", "us", "lower", column("ours", work), theirs, peer)
+            for work in WORK if column("ours", work)
+            for suffix, theirs, peer in (("", column("release", work), RELEASE),
+                                         (" / rest", column("ours", "rest"), "at rest"))]
