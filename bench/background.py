@@ -97,9 +97,11 @@ def run(ctx: lib.Context) -> list[Case]:
     with contextlib.ExitStack() as stack:
         server = stack.enter_context(clusters.Member("8GiB", scratch=ctx.scratch))
         s3 = tenants.User.create(server, "receiver")
-        programs = {"ours": None, **({} if ctx.quick else {"release": release.cairnd()})}
-        sides = [Side(ctx, stack, name, program) for name, program in programs.items()]
-        turns = [{side.name: side.one_turn(s3, ctx.scratch) for side in sides} for _ in range(1 if ctx.quick else TURNS)]
+        sides = [Side(ctx, stack, "ours", None)]
+        if not ctx.quick:
+            sides.append(Side(ctx, stack, "release", release.cairnd()))
+        count = 1 if ctx.quick else TURNS
+        turns = [{side.name: side.one_turn(s3, ctx.scratch) for side in sides} for _ in range(count)]
 
     def column(side: str, work: str) -> list[float]:
         return [turn[side][work] for turn in turns if work in turn.get(side, {})]

@@ -27,7 +27,7 @@
 
 #include "base/rng.h"
 #include "engine/block_device.h"
-#include "engine/device/io_scheduler.h"
+#include "engine/disk_queue.h"
 #include "engine/scrub_turns.h"
 #include "sim/disk_faults.h"
 #include "sim/disk_image.h"

@@ -101,6 +101,14 @@ class Shares(files.FileTest, smb.Assertions):
         for name in handles:
             self.assertEqual(client.read(client.open(name), 0, 5000), data, name)
 
+    def test_an_orderly_stop_stores_what_is_buffered(self):
+        self.share()
+        client = self.session()
+        client.write(client.open("f"), 0, b"never flushed")
+        self.node.restart()
+        self.nfs = self.connect()
+        self.assertEqual(self.nfs.read(self.nfs.lookup(self.root, "f"), 0, 100), b"never flushed")
+
     def test_a_full_quota_fails_the_close(self):
         self.share()
         self.fs("quota", self.name, "--size", "1MiB")

@@ -15,7 +15,6 @@ constexpr uint64_t kBacklogBytes = 8 * kMiB;
 constexpr Duration kStarvedAfter = milliseconds(250);
 constexpr Duration kBeyondHelpAfter = seconds(2);
 constexpr Duration kLongestCacheDrain = milliseconds(250);
-constexpr int kOthersBesideClients = 2;
 constexpr Duration kTimeBetweenSteps = milliseconds(1);
 constexpr Duration kClientMemory = milliseconds(200);  // in virtual time: some 20 requests of other classes
 
@@ -60,7 +59,7 @@ std::optional<IoScheduler::Queued> IoScheduler::next(Time now) {
     return request->io_class > IoClass::client && (holds_writes || request->op == IoRequest::Op::read);
   };
   const bool holds = virtual_time_ - last_of_client < kClientMemory &&
-                     std::ranges::count_if(in_flight_, yields, &InFlight::request) >= kOthersBesideClients;
+                     std::ranges::count_if(in_flight_, yields, &InFlight::request) >= static_cast<int>(depth_ / 4);
   Lane* first = nullptr;
   for (Lane& lane : lanes_) {
     if (lane.waiting.empty() || (holds && yields(lane.waiting.front().request))) continue;

@@ -5,7 +5,7 @@
 //   internal   2 ─┤
 //   background 1 ─┘
 //
-// Beside clients, the disk has at most two reads of the lower classes, and two of their writes beside a large write.
+// Beside clients, reads of the lower classes get a quarter of the depth. So do their writes beside a large write.
 //
 // Invariant: after next() has returned nothing, a request waits only if another one is in flight.
 #pragma once

@@ -332,8 +332,8 @@ TEST_F(ServerTest, EndlessHeadsCostLittle) {
   EXPECT_TRUE(closed_by("head_too_large"));
 }
 
-TEST_F(ServerTest, SlowHeadsAndIdleConnectionsEnd) {
-  start({.head_time = milliseconds(120), .idle_time = milliseconds(60)});
+TEST_F(ServerTest, SlowHeadsEnd) {
+  start({.head_time = milliseconds(120)});
   tell([](ServerTest* t) -> Task<void> {
     auto slow = co_await t->client();
     for (const char c :
@@ -343,6 +343,13 @@ TEST_F(ServerTest, SlowHeadsAndIdleConnectionsEnd) {
     }
     EXPECT_EQ((co_await slow->receive())->status, 408);
     EXPECT_TRUE(co_await slow->at_end());
+  });
+  EXPECT_TRUE(closed_by("head_timeout"));
+}
+
+TEST_F(ServerTest, IdleConnectionsEnd) {
+  start({.head_time = seconds(1), .idle_time = seconds(1)});
+  tell([](ServerTest* t) -> Task<void> {
     // Nothing at all is closed without an answer: there was no question.
     auto silent = co_await t->client();
     EXPECT_TRUE(co_await silent->at_end());
@@ -351,7 +358,6 @@ TEST_F(ServerTest, SlowHeadsAndIdleConnectionsEnd) {
     EXPECT_EQ((co_await idle->receive())->body, "hello");
     EXPECT_TRUE(co_await idle->at_end());
   });
-  EXPECT_TRUE(closed_by("head_timeout"));
   EXPECT_TRUE(closed_by("idle", 2));
 }
 

@@ -80,7 +80,7 @@ Task<Result<void>> BackgroundScheduler::admit(uint64_t bytes, CancelToken cancel
   }
   const Time now = loop_.now();
   if (now >= adjusted_ + (seeks() ? kSlowAdjustInterval : kAdjustInterval)) adjust();
-  if (seeks()) bytes = std::max(bytes, kBytesOfSeek);
+  if (seeks() && work == Work::other) bytes = std::max(bytes, kBytesOfSeek);
   bytes_since_adjusted_ += bytes;
   const Time earliest{now.ns - kTurnCredit.ns};
   const Time shared_turn = std::max(earliest, next_turn_);
