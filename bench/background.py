@@ -21,6 +21,7 @@ from cairntest import cluster as clusters  # replication_sides has put it on the
 from cairntest import offsite, release, tenants
 
 TURNS, RUNS_OF_TURN, DEVICE_MIB = 7, 6, 1536
+DELETE_SECONDS = 3  # so that the deletes do not delay the next turn
 WORK = ("a rebuild", "a backup", "a restore")
 
 
@@ -54,7 +55,7 @@ class Side:
     def beside_rebuild(self) -> list[float]:
         leader = self.cairn.preferred_path(1)
         follower = max((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
-                       key=lambda node: float(node.metric("engine_space_bytes", state="used")))
+                       key=lambda node: -float(node.metric("engine_space_bytes", state="free")))
         found = self.beside(lambda: self.node.answer("node", "drain", follower.id), self.fetched)
         self.node.answer("node", "drain", follower.id, "--stop")
         self.settle()
@@ -62,9 +63,6 @@ class Side:
 
     def fetched(self) -> float:
         return self.cairn.total("replica_fetched_bytes_total")
-
-    def used_bytes(self) -> float:
-        return self.cairn.total("engine_space_bytes", state="used")
 
     def one_turn(self, s3: Any, scratch: pathlib.Path) -> Figures:
         self.turn += 1
@@ -81,9 +79,12 @@ class Side:
         found = {"rest": [self.p99_us() for _ in range(3)],
                  "a rebuild": self.beside_rebuild(),
                  "a backup": self.beside(back_up), "a restore": self.beside(restore)}
-        used = self.used_bytes()
         self.node.answer("volume", "remove", "restored")
-        clusters.eventually(lambda: self.used_bytes() < 0.6 * used, "the restored volume is deleted")
+        for snapshot in self.node.answer("snapshot", "list")["snapshots"]:
+            name = f"bench0@{snapshot['name']}"
+            self.node.answer("snapshot", "label", name, "--remove", f"cairn/hold.{remote}")
+            self.node.answer("snapshot", "remove", name)
+        time.sleep(0 if self.cairn.ctx.quick else DELETE_SECONDS)
         figures = {work: statistics.median(runs) for work, runs in found.items() if runs}
         print(f"  turn {self.turn}, {self.name}: {figures}", flush=True)
         return figures

@@ -96,6 +96,7 @@ def on_large_devices(ctx: lib.Context, stack: contextlib.ExitStack, nodes: int =
     cairn = Cairn(ctx, devices, stack, SMALL_SPAN_MIB if ctx.quick else SPAN_MIB, **options)
     if not ctx.quick:
         cairn.fill_journals(JOURNALS_MIB)
+        cairn.wait_for_first_tries()
     return cairn
 
 

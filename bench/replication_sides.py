@@ -144,6 +144,14 @@ class Cairn:
         while self.total("engine_written_bytes_total", kind="journal") < mib * MIB * len(self.cluster.nodes):
             self.run("write", PAGE if self.volumes.spread > 1 else 32 * KIB, 32, 1)
 
+    def wait_for_first_tries(self) -> None:
+        """For a while after an import through another node, each write is sent twice."""
+        def needs_no_retry() -> bool:
+            before = self.total("client_retries_total")
+            operations = self.run("write", PAGE, 1, 0.2)["operations"]
+            return self.total("client_retries_total") - before < operations / 100
+        clusters.eventually(needs_no_retry, "writes need no retry", interval=2)
+
     def counts(self, op: str, size: int, depth: int, seconds: float) -> Figures:
         """For each operation, over all nodes. A run of its own, since counting system calls slows them."""
         def totals() -> Figures:

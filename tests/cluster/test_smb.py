@@ -102,7 +102,7 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
             client = self.session(victim)
             old = client.open("f", share=0)
             cluster.cut(victim)
-            late = pool.submit(client.write, old, 0, b"old")
+            late = pool.submit(lambda: (client.write(old, 0, b"old"), client.flush(old)))
             successor = self.session(other)
             new = self.take_over(successor, "f")
             successor.write(new, 0, b"new")
@@ -112,6 +112,7 @@ class SmbCluster(unittest.TestCase, smb.Assertions):
             eventually(client.is_disconnected, "its clients must open their files again")
             eventually(lambda: "blocks of size" in smb.smbclient(victim, "projects", "ls", check=False), "it serves")
             self.assert_one_server(cluster.nodes, "back")
+            self.assertEqual(successor.read(new, 0, 3), b"new")
 
     def partition(self, cluster, victim, name, **rules):
         survivors = [node for node in cluster.nodes if node is not victim]

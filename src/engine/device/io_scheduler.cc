@@ -51,15 +51,18 @@ bool IoScheduler::has_room(Time now) const {
 std::optional<IoScheduler::Queued> IoScheduler::next(Time now) {
   // A client's request waits for all that the disk has already got, so beside clients it gets few reads of others. The
   // journal waits three times for a large write: for the data, a flush and the record. So then it also gets few writes.
-  const Duration last_of_client = std::max(lanes_[static_cast<size_t>(IoClass::journal)].start_tag,
-                                           lanes_[static_cast<size_t>(IoClass::client)].start_tag);
+  // Clients that fill the queue by themselves gain nothing by that, and need the write-back.
+  const Lane& journal = lanes_[static_cast<size_t>(IoClass::journal)];
+  const Lane& client = lanes_[static_cast<size_t>(IoClass::client)];
+  const bool favours_clients = virtual_time_ - std::max(journal.start_tag, client.start_tag) < kClientMemory &&
+                               journal.waiting.size() + client.waiting.size() < kMinDepth;
   const bool holds_writes =
       now < next_step_by_ || std::ranges::any_of(in_flight_, is_step_of_large_write, &InFlight::request);
   const auto yields = [holds_writes](const IoRequest* request) {
     return request->io_class > IoClass::client && (holds_writes || request->op == IoRequest::Op::read);
   };
-  const bool holds = virtual_time_ - last_of_client < kClientMemory &&
-                     std::ranges::count_if(in_flight_, yields, &InFlight::request) >= static_cast<int>(depth_ / 4);
+  const bool holds =
+      favours_clients && std::ranges::count_if(in_flight_, yields, &InFlight::request) >= static_cast<int>(depth_ / 4);
   Lane* first = nullptr;
   for (Lane& lane : lanes_) {
     if (lane.waiting.empty() || (holds && yields(lane.waiting.front().request))) continue;

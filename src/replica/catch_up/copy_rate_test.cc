@@ -103,7 +103,7 @@ TEST_F(CopyRateTest, ARebuildAndOtherWorkEachKeepTheirFloor) {
   (void)mib_per_second(0, 5);
   backup_bytes = 0;
   EXPECT_GE(mib_per_second(0, 10), 31U);
-  EXPECT_NEAR(static_cast<double>(backup_bytes / kMiB) / 10, 8, 1);
+  EXPECT_NEAR(static_cast<double>(backup_bytes) / kMiB / 10, 8, 1);
 }
 
 TEST_F(CopyRateTest, AnOperatorsLimitOverridesTheClients) {

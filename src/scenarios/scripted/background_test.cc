@@ -174,6 +174,7 @@ TEST_P(BackgroundTest, AtMostDoublesTheP99OfClients) {
 
 TEST_P(BackgroundTest, KeepsADiskBusyWithoutClients) {
   std::vector<sim::SimDisk::Stats> before;
+  before.reserve(world.machines.size());
   for (const auto& one : world.machines) before.push_back(one->disk().stats());
   const Duration took = work();
   double busiest = 0;
