@@ -16,7 +16,7 @@ constexpr Duration kStarvedAfter = milliseconds(250);
 constexpr Duration kBeyondHelpAfter = seconds(2);
 constexpr Duration kLongestCacheDrain = milliseconds(250);
 constexpr Duration kTimeBetweenSteps = milliseconds(500);  // also to the first of the next large write
-constexpr Duration kClientMemory = milliseconds(200);  // in virtual time: some 20 requests of other classes
+constexpr Duration kClientMemory = milliseconds(200);      // in virtual time: some 20 requests of other classes
 
 // The slow end of sound hard disks: 12 ms for a seek, and 100 MB/s.
 constexpr Duration kNominalSeek = milliseconds(12);
