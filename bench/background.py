@@ -14,7 +14,7 @@ from typing import Any
 import lib
 from replication import SMALL_SPAN_MIB, Case, case
 from replication_placement import RELEASE
-from replication_sides import Cairn, Figures, fast_devices
+from replication_sides import Cairn, Figures, fast_devices, has_loop_devices
 from storage import KIB
 
 from cairntest import cluster as clusters  # replication_sides has put it on the path
@@ -54,8 +54,8 @@ class Side:
 
     def beside_rebuild(self) -> list[float]:
         leader = self.cairn.preferred_path(1)
-        follower = max((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
-                       key=lambda node: -float(node.metric("engine_space_bytes", state="free")))
+        follower = min((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
+                       key=lambda node: float(node.metric("engine_space_bytes", state="free")))
         found = self.beside(lambda: self.node.answer("node", "drain", follower.id), self.fetched)
         self.node.answer("node", "drain", follower.id, "--stop")
         self.settle()
@@ -91,10 +91,8 @@ class Side:
 
 
 def run(ctx: lib.Context) -> list[Case]:
-    with fast_devices(1, 1) as probe:
-        if not probe:
-            print("  no right to make loop devices: nothing to measure on")
-            return []
+    if not has_loop_devices():
+        return []
     with contextlib.ExitStack() as stack:
         server = stack.enter_context(clusters.Member("8GiB", scratch=ctx.scratch))
         s3 = tenants.User.create(server, "receiver")

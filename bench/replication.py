@@ -17,7 +17,7 @@ import lib
 import replication_placement
 import storage
 from replication_placement import RELEASE
-from replication_sides import Cairn, Ceph, Figures, Volumes, fast_devices, resident_mib
+from replication_sides import Cairn, Ceph, Figures, Volumes, fast_devices, has_loop_devices, resident_mib
 from storage import KIB, MIB
 
 from cairntest import release  # replication_sides has put it on the path
@@ -170,10 +170,8 @@ def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: di
 
 
 def run(ctx: lib.Context) -> list[Case]:
-    with fast_devices(1, 1) as devices:
-        if not devices:
-            print("  no right to make loop devices: nothing to measure on")
-            return []
+    if not has_loop_devices():
+        return []
     if not ctx.quick and not has_ceph(ctx):
         print("  Ceph is missing: scripts/setup.sh --bench")
     shards: dict[str, int] = {}

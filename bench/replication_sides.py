@@ -35,6 +35,13 @@ COUNTED = {"calls": "srpc_server_calls_total",
            "read": "engine_device_read_bytes_total", "written": "engine_device_written_bytes_total"}
 
 
+def has_loop_devices() -> bool:
+    with fast_devices(1, 1) as devices:
+        if not devices:
+            print("  no right to make loop devices: nothing to measure on")
+        return bool(devices)
+
+
 def resident_mib(pids: Sequence[int]) -> float:
     sizes = (re.findall(r"^VmRSS:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text(), re.M) for pid in pids)
     return sum(int(size[0]) for size in sizes) / 1024

@@ -6,7 +6,7 @@ import contextlib
 
 import lib
 from replication import SMALL_DEVICE_MIB, SMALL_SPAN_MIB, WIDE, Case
-from replication_sides import Cairn, Figures, fast_devices
+from replication_sides import Cairn, Figures, fast_devices, has_loop_devices
 from storage import KIB, MIB
 
 WORKLOADS = {"write 4 KiB depth 1": ("write", 4 * KIB, 1), "write 4 KiB depth 32": ("write", 4 * KIB, 32),
@@ -20,10 +20,8 @@ def measure(cairn: Cairn) -> Figures:
 
 
 def run(ctx: lib.Context) -> list[Case]:
-    with fast_devices(1, 1) as probe:
-        if not probe:
-            print("  no right to make loop devices: nothing to measure on")
-            return []
+    if not has_loop_devices():
+        return []
     with contextlib.ExitStack() as stack:
         def cluster(tls: str) -> Cairn:
             devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
