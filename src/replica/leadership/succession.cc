@@ -46,7 +46,15 @@ bool Succession::hand_over(const std::vector<uint32_t>& except) {
 bool Succession::hand_over_if_lagging(raft::Index persisted, Time now) {
   const bool behind = raft_->role() == raft::Role::leader && persisted < raft_->commit();
   behind_since_ = behind ? std::min(behind_since_, now) : Time::never();
-  return behind_since_ + options_.election_timeout < now && hand_over({});
+  if (!behind || now <= behind_since_ + options_.election_timeout) return false;
+  // Among overloaded disks the leader's is always behind, since it also reads. A change would only fail overdue writes.
+  constexpr Duration kOverloadedAppend = milliseconds(50);
+  std::vector<uint32_t> overloaded;
+  for (const raft::MemberId member : raft_->log().members().voters) {
+    const raft::Progress* progress = raft_->progress(member);
+    if (progress != nullptr && progress->latency >= kOverloadedAppend) overloaded.push_back(member.value);
+  }
+  return hand_over(overloaded);
 }
 
 bool Succession::shed(const control::GroupEntry& entry) {
