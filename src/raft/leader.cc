@@ -251,8 +251,8 @@ Time Raft::hold_until(MemberId member, const Progress& progress) const {
   for (const auto& [other, its] : progress_) {
     if (other == self() || its.state != Progress::State::stream || its.silent || !members.votes(other)) continue;
     if (std::pair(its.latency, other) >= std::pair(progress.latency, member)) continue;
-    // Slow devices gain nothing, since each write outlasts the interval. Nor does a follower that is behind.
-    if (its.latency >= options_.spare_interval || its.match < commit_) continue;
+    // Slow devices gain little, since few of their writes fit into the interval. Nor does a follower that is behind.
+    if (its.latency * 4 >= options_.spare_interval || its.match < commit_) continue;
     ++faster;
     if (log_.last() > commit_ && its.next > log_.last()) until = std::min(until, its.sent_at + its.latency * 2);
   }

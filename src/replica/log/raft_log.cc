@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint32_t kTermJump = 4096;
 // The longest that a copy beyond the quorum lags behind lone writes.
-constexpr Duration kSpareInterval = milliseconds(1);
+constexpr Duration kSpareInterval = milliseconds(4);
 // A voter responds `busy` after 200 ms, so it gets about 4 s to store its vote.
 constexpr int kMaxVoteRepeats = 20;
 // Writes wait during a transfer, and the target's disk may hang.
