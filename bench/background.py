@@ -15,7 +15,7 @@ import lib
 from replication import SMALL_SPAN_MIB, Case, case
 from replication_placement import RELEASE
 from replication_sides import Cairn, Figures, fast_devices, has_loop_devices
-from storage import KIB
+from storage import KIB, MIB
 
 from cairntest import cluster as clusters  # replication_sides has put it on the path
 from cairntest import offsite, release, tenants
@@ -32,6 +32,7 @@ class Side:
         self.cairn.cluster.add({"device.path": fourth})
         self.node, self.name, self.turn = self.cairn.cluster.nodes[0], name, 0
         self.settle()
+        self.cairn.wait_for_first_tries()
 
     def settle(self) -> None:
         self.cairn.cluster.wait_healthy()
@@ -40,15 +41,13 @@ class Side:
     def p99_us(self) -> float:
         return self.cairn.run("write", 4 * KIB, 1, 0.4)["p99_us"]
 
-    def beside(self, work: Callable[[], object], progress: Callable[[], float] = time.monotonic) -> list[float]:
-        """The p99 of the runs during which the work made progress."""
+    def beside(self, work: Callable[[], object]) -> list[float]:
+        """Nothing comes between the runs, since a pause lets the work go at full speed."""
         found: list[float] = []
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            running, done = pool.submit(work), progress()
+            running = pool.submit(work)
             while not running.done() and len(found) < RUNS_OF_TURN:
-                p99, before, done = self.p99_us(), done, progress()
-                if done > before:
-                    found.append(p99)
+                found.append(self.p99_us())
             running.result()
         return found
 
@@ -56,7 +55,10 @@ class Side:
         leader = self.cairn.preferred_path(1)
         follower = min((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
                        key=lambda node: float(node.metric("engine_space_bytes", state="free")))
-        found = self.beside(lambda: self.node.answer("node", "drain", follower.id), self.fetched)
+        before = self.fetched()
+        found = self.beside(lambda: self.node.answer("node", "drain", follower.id))
+        if self.fetched() - before < self.cairn.span_mib * MIB:
+            raise SystemExit("bench: the drain has not rebuilt the volume")
         self.node.answer("node", "drain", follower.id, "--stop")
         self.settle()
         return found

@@ -71,6 +71,7 @@ class LeasedClient final : public client::Client {
                                  CallContext context) override;
   Task<Result<mem::BufChain>> chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                          CallContext context) override;
+  Task<Result<uint64_t>> chunk_units(engine::ChunkId chunk, CallContext context) override;
   Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                   CallContext context) override;
   Task<Result<void>> chunk_compare_and_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain expected,

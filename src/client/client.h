@@ -144,6 +144,10 @@ class Client {
   // Bytes [offset, offset + length), cut at the chunk's end. not_found when there is no such chunk.
   virtual Task<Result<mem::BufChain>> chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                  CallContext context) = 0;
+  // A bit for each 64 KiB of the chunk, which is 0 only where they read as zeroes.
+  virtual Task<Result<uint64_t>> chunk_units(engine::ChunkId /*chunk*/, CallContext /*context*/) {
+    co_return UINT64_MAX;
+  }
   // Any bytes, atomically; all others stay as they are.
   virtual Task<Result<void>> chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                           CallContext context) = 0;

@@ -68,7 +68,7 @@ SrpcClient::OwnCall::OwnCall(SrpcClient& client, const replica::Group& group, co
       timer_(client.context_.own_groups->client_load(), !context.background) {
   ++client.own_calls_;
   replica::GroupHost& host = *client.context_.own_groups;
-  context.background ? host.background().note(host.clients_of(group)) : host.client_load().count_request();
+  context.background ? host.background().note(host.load_of(group)) : host.client_load().count_request();
   client.metrics_.own_chunks.add();
 }
 
@@ -89,12 +89,8 @@ SrpcClient::Leadership SrpcClient::leadership_of(engine::ChunkId chunk) {
   return found;
 }
 
-void SrpcClient::note_source_clients(replica::ClientState state) {
-  if (context_.own_groups != nullptr) context_.own_groups->background().note(state);
-}
-
-replica::BackgroundScheduler::PieceTimer SrpcClient::time_piece(uint64_t bytes, const CallContext& context) const {
-  return {context.background && context_.own_groups != nullptr ? &context_.own_groups->background() : nullptr, bytes};
+void SrpcClient::note_source_load(uint32_t load) {
+  if (context_.own_groups != nullptr) context_.own_groups->background().note(load);
 }
 
 Task<Result<void>> SrpcClient::await_turn(uint64_t bytes, CancelToken cancel) {
@@ -217,7 +213,6 @@ bool SrpcClient::note_failure(engine::GroupId group, const Routes::Target& targe
 
 Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                                    CallContext context) {
-  const auto timer = time_piece(length, context);
   if (replica::Group* own = own_group_of(chunk, context)) {
     OwnCall call(*this, *own, context);
     auto data = co_await own->chunk_read(chunk, offset, length, call.token(), mem::Purpose::client,
@@ -242,6 +237,14 @@ Task<Result<mem::BufChain>> SrpcClient::chunk_read(engine::ChunkId chunk, uint32
   if (reply.data.size() > length)
     co_return Error(Errc::protocol_error, "chunk_read: the response has more bytes than requested");
   co_return std::move(reply.data);
+}
+
+Task<Result<uint64_t>> SrpcClient::chunk_units(engine::ChunkId chunk, CallContext context) {
+  srpc::Message<methods::ChunkDeleteRequest> request;
+  request.meta.chunk = chunk;
+  CO_TRY(const auto reply,
+         co_await call<methods::ChunkUnits>(group_of_chunk(chunk), &request, Repeat::always, context));
+  co_return reply.meta.units.get();
 }
 
 Task<Result<std::vector<engine::ChunkId>>> SrpcClient::chunk_list(engine::GroupId group, engine::ChunkId after,

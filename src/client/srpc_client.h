@@ -19,7 +19,6 @@
 #include "control/cluster_map.h"
 #include "reactor/deadline.h"
 #include "reactor/sync.h"
-#include "replica/background_scheduler.h"
 #include "replica/client_load.h"
 #include "replica/connectors.h"
 #include "replica/group.h"
@@ -101,6 +100,7 @@ class SrpcClient final : public Client {
   Task<Result<void>> chunk_clone_range(engine::ChunkId source, engine::ChunkId chunk, engine::Extent range,
                                        CallContext context) override;
   Task<Result<void>> chunk_delete(engine::ChunkId chunk, CallContext context) override;
+  Task<Result<uint64_t>> chunk_units(engine::ChunkId chunk, CallContext context) override;
   Task<Result<std::vector<engine::ChunkId>>> chunk_list(engine::GroupId group, engine::ChunkId after, size_t limit,
                                                         CallContext context) override;
   Task<Result<std::optional<std::string>>> kv_get(engine::GroupId group, std::string key, CallContext context) override;
@@ -159,7 +159,7 @@ class SrpcClient final : public Client {
   };
   Task<Result<GroupReport>> group_status(engine::GroupId group, CallContext context);
   // Paces the copies to this reactor by the clients of one that they read from.
-  void note_source_clients(replica::ClientState state);
+  void note_source_load(uint32_t load);
   Task<Result<void>> await_turn(uint64_t bytes, CancelToken cancel) override;
   uint32_t background_piece_bytes() override;
 
@@ -199,7 +199,6 @@ class SrpcClient final : public Client {
     Deadline deadline_;
     replica::ClientLoad::Timer timer_;
   };
-  replica::BackgroundScheduler::PieceTimer time_piece(uint64_t bytes, const CallContext& context) const;
   // Null: to be asked by message.
   replica::Group* own_group(engine::GroupId group, const CallContext& context) const;
   replica::Group* own_group_of(const engine::ChunkId& chunk, const CallContext& context) const {

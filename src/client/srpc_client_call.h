@@ -32,7 +32,7 @@ inline constexpr bool kIsChunkMethod =
     kIsAnyOf<M, replica::methods::ChunkWrite, replica::methods::ChunkRead, replica::methods::ChunkDelete,
              replica::methods::ChunkUpdate, replica::methods::ChunkCompareAndWrite, replica::methods::ChunkZero,
              replica::methods::ChunkDiscard, replica::methods::ChunkClone, replica::methods::ChunkCloneRange,
-             replica::methods::ChunkChange, replica::methods::ChunkReadIndex>;
+             replica::methods::ChunkChange, replica::methods::ChunkReadIndex, replica::methods::ChunkUnits>;
 
 // Whether a failed call is tried again, and when.
 class SrpcClient::Retry {
@@ -129,7 +129,7 @@ SrpcClient::Reply<M> SrpcClient::call(engine::GroupId group, Request<M>* request
                                                                   .trace = context.trace,
                                                                   .detail = &detail,
                                                                   .load = context.background ? &load : nullptr});
-      if (reply && context.background) note_source_clients(static_cast<replica::ClientState>(load));
+      if (reply && context.background) note_source_load(load);
       if (kIsChunkMethod<M> && reply && context_.loop.now() - sent >= Backlogs::kSlowCall)
         note_overload(place_of(group, target));
       if (reply) co_return reply;
@@ -192,7 +192,7 @@ SrpcClient::Reply<M> SrpcClient::call_place(control::ReplicaEntry place, Request
                                                               .trace = context.trace,
                                                               .detail = &detail,
                                                               .load = context.background ? &load : nullptr});
-  if (reply && context.background) note_source_clients(static_cast<replica::ClientState>(load));
+  if (reply && context.background) note_source_load(load);
   const bool has_waited = is_transfer && context_.loop.now() - sent >= Backlogs::kSlowCall;
   if (reply ? has_waited : engine::is_overload(reply.error())) note_overload(place);
   if (reply.code() == Errc::stale_epoch) take_map(detail.data, channel);

@@ -106,7 +106,6 @@ Task<WriteOutcome> SrpcClient::ask_each_replica(engine::GroupId group, replica::
 
 template <srpc::Method M>
 Task<Result<void>> SrpcClient::change_chunk(Request<M> request, Change change, Repeat repeat, CallContext context) {
-  const auto timer = time_piece(kDeleteBytes, context);
   const engine::GroupId group = group_of_chunk(change.chunk);
   if (!is_replicated(group)) {
     auto reply = co_await call<M>(group, &request, repeat, context);
@@ -120,7 +119,6 @@ Task<Result<void>> SrpcClient::change_chunk(Request<M> request, Change change, R
 
 Task<Result<void>> SrpcClient::chunk_write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                            CallContext context) {
-  const auto timer = time_piece(data.size(), context);
   // They stay with it to the disk.
   mem::note_checksums(data);
   const engine::GroupId group = group_of_chunk(chunk);

@@ -242,6 +242,10 @@ class Shard {
   // Which pieces of the device the chunk's data lie in, ascending: what two chunks both have they share. Nothing when
   // that can't be told.
   virtual Task<std::vector<uint32_t>> units(ChunkId chunk) = 0;
+  // A bit for each unit of the chunk, which is 0 only where all of it reads as zeroes. All ones if that can't be told.
+  virtual Task<uint64_t> mapped_units(ChunkId /*chunk*/) { co_return UINT64_MAX; }
+  // As BlockDevice::is_slow().
+  virtual bool is_slow() const { return false; }
   // Where its memory comes from.
   virtual mem::Pool& pool() const = 0;
   // Up to `limit` ids greater than `after`, ascending.

@@ -85,7 +85,7 @@ Task<Result<mem::BufChain>> FragmentClient::call_at(Holder holder, Request reque
   for (Duration pause = milliseconds(1);; pause = std::min(pause * 2, kLongestRefusalPause)) {
     auto reply = co_await client_.call_place<M>(holder.place, request, context, reply_bytes);
     if (std::is_same_v<M, methods::FragmentRead> && reply && !reply->tail.empty())
-      client_.note_source_clients(static_cast<replica::ClientState>(reply->tail.front()));
+      client_.note_source_load(static_cast<uint8_t>(reply->tail.front()));
     if (reply) co_return std::move(reply->data);
     if (map().groups[holder.group.value].epoch != holder.epoch)
       co_return Error(Errc::stale_epoch, "the position has changed");

@@ -89,7 +89,6 @@ Result<replica::Group*> Service::find(srpc::CallContext& context, const methods:
     return Error(Errc::invalid_argument, "a reserved field is not zero");
   }
   if (is_of_client(context, request)) host.client_load().count_request();
-  if (context.background) context.load = std::to_underlying(host.client_load().state());
   const engine::GroupId id(request.group);
   const control::GroupEntry* entry = host.map().find_group(id);
   if (entry == nullptr || entry->epoch < request.epoch)
@@ -103,8 +102,10 @@ Result<replica::Group*> Service::find(srpc::CallContext& context, const methods:
     return Error(Errc::invalid_argument, "this place does not own a position in the group");
   }
   if (stalled_for(place.device) >= replica::kDeviceHungAfter) return Error(Errc::device_fenced, "the device hangs");
-  if (replica::Group* group = host.own_at(id, place)) return group;
-  return Error(Errc::unavailable, "the position is not open yet");
+  replica::Group* group = host.own_at(id, place);
+  if (group == nullptr) return Error(Errc::unavailable, "the position is not open yet");
+  if (context.background) context.load = host.load_of(*group);
+  return group;
 }
 
 Result<replica::Group*> Service::find_for_fragment(srpc::CallContext& context, const methods::FragmentRequest& request,

@@ -25,28 +25,16 @@ class BackgroundScheduler final : public engine::BackgroundPace {
   static constexpr uint32_t kSmallPieceBytes = 64 << 10;
   static constexpr uint32_t kLargePieceBytes = 1 << 20;
 
-  // Measures how long a piece takes: its own lifetime. Without a scheduler it does nothing.
-  class PieceTimer {
-   public:
-    PieceTimer(BackgroundScheduler* scheduler, uint64_t bytes)
-        : scheduler_(bytes > 0 && bytes <= kSmallPieceBytes ? scheduler : nullptr),
-          began_(scheduler_ != nullptr ? scheduler_->loop_.now() : Time{}) {}
-    PieceTimer(const PieceTimer&) = delete;
-    PieceTimer& operator=(const PieceTimer&) = delete;
-    ~PieceTimer() {
-      if (scheduler_ != nullptr) scheduler_->note_small_piece(scheduler_->loop_.now() - began_);
-    }
-
-   private:
-    BackgroundScheduler* scheduler_;
-    Time began_;
-  };
+  // In the load that a reply to background work reports, above its ClientState.
+  static constexpr uint32_t kSlowDisk = 0x100;
 
   explicit BackgroundScheduler(Loop& loop) : loop_(loop), clients_(loop) {}
 
   ClientLoad& clients() { return clients_; }
   // From a reply to background work.
-  void note(ClientState state);
+  void note(uint32_t load);
+  // The work uses one, where each piece costs a seek.
+  void note_slow_disk();
 
   bool yields() override { return loop_.now() < yield_until_ || clients_.state() != ClientState::idle; }
   // How large the next piece should be, so that a client's request queues behind little.
@@ -54,13 +42,13 @@ class BackgroundScheduler final : public engine::BackgroundPace {
   Task<Result<void>> admit(uint64_t bytes, CancelToken cancel, Work work) override;
 
  private:
-  void note_small_piece(Duration latency);
-  bool seeks() const;
+  bool seeks() const { return loop_.now() < seeks_until_; }
   void adjust();
 
   Loop& loop_;
   ClientLoad clients_;
   Time yield_until_{};
+  Time seeks_until_{};
 
   double rate_ = kRebuildFloorBytesPerSecond;
   bool has_delayed_clients_ = false;
@@ -71,9 +59,6 @@ class BackgroundScheduler final : public engine::BackgroundPace {
   uint64_t bytes_since_adjusted_ = 0;
   std::array<uint32_t, 4> replies_{};      // since then, by their ClientState
   ClientState state_ = ClientState::idle;  // of all together, as of then
-
-  Duration small_piece_latency_{};  // a moving average
-  uint32_t pieces_ = 0;
 };
 
 }  // namespace cairn::replica

@@ -149,6 +149,7 @@ class Group final : private StateMachine {
   Task<Result<void>> chunk_delete(engine::ChunkId chunk, WriteContext write);
   Task<Result<mem::BufChain>> chunk_read(engine::ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel,
                                          mem::Purpose purpose, engine::IoClass io_class = engine::IoClass::client);
+  Task<Result<uint64_t>> chunk_units(engine::ChunkId chunk, CancelToken cancel);  // see Shard::mapped_units()
   // The two halves of chunk_read(), for ReadService: the leader's checks without the bytes, and any replica's bytes.
   Task<Result<engine::ChunkStat>> read_stat(engine::ChunkId chunk, CancelToken cancel);
   Task<Result<mem::BufChain>> read_applied(engine::ChunkId chunk, engine::Extent range, CancelToken cancel,

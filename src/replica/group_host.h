@@ -110,8 +110,8 @@ class GroupHost {
   CopyRate& copy_rate();
   BackgroundScheduler& background() { return background_; }
   ClientLoad& client_load() { return background_.clients(); }
-  // What background work in the group is told: the state of the clients here, and at the followers that it writes to.
-  ClientState clients_of(const Group& group);
+  // For BackgroundScheduler::note(): the state of the clients here and at the group's followers, and the kind of disk.
+  uint32_t load_of(const Group& group);
   Fitness& fitness() { return fitness_; }
   // Of the device of a replica that is here.
   Duration stalled_for(engine::GroupId group, const RaftLog& log) const;

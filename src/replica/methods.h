@@ -12,6 +12,7 @@
 //   chunk_discard ChunkRead                                      -
 //   chunk_clone   ChunkClone                                     -
 //   chunk_clone_range  ChunkCloneRange                           -
+//   chunk_units   ChunkDelete                                    Units
 //   chunk_list    ChunkList                                      Count                  | ids of 16 bytes
 //   kv_get        KvGet          | key                           KvValue       | value  | or value
 //   kv_scan       KvScan         | begin, end                    KvItems       | items  | or items
@@ -73,6 +74,16 @@ struct ChunkDelete {
   static constexpr std::string_view kName = "chunk_delete";
   using Request = ChunkDeleteRequest;
   using Reply = srpc::None;
+};
+
+struct UnitsReply {
+  Le64 units;  // see engine::Shard::mapped_units()
+};
+struct ChunkUnits {
+  static constexpr srpc::MethodId kId{0x010f};
+  static constexpr std::string_view kName = "chunk_units";
+  using Request = ChunkDeleteRequest;
+  using Reply = UnitsReply;
 };
 
 struct ChunkListRequest {

@@ -48,6 +48,7 @@ class Service {
   Reply<methods::ChunkWrite> chunk_write(srpc::CallContext& context, Request<methods::ChunkWrite> request);
   Reply<methods::ChunkRead> chunk_read(srpc::CallContext& context, Request<methods::ChunkRead> request);
   Reply<methods::ChunkDelete> chunk_delete(srpc::CallContext& context, Request<methods::ChunkDelete> request);
+  Reply<methods::ChunkUnits> chunk_units(srpc::CallContext& context, Request<methods::ChunkUnits> request);
   Reply<methods::ChunkList> chunk_list(srpc::CallContext& context, Request<methods::ChunkList> request);
   Reply<methods::ChunkUpdate> chunk_update(srpc::CallContext& context, Request<methods::ChunkUpdate> request);
   Reply<methods::ChunkCompareAndWrite> chunk_compare_and_write(srpc::CallContext& context,

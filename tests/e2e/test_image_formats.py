@@ -31,6 +31,25 @@ class ImageFormats(VolumeTest):
         self.assertEqual(self.json("volume", "list")["volumes"], [])
         return message
 
+    def test_an_export_skips_the_holes_within_chunks(self):
+        size, page = 128 << 20, 4096
+        # At the edges of chunks and units, and with holes that are too short to skip.
+        offsets = [chunk + within for chunk in range(0, size, 4 << 20)
+                   for within in (0, 200 * page, 239 * page, 240 * page, (4 << 20) - page)]
+        with open(self.tmp / "sparse.raw", "wb") as image:
+            for offset in offsets:
+                image.seek(offset)
+                image.write(payload.make(offset, page))
+        self.cairn("volume", "import", "v", self.tmp / "sparse.raw")
+        self.cairn("snapshot", "create", "v@s")
+        for source in ("v", "v@s"):
+            before = self.node.metric("iscsi_bytes_sent_total")
+            self.cairn("volume", "export", source, self.tmp / "out.raw", "--overwrite")
+            self.assertTrue((self.tmp / "out.raw").read_bytes() == (self.tmp / "sparse.raw").read_bytes())
+            read = self.node.metric("iscsi_bytes_sent_total") - before
+            self.assertGreaterEqual(read, len(offsets) * page)
+            self.assertLess(read, size / 8)
+
     def test_compressed_images_are_refused(self):
         zstd_frame = b"\x28\xb5\x2f\xfd\x20\x01\x09\x00\x00x"
         for name, content, cure in (("a.img.gz", gzip.compress(DISK), "gunzip"), ("a.xz", lzma.compress(DISK), "unxz"),

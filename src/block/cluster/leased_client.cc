@@ -379,6 +379,13 @@ Task<Result<mem::BufChain>> LeasedClient::chunk_read(engine::ChunkId chunk, uint
   return route<&Client::chunk_read>(leased, chunk, offset, length, context);
 }
 
+Task<Result<uint64_t>> LeasedClient::chunk_units(engine::ChunkId chunk, CallContext context) {
+  const auto leased = [&](const auto&...) {
+    return read<uint64_t>([=, this](CallContext call) { return leased_.chunk_units(chunk, call); }, context);
+  };
+  return route<&Client::chunk_units>(leased, chunk, context);
+}
+
 Task<Result<void>> LeasedClient::chunk_update(engine::ChunkId chunk, uint32_t offset, mem::BufChain data,
                                               CallContext context) {
   const engine::Extent range{offset, static_cast<uint32_t>(data.size())};

@@ -485,15 +485,31 @@ Task<Result<std::vector<Range>>> StoredVolume::mapped(Range range, CallContext c
   Gate::Pass pass(gate_);
   if (!pass.granted()) CO_TRY(co_await wait(&pass, context.cancel));
   CO_TRY(check(range, UINT64_MAX));
+  std::deque<MappedPiece> pieces;
+  CO_TRY(co_await for_each_piece(range, [&](Piece piece) { return add_piece(&pieces, piece, context); }, context));
+  // QEMU asks again for each range, which costs more than reading a short hole.
+  constexpr uint64_t kShortestHole = 8 * engine::kUnitBytes;
   std::vector<Range> found;
-  CO_TRY(co_await for_each_piece(range, [&found](Piece piece) { return add_piece(&found, piece); }, context));
+  for (const auto& [piece, units] : pieces) {
+    for (uint32_t at = piece.extent.offset, end = 0; at < piece.extent.end(); at = end) {
+      end = std::min(piece.extent.end(), (at / engine::kUnitBytes + 1) * engine::kUnitBytes);
+      if ((units >> (at / engine::kUnitBytes) & 1) == 0) continue;
+      const uint64_t offset = uint64_t{piece.chunk} * kChunkBytes + at;
+      if (found.empty() || offset - found.back().end() >= kShortestHole) found.push_back({offset, 0});
+      found.back().length = offset + (end - at) - found.back().offset;
+    }
+  }
   co_return found;
 }
 
-Task<Result<void>> StoredVolume::add_piece(std::vector<Range>* found, Piece piece) {
-  const uint64_t offset = uint64_t{piece.chunk} * kChunkBytes + piece.extent.offset;
-  if (found->empty() || found->back().end() != offset) found->push_back({offset, 0});
-  found->back().length += piece.extent.length;
+// Only the first chunks are looked into, since hosts ask again from the end of the first range. Any others, and those
+// that give no answer, count as full.
+Task<Result<void>> StoredVolume::add_piece(std::deque<MappedPiece>* found, Piece piece, CallContext context) {
+  constexpr size_t kChunksLookedInto = 4;
+  MappedPiece& added = found->emplace_back(piece);
+  if (found->size() > kChunksLookedInto) co_return Result<void>{};
+  if (const auto id = (co_await data_.visible_chunk(piece.chunk, context)).value_or(std::nullopt))
+    added.units = (co_await context_.client.chunk_units(*id, context)).value_or(UINT64_MAX);
   co_return Result<void>{};
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <set>
 #include <string_view>
@@ -154,7 +155,11 @@ class StoredVolume final : public Volume {
   uint64_t family() const { return data_.layers().front().id.family; }
   Task<void> try_to_join(Id128 relative, CallContext context);
   Task<Result<void>> clone_piece(LayeredData* source, Piece piece, CallContext context);
-  static Task<Result<void>> add_piece(std::vector<Range>* found, Piece piece);
+  struct MappedPiece {
+    Piece piece;
+    uint64_t units = UINT64_MAX;  // see Client::chunk_units()
+  };
+  Task<Result<void>> add_piece(std::deque<MappedPiece>* found, Piece piece, CallContext context);
   Task<Result<void>> write_chunk(uint32_t chunk, uint32_t offset, mem::BufChain data, CallContext context);
   Task<Result<void>> write_to(engine::ChunkId chunk, uint32_t offset, mem::BufChain data, CallContext context);
 

@@ -348,6 +348,18 @@ Task<std::vector<uint32_t>> ShardImpl::units(ChunkId chunk) {
   co_return units;
 }
 
+Task<uint64_t> ShardImpl::mapped_units(ChunkId chunk) {
+  if (!co_await state_.slots.load(chunk) || state_.damage) co_return UINT64_MAX;
+  const auto found = state_.chunks.find(chunk);
+  if (found == state_.chunks.end() || !found->second.slots.loaded()) co_return UINT64_MAX;
+  uint64_t units = 0;
+  for (uint32_t index = 0; index < kUnitsPerChunk; ++index) {
+    const UnitSlot* slot = std::as_const(found->second).find_slot(index);
+    if (slot != nullptr && slot->mapped()) units |= uint64_t{1} << index;
+  }
+  co_return units;
+}
+
 std::vector<ChunkId> ShardImpl::list(ChunkId after, size_t limit) const {
   std::vector<ChunkId> ids;
   for (auto id = state_.chunks.next_after(after); id && ids.size() < limit; id = state_.chunks.next_after(id)) {

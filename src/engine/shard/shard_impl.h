@@ -70,6 +70,8 @@ class ShardImpl final : public Shard,
   }
   std::optional<ChunkStat> stat(ChunkId chunk) const override;
   Task<std::vector<uint32_t>> units(ChunkId chunk) override;
+  Task<uint64_t> mapped_units(ChunkId chunk) override;
+  bool is_slow() const override { return state_.context.device.is_slow(); }
   std::vector<ChunkId> list(ChunkId after, size_t limit) const override;
   ListStep list_group(GroupId group, ChunkId after, ChunkId until, size_t limit) const override {
     return state_.chunks.list_group(group, after, until, limit);

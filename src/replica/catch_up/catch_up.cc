@@ -31,11 +31,11 @@ Task<Result<srpc::Message<typename M::Reply>>> CatchUp::ask_about(engine::ChunkI
   request.meta.chunk = chunk;
   request.meta.offset = range.offset;
   request.meta.length = range.length;
-  const BackgroundScheduler::PieceTimer timer(&context_.host.background(), range.length);
+  if (context_.copy.shard().is_slow()) context_.host.background().note_slow_disk();
   auto reply = co_await ask<M>(std::move(request));
   if (reply.code() == Errc::corrupt && corrupt_chunk_.is_zero()) corrupt_chunk_ = chunk;
   if (!reply) co_return reply;
-  context_.host.background().note(static_cast<ClientState>(reply->meta.clients.get()));
+  context_.host.background().note(static_cast<uint8_t>(reply->meta.clients.get()));
   note_seen(reply->meta.applied);
   co_return reply;
 }

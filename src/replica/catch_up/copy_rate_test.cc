@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/units.h"
 #include "reactor/scope.h"
@@ -22,9 +23,9 @@ struct CopyRateTest : ::testing::Test {
       const uint32_t bytes = rate.piece_bytes();
       (void)co_await rate.take(bytes, {});
       (void)co_await rate.wait_for_turn(bytes, {});
-      const BackgroundScheduler::PieceTimer timer(&scheduler, bytes);
+      if (seek >= milliseconds(1)) scheduler.note_slow_disk();
       co_await use_device(bytes);
-      scheduler.note(at_source);
+      scheduler.note(std::to_underlying(at_source));
       copied_bytes += bytes;
     }
   }

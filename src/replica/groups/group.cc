@@ -261,6 +261,14 @@ Task<Result<mem::BufChain>> Group::chunk_read(engine::ChunkId chunk, uint32_t of
   co_return data;
 }
 
+Task<Result<uint64_t>> Group::chunk_units(engine::ChunkId chunk, CancelToken cancel) {
+  const UnderWay under_way(*this);
+  CO_TRY(co_await before_read(cancel));
+  CO_TRY(check_owner(chunk));
+  const uint64_t began = tenure();
+  co_return checked(Result<uint64_t>(co_await context_.shard.mapped_units(chunk)), began);
+}
+
 Task<Result<engine::ChunkStat>> Group::read_stat(engine::ChunkId chunk, CancelToken cancel) {
   const UnderWay under_way(*this);
   CO_TRY(co_await before_read(cancel));

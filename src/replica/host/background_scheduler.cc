@@ -19,9 +19,7 @@ constexpr double kRateRise = 1.05;
 constexpr double kRateFall = 0.85;
 // Lets work make up for a timer that fires late.
 constexpr Duration kTurnCredit = microseconds(500);
-constexpr Duration kSeekLatency = milliseconds(4);
 constexpr uint64_t kBytesOfSeek = 256 << 10;
-constexpr uint32_t kPiecesPerLatencyProbe = 16;
 
 double floor_rate(bool seeks) { return BackgroundScheduler::kFloorBytesPerSecond / (seeks ? 2 : 1); }
 
@@ -31,24 +29,18 @@ Duration time_for(uint64_t bytes, double rate) {
 
 }  // namespace
 
-void BackgroundScheduler::note(ClientState state) {
+void BackgroundScheduler::note(uint32_t load) {
   // A later release may have more states.
-  state = std::min(state, ClientState::delayed);
+  const ClientState state = std::min(static_cast<ClientState>(load), ClientState::delayed);
   ++replies_[std::to_underlying(state)];
   if (state != ClientState::idle) yield_until_ = loop_.now() + kReplyLifetime;
+  if ((load & kSlowDisk) != 0) note_slow_disk();
 }
 
-void BackgroundScheduler::note_small_piece(Duration latency) {
-  small_piece_latency_.ns += (latency.ns - small_piece_latency_.ns) / 4;
-}
-
-bool BackgroundScheduler::seeks() const { return small_piece_latency_ >= kSeekLatency; }
+void BackgroundScheduler::note_slow_disk() { seeks_until_ = loop_.now() + kRateLifetime; }
 
 // Where each piece costs a seek, small ones would saturate the disk at the floor rate.
-uint32_t BackgroundScheduler::piece_bytes() {
-  const bool is_small = yields() && (!seeks() || ++pieces_ % kPiecesPerLatencyProbe == 0);
-  return is_small ? kSmallPieceBytes : kLargePieceBytes;
-}
+uint32_t BackgroundScheduler::piece_bytes() { return yields() && !seeks() ? kSmallPieceBytes : kLargePieceBytes; }
 
 void BackgroundScheduler::adjust() {
   const Duration elapsed = loop_.now() - std::exchange(adjusted_, loop_.now());

@@ -538,9 +538,10 @@ void GroupHost::for_each(const std::function<void(Group&, const control::Replica
   for (const auto& [id, copy] : groups_) visit(*copy.group, copy.place);
 }
 
-ClientState GroupHost::clients_of(const Group& group) {
-  return stricter(client_load().state(),
-                  group.raft() != nullptr ? group.raft()->followers_clients() : ClientState::idle);
+uint32_t GroupHost::load_of(const Group& group) {
+  const ClientState at_followers = group.raft() != nullptr ? group.raft()->followers_clients() : ClientState::idle;
+  return std::to_underlying(stricter(client_load().state(), at_followers)) |
+         (group.shard().is_slow() ? BackgroundScheduler::kSlowDisk : 0);
 }
 
 CopyRate& GroupHost::copy_rate() { return catch_ups_->rate(); }

@@ -72,6 +72,7 @@ void Service::register_with(srpc::Server& server) {
   reads_.register_with(server);
   server.register_method<ChunkWrite>(*this, &Service::chunk_write, {.max_data = engine::kChunkBytes});
   server.register_method<ChunkRead>(*this, &Service::chunk_read, kNoPayload);
+  server.register_method<ChunkUnits>(*this, &Service::chunk_units, kNoPayload);
   server.register_method<ChunkDelete>(*this, &Service::chunk_delete, kNoPayload);
   server.register_method<methods::ChunkList>(*this, &Service::chunk_list, {.max_concurrent = 16, .max_data = 0});
   server.register_method<ChunkUpdate>(*this, &Service::chunk_update, {.max_data = engine::kChunkBytes});
@@ -109,7 +110,7 @@ bool Service::should_wait_for_room(Le32 group, const Id128& chunk) const {
 Result<Group*> Service::find(srpc::CallContext& context, Le32 group) {
   if (!context.background) host_.client_load().count_request();
   Result<Group*> found = host_.find(engine::GroupId(group), context.map_epoch);
-  if (context.background && found) context.load = std::to_underlying(host_.clients_of(**found));
+  if (context.background && found) context.load = host_.load_of(**found);
   if (context.map_epoch != 0) old_clients_.note(context);
   if (found.code() != Errc::stale_epoch) return found;
   if (old_clients_.is_old(context) && !can_read_map(context.features, host_.map())) {
@@ -185,6 +186,14 @@ Service::Reply<methods::ChunkRead> Service::chunk_read(srpc::CallContext& contex
   const auto io_class = context.background ? engine::IoClass::internal : engine::IoClass::client;
   CO_TRY(reply.data, hinted(request.meta.group, co_await group->chunk_read(request.meta.chunk, request.meta.offset,
                                                                            length, context.cancel, purpose, io_class)));
+  co_return reply;
+}
+
+Service::Reply<methods::ChunkUnits> Service::chunk_units(srpc::CallContext& context,
+                                                         Request<methods::ChunkUnits> request) {
+  CO_TRY(Group * group, find_for_chunk(context, request.meta.group, request.meta.chunk));
+  srpc::Message<methods::UnitsReply> reply;
+  CO_TRY(reply.meta.units, hinted(request.meta.group, co_await group->chunk_units(request.meta.chunk, context.cancel)));
   co_return reply;
 }
 
