@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/units.h"
@@ -25,7 +26,7 @@ struct CopyRateTest : ::testing::Test {
       (void)co_await rate.wait_for_turn(bytes, {});
       if (seek >= milliseconds(1)) scheduler.note_slow_disk();
       co_await use_device(bytes);
-      scheduler.note(std::to_underlying(at_source));
+      scheduler.note(std::to_underlying(++pieces % 3 == 0 ? every_third.value_or(at_source) : at_source));
       copied_bytes += bytes;
     }
   }
@@ -68,6 +69,8 @@ struct CopyRateTest : ::testing::Test {
   uint32_t bytes_per_us = 1000;
   Duration elsewhere = milliseconds(1);  // the part of a client's latency that the device does not cause
   ClientState at_source = ClientState::idle;
+  std::optional<ClientState> every_third;  // of the replies, instead
+  uint64_t pieces = 0;
   Time end{};
   Time free_at{};
   uint64_t copied_bytes = 0;
@@ -96,6 +99,21 @@ TEST_F(CopyRateTest, DelayedClientsAtTheSourceLowerTheRateToItsFloor) {
   at_source = ClientState::delayed;
   (void)mib_per_second(0, 5);
   EXPECT_NEAR(static_cast<double>(mib_per_second(0, 2)), 32, 1);
+}
+
+TEST_F(CopyRateTest, AThirdOfTheSourcesMayBeMeasuring) {
+  at_source = ClientState::unaffected;
+  every_third = ClientState::measuring;
+  EXPECT_GE(mib_per_second(0, 6), 300U);
+}
+
+TEST_F(CopyRateTest, ClientsThatReturnGetANewBaseline) {
+  (void)mib_per_second(1, 2);
+  ASSERT_NE(load.state(), ClientState::measuring);
+  (void)mib_per_second(0, 1);
+  end = loop.now() + milliseconds(250);
+  loop.run(&CopyRateTest::run, this, 1);
+  EXPECT_EQ(load.state(), ClientState::measuring);
 }
 
 TEST_F(CopyRateTest, ARebuildAndOtherWorkEachKeepTheirFloor) {

@@ -48,10 +48,11 @@ void BackgroundScheduler::adjust() {
   // Work that is spread over many reactors hardly loads any one, and one of them always has a reason to complain.
   const auto replies = std::exchange(replies_, {});
   state_ = clients_.state();
-  for (const ClientState state : {ClientState::measuring, ClientState::delayed}) {
-    if (replies[std::to_underlying(state)] * 4 > std::reduce(replies.begin(), replies.end()))
-      state_ = stricter(state_, state);
-  }
+  const uint32_t all = std::reduce(replies.begin(), replies.end());
+  const auto count = [&replies](ClientState state) { return replies[std::to_underlying(state)]; };
+  if (count(ClientState::delayed) * 4 > all) state_ = stricter(state_, ClientState::delayed);
+  // One of a group's three reactors measures for a quarter of the time.
+  if (count(ClientState::measuring) * 2 > all) state_ = ClientState::measuring;
   if (elapsed > kRateLifetime) {
     rate_ = floor_rate(seeks());
     has_delayed_clients_ = false;

@@ -72,7 +72,10 @@ void ClientLoad::end_sample() {
   if (!has_many) waiting_ns_ += (waited_ns - waiting_ns_) * std::min<int64_t>(samples, 8) / 8;
   if (has_many || waiting_ns_ >= kActiveWaiting.ns) active_until_ = now + kActiveHold;
   if (now >= active_until_ || time > kLongestWindow) {
+    // Clients that come after a pause may be others, with another baseline.
     window_ = {};
+    window_number_ = 0;
+    state_ = ClientState::measuring;
     return;
   }
   window_.time = window_.time + time;

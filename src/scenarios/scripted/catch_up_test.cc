@@ -32,6 +32,23 @@ TEST_F(CatchUpTest, ATransferToABusyDiskTakesOneTerm) {
   EXPECT_EQ(target.term().value, before.value + 1);
 }
 
+TEST_F(CatchUpTest, ALeaderWhoseDiskLagsHandsOverOnlyToOneThatIsNotOverloaded) {
+  slow_down(machine(0), milliseconds(400));
+  slow_down(machine(1), milliseconds(80));
+  slow_down(machine(2), milliseconds(80));
+  for (int i = 0; i < 8; ++i) {
+    background.spawn(&CatchUpTest::write_pages, this, 8U);
+    world.sim.run_for(milliseconds(50));
+  }
+  world.sim.run_for(seconds(2));
+  const raft::Term term = machine(0).log(kGroup)->raft().term();
+  world.sim.run_for(seconds(10));
+  EXPECT_EQ(machine(0).log(kGroup)->raft().term(), term);
+  EXPECT_TRUE(machine(0).leads(kGroup));
+  slow_down(machine(2), microseconds(50));
+  EXPECT_TRUE(world.wait_until([&] { return machine(2).leads(kGroup); }, seconds(20))) << world.describe();
+}
+
 TEST_F(CatchUpTest, ADemotedLeaderTransfersToTheFirstNodeThatRecovers) {
   const auto demote = [&](size_t number, bool demoted) { machine(number).node().groups().fitness().demoted = demoted; };
   demote(1, true);
