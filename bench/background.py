@@ -1,12 +1,11 @@
 """A client's p99 beside a rebuild, a backup and a restore, on four nodes with TLS, beside the last release.
 
-The client writes 4 KiB at depth 1, in short runs. A turn's figure is the median of the runs that began during the work.
+The client writes 4 KiB at depth 1, from a second before the work. It never pauses, which would let the work speed up.
 The work is the drain of a node that follows the volume, a full backup of it to a fifth node, and its restore."""
 
 import concurrent.futures
 import contextlib
 import pathlib
-import statistics
 import time
 from collections.abc import Callable
 from typing import Any
@@ -20,7 +19,8 @@ from storage import KIB, MIB
 from cairntest import cluster as clusters  # replication_sides has put it on the path
 from cairntest import offsite, release, tenants
 
-TURNS, RUNS_OF_TURN, DEVICE_MIB = 7, 6, 1536
+TURNS, DEVICE_MIB = 7, 1536
+LEAD_SECONDS, SECONDS = 1, 4
 DELETE_SECONDS = 3  # so that the deletes do not delay the next turn
 WORK = ("a rebuild", "a backup", "a restore")
 
@@ -38,20 +38,17 @@ class Side:
         self.cairn.cluster.wait_healthy()
         clusters.eventually(lambda: self.node.health()["settled"], "the cluster has settled")
 
-    def p99_us(self) -> float:
-        return self.cairn.run("write", 4 * KIB, 1, 0.4)["p99_us"]
+    def p99_us(self, seconds: float) -> float:
+        return self.cairn.run("write", 4 * KIB, 1, seconds / (10 if self.cairn.ctx.quick else 1))["p99_us"]
 
-    def beside(self, work: Callable[[], object]) -> list[float]:
-        """Nothing comes between the runs, since a pause lets the work go at full speed."""
-        found: list[float] = []
+    def beside(self, work: Callable[[], object]) -> float:
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            running = pool.submit(work)
-            while not running.done() and len(found) < RUNS_OF_TURN:
-                found.append(self.p99_us())
-            running.result()
-        return found
+            client = pool.submit(self.p99_us, LEAD_SECONDS + SECONDS)
+            time.sleep(LEAD_SECONDS)
+            work()
+            return client.result()
 
-    def beside_rebuild(self) -> list[float]:
+    def beside_rebuild(self) -> float:
         leader = self.cairn.preferred_path(1)
         follower = min((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
                        key=lambda node: float(node.metric("engine_space_bytes", state="free")))
@@ -78,7 +75,7 @@ class Side:
 
         def restore() -> None:
             self.node.answer("backup", "restore", made["id"], "--remote", remote, "--as", "restored")
-        found = {"rest": [self.p99_us() for _ in range(3)],
+        found = {"rest": self.p99_us(2),
                  "a rebuild": self.beside_rebuild(),
                  "a backup": self.beside(back_up), "a restore": self.beside(restore)}
         self.node.answer("volume", "remove", "restored")
@@ -87,9 +84,8 @@ class Side:
             self.node.answer("snapshot", "label", name, "--remove", f"cairn/hold.{remote}")
             self.node.answer("snapshot", "remove", name)
         time.sleep(0 if self.cairn.ctx.quick else DELETE_SECONDS)
-        figures = {work: statistics.median(runs) for work, runs in found.items() if runs}
-        print(f"  turn {self.turn}, {self.name}: {figures}", flush=True)
-        return figures
+        print(f"  turn {self.turn}, {self.name}: {found}", flush=True)
+        return found
 
 
 def run(ctx: lib.Context) -> list[Case]:
@@ -105,8 +101,8 @@ def run(ctx: lib.Context) -> list[Case]:
         turns = [{side.name: side.one_turn(s3, ctx.scratch) for side in sides} for _ in range(count)]
 
     def column(side: str, work: str) -> list[float]:
-        return [turn[side][work] for turn in turns if work in turn.get(side, {})]
+        return [turn[side][work] for turn in turns if side in turn]
     return [case(f"p99 beside {work}{suffix}", "us", "lower", column("ours", work), theirs, peer)
-            for work in WORK if column("ours", work)
+            for work in WORK
             for suffix, theirs, peer in (("", column("release", work), RELEASE),
                                          (" / rest", column("ours", "rest"), "at rest"))]
