@@ -154,8 +154,7 @@ def small_device_cases(ctx: lib.Context, stack: contextlib.ExitStack, shards: di
     def cluster(name: str, program: str | None = None) -> Cairn:
         devices = stack.enter_context(fast_devices(3, SMALL_DEVICE_MIB))
         # Wide, so that every node leads some of the data.
-        return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program,
-                     Volumes() if program else WIDE)
+        return Cairn(ctx, devices, stack, SMALL_SPAN_MIB, {"device.shards": shards[name]}, program, WIDE)
     cairn = cluster("ours")
     cases = [case("idle node", "% core", "lower", cairn.idle_percent(1 if ctx.quick else IDLE_SECONDS), None, "",
                   "without etcd")]
