@@ -129,7 +129,10 @@ class Backups(suite.NodeTest):
 
     def test_the_clone_of_an_export_is_no_source(self):
         self.api.ok("POST", "/v1/volumes", {"name": "v.copy-1", "bytes": MIB, "labels": {"image-copy": "1"}})
-        self.assertNotIn("v.copy-1", self.cairn("backup", "status"))
+        # Another case leaves a damaged backup, which decides the exit code.
+        status = self.node.cli("backup", "status").stdout
+        self.assertIn("Off-site:", status)
+        self.assertNotIn("v.copy-1", status)
 
     def test_files_are_listed_restored_and_extracted(self):
         self.cairn("fs", "create", "home")

@@ -159,6 +159,8 @@ class RestoreOfEverything(unittest.TestCase):
                 job = answer(new.node, "backup", "restore", item["id"], "--remote", "backups",
                              "--as", item["name"], "--standby")
                 answer(new.node, "backup", "promote", job["id"])
+        new.ok("POST", "/v1/targets", {"name": "default"})
+        new.ok("POST", "/v1/targets/default/attach", {"volume": "db"})
         advised = {item["kind"] for item in answer(new.node, *RESTORE)["items"]
                    if "--configuration-only" in (item.get("message") or "")}
         self.assertEqual(advised, {"exports", "target"})
@@ -182,6 +184,7 @@ class RestoreOfEverything(unittest.TestCase):
         new = self.replace(self.old)
         item, = (item for item in new.ok("GET", "/v1/backups?remote=backups")["backups"] if item["name"] == "home")
         answer(new.node, "backup", "restore", item["id"], "--remote", "backups", "--as", "home")
+        answer(new.node, "fs", "allow", "home", "127.0.0.0/8")
         result = new.node.cli(*RESTORE, "--configuration-only")
         self.assertNotEqual(result.returncode, 0)
         self.assertIn("allow more than the saved", result.stdout + result.stderr)
@@ -382,7 +385,8 @@ class RestoreOfEverything(unittest.TestCase):
         self.assertEqual(source.node.cli("replication", "enable", "photos", "--remote", "up", "--wait").returncode, 0)
         self.far.ok("POST", "/v1/buckets/replicas/quota", {"bytes": 1024})
         old.node.s3().put("photos", "cat", bytes(50_000))
-        self.assert_restore_fails(self.replace(old), "2 of 2 sampled", "1 versions were still pending", "only some")
+        # The third is the owner record that the source wrote under in/.
+        self.assert_restore_fails(self.replace(old), "2 of 3 sampled", "1 versions were still pending", "only some")
 
     @unittest.skipUnless(os.environ.get("CAIRN_TEST_FULL"), "waits for a pull")
     def test_a_refused_move_keeps_the_rules(self):
