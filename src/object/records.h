@@ -64,6 +64,8 @@ struct ObjectRecord {
   std::optional<DataHold> hold{};  // the data is shared with copies
 
   VersionId version() const { return versioned ? sequence : kNullVersion; }
+  // No other version has this id. Copies may have the same `data.id`.
+  DataId own_id() const { return hold ? hold->id : data.id; }
   // Without the parts.
   ObjectInfo to_info(std::string key) const;
   std::string encode() const;

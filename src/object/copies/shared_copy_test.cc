@@ -1,10 +1,9 @@
 #include <algorithm>
-#include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "object/janitor.h"
+#include "object/losses/loss_watch.h"
 #include "object/sweep.h"
 #include "object/testing/configured_test_fixture.h"
 #include "upgrade/formats.h"
@@ -23,25 +22,6 @@ class SharedCopyTest : public ConfiguredTest {
   }
   ~SharedCopyTest() override { loop.run(&Janitor::close, &janitor); }
 
-  void set_format(uint32_t format) {
-    control::ClusterMap map = world.client.map();
-    map.format = format;
-    ++map.epoch;
-    world.client.set_map(std::move(map));
-  }
-
-  // Null if the data was not shared.
-  std::unique_ptr<Writer> begin_copy(ObjectName from, std::string to, std::string bucket = "b") {
-    const Result<ObjectInfo> source = wait(&Store::head, std::move(from));
-    const Result<BucketPtr> home = wait(&Store::find_bucket);
-    auto writer = run(&Store::put, store.get(), std::move(bucket), std::move(to), CallContext{});
-    if (!source || !home || !writer || !run(&Writer::share, writer->get(), CopySource{*home, *source})) return nullptr;
-    return *std::move(writer);
-  }
-  bool copy(ObjectName from, std::string to, std::string bucket = "b") {
-    const auto writer = begin_copy(std::move(from), std::move(to), std::move(bucket));
-    return writer && run(&Writer::commit, writer.get(), Writer::Commit{.etag = "e"});
-  }
   void settle() { loop.run_for(seconds(90)); }
   void expect_nothing_left() {
     settle();
@@ -83,6 +63,19 @@ TEST_F(SharedCopyTest, TheDataGoesWithItsLastObjectInAnyOrder) {
     }
     expect_nothing_left();
   } while (std::ranges::next_permutation(order).found);
+}
+
+TEST_F(SharedCopyTest, EachObjectWithLostDataIsReported) {
+  write("a", body);
+  ASSERT_TRUE(copy("a", "b") && copy("b", "c"));
+  const engine::ChunkId chunk = world.client.chunks().front();
+  const engine::GroupId group = world.client.group_of_chunk(chunk);
+  world.client.recover(group, world.client.contents(group));
+  ASSERT_TRUE(run(&client::Client::chunk_delete, &world.client, chunk, client::CallContext{}));
+  Scope scope(loop);
+  const Base base{loop, world.client, world.wall, scope};
+  LostObjects finder(base, {});
+  EXPECT_EQ(run(&LostObjects::find, &finder).value().lost, 3U);
 }
 
 TEST_F(SharedCopyTest, ACopyOutlivesItsSourcesBucket) {

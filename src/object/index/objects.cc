@@ -240,7 +240,7 @@ Task<Objects::Outcome> Objects::replace(Buckets::Ref bucket, Replacement& replac
     if (ready && replacement.sink != nullptr) ready = co_await replacement.sink->flush();
     if (!ready) co_return fail(ready.error());
     if (replacement.sink != nullptr) record.data = replacement.sink->data();
-    Change change{.data = record.hold ? record.hold->id : record.data.id};
+    Change change{.data = record.own_id()};
     const Result<bool> is_new = plan_version(change, bucket, *old, replacement);
     if (!is_new) co_return fail(is_new.error());
     change.usage += replacement.usage;

@@ -259,7 +259,7 @@ Task<Result<void>> LostObjects::look_at_upload(engine::GroupId group, std::strin
 Task<Result<void>> LostObjects::report_if_lost(LostReport::Name name, std::string value, ObjectRecord record) {
   const engine::GroupId group = name.group;
   const Id128 bucket = keys::bucket_of(name.stored_key);
-  if (known_.contains(record.data.id)) co_return Result<void>{};
+  if (known_.contains(record.own_id())) co_return Result<void>{};
   CO_TRY(const bool lost, co_await is_lost(group, bucket, record));
   if (!lost) {
     if (record.encryption.mode == EncryptionMode::none || !is_first_range()) co_return Result<void>{};
@@ -279,7 +279,7 @@ Task<Result<void>> LostObjects::report_if_lost(LostReport::Name name, std::strin
   report_.has_coded |=
       lost && runs && std::ranges::any_of(*runs, [](const DataRef& run) { return static_cast<bool>(run.striping); });
   const bool may_be_seen_again = !range_.end || !is_first_range() || (range && range->record.range != IndexRange());
-  if (may_be_seen_again || report_.names.size() < LostReport::kMaxNames) known_.insert(record.data.id);
+  if (may_be_seen_again || report_.names.size() < LostReport::kMaxNames) known_.insert(record.own_id());
   if (report_.names.size() < LostReport::kMaxNames) {
     name.bucket = range ? range->record.info.name : bucket.to_string();
     name.record_crc = crc32c(value.data(), value.size());

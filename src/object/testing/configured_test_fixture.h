@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -67,6 +68,26 @@ class ConfiguredTest : public StoreTest {
     return removed.value_or(Removed()).version.value_or(kNullVersion);
   }
   Usage used() { return wait(&Store::usage).value(); }
+
+  void set_format(uint32_t format) {
+    control::ClusterMap map = world.client.map();
+    map.format = format;
+    ++map.epoch;
+    world.client.set_map(std::move(map));
+  }
+
+  // Null if the data was not shared.
+  std::unique_ptr<Writer> begin_copy(ObjectName from, std::string to, std::string bucket = "b") {
+    const Result<ObjectInfo> source = wait(&Store::head, std::move(from));
+    const Result<BucketPtr> home = wait(&Store::find_bucket);
+    auto writer = run(&Store::put, store.get(), std::move(bucket), std::move(to), CallContext{});
+    if (!source || !home || !writer || !run(&Writer::share, writer->get(), CopySource{*home, *source})) return nullptr;
+    return *std::move(writer);
+  }
+  bool copy(ObjectName from, std::string to, std::string bucket = "b") {
+    const auto writer = begin_copy(std::move(from), std::move(to), std::move(bucket));
+    return writer && run(&Writer::commit, writer.get(), Writer::Commit{.etag = "e"});
+  }
 
   // "key=body" or "key=marker", with "*" behind a key's latest version.
   static std::string line_of(const ObjectInfo& version) {

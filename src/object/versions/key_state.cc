@@ -192,8 +192,7 @@ Usage KeyState::discard(Commit& commit, const ObjectRecord& record) const {
     } else {
       garbage.data.push_back(record.data);
     }
-    const DataId unique = record.hold ? record.hold->id : record.data.id;
-    commit.put(keys::garbage(core_->wall.unix_ns(), unique.lease()), garbage.encode());
+    commit.put(keys::garbage(core_->wall.unix_ns(), record.own_id().lease()), garbage.encode());
   }
   return stored_usage(record, -1);
 }

@@ -136,6 +136,7 @@ Result<bool> Objects::plan_import(Change& change, const Buckets::Ref& ref, const
     ASSERT(record.data.id != kept.data.id);
     record.versioned = kept.versioned;
     kept.data = record.data;
+    kept.hold = record.hold;
     kept.part_count = record.part_count;
     kept.upload = record.upload;
     kept.beside_crc = record.beside_crc;

@@ -1,4 +1,5 @@
 #include "object/replication/replication_test_fixture.h"
+#include "upgrade/formats.h"
 
 namespace cairn::object {
 namespace {
@@ -340,6 +341,23 @@ TEST_F(ReplicationTest, APullReplacesLostData) {
   reap_for(seconds(30));
   EXPECT_EQ(contents("b"), before);
   EXPECT_EQ(world.client.chunks().size(), 2U);
+}
+
+TEST_F(ReplicationTest, DataThatReplacesSharedDataGoesWithItsVersion) {
+  set_format(upgrade::kLatestFormat);
+  replicate();
+  const Result<ObjectInfo> source = must_put("k", pattern(1 << 20, 1));
+  ASSERT_TRUE(source);
+  drain();
+  ASSERT_TRUE(copy("k", "copy"));
+  ASSERT_TRUE(erase({"copy", wait(&Store::head, ObjectName("copy")).value().version}));
+  drain();
+  for (const auto& chunk : world.client.chunks()) world.client.damage(chunk);
+  ASSERT_EQ(pull("b").first_failure, "");
+  ASSERT_TRUE(read("k"));
+  ASSERT_TRUE(erase({"k", source->version}));
+  reap_for(seconds(90));
+  EXPECT_EQ(world.client.chunks().size(), 0U);
 }
 
 TEST_F(ReplicationTest, APullKeepsTheSourcesOrderAndReportsALateUpload) {
