@@ -16,8 +16,8 @@
 namespace cairn::srpc::tls {
 namespace {
 
-// A smaller record is decrypted in place, where one call and a copy cost less than several calls. That includes alerts
-// and key updates, which must not pass through memory that the reader may share with a guest.
+// A smaller record is decrypted in place, where one call and a copy cost less than several calls. That keeps alerts
+// and key updates out of memory that the reader may share with a guest: the peers of such a reader never pad them.
 constexpr size_t kLeastDirectBytes = 512;
 
 struct RecordHeader {

@@ -78,9 +78,11 @@ bool RecordLayer::open_record(ByteQueue& input, VectorCursor& into) {
 void RecordLayer::on_alert(std::span<const std::byte> content) {
   if (content.size() != 2) return fail(SSL_AD_DECODE_ERROR, "malformed alert");
   const int alert = std::to_integer<int>(content[1]);
+  // TLS 1.3 ignores the level. A close_notify follows its only warning.
+  const bool is_warning = opener_.tls13() ? alert == SSL_AD_USER_CANCELLED : content[0] == std::byte{SSL3_AL_WARNING};
   if (alert == SSL_AD_CLOSE_NOTIFY) {
     end_ = Moved{.how = Moved::How::end, .reason = CloseReason::peer_closed};
-  } else if (alert != SSL_AD_USER_CANCELLED) {  // which a close_notify follows
+  } else if (!is_warning) {
     fail(std::nullopt, fmt::format("the peer sent the alert '{}'", SSL_alert_desc_string_long(alert)));
   }
 }
@@ -118,7 +120,7 @@ void RecordLayer::fail(std::optional<uint8_t> alert, const std::string& why) {
 }
 
 Moved RecordLayer::write(VectorCursor from, ByteQueue& output, uint64_t records_per_key) {
-  if (end_ && end_->how == Moved::How::failed) return *end_;
+  if (has_failed()) return *end_;
   if (!last_alert_) return {Moved::How::failed, 0, "TLS: the connection is closed"};
   if (sealer_.tls13() && (std::exchange(update_requested_, false) || sealer_.sequence() >= records_per_key)) {
     static constexpr std::array<uint8_t, 5> kKeyUpdate{SSL3_MT_KEY_UPDATE, 0, 0, 1, SSL_KEY_UPDATE_NOT_REQUESTED};

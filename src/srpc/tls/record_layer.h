@@ -40,6 +40,7 @@ class RecordLayer {
   stream::Moved write(VectorCursor from, ByteQueue& output, uint64_t records_per_key);
   // Appends the last record, once: close_notify, or the alert for the failure that read() has found.
   void close(ByteQueue& output);
+  bool has_failed() const { return end_ && end_->how == stream::Moved::How::failed; }
 
  private:
   bool open_record(ByteQueue& input, VectorCursor& into);

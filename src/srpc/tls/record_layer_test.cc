@@ -212,7 +212,7 @@ TEST_P(AgainstOpenSsl, DeliversNothingOfAnAlteredRecordAndSendsAnAlert) {
     EXPECT_EQ(read(first + second + sent_by_peer("later")), "intact") << place;
     EXPECT_EQ(state.how, How::failed);
     EXPECT_EQ(own->write({}).how, How::failed);
-    own->say_end();
+    own->say_failure();
     (void)read_by_peer();
     EXPECT_NE(take_openssl_error().find("alert"), std::string::npos);
   }
@@ -233,6 +233,17 @@ TEST_P(AgainstOpenSsl, RefusesALongRecordBeforeItHasArrived) {
   connect();
   EXPECT_EQ(read("\x17\x03\x03\x50\x01"), "");
   EXPECT_EQ(state.error, "TLS: a record is too long");
+}
+
+TEST_P(AgainstOpenSsl, CanAnswerAfterItsInputWasCutOff) {
+  connect();
+  own->received({How::end});
+  EXPECT_EQ(read(""), "");
+  EXPECT_EQ(state.how, How::failed);
+  own->say_failure();
+  write("bad request");
+  EXPECT_EQ(read_by_peer(), "bad request");
+  EXPECT_EQ(SSL_get_shutdown(peer.get()), 0);
 }
 
 TEST_P(AgainstOpenSsl, NamesThePeersAlert) {

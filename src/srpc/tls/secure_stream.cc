@@ -40,7 +40,10 @@ Task<Result<size_t>> SecureStream::read(VectorCursor into, Read mode, CancelToke
       co_return wanted - into.left();
     }
     if (state.how != Moved::How::would_block) {
-      co_await say_end(token);
+      if (!sending_) {
+        session_->say_failure();
+        (void)co_await flush(token);
+      }
       co_return error_of(state);
     }
     if (!sending_ && shutdown_owed_) session_->say_end();

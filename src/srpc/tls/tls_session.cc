@@ -111,4 +111,8 @@ void TlsSession::say_end() {
   if (records_) records_->close(output_);
 }
 
+void TlsSession::say_failure() {
+  if (records_ && records_->has_failed()) say_end();
+}
+
 }  // namespace cairn::srpc::tls

@@ -43,7 +43,10 @@ class TlsSession {
   stream::Moved write(std::span<const iovec> vectors);
   // Nothing more will be written. Adds close_notify, or the alert for a failure.
   void say_end();
-  // What is to be sent. After the handshake, only write() and say_end() move it.
+  // After read() has failed: adds the alert, if a record was at fault. An input that was cut off leaves the output
+  // open.
+  void say_failure();
+  // What is to be sent. After the handshake, only write() and those two move it.
   ByteQueue& output() { return output_; }
 
   // It is known how the bytes travel: encrypted, or plain.

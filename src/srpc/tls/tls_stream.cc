@@ -54,7 +54,7 @@ Moved TlsStream::receive(std::span<iovec> vectors) {
     session_->received(std::move(got));
     state = session_->read(into);
   }
-  if (state.how == Moved::How::failed) session_->say_end();
+  if (state.how == Moved::How::failed) session_->say_failure();
   // The handshake has something to say, or has ended.
   if (flush() && send_owed_ && session_->settled()) sendable_.post();
   if (into.left() == wanted) return state;
