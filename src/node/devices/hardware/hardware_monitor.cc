@@ -61,7 +61,8 @@ Task<void> HardwareMonitor::run() {
     co_await forget_removed_devices();
     std::map<Id128, std::string> due;
     for (const auto& own : devices_.open()) {
-      if (!own->disk.is_block_device()) continue;
+      // A device that is still being opened has no metrics to take its report.
+      if (!own->disk.is_block_device() || !devices_.metrics().is_open(own->info.device)) continue;
       Watched& watched = watched_[own->info.device];
       watched.is_hard_disk = own->disk.is_rotational();
       watched.number = device_number_of(own->disk);

@@ -27,6 +27,7 @@ class DeviceMetrics {
   void sample();
   // Ignores a device that is not open.
   void set_smart(Id128 device, const admin::SmartStatus& smart);
+  bool is_open(Id128 device) const { return watches_.contains(device); }
 
   void add_sources(std::vector<Registry::Source>& sources) const;
   // Sets its latencies, and why it is slow.
