@@ -161,6 +161,26 @@ class Shares(files.FileTest, smb.Assertions):
             self.cairn("share", "remove", self.name)
             (top / "f").touch()
 
+    @unittest.skipUnless(FULL, "waits for a stopped supervisor")
+    def test_a_mount_stops_buffering_when_its_profile_changes_at_once(self):
+        def processes(word):
+            return {pid: words for pid, words in smb.descendants(self.node.process.pid).items() if word in words}
+
+        def buffers():
+            return {"--write-back" in words for words in processes(self.name).values()}
+        self.share()
+        self.assertEqual(buffers(), {True})
+        supervisor = max(processes("smb"))
+        os.kill(supervisor, signal.SIGSTOP)  # It misses the time without a share.
+        try:
+            self.cairn("share", "remove", self.name)
+            self.cairn("share", "create", self.name, "--fs", self.name, "--user", "alice", "--profile", "smb-only")
+        finally:
+            os.kill(supervisor, signal.SIGCONT)
+        eventually(lambda: buffers() == {False}, "the mount is replaced")
+        self.settle()
+        self.client("mkdir d")
+
     def test_bad_requests(self):
         for name in ("global", "Homes", "a]b", "a%U", "a\nb", "IPC$", "", "x" * 64):
             self.assertIn("name", self.refusal("share", "create", name, "--fs", self.name))

@@ -129,10 +129,11 @@ class Clients(files.FileTest, smb.Assertions):
         self.assertEqual((self.mount() / "plan.docx").read_bytes(), b"tuesday")
 
     def test_a_durable_handle_survives_its_connection(self):
-        self.share("--profile", "smb-only")
+        self.share("--profile", "smb-only", "--acls", "posix")
         with smb.Client(self.node, self.name) as lost:
             handle = lost.open("f", lease_key=b"1" * 16, durable=True)
             self.assertIn(b"DHnQ", lost.granted)
+            lost.write(handle, 0, b"before")
         again = self.session(guid=lost.guid)
 
         def reconnect():

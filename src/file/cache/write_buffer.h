@@ -96,7 +96,7 @@ class WriteBuffer {
     bool is_sending = false;
     bool is_closed = false;  // to more changes, so that a flush ends
     Event clean;
-    uint64_t last_handle = 0;  // gets the error of the attribute changes
+    uint64_t last_handle = WriteErrors::kAllHandles;  // gets the error of the attribute changes
     Status last_failure = Status::ok;
     std::map<uint64_t, FailedGrowth> failed_growth;  // by handle
     std::map<uint64_t, Status> refused_units;        // for which there was no space, by index

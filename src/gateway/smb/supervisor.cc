@@ -192,17 +192,28 @@ Result<void> Supervisor::check_processes() {
 Result<std::string> Supervisor::start_mounts() {
   std::string problem;
   for (const SharedFileSystem& file_system : plan_.file_systems) {
-    Mount& mount = mounts_[file_system.id];
     const std::string path = mount_point_of(file_system.id);
+    // Durable handles exclude write-back: Samba refuses to reconnect one if the file's times have changed since its
+    // last stat(), and reopens the file without O_SYNC.
+    const bool writes_back = std::ranges::none_of(plan_.shares.shares, [&](const Share& share) {
+      return share.file_system_id == file_system.id && share.smb_only;
+    });
+    if (const auto old = mounts_.find(file_system.id); old != mounts_.end() && old->second.writes_back != writes_back) {
+      ::umount2(path.c_str(), MNT_DETACH);
+      mounts_.erase(old);
+    }
+    Mount& mount = mounts_[file_system.id];
+    mount.writes_back = writes_back;
     mount.mounted = mount.mounted || is_mount_point(path);
     if (mount.mounted) continue;
     if (!mount.process.running() && clock_.now() >= mount.next_start) {
       mount.has_failed = std::exchange(mount.next_start, clock_.now() + kMountRetryPause) != Time{};
       ::mkdir(path.c_str(), 0);
-      TRY(mount.process.start(
-          {kProgramLink, "mount", "--smb", "--write-back", "--foreground", "--node", plan_.site.srpc_address,
-           "--key-file", std::string(kDataDirectory) + "/cluster_key", file_system.name, path},
-          own_file("mount.log")));
+      const std::string key_file = std::string(kDataDirectory) + "/cluster_key";
+      std::vector<std::string> command{kProgramLink, "mount", "--smb", "--foreground", "--key-file", key_file};
+      if (writes_back) command.emplace_back("--write-back");
+      command.insert(command.end(), {"--node", plan_.site.srpc_address, file_system.name, path});
+      TRY(mount.process.start(command, own_file("mount.log")));
     }
     if (mount.has_failed) problem = fmt::format("file system '{}' can't be mounted; see mount.log", file_system.name);
   }

@@ -31,6 +31,7 @@ class Supervisor {
  private:
   struct Mount {
     cluster::ChildProcess process;
+    bool writes_back = false;
     bool mounted = false;
     bool has_failed = false;
     Time next_start{};
