@@ -67,6 +67,8 @@ class ChunkReader {
   virtual ~ChunkReader() = default;
   virtual Task<Result<mem::BufChain>> read(engine::ChunkId chunk, uint32_t offset, uint32_t length,
                                            CancelToken cancel) = 0;
+  // See engine::Shard::mapped_units().
+  virtual Task<Result<uint64_t>> units(engine::ChunkId /*chunk*/, CancelToken /*cancel*/) { co_return UINT64_MAX; }
   // How large the next piece of a whole chunk may be.
   virtual uint32_t next_piece_bytes() { return kChunkPieceBytes; }
   // The unit_digests() of a range. Within a node, reading the bytes costs less.
@@ -116,17 +118,15 @@ class CopyTarget {
   Task<Result<void>> take_chunk(ListedChunk chunk);
   // True: the chunk is here with mostly the same data, kept or cloned from its parent. False: it isn't here.
   Task<Result<bool>> begin_chunk(ListedChunk chunk);
-  // These two fail with not_found if the source has deleted the chunk.
-  Task<Result<void>> fill_chunk(ListedChunk chunk);
-  Task<Result<void>> update_chunk(ListedChunk chunk);
-  Task<void> fill_piece(Piece piece, Result<void>* result);
+  // Fails with not_found if the source has deleted the chunk.
+  Task<Result<void>> copy_pieces(ListedChunk chunk, bool is_there);
+  Task<void> copy_piece(Piece piece, bool is_there, Result<void>* result);
   Task<Result<void>> take_what_differs(Piece piece);
   Task<Result<void>> write_what_differs(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
   Task<Result<void>> write(engine::ChunkId chunk, uint32_t offset, mem::BufChain data);
 
   const Context context_;
   Group& copy_;
-  // For the pieces of new chunks.
   Semaphore filling_;  // one chunk at a time starts its reads
   Semaphore reads_;
   Semaphore pieces_;  // being read or written

@@ -188,11 +188,17 @@ Task<Result<void>> GroupMover::copy(Way* way) {
 Task<Result<uint64_t>> GroupMover::copy_chunks(Way* way) {
   CO_TRY(const engine::Index position, co_await way->source.call(&MovedGroup::last_change));
   uint64_t taken = 0;
+  uint64_t written_meanwhile = 0;
   replica::ChunkList list;
   do {
     if (way->cancel.cancelled()) co_return Error(way->cancel.reason());
     const bool accepts_loss = accepts_loss_ && accepts_loss_(map_.locate(way->source.group)->device);
     CO_TRY(list, co_await way->source.call(&MovedGroup::list_checked, list.until, way->copied_to, accepts_loss));
+    for (const replica::ListedChunk& chunk : list.chunks) {
+      if (chunk.last_change > position) written_meanwhile += chunk.size;
+    }
+    // New chunks lengthen the list, so a round that does not gain on the writes would never end.
+    if (2 * written_meanwhile > taken + kLittleBytes) way->yields = false;
     uint64_t stored = 0;
     CO_TRY(const uint64_t bytes,
            co_await way->target.call(&ReceivedCopy::take, &list, way->copied_to, way->yields, &stored));

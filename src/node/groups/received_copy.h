@@ -58,6 +58,9 @@ class ReceivedCopy final : private replica::ChunkReader {
       CO_TRY(co_await node_.groups().background().admit(length, cancel, replica::BackgroundScheduler::Work::rebuild));
     co_return co_await node_.client().chunk_read(chunk, offset, length, {.cancel = cancel, .background = true});
   }
+  Task<Result<uint64_t>> units(engine::ChunkId chunk, CancelToken cancel) override {
+    return node_.client().chunk_units(chunk, {.cancel = cancel, .background = true});
+  }
   uint32_t next_piece_bytes() override {
     return yields_ ? node_.groups().background().piece_bytes() : kChunkPieceBytes;
   }

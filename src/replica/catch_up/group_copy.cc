@@ -1,6 +1,7 @@
 #include "replica/group_copy.h"
 
 #include <algorithm>
+#include <bit>
 #include <set>
 #include <utility>
 
@@ -332,7 +333,7 @@ Task<Result<void>> CopyTarget::delete_missing(const ChunkList& list) {
 Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
   if (chunk.is_lost) co_return co_await copy_.store_lost_chunk(chunk.id, chunk.size, context_.stopping);
   CO_TRY(const bool is_there, co_await begin_chunk(chunk));
-  Result<void> taken = co_await (this->*(is_there ? &CopyTarget::update_chunk : &CopyTarget::fill_chunk))(chunk);
+  Result<void> taken = co_await copy_pieces(chunk, is_there);
   // Deleted since it was listed: the next round will see that.
   if (taken.code() == Errc::not_found) co_return Result<void>{};
   CO_TRY(std::move(taken));
@@ -347,46 +348,44 @@ Task<Result<void>> CopyTarget::take_chunk(ListedChunk chunk) {
 }
 
 // The pieces in flight are neighbours, so that neither disk seeks between them.
-Task<Result<void>> CopyTarget::fill_chunk(ListedChunk chunk) {
+Task<Result<void>> CopyTarget::copy_pieces(ListedChunk chunk, bool is_there) {
+  // The versions of a thin volume's chunks consist mostly of holes.
+  CO_TRY(uint64_t units, co_await context_.source.units(chunk.id, context_.stopping));
+  if (is_there && units != UINT64_MAX) units |= co_await copy_.shard().mapped_units(chunk.id);
   Result<void> result;
   Scope scope(context_.loop);
   (void)co_await filling_.take(1);
   for (uint32_t at = 0, length = 0; at < chunk.size && result; at += length) {
+    const uint64_t rest = units >> (at / engine::kUnitBytes);
+    length = std::countr_zero(rest) * engine::kUnitBytes;
+    if (length > 0) continue;
     (void)co_await pieces_.take(1);
-    (void)co_await reads_.take(1);
-    length = std::min(context_.source.next_piece_bytes(), chunk.size - at);
-    scope.spawn(&CopyTarget::fill_piece, this, Piece{chunk.id, {at, length}}, &result);
+    if (!is_there) (void)co_await reads_.take(1);
+    length =
+        std::min({context_.source.next_piece_bytes(), chunk.size - at, std::countr_one(rest) * engine::kUnitBytes});
+    scope.spawn(&CopyTarget::copy_piece, this, Piece{chunk.id, {at, length}}, is_there, &result);
   }
   filling_.give(1);
   co_await scope.join();
   co_return result;
 }
 
-Task<void> CopyTarget::fill_piece(Piece piece, Result<void>* result) {
-  auto data = co_await context_.source.read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping);
-  reads_.give(1);
+Task<void> CopyTarget::copy_piece(Piece piece, bool is_there, Result<void>* result) {
   Result<void> done;
-  if (data) {
-    done = co_await write(piece.chunk, piece.range.offset, *std::move(data));
+  if (is_there && context_.source.has_digests()) {
+    done = co_await take_what_differs(piece);
   } else {
-    done = std::move(data).error().with_context("reading chunk " + piece.chunk.to_string());
+    auto data = co_await context_.source.read(piece.chunk, piece.range.offset, piece.range.length, context_.stopping);
+    if (!is_there) reads_.give(1);
+    if (data) {
+      const auto store = is_there ? &CopyTarget::write_what_differs : &CopyTarget::write;
+      done = co_await (this->*store)(piece.chunk, piece.range.offset, *std::move(data));
+    } else {
+      done = std::move(data).error().with_context("reading chunk " + piece.chunk.to_string());
+    }
   }
   if (*result) *result = std::move(done);
   pieces_.give(1);
-}
-
-Task<Result<void>> CopyTarget::update_chunk(ListedChunk chunk) {
-  for (uint32_t at = 0, length = 0; at < chunk.size; at += length) {
-    length = std::min(context_.source.next_piece_bytes(), chunk.size - at);
-    if (context_.source.has_digests()) {
-      CO_TRY(co_await take_what_differs({chunk.id, {at, length}}));
-      continue;
-    }
-    auto data = co_await context_.source.read(chunk.id, at, length, context_.stopping);
-    if (!data) co_return std::move(data).error().with_context("reading chunk " + chunk.id.to_string());
-    CO_TRY(co_await write_what_differs(chunk.id, at, *std::move(data)));
-  }
-  co_return Result<void>{};
 }
 
 // Without this, snapshots and copies would share nothing any more after a move, and a device might not hold them. A

@@ -219,7 +219,11 @@ struct GroupCopyTest : GroupHostTest, ChunkReader {
         loop.run(&Group::chunk_write, source, version(number), offset, mem::BufChain(std::move(data)), CancelToken()));
   }
   Task<Result<mem::BufChain>> read(ChunkId chunk, uint32_t offset, uint32_t length, CancelToken cancel) override {
+    read_bytes += length;
     return source->chunk_read(chunk, offset, length, cancel, mem::Purpose::request);
+  }
+  Task<Result<uint64_t>> units(ChunkId chunk, CancelToken cancel) override {
+    return source->chunk_units(chunk, cancel);
   }
   std::string contents(Group* group, uint32_t number) {
     const auto data = loop.run(&Group::chunk_read, group, version(number), 0u, engine::kChunkBytes, CancelToken(),
@@ -245,7 +249,20 @@ struct GroupCopyTest : GroupHostTest, ChunkReader {
   Group* source = nullptr;
   Group* copy = nullptr;
   engine::Index copied{};
+  uint64_t read_bytes = 0;
 };
+
+TEST_F(GroupCopyTest, HolesAreReadOnlyWhereTheCopyHasData) {
+  constexpr uint32_t kUnit = engine::kUnitBytes;
+  fill(1, kUnit, size_t{2} * kUnit, 'a');
+  fill(1, engine::kChunkBytes - kUnit, engine::kPageBytes, 'b');
+  clone();
+  EXPECT_EQ(copy_changes(), 3 * kUnit);
+  EXPECT_EQ(std::exchange(read_bytes, 0), 2 * (2 * kUnit + engine::kPageBytes));
+  ASSERT_TRUE(loop.run(&Group::chunk_discard, source, version(2), engine::Extent{kUnit, kUnit}, CancelToken()));
+  EXPECT_EQ(copy_changes(), 3 * kUnit);
+  EXPECT_EQ(read_bytes, 2 * kUnit + engine::kPageBytes);
+}
 
 TEST_F(GroupCopyTest, ACloneKeepsSharingWithASourceThatIsWrittenMeanwhile) {
   fill(1, 0, kMiB, 'a');
